@@ -41,16 +41,27 @@ impl Webhook {
         let record = async move |UrlPath(path): UrlPath<String>, Json(body): Json<Value>| {
             let alerts = body["alerts"].as_array().expect("a list of alerts").iter();
             let firing = alerts.filter(|alert| alert["status"] == "firing");
-            shared.lock().expect("no panic").extend(firing.map(|alert| (path.clone(), alert.clone())));
+            shared
+                .lock()
+                .expect("no panic")
+                .extend(firing.map(|alert| (path.clone(), alert.clone())));
         };
         let routes = Router::new().route("/{path}", post(record));
-        let server = tokio::spawn(async { axum::serve(listener, routes).await.expect("it serves") });
-        Self { port, received, _server: AbortOnDropHandle::new(server) }
+        let server =
+            tokio::spawn(async { axum::serve(listener, routes).await.expect("it serves") });
+        Self {
+            port,
+            received,
+            _server: AbortOnDropHandle::new(server),
+        }
     }
 
     /// Returns a URL for pods.
     pub fn build_url(&self, path: &str) -> String {
-        format!("http://{LOOPBACK_ADDRESS}:{}/{path}?key={SECRET}&to=a,b", self.port)
+        format!(
+            "http://{LOOPBACK_ADDRESS}:{}/{path}?key={SECRET}&to=a,b",
+            self.port
+        )
     }
 
     /// Waits for an alert at a path, whose summary contains a text.
@@ -61,7 +72,11 @@ impl Webhook {
                 let summary = alert["annotations"]["summary"].as_str().unwrap_or_default();
                 at == path && alert["labels"]["alertname"] == name && summary.contains(text)
             };
-            received.iter().any(matches).then_some(()).ok_or_else(|| format!("{received:?}"))
+            received
+                .iter()
+                .any(matches)
+                .then_some(())
+                .ok_or_else(|| format!("{received:?}"))
         })
         .await;
     }
@@ -74,25 +89,52 @@ pub async fn check_alerts(user: &User, programs: &Path) {
     step("invalid webhooks are refused", check_refusals(user)).await;
     step("one command installs Marea", check_first_run(user)).await;
     assert_eq!(list_objects(user).await, "");
-    step("--alerts adds Alertmanager", check_installation(user, &webhook)).await;
-    step("a stopped tally is reported at the webhook", check_stopped_tally(user, &webhook)).await;
+    step(
+        "--alerts adds Alertmanager",
+        check_installation(user, &webhook),
+    )
+    .await;
+    step(
+        "a stopped tally is reported at the webhook",
+        check_stopped_tally(user, &webhook),
+    )
+    .await;
     step("--alerts off removes Alertmanager", check_removal(user)).await;
 }
 
 async fn check_refusals(user: &User) {
-    let urls = ["ftp://host/", "https:///", "https://host:65536/", "https://host:x/", "https://host/%x", "host/"];
+    let urls = [
+        "ftp://host/",
+        "https:///",
+        "https://host:65536/",
+        "https://host:x/",
+        "https://host/%x",
+        "host/",
+    ];
     let options = urls.map(|url| format!("--alerts {url}{SECRET}"));
-    for options in options.into_iter().chain(["--alerts -".to_owned(), format!("--alert=https://host/{SECRET}")]) {
+    for options in options.into_iter().chain([
+        "--alerts -".to_owned(),
+        format!("--alert=https://host/{SECRET}"),
+    ]) {
         let ran = install(user, &format!("--tag {TAG} {options}")).await;
         assert_eq!(ran.code, Some(2), "{options}: {}", ran.err);
-        assert!(ran.err.contains("--alert") && !ran.err.contains(SECRET), "{}", ran.err);
+        assert!(
+            ran.err.contains("--alert") && !ran.err.contains(SECRET),
+            "{}",
+            ran.err
+        );
     }
 }
 
 /// Returns the objects that exist only for alerts.
 async fn list_objects(user: &User) -> String {
-    let all = user.kubectl("get deployments,services,networkpolicies,configmaps,secrets -o name").await;
-    all.lines().filter(|name| name.contains("alert")).collect::<Vec<_>>().join(" ")
+    let all = user
+        .kubectl("get deployments,services,networkpolicies,configmaps,secrets -o name")
+        .await;
+    all.lines()
+        .filter(|name| name.contains("alert"))
+        .collect::<Vec<_>>()
+        .join(" ")
 }
 
 async fn check_installation(user: &User, webhook: &Webhook) {
@@ -108,21 +150,41 @@ async fn check_installation(user: &User, webhook: &Webhook) {
     webhook.await_alert("first", "Test", "").await;
 
     let before = (read_secrets(user).await, list_pod_ids(user).await);
-    install(user, &format!("--tag {TAG}")).await.expect_success();
+    install(user, &format!("--tag {TAG}"))
+        .await
+        .expect_success();
     assert_eq!((read_secrets(user).await, list_pod_ids(user).await), before);
 }
 
 /// Also changes the URL, which has taken effect when the alerts fire.
 async fn check_stopped_tally(user: &User, webhook: &Webhook) {
-    install(user, &format!("--tag {TAG} --alerts {}", webhook.build_url("second"))).await.expect_success();
+    install(
+        user,
+        &format!("--tag {TAG} --alerts {}", webhook.build_url("second")),
+    )
+    .await
+    .expect_success();
     let before = count_ballots(user, "bands").await;
     user.kubectl("scale deployment tally --replicas 0").await;
-    cast(user, (0..WAITING_BALLOTS).map(|number| format!("waiting-{number}"))).await;
-    webhook.await_alert("second", "ServiceIsDown", "tally").await;
-    webhook.await_alert("second", "NoConsumer", "marea.ballots.").await;
+    cast(
+        user,
+        (0..WAITING_BALLOTS).map(|number| format!("waiting-{number}")),
+    )
+    .await;
+    webhook
+        .await_alert("second", "ServiceIsDown", "tally")
+        .await;
+    webhook
+        .await_alert("second", "NoConsumer", "marea.ballots.")
+        .await;
     for (_, alert) in webhook.received.lock().expect("no panic").iter() {
         let labels = alert["labels"].to_string();
-        assert!(["Test", "tally", "marea.ballots."].iter().any(|cause| labels.contains(cause)), "false alert: {alert}");
+        assert!(
+            ["Test", "tally", "marea.ballots."]
+                .iter()
+                .any(|cause| labels.contains(cause)),
+            "false alert: {alert}"
+        );
     }
     user.kubectl("scale deployment tally --replicas 1").await;
     assert_eq!(count_ballots(user, "bands").await - before, WAITING_BALLOTS);
@@ -133,7 +195,9 @@ async fn check_stopped_tally(user: &User, webhook: &Webhook) {
 }
 
 async fn check_removal(user: &User) {
-    let advice = install(user, &format!("--tag {TAG} --alerts off")).await.expect_success();
+    let advice = install(user, &format!("--tag {TAG} --alerts off"))
+        .await
+        .expect_success();
     assert_says(&advice, "Alerts reach nobody");
     assert_eq!(list_objects(user).await, "");
 }

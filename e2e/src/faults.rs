@@ -39,8 +39,14 @@ pub async fn kill_pods(user: &User, workload: &str) {
     let name = workload.split_once('/').expect("a kind and a name").1;
     kill_named_pods(user, &user.list_pods(name).await).await;
     await_ok(&format!("{name} has a new pod"), async || {
-        let ready = user.kubectl(&format!("get {workload} -o jsonpath={{.status.readyReplicas}}")).await;
-        (!ready.is_empty()).then_some(()).ok_or("none is ready".to_owned())
+        let ready = user
+            .kubectl(&format!(
+                "get {workload} -o jsonpath={{.status.readyReplicas}}"
+            ))
+            .await;
+        (!ready.is_empty())
+            .then_some(())
+            .ok_or("none is ready".to_owned())
     })
     .await;
 }
@@ -51,10 +57,14 @@ pub async fn kill_named_pods(user: &User, pods: &[String]) {
     let mut processes = node.find_processes("");
     // Not by their variables, which some servers overwrite to change their title.
     processes.retain(|process| {
-        let host = fs::read_to_string(format!("/proc/{}/root/etc/hostname", process.pid)).unwrap_or_default();
+        let host = fs::read_to_string(format!("/proc/{}/root/etc/hostname", process.pid))
+            .unwrap_or_default();
         pods.iter().any(|pod| pod == host.trim())
     });
     assert!(!processes.is_empty(), "no process of {pods:?}");
-    processes.iter().for_each(|process| node.kill_process(process.pid));
-    user.kubectl(&format!("delete pod {} --grace-period 1", pods.join(" "))).await;
+    processes
+        .iter()
+        .for_each(|process| node.kill_process(process.pid));
+    user.kubectl(&format!("delete pod {} --grace-period 1", pods.join(" ")))
+        .await;
 }

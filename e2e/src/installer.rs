@@ -16,7 +16,8 @@ pub async fn install(user: &User, options: &str) -> Ran {
 
 /// Returns the contents of all Secrets, one per line.
 pub async fn read_secrets(user: &User) -> String {
-    user.kubectl("get secrets --no-headers -o custom-columns=:.metadata.name,:.data").await
+    user.kubectl("get secrets --no-headers -o custom-columns=:.metadata.name,:.data")
+        .await
 }
 
 /// Returns the ids of the pods of Marea, except those of Jobs.
@@ -33,7 +34,12 @@ pub async fn check_refusals(user: &User) {
     let tag = format!("--tag {TAG}");
     refuse("--tag", 2, "--tag needs a value").await;
     refuse("--tag=a\"b", 2, "expected a tag such as").await;
-    refuse("--registry https://registry.example", 2, "expected a prefix such as").await;
+    refuse(
+        "--registry https://registry.example",
+        2,
+        "expected a prefix such as",
+    )
+    .await;
     refuse("--ha --no-ha", 2, "expected either --ha or --no-ha").await;
     refuse("--ha=false", 2, "--ha takes no value").await;
     refuse("--context absent", 1, "the context absent does not answer").await;
@@ -53,12 +59,17 @@ pub async fn check_refusals(user: &User) {
     refuse(&tag, 1, "an adapter in the namespace keda serves").await;
     user.kubectl(&format!("delete apiservice {metrics}")).await;
 
-    let default = "annotate --overwrite storageclass local storageclass.kubernetes.io/is-default-class";
+    let default =
+        "annotate --overwrite storageclass local storageclass.kubernetes.io/is-default-class";
     user.kubectl(&format!("{default}=false")).await;
     refuse(&tag, 1, "no default StorageClass").await;
     user.kubectl(&format!("{default}=true")).await;
 
-    assert_eq!(user.kubectl("get namespace marea --ignore-not-found").await, "", "a refused run changed the cluster");
+    assert_eq!(
+        user.kubectl("get namespace marea --ignore-not-found").await,
+        "",
+        "a refused run changed the cluster"
+    );
 }
 
 /// Installs Marea and logs in. Returns the advice that the command printed.
@@ -75,9 +86,18 @@ pub async fn check_first_run_with(user: &User, options: &str) -> String {
     for text in ["ok    access", "ok    log", "http://127.0.0.1:8080"] {
         assert_says(&printed, text);
     }
-    assert!(!printed.contains("mrt_") && !printed.contains("Warning"), "{printed}");
+    assert!(
+        !printed.contains("mrt_") && !printed.contains("Warning"),
+        "{printed}"
+    );
     let decoded = "go-template={{range.items}}{{range.data}}{{.|base64decode}}{{end}}{{end}}";
-    assert!(!user.kubectl(&format!("get secrets -o {decoded}")).await.contains("single"), "a password is public");
+    assert!(
+        !user
+            .kubectl(&format!("get secrets -o {decoded}"))
+            .await
+            .contains("single"),
+        "a password is public"
+    );
     user.log_in(user.cluster.read_token("marea-demo"));
 
     let mut grafana = user.command("marea", "contest standings bands");
@@ -91,32 +111,54 @@ pub async fn check_second_run(user: &User) {
         let mut tokens = user.command("marea", "token list --output name");
         tokens.env("MAREA_TOKEN", user.cluster.read_token("marea-admin"));
         let tokens = run(tokens).await.expect_success();
-        (read_secrets(user).await, list_pod_ids(user).await, tokens, count_ballots(user, "bands").await)
+        (
+            read_secrets(user).await,
+            list_pod_ids(user).await,
+            tokens,
+            count_ballots(user, "bands").await,
+        )
     };
     let before = read_state().await;
     let refused = install(user, "--tag other --ha").await;
     assert_says(&refused.err, "--ha cannot convert its data");
     assert_eq!(refused.code, Some(1));
 
-    install(user, &format!("--tag {TAG}")).await.expect_success();
+    install(user, &format!("--tag {TAG}"))
+        .await
+        .expect_success();
     assert_eq!(read_state().await, before);
 
     // New passwords would lock the services out of their data.
-    user.write("stores.json", &user.kubectl("get secret stores -o json").await);
+    user.write(
+        "stores.json",
+        &user.kubectl("get secret stores -o json").await,
+    );
     user.kubectl("delete secret stores").await;
-    assert_says(&install(user, &format!("--tag {TAG}")).await.err, "the Secret stores with its passwords");
+    assert_says(
+        &install(user, &format!("--tag {TAG}")).await.err,
+        "the Secret stores with its passwords",
+    );
     user.kubectl("create --filename stores.json").await;
 }
 
 /// A StatefulSet does not replace a pod that never became ready, so the installer has to.
 pub async fn check_repair(user: &User) {
-    user.kubectl("set image statefulset/redis *=localhost/missing").await;
+    user.kubectl("set image statefulset/redis *=localhost/missing")
+        .await;
     await_ok("the store is broken", async || {
-        let pods = user.kubectl("get pods --selector app.kubernetes.io/name=redis").await;
-        if pods.contains("ImagePull") { Ok(()) } else { Err(pods) }
+        let pods = user
+            .kubectl("get pods --selector app.kubernetes.io/name=redis")
+            .await;
+        if pods.contains("ImagePull") {
+            Ok(())
+        } else {
+            Err(pods)
+        }
     })
     .await;
-    install(user, &format!("--tag {TAG}")).await.expect_success();
+    install(user, &format!("--tag {TAG}"))
+        .await
+        .expect_success();
 }
 
 /// The node lacks the image of the metrics adapter.

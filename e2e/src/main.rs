@@ -65,7 +65,9 @@ enum Part {
 fn main() -> ExitCode {
     let cli = Cli::parse();
     let own = binary("marea").parent().expect("in a folder").to_owned();
-    let other = cli.other.as_ref().map_or(own.clone(), |folder| std::path::absolute(folder).expect("not empty"));
+    let other = cli.other.as_ref().map_or(own.clone(), |folder| {
+        std::path::absolute(folder).expect("not empty")
+    });
     let parts = match (cli.short || cli.shell, cli.only.is_empty()) {
         (true, _) => &[Part::New],
         (false, true) => Part::value_variants(),
@@ -96,39 +98,110 @@ fn main() -> ExitCode {
 
 async fn check_new_installation(user: &User, programs: &std::path::Path, is_short: bool) {
     user.cluster.load_marea(programs, installer::TAG);
-    step("unsuitable clusters and options are refused", installer::check_refusals(user)).await;
-    let advice = step("one command installs Marea", installer::check_first_run(user)).await;
-    step("namespaces can be deleted without the adapter", installer::check_missing_adapter(user)).await;
-    step("the printed commands run a computation", tasks::check_printed_commands(user, &advice)).await;
-    step("a task becomes DONE and ROLLED_BACK", tasks::check_life_of_a_task(user)).await;
-    step("the pods of a tenant cannot reach Marea", tasks::check_isolation(user)).await;
-    step("each vote from Locust counts once", contests::check_locust(user)).await;
-    step("a phone votes without a token", contests::check_audience(user)).await;
-    step("a second run changes nothing", installer::check_second_run(user)).await;
+    step(
+        "unsuitable clusters and options are refused",
+        installer::check_refusals(user),
+    )
+    .await;
+    let advice = step(
+        "one command installs Marea",
+        installer::check_first_run(user),
+    )
+    .await;
+    step(
+        "namespaces can be deleted without the adapter",
+        installer::check_missing_adapter(user),
+    )
+    .await;
+    step(
+        "the printed commands run a computation",
+        tasks::check_printed_commands(user, &advice),
+    )
+    .await;
+    step(
+        "a task becomes DONE and ROLLED_BACK",
+        tasks::check_life_of_a_task(user),
+    )
+    .await;
+    step(
+        "the pods of a tenant cannot reach Marea",
+        tasks::check_isolation(user),
+    )
+    .await;
+    step(
+        "each vote from Locust counts once",
+        contests::check_locust(user),
+    )
+    .await;
+    step(
+        "a phone votes without a token",
+        contests::check_audience(user),
+    )
+    .await;
+    step(
+        "a second run changes nothing",
+        installer::check_second_run(user),
+    )
+    .await;
     if is_short {
         return;
     }
-    step("one command adds a team", teams::check_team_without_shares(user)).await;
+    step(
+        "one command adds a team",
+        teams::check_team_without_shares(user),
+    )
+    .await;
     step("another run repairs a store", installer::check_repair(user)).await;
-    step("a crashing program is never DONE", load::run_under_load(user, "busy", tasks::check_crashes(user))).await;
-    step("killed pods lose nothing", load::run_under_load(user, "kills", faults::kill_each_pod(user))).await;
+    step(
+        "a crashing program is never DONE",
+        load::run_under_load(user, "busy", tasks::check_crashes(user)),
+    )
+    .await;
+    step(
+        "killed pods lose nothing",
+        load::run_under_load(user, "kills", faults::kill_each_pod(user)),
+    )
+    .await;
 }
 
 async fn check_scaling(user: &User, programs: &std::path::Path) {
     user.cluster.load_marea(programs, installer::TAG);
     user.cluster.load_stand_ins("monitoring");
-    step("one command installs Marea", installer::check_first_run(user)).await;
-    step("the page /system shows one replica", system_page::check_replicas(user, 1)).await;
+    step(
+        "one command installs Marea",
+        installer::check_first_run(user),
+    )
+    .await;
+    step(
+        "the page /system shows one replica",
+        system_page::check_replicas(user, 1),
+    )
+    .await;
     step("a deep queue adds pods", contests::check_autoscaler(user)).await;
-    step("the page /system has the replicas of kubectl", system_page::check_replicas(user, 2)).await;
-    step("the page /system shows an outage and its queue", system_page::check_outage(user)).await;
+    step(
+        "the page /system has the replicas of kubectl",
+        system_page::check_replicas(user, 2),
+    )
+    .await;
+    step(
+        "the page /system shows an outage and its queue",
+        system_page::check_outage(user),
+    )
+    .await;
 }
 
 async fn open_shell(user: &User, programs: &std::path::Path) {
     user.cluster.load_marea(programs, installer::TAG);
     let install = workspace().join("k8s/install");
-    println!("Install Marea with `{} --tag {}`. The cluster ends with this shell.", install.display(), installer::TAG);
-    tokio::process::Command::from(user.cluster.command("bash")).status().await.expect("bash starts");
+    println!(
+        "Install Marea with `{} --tag {}`. The cluster ends with this shell.",
+        install.display(),
+        installer::TAG
+    );
+    tokio::process::Command::from(user.cluster.command("bash"))
+        .status()
+        .await
+        .expect("bash starts");
 }
 
 /// Runs a check, and prints its duration.

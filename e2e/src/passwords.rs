@@ -25,22 +25,40 @@ pub async fn check_passwords(user: &User, programs: &Path) {
     step("one command installs Marea", check_first_run(user)).await;
     let old = read_passwords(user).await;
     let changes = Box::pin(follow_guide(user, &old[0]));
-    step("the passwords change under load", run_under_load(user, "passwords", changes)).await;
+    step(
+        "the passwords change under load",
+        run_under_load(user, "passwords", changes),
+    )
+    .await;
 
     let decoded = "go-template={{range.items}}{{range.data}}{{.|base64decode}}{{end}}{{end}}";
     let secrets = user.kubectl(&format!("get secrets -o {decoded}")).await;
     for (place, password) in PASSWORDS.iter().zip(&old) {
-        assert!(!secrets.contains(password), "a Secret has the old password of {place:?}");
+        assert!(
+            !secrets.contains(password),
+            "a Secret has the old password of {place:?}"
+        );
     }
-    step("the restarted stores accept only the new password", check_logins(user, &old[0])).await;
-    step("k8s/install keeps the new passwords", check_next_installation(user)).await;
+    step(
+        "the restarted stores accept only the new password",
+        check_logins(user, &old[0]),
+    )
+    .await;
+    step(
+        "k8s/install keeps the new passwords",
+        check_next_installation(user),
+    )
+    .await;
 }
 
 pub async fn read_passwords(user: &User) -> Vec<String> {
     let mut passwords = vec![];
     for (secret, key) in PASSWORDS {
         let template = format!(r#"go-template={{{{index .data "{key}" | base64decode}}}}"#);
-        let mut command = user.command("kubectl", &format!("--namespace marea get secret {secret} -o"));
+        let mut command = user.command(
+            "kubectl",
+            &format!("--namespace marea get secret {secret} -o"),
+        );
         command.arg(template);
         passwords.push(run(command).await.expect_success());
     }
@@ -50,7 +68,9 @@ pub async fn read_passwords(user: &User) -> Vec<String> {
 async fn follow_guide(user: &User, old: &str) {
     step("a change stops halfway", interrupt_change(user)).await;
     for command in read_commands("passwords.md", "One cluster") {
-        let change = step(&command, async { user.run_in_repository(&command).await.expect_success() });
+        let change = step(&command, async {
+            user.run_in_repository(&command).await.expect_success()
+        });
         match command.rsplit(' ').next() {
             Some("task-servers") => run_during_computation(user, change).await,
             Some("internal-token") => run_during_internal_requests(user, change).await,
@@ -65,24 +85,41 @@ async fn follow_guide(user: &User, old: &str) {
 
 /// Lets a change fail after the stores have the new password. The guide's first command has to complete it.
 async fn interrupt_change(user: &User) {
-    let ran = user.run_in_repository("k8s/change-password stores --timeout 3").await;
+    let ran = user
+        .run_in_repository("k8s/change-password stores --timeout 3")
+        .await;
     assert_says(&ran.err, "Restarting the services");
     assert_says(&ran.err, "run k8s/change-password stores again");
-    assert_says(&user.run_in_repository("k8s/change-password s3").await.err, "first run k8s/change-password stores");
+    assert_says(
+        &user.run_in_repository("k8s/change-password s3").await.err,
+        "first run k8s/change-password stores",
+    );
 }
 
 async fn run_during_computation(user: &User, change: impl Future<Output = String>) {
-    let start = format!("marea run slow --range 1..{PIECES} --image busybox:1 --workers 1 --detach");
-    user.run_in_repository(&format!("cd && {start} -- sh -c 'sleep 1; echo $0' {{}}")).await.expect_success();
+    let start =
+        format!("marea run slow --range 1..{PIECES} --image busybox:1 --workers 1 --detach");
+    user.run_in_repository(&format!("cd && {start} -- sh -c 'sleep 1; echo $0' {{}}"))
+        .await
+        .expect_success();
     await_ok("a worker runs", async || {
-        let pods = user.kubectl("--namespace demo get pods --field-selector status.phase=Running").await;
+        let pods = user
+            .kubectl("--namespace demo get pods --field-selector status.phase=Running")
+            .await;
         pods.contains("worker").then_some(()).ok_or(pods)
     })
     .await;
     change.await;
     user.marea("wait slow --timeout 5m").await.expect_success();
     let expected: Vec<_> = (1..=PIECES).map(|number| number.to_string()).collect();
-    assert_eq!(user.marea("result slow").await.expect_success().lines().collect::<Vec<_>>(), expected);
+    assert_eq!(
+        user.marea("result slow")
+            .await
+            .expect_success()
+            .lines()
+            .collect::<Vec<_>>(),
+        expected
+    );
 }
 
 /// Reads a result again and again, which the services get from cluster-applier with the internal token.
@@ -107,11 +144,21 @@ pub async fn check_logins(user: &User, old: &str) {
         "mongodb-0 -- mongosh --quiet admin --username marea --password PASSWORD --eval 1",
     ] {
         let log_in = async |password: &str| {
-            run(user.command("kubectl", &format!("--namespace marea exec {}", login.replace("PASSWORD", password))))
-                .await
+            run(user.command(
+                "kubectl",
+                &format!(
+                    "--namespace marea exec {}",
+                    login.replace("PASSWORD", password)
+                ),
+            ))
+            .await
         };
         log_in(new).await.expect_success();
-        assert_ne!(log_in(old).await.code, Some(0), "the old password works: {login}");
+        assert_ne!(
+            log_in(old).await.code,
+            Some(0),
+            "the old password works: {login}"
+        );
     }
 }
 

@@ -20,8 +20,7 @@ const CONCURRENT_CRASHES: usize = 5;
 fn write_deployment(user: &User, name: &str, script: &str) {
     let labels = json!({"app": name});
     let resources = json!({"requests": {"cpu": "10m"}});
-    let container =
-        json!({"name": "app", "image": BUSYBOX_IMAGE, "command": ["sh", "-c", script], "resources": resources});
+    let container = json!({"name": "app", "image": BUSYBOX_IMAGE, "command": ["sh", "-c", script], "resources": resources});
     let pod = json!({"terminationGracePeriodSeconds": 1, "containers": [container]});
     let deployment = json!({"apiVersion": "apps/v1", "kind": "Deployment", "metadata": {"name": name},
         "spec": {"selector": {"matchLabels": labels}, "template": {"metadata": {"labels": labels}, "spec": pod}}});
@@ -31,14 +30,21 @@ fn write_deployment(user: &User, name: &str, script: &str) {
 /// Runs the commands that an installer has printed, without any other setting. Returns their output, and the process
 /// that forwards the port.
 pub async fn run_printed_commands(user: &User, advice: &str) -> (String, Process) {
-    let commands: Vec<&str> = advice.lines().filter_map(|line| line.strip_prefix("  ")).collect();
+    let commands: Vec<&str> = advice
+        .lines()
+        .filter_map(|line| line.strip_prefix("  "))
+        .collect();
     let (forward, others) = commands.split_first().expect("it prints commands");
     let shell = |script: &str| {
         let mut command = user.cluster.command("bash");
         command.args(["-ec", script]);
         command
     };
-    let forwarder = Process::start("port-forward", shell(forward), &user.cluster.home().join("forward.log"));
+    let forwarder = Process::start(
+        "port-forward",
+        shell(forward),
+        &user.cluster.home().join("forward.log"),
+    );
     let probe = || user.http.get("http://127.0.0.1:8080/livez").send();
     forwarder.await_ready(PATIENCE, probe).await;
     let running = tokio::time::timeout(PATIENCE, run(shell(&others.join("\n"))));
@@ -49,7 +55,12 @@ pub async fn run_printed_commands(user: &User, advice: &str) -> (String, Process
 pub async fn check_printed_commands(user: &User, advice: &str) {
     let (output, _forwarder) = run_printed_commands(user, advice).await;
     assert_eq!(output, SQUARES);
-    let page = user.http.get("http://127.0.0.1:8080/login").send().await.expect("the page answers");
+    let page = user
+        .http
+        .get("http://127.0.0.1:8080/login")
+        .send()
+        .await
+        .expect("the page answers");
     assert_says(&page.text().await.expect("text"), "Marea");
     check_votes_for_grafana(user).await;
 }
@@ -57,29 +68,57 @@ pub async fn check_printed_commands(user: &User, advice: &str) {
 /// Runs the README's commands that fill Grafana's panels. The port is forwarded already, and Grafana has no image here.
 async fn check_votes_for_grafana(user: &User) {
     let readme = std::fs::read_to_string(workspace().join("README.md")).expect("the README");
-    let block = readme.split("```").find(|block| block.contains("pod/grafana-0")).expect("it waits for Grafana");
-    let commands: Vec<_> =
-        block.lines().skip(1).filter(|line| !line.ends_with('&') && !line.contains(" wait ")).collect();
-    let count = async || [count_ballots(user, "bands").await, count_ballots(user, "olympics").await];
+    let block = readme
+        .split("```")
+        .find(|block| block.contains("pod/grafana-0"))
+        .expect("it waits for Grafana");
+    let commands: Vec<_> = block
+        .lines()
+        .skip(1)
+        .filter(|line| !line.ends_with('&') && !line.contains(" wait "))
+        .collect();
+    let count = async || {
+        [
+            count_ballots(user, "bands").await,
+            count_ballots(user, "olympics").await,
+        ]
+    };
     let before = count().await;
     let mut shell = user.cluster.command("bash");
-    shell.args(["-ec", &commands.join("\n")]).current_dir(user.cluster.home());
+    shell
+        .args(["-ec", &commands.join("\n")])
+        .current_dir(user.cluster.home());
     run(shell).await.expect_success();
     assert_eq!(count().await, before.map(|counted| counted + 1_000));
 }
 
 pub async fn check_life_of_a_task(user: &User) {
     write_deployment(user, "shop", "echo open since $((3 * 3)); exec sleep 1000");
-    user.marea("apply -f shop.yaml --wait --timeout 5m").await.expect_success();
+    user.marea("apply -f shop.yaml --wait --timeout 5m")
+        .await
+        .expect_success();
     assert_eq!(read_state(user, "shop").await, "DONE");
-    assert_says(&user.marea("logs shop").await.expect_success(), "open since 9");
+    assert_says(
+        &user.marea("logs shop").await.expect_success(),
+        "open since 9",
+    );
     await_ok("the version board shows the task", async || {
         let board = user.marea("versions").await.expect_success();
         board.contains("shop").then_some(()).ok_or(board)
     })
     .await;
-    assert_says(&user.marea("delete shop --wait --timeout 5m").await.expect_success(), "ROLLED_BACK");
-    assert_eq!(user.kubectl("--namespace demo get deployment shop --ignore-not-found").await, "");
+    assert_says(
+        &user
+            .marea("delete shop --wait --timeout 5m")
+            .await
+            .expect_success(),
+        "ROLLED_BACK",
+    );
+    assert_eq!(
+        user.kubectl("--namespace demo get deployment shop --ignore-not-found")
+            .await,
+        ""
+    );
 }
 
 /// Shows that the policies are enforced: a pod in another namespace reaches `front`, and that of a tenant does not.
@@ -93,26 +132,45 @@ pub async fn check_isolation(user: &User) {
         ) & done; wait; echo end"
     );
     let probe = async |namespace: &str| {
-        let container = json!({"name": "probe", "image": BUSYBOX_IMAGE, "command": ["sh", "-c", script]});
-        user.cluster.create_objects([json!({"apiVersion": "v1", "kind": "Pod",
+        let container =
+            json!({"name": "probe", "image": BUSYBOX_IMAGE, "command": ["sh", "-c", script]});
+        user.cluster
+            .create_objects([json!({"apiVersion": "v1", "kind": "Pod",
             "metadata": {"name": "probe", "namespace": namespace},
             "spec": {"restartPolicy": "Never", "containers": [container]}})]);
         let succeeded = "--for jsonpath={.status.phase}=Succeeded --timeout 3m";
-        user.kubectl(&format!("--namespace {namespace} wait pod/probe {succeeded}")).await;
-        user.kubectl(&format!("--namespace {namespace} logs probe")).await
+        user.kubectl(&format!(
+            "--namespace {namespace} wait pod/probe {succeeded}"
+        ))
+        .await;
+        user.kubectl(&format!("--namespace {namespace} logs probe"))
+            .await
     };
     let (tenant, other) = tokio::join!(probe("demo"), probe("default"));
-    assert_eq!((tenant.as_str(), other.as_str()), ("end\n", "front:8080 is open\nend\n"));
+    assert_eq!(
+        (tenant.as_str(), other.as_str()),
+        ("end\n", "front:8080 is open\nend\n")
+    );
 }
 
 pub async fn check_crashes(user: &User) {
     let crash = async |number: usize| {
         let name = format!("crash-{number}");
         write_deployment(user, &name, "echo no settings; exit 7");
-        let ran = user.marea(&format!("apply -f {name}.yaml --wait --ready-deadline 40s")).await;
-        assert_eq!((ran.code, read_state(user, &name).await), (Some(1), json!("FAILED")), "{}{}", ran.out, ran.err);
+        let ran = user
+            .marea(&format!("apply -f {name}.yaml --wait --ready-deadline 40s"))
+            .await;
+        assert_eq!(
+            (ran.code, read_state(user, &name).await),
+            (Some(1), json!("FAILED")),
+            "{}{}",
+            ran.out,
+            ran.err
+        );
         assert_says(&ran.err, "with code 7");
-        user.marea(&format!("delete {name} --wait")).await.expect_success();
+        user.marea(&format!("delete {name} --wait"))
+            .await
+            .expect_success();
     };
     for first in (0..CRASHES).step_by(CONCURRENT_CRASHES) {
         join_all((first..first + CONCURRENT_CRASHES).map(crash)).await;

@@ -31,7 +31,11 @@ struct Person<'a> {
 
 impl<'a> Person<'a> {
     fn administrator(user: &'a User) -> Self {
-        Self { user, tenant: "admin", token: user.cluster.read_token("marea-admin") }
+        Self {
+            user,
+            tenant: "admin",
+            token: user.cluster.read_token("marea-admin"),
+        }
     }
 
     fn command(&self, words: &str) -> Command {
@@ -45,46 +49,118 @@ impl<'a> Person<'a> {
     }
 
     async fn ask_marea(&self, words: &str) -> Value {
-        let printed = self.marea(&format!("{words} --output json")).await.expect_success();
-        serde_json::from_str(&printed).unwrap_or_else(|error| panic!("marea {words}: {error}\n{printed}"))
+        let printed = self
+            .marea(&format!("{words} --output json"))
+            .await
+            .expect_success();
+        serde_json::from_str(&printed)
+            .unwrap_or_else(|error| panic!("marea {words}: {error}\n{printed}"))
     }
 
     /// Runs kubectl in the tenant's namespace.
     async fn kubectl(&self, words: &str) -> String {
-        self.user.kubectl(&format!("--namespace {} {words}", self.tenant)).await
+        self.user
+            .kubectl(&format!("--namespace {} {words}", self.tenant))
+            .await
     }
 }
 
 pub async fn check_teams(user: &User, programs: &Path) {
     user.cluster.load_marea(programs, TAG);
-    step("one command installs Marea and Kueue", install_with_kueue(user)).await;
-    let (alpha, beta) = step("one command adds a team, or changes it", adding::add_teams(user)).await;
-    step("the pods of an extra kind keep the limit and are measured", manifests::check_extra_kind(user)).await;
-    step("a run without options keeps shares and teams", check_second_run(user)).await;
+    step(
+        "one command installs Marea and Kueue",
+        install_with_kueue(user),
+    )
+    .await;
+    let (alpha, beta) = step(
+        "one command adds a team, or changes it",
+        adding::add_teams(user),
+    )
+    .await;
+    step(
+        "the pods of an extra kind keep the limit and are measured",
+        manifests::check_extra_kind(user),
+    )
+    .await;
+    step(
+        "a run without options keeps shares and teams",
+        check_second_run(user),
+    )
+    .await;
     let watch = PodWatch::start(user);
-    step("a short run gets past a full cluster", shares::check_short_run(&alpha, &beta)).await;
-    step("each team has its share", shares::check_weights(&alpha, &beta)).await;
-    step("priority orders only a team's own runs", shares::check_priority(&alpha, &beta)).await;
-    step("status and queue say what waits", shares::check_queue(&alpha, &beta)).await;
-    step("pods from manifests wait for Kueue", manifests::check_admission(&alpha, &beta)).await;
-    step("users cannot set the labels of Kueue", manifests::check_own_labels(&alpha)).await;
-    step("a team gets the whole cluster back", shares::end_competition(&alpha, &beta)).await;
+    step(
+        "a short run gets past a full cluster",
+        shares::check_short_run(&alpha, &beta),
+    )
+    .await;
+    step(
+        "each team has its share",
+        shares::check_weights(&alpha, &beta),
+    )
+    .await;
+    step(
+        "priority orders only a team's own runs",
+        shares::check_priority(&alpha, &beta),
+    )
+    .await;
+    step(
+        "status and queue say what waits",
+        shares::check_queue(&alpha, &beta),
+    )
+    .await;
+    step(
+        "pods from manifests wait for Kueue",
+        manifests::check_admission(&alpha, &beta),
+    )
+    .await;
+    step(
+        "users cannot set the labels of Kueue",
+        manifests::check_own_labels(&alpha),
+    )
+    .await;
+    step(
+        "a team gets the whole cluster back",
+        shares::end_competition(&alpha, &beta),
+    )
+    .await;
     step("the services are killed", usage::kill_services(&alpha)).await;
-    step("the preempted run is exact", shares::check_long_result(&alpha)).await;
-    step("usage matches the times of the pods", usage::check_usage(&watch, [&alpha, &beta])).await;
-    step("a server comes before its team's workers", manifests::check_server_first(&alpha)).await;
+    step(
+        "the preempted run is exact",
+        shares::check_long_result(&alpha),
+    )
+    .await;
+    step(
+        "usage matches the times of the pods",
+        usage::check_usage(&watch, [&alpha, &beta]),
+    )
+    .await;
+    step(
+        "a server comes before its team's workers",
+        manifests::check_server_first(&alpha),
+    )
+    .await;
 }
 
 async fn install_with_kueue(user: &User) {
     let release = fs::read_to_string(workspace().join("k8s/fair-share/release/kustomization.yaml"));
     let release = release.expect("it is in the repository");
-    let version = release.split('/').find(|part| part.starts_with("v0.")).expect("its URL has the version");
+    let version = release
+        .split('/')
+        .find(|part| part.starts_with("v0."))
+        .expect("its URL has the version");
     let folder = cache_folder().join(format!("kueue-{version}"));
     let manifests = folder.join("manifests.yaml");
-    assert!(manifests.exists(), "{} is missing; run libs/testing/testkit/servers/kueue.sh", manifests.display());
-    user.cluster.node.load_program(&format!("localhost/kueue:{version}"), &folder.join("kueue"));
+    assert!(
+        manifests.exists(),
+        "{} is missing; run libs/testing/testkit/servers/kueue.sh",
+        manifests.display()
+    );
+    user.cluster
+        .node
+        .load_program(&format!("localhost/kueue:{version}"), &folder.join("kueue"));
 
-    let options = format!("--tag {TAG} --timeout 400 --fair-share --capacity cpu={CAPACITY}00m --kueue");
+    let options =
+        format!("--tag {TAG} --timeout 400 --fair-share --capacity cpu={CAPACITY}00m --kueue");
     let mut install = user.script("k8s/install", &options);
     install.arg(manifests);
     let ran = run(install).await;
@@ -96,13 +172,19 @@ async fn install_with_kueue(user: &User) {
 
 async fn check_second_run(user: &User) {
     await_ok("the pods that k8s/team has replaced are gone", async || {
-        let pods = user.kubectl("get pods -o jsonpath={.items[?(@.metadata.deletionTimestamp)].metadata.name}").await;
+        let pods = user
+            .kubectl("get pods -o jsonpath={.items[?(@.metadata.deletionTimestamp)].metadata.name}")
+            .await;
         if pods.is_empty() { Ok(()) } else { Err(pods) }
     })
     .await;
     let read_state = async || {
-        let queues = user.kubectl("get clusterqueues -o jsonpath={.items[*].spec}").await;
-        let quotas = user.kubectl("get resourcequotas --all-namespaces -o jsonpath={.items[*].spec}").await;
+        let queues = user
+            .kubectl("get clusterqueues -o jsonpath={.items[*].spec}")
+            .await;
+        let quotas = user
+            .kubectl("get resourcequotas --all-namespaces -o jsonpath={.items[*].spec}")
+            .await;
         (queues, quotas, list_pod_ids(user).await)
     };
     let before = read_state().await;

@@ -43,16 +43,28 @@ impl Ran {
 
     /// Returns the standard output, or all output of a program that has failed.
     pub fn into_result(self) -> Result<String, String> {
-        if self.code == Some(0) { Ok(self.out) } else { Err(self.out + &self.err) }
+        if self.code == Some(0) {
+            Ok(self.out)
+        } else {
+            Err(self.out + &self.err)
+        }
     }
 }
 
 /// Runs a program to its end.
 pub async fn run(command: Command) -> Ran {
     let mut command = tokio::process::Command::from(command);
-    let output = command.kill_on_drop(true).output().await.unwrap_or_else(|e| panic!("cannot start {command:?}: {e}"));
+    let output = command
+        .kill_on_drop(true)
+        .output()
+        .await
+        .unwrap_or_else(|e| panic!("cannot start {command:?}: {e}"));
     let text = |bytes| String::from_utf8_lossy(bytes).into_owned();
-    Ran { code: output.status.code(), out: text(&output.stdout), err: text(&output.stderr) }
+    Ran {
+        code: output.status.code(),
+        out: text(&output.stdout),
+        err: text(&output.stderr),
+    }
 }
 
 /// Repeats a probe until it succeeds.
@@ -64,7 +76,9 @@ pub async fn await_ok<T>(condition: &str, probe: impl AsyncFn() -> Result<T, Str
         }
         result
     };
-    until(condition, PATIENCE, slow_probe).await.unwrap_or_else(|why| panic!("{why}"))
+    until(condition, PATIENCE, slow_probe)
+        .await
+        .unwrap_or_else(|why| panic!("{why}"))
 }
 
 #[track_caller]
@@ -74,11 +88,20 @@ pub fn assert_says(text: &str, part: &str) {
 
 /// Returns the lines of the shell blocks in a section of a page in `docs/operation`.
 pub fn read_commands(page: &str, heading: &str) -> Vec<String> {
-    let text = std::fs::read_to_string(workspace().join("docs/operation").join(page)).expect("the guide exists");
-    let section = text.split("\n## ").find(|section| section.starts_with(heading)).expect("it has the section");
-    let blocks = section.split("```").filter_map(|block| block.strip_prefix("sh\n"));
+    let text = std::fs::read_to_string(workspace().join("docs/operation").join(page))
+        .expect("the guide exists");
+    let section = text
+        .split("\n## ")
+        .find(|section| section.starts_with(heading))
+        .expect("it has the section");
+    let blocks = section
+        .split("```")
+        .filter_map(|block| block.strip_prefix("sh\n"));
     let commands: Vec<_> = blocks.flat_map(str::lines).map(str::to_owned).collect();
-    assert!(!commands.is_empty(), "{page} has no commands under {heading}");
+    assert!(
+        !commands.is_empty(),
+        "{page} has no commands under {heading}"
+    );
     commands
 }
 
@@ -94,12 +117,19 @@ impl User {
 
     /// Uses a token from now on.
     pub fn log_in(&self, token: String) {
-        self.login.set(Login { url: self.cluster.find_front(), token }).expect("only one login per cluster");
+        self.login
+            .set(Login {
+                url: self.cluster.find_front(),
+                token,
+            })
+            .expect("only one login per cluster");
     }
 
     /// Uses another build of `marea` from now on.
     pub fn use_command_line(&self, program: PathBuf) {
-        self.command_line.set(program).expect("only one other build per cluster");
+        self.command_line
+            .set(program)
+            .expect("only one other build per cluster");
     }
 
     pub fn login(&self) -> &Login {
@@ -107,7 +137,8 @@ impl User {
     }
 
     pub fn write(&self, name: &str, content: &str) {
-        std::fs::write(self.cluster.home().join(name), content).expect("a folder of our own is writable");
+        std::fs::write(self.cluster.home().join(name), content)
+            .expect("a folder of our own is writable");
     }
 
     /// Returns a command with arguments that spaces separate.
@@ -118,7 +149,9 @@ impl User {
         };
         command.args(words.split_whitespace());
         if let Some(login) = self.login.get() {
-            command.env("MAREA_SERVER", &login.url).env("MAREA_TOKEN", &login.token);
+            command
+                .env("MAREA_SERVER", &login.url)
+                .env("MAREA_TOKEN", &login.token);
         }
         command
     }
@@ -147,13 +180,19 @@ impl User {
 
     /// Runs kubectl, by default in the namespace of Marea.
     pub async fn kubectl(&self, words: &str) -> String {
-        run(self.command("kubectl", &format!("--namespace marea {words}"))).await.expect_success()
+        run(self.command("kubectl", &format!("--namespace marea {words}")))
+            .await
+            .expect_success()
     }
 
     /// Returns the names of the pods of a workload of Marea.
     pub async fn list_pods(&self, workload: &str) -> Vec<String> {
         let names = "jsonpath={.items[*].metadata.name}";
-        let listed = self.kubectl(&format!("get pods --selector app.kubernetes.io/name={workload} -o {names}")).await;
+        let listed = self
+            .kubectl(&format!(
+                "get pods --selector app.kubernetes.io/name={workload} -o {names}"
+            ))
+            .await;
         listed.split_whitespace().map(str::to_owned).collect()
     }
 }

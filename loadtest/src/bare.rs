@@ -17,12 +17,16 @@ use messaging::{Bus, Message, Route, topology::YAML_MANAGER};
 /// Returns durable inserts per second into the embedded database by this many writers, without HTTP or queues.
 pub async fn inserts(folder: &Path, body: &[u8], writers: usize, time: Duration) -> Result<f64> {
     let database = Database::open(folder)?;
-    database.create_tables("CREATE TABLE IF NOT EXISTS bare (body BLOB NOT NULL) STRICT").await?;
+    database
+        .create_tables("CREATE TABLE IF NOT EXISTS bare (body BLOB NOT NULL) STRICT")
+        .await?;
     let insert = || {
         let database = database.clone();
         let body = body.to_vec();
         async move {
-            let insert = move |t: &rusqlite::Transaction<'_>| t.execute("INSERT INTO bare VALUES (?1)", [body]);
+            let insert = move |t: &rusqlite::Transaction<'_>| {
+                t.execute("INSERT INTO bare VALUES (?1)", [body])
+            };
             database.write(insert).await.map(drop).context("insert")
         }
     };
@@ -43,7 +47,9 @@ pub async fn records_and_messages<B: Blobs, M: Bus>(
         blobs.create(&key, Bytes::copy_from_slice(body)).await?;
         let now = jiff::Timestamp::now();
         let message = Message::event("bare", key.clone(), key, now, &"");
-        bus.publish(&Route::Queue(&YAML_MANAGER), message).await.context("publish")
+        bus.publish(&Route::Queue(&YAML_MANAGER), message)
+            .await
+            .context("publish")
     };
     rate(writers, time, one).await
 }
@@ -62,6 +68,10 @@ where
         }
         anyhow::Ok(done)
     };
-    let counts: Vec<u64> = stream::iter(0..workers).map(|_| worker()).buffer_unordered(workers).try_collect().await?;
+    let counts: Vec<u64> = stream::iter(0..workers)
+        .map(|_| worker())
+        .buffer_unordered(workers)
+        .try_collect()
+        .await?;
     Ok(counts.iter().sum::<u64>() as f64 / began.elapsed().as_secs_f64())
 }

@@ -29,7 +29,12 @@ pub async fn measure(seconds: u32) -> Result<Vec<Row>> {
     let ballots = ballots(BALLOTS_PER_REQUEST);
     write(&list, &ballots)?;
     let before = Cores::now(pid);
-    let run = wrk::Run { script: "lines.lua", input: ("BALLOTS", &list), connections: CONNECTIONS, seconds };
+    let run = wrk::Run {
+        script: "lines.lua",
+        input: ("BALLOTS", &list),
+        connections: CONNECTIONS,
+        seconds,
+    };
     let load = wrk::run(&ingest.url, &run).await?;
     let accepted = (load.requests - load.failed.min(load.requests)) * BALLOTS_PER_REQUEST as u64;
     let cores = Cores::now(pid).per_thousand(before, accepted);
@@ -42,7 +47,12 @@ pub async fn measure(seconds: u32) -> Result<Vec<Row>> {
     let before = Cores::now(pid);
     let streamed = run_streams(&ingest.url, &ballots, seconds).await?;
     let cores = Cores::now(pid).per_thousand(before, streamed.accepted);
-    let grpc = result_row("gRPC stream, 1,000 votes a message", streamed.rate, &cores, streamed.p99);
+    let grpc = result_row(
+        "gRPC stream, 1,000 votes a message",
+        streamed.rate,
+        &cores,
+        streamed.p99,
+    );
     let memory = memory("ingest under NDJSON and streams".into(), pid)?;
     Ok(vec![lines, grpc, memory])
 }
@@ -72,9 +82,16 @@ async fn run_streams(url: &str, ballots: &[String], seconds: u32) -> Result<Stre
     let streams = (0..CONNECTIONS / 4).map(|_| run_stream(url, &message, began + time));
     let all_replies = try_join_all(streams).await?;
     let accepted: u64 = all_replies.iter().map(|replies| replies.accepted).sum();
-    let mut millis: Vec<f64> = all_replies.into_iter().flat_map(|replies| replies.millis).collect();
+    let mut millis: Vec<f64> = all_replies
+        .into_iter()
+        .flat_map(|replies| replies.millis)
+        .collect();
     let p99 = crate::report::percentile(&mut millis, 99.0);
-    Ok(StreamResult { rate: accepted as f64 / began.elapsed().as_secs_f64(), accepted, p99 })
+    Ok(StreamResult {
+        rate: accepted as f64 / began.elapsed().as_secs_f64(),
+        accepted,
+        p99,
+    })
 }
 
 /// Replies on one stream.
@@ -90,12 +107,19 @@ async fn run_stream(url: &str, message: &CastRequest, until: Instant) -> Result<
     let message = message.clone();
     let messages = stream::repeat_with(move || message.clone());
     let messages = messages.take_while(move |_| futures::future::ready(Instant::now() < until));
-    let mut replies = IngestClient::new(channel).cast_stream(messages).await?.into_inner();
+    let mut replies = IngestClient::new(channel)
+        .cast_stream(messages)
+        .await?
+        .into_inner();
     let mut accepted = 0;
     let mut millis = vec![];
     let mut last = Instant::now();
     while let Some(reply) = replies.message().await? {
-        ensure!(reply.rejections == 0, "{} ballots were rejected", reply.rejections);
+        ensure!(
+            reply.rejections == 0,
+            "{} ballots were rejected",
+            reply.rejections
+        );
         accepted += u64::from(reply.accepted);
         millis.push(last.elapsed().as_secs_f64() * 1e3);
         last = Instant::now();
@@ -105,7 +129,11 @@ async fn run_stream(url: &str, message: &CastRequest, until: Instant) -> Result<
 
 fn message(ballots: &[String]) -> Result<CastRequest> {
     let definition = contests::samples::bands();
-    let fields: Vec<String> = definition.fields.iter().map(|field| field.name.clone()).collect();
+    let fields: Vec<String> = definition
+        .fields
+        .iter()
+        .map(|field| field.name.clone())
+        .collect();
     let ballot = |json: &String| {
         let object: serde_json::Value = serde_json::from_str(json)?;
         let value = |field: &String| Value {
@@ -114,8 +142,16 @@ fn message(ballots: &[String]) -> Result<CastRequest> {
                 other => other.as_i64().map(value::Value::Integer),
             },
         };
-        anyhow::Ok(Ballot { values: fields.iter().map(value).collect(), ..Ballot::default() })
+        anyhow::Ok(Ballot {
+            values: fields.iter().map(value).collect(),
+            ..Ballot::default()
+        })
     };
     let ballots = ballots.iter().map(ballot).collect::<Result<_>>()?;
-    Ok(CastRequest { contest: definition.name, fields, voter: String::new(), ballots })
+    Ok(CastRequest {
+        contest: definition.name,
+        fields,
+        voter: String::new(),
+        ballots,
+    })
 }

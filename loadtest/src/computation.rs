@@ -41,14 +41,27 @@ const BY_HAND: &str = "by-hand";
 /// Measures one run of each kind. More would take longer than four minutes.
 pub async fn measure() -> Result<Vec<Row>> {
     let s3 = S3::start_with_iam().await.context("no S3")?;
-    let options = KubernetesOptions { ends_pods: false, ..KubernetesOptions::default() };
+    let options = KubernetesOptions {
+        ends_pods: false,
+        ..KubernetesOptions::default()
+    };
     let installation = TaskInstallation::start_with(&Build::current()?, options, Some(&s3)).await?;
-    let pods = PodRunner::start(&installation.kubernetes, "default", &[(IMAGE, binary("swj")?)]).await;
+    let pods = PodRunner::start(
+        &installation.kubernetes,
+        "default",
+        &[(IMAGE, binary("swj")?)],
+    )
+    .await;
     let ours = run_task(&installation).await?;
-    let variables = pods.variables(&format!("{TASK}-worker")).context("the task has no worker")?;
+    let variables = pods
+        .variables(&format!("{TASK}-worker"))
+        .context("the task has no worker")?;
     pods.stop().await;
     let bare = run_by_hand(&installation.rabbit, variables).await?;
-    let folder = s3.data().join(TASK_BUCKET).join(format!("marea-{}", installation.client.get_status(TASK).await?.id));
+    let folder = s3.data().join(TASK_BUCKET).join(format!(
+        "marea-{}",
+        installation.client.get_status(TASK).await?.id
+    ));
     let [picture, same_picture] =
         [folder.clone(), folder.join(BY_HAND)].map(|folder| fs::read(folder.join("result.png")));
     ensure!(picture? == same_picture?, "the results differ");
@@ -65,17 +78,32 @@ pub async fn measure() -> Result<Vec<Row>> {
 /// Runs the computation as a task, and returns the seconds until it is DONE. Its workers continue to run.
 async fn run_task(installation: &TaskInstallation) -> Result<f64> {
     let mut command = tokio::process::Command::new(binary("marea")?);
-    command.args(["run", TASK, "--image", IMAGE, "--split=split", "--work=work", "--join=join"]);
+    command.args([
+        "run",
+        TASK,
+        "--image",
+        IMAGE,
+        "--split=split",
+        "--work=work",
+        "--join=join",
+    ]);
     command.args([
         format!("--workers={WORKERS}"),
         format!("--set=CHUNKS={CHUNKS}"),
         format!("--set=SAMPLES={SAMPLES}"),
     ]);
-    command.args(["--wait", "--timeout=15m"]).env("MAREA_SERVER", &installation.gateway.url).kill_on_drop(true);
+    command
+        .args(["--wait", "--timeout=15m"])
+        .env("MAREA_SERVER", &installation.gateway.url)
+        .kill_on_drop(true);
     let before = CpuTime::now();
     let began = Instant::now();
     let output = command.output().await?;
-    ensure!(output.status.success(), "marea run: {}", String::from_utf8_lossy(&output.stderr));
+    ensure!(
+        output.status.success(),
+        "marea run: {}",
+        String::from_utf8_lossy(&output.stderr)
+    );
     let seconds = print_run("marea run", began, &before);
     // Shows when each object was ready.
     eprint!("{}", String::from_utf8_lossy(&output.stdout));
@@ -88,7 +116,9 @@ async fn run_by_hand(rabbit: &RabbitMq, mut variables: BTreeMap<String, String>)
     let logs = tempfile::tempdir()?;
     let program = binary("swj")?;
     variables.insert("AMQP_URL".to_owned(), rabbit.create_vhost(BY_HAND).await);
-    let folder = variables.get_mut("STORAGE_URL").context("the task has no folder")?;
+    let folder = variables
+        .get_mut("STORAGE_URL")
+        .context("the task has no folder")?;
     *folder = format!("{folder}/{BY_HAND}");
     let start = |role: &str, name: &str| {
         let mut command = Command::new(&program);
@@ -97,11 +127,17 @@ async fn run_by_hand(rabbit: &RabbitMq, mut variables: BTreeMap<String, String>)
     };
     let before = CpuTime::now();
     let began = Instant::now();
-    let _workers: Vec<Process> = (0..WORKERS).map(|number| start("work", &format!("worker-{number}"))).collect();
+    let _workers: Vec<Process> = (0..WORKERS)
+        .map(|number| start("work", &format!("worker-{number}")))
+        .collect();
     for role in ["split", "join"] {
         let process = start(role, role);
         let end = process.await_end(TIMEOUT).await;
-        ensure!(end == Ok(Some(0)), "{role} ended with {end:?}\n{}", process.tail());
+        ensure!(
+            end == Ok(Some(0)),
+            "{role} ended with {end:?}\n{}",
+            process.tail()
+        );
     }
     Ok(print_run("by hand", began, &before))
 }
@@ -109,6 +145,9 @@ async fn run_by_hand(rabbit: &RabbitMq, mut variables: BTreeMap<String, String>)
 /// Prints the duration of a run and its CPU time per chunk, without processes that have ended. Returns the seconds.
 fn print_run(name: &str, began: Instant, before: &CpuTime) -> f64 {
     let seconds = began.elapsed().as_secs_f64();
-    eprintln!("computation, {name}: {seconds:.1} s, {}", CpuTime::now().since(before).per(CHUNKS as f64));
+    eprintln!(
+        "computation, {name}: {seconds:.1} s, {}",
+        CpuTime::now().since(before).per(CHUNKS as f64)
+    );
     seconds
 }

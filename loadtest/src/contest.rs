@@ -26,13 +26,16 @@ pub fn ballots(count: usize) -> Vec<String> {
 
 fn lines(definition: &Definition, count: usize) -> Vec<String> {
     let made = Generator::new(definition, 1, 0).take(count);
-    made.map(|line| String::from_utf8(line.to_json()).expect("JSON is UTF-8")).collect()
+    made.map(|line| String::from_utf8(line.to_json()).expect("JSON is UTF-8"))
+        .collect()
 }
 
 /// Writes ballots to a file, one per line.
 pub fn write(path: &Path, ballots: &[String]) -> Result<()> {
     let mut text = String::new();
-    ballots.iter().try_for_each(|ballot| writeln!(text, "{ballot}"))?;
+    ballots
+        .iter()
+        .try_for_each(|ballot| writeln!(text, "{ballot}"))?;
     Ok(std::fs::write(path, text)?)
 }
 
@@ -52,18 +55,30 @@ impl Servers {
         let folder = tempfile::tempdir()?;
         let rabbit = RabbitMq::start(nodes).await.context("no RabbitMQ")?;
         let redis = RedisCluster::start().await.context("no Redis")?;
-        Ok(Self { rabbit, redis, folder })
+        Ok(Self {
+            rabbit,
+            redis,
+            folder,
+        })
     }
 
     /// Returns the settings that name the servers.
     pub fn variables(&self) -> Vec<(&'static str, String)> {
-        let urls: Vec<String> = (0..self.rabbit.nodes()).map(|node| self.rabbit.url(node)).collect();
+        let urls: Vec<String> = (0..self.rabbit.nodes())
+            .map(|node| self.rabbit.url(node))
+            .collect();
         vec![
             ("MAREA_AMQP", urls.join(",")),
             ("MAREA_REDIS", self.redis.url()),
-            ("MAREA_BLOBS", format!("file://{}", self.folder.path().join("records").display())),
+            (
+                "MAREA_BLOBS",
+                format!("file://{}", self.folder.path().join("records").display()),
+            ),
             ("MAREA_ACCESS", "local".to_owned()),
-            ("MAREA_INTERNAL_TOKEN", "0123456789abcdef0123456789abcdef".to_owned()),
+            (
+                "MAREA_INTERNAL_TOKEN",
+                "0123456789abcdef0123456789abcdef".to_owned(),
+            ),
         ]
     }
 
@@ -81,7 +96,13 @@ impl Servers {
 
     /// Returns the settings with which ingest has the sample contests.
     pub fn list_sample_variables() -> [(&'static str, String); 2] {
-        [("MAREA_SAMPLES", "true".to_owned()), ("MAREA_DRAW_KEY", "0123456789abcdef0123456789abcdef".to_owned())]
+        [
+            ("MAREA_SAMPLES", "true".to_owned()),
+            (
+                "MAREA_DRAW_KEY",
+                "0123456789abcdef0123456789abcdef".to_owned(),
+            ),
+        ]
     }
 }
 
@@ -95,20 +116,30 @@ pub struct Cores {
 impl Cores {
     /// Returns the time used so far. `pid` is that of the service.
     pub fn now(pid: u32) -> Self {
-        Self { service: cpu::seconds(pid), broker: CpuTime::now().of("beam.smp") }
+        Self {
+            service: cpu::seconds(pid),
+            broker: CpuTime::now().of("beam.smp"),
+        }
     }
 
     /// Returns the CPU milliseconds per thousand ballots since then, for the service and the broker.
     pub fn per_thousand(self, since: Self, count: u64) -> String {
         let each = |seconds: f64| seconds * 1e6 / count.max(1) as f64;
-        format!("CPU {:.1} + {:.1} ms", each(self.service - since.service), each(self.broker - since.broker))
+        format!(
+            "CPU {:.1} + {:.1} ms",
+            each(self.service - since.service),
+            each(self.broker - since.broker)
+        )
     }
 }
 
 /// Returns the maximum resident memory of a process, in megabytes.
 pub fn read_peak_memory(pid: u32) -> Result<f64> {
     let status = std::fs::read_to_string(format!("/proc/{pid}/status"))?;
-    let line = status.lines().find_map(|l| l.strip_prefix("VmHWM:")).context("no VmHWM")?;
+    let line = status
+        .lines()
+        .find_map(|l| l.strip_prefix("VmHWM:"))
+        .context("no VmHWM")?;
     Ok(line.trim().trim_end_matches(" kB").parse::<f64>()? * 1.024e-3)
 }
 

@@ -48,7 +48,10 @@ pub async fn measure(seconds: u32, rounds: usize) -> Result<Vec<Row>> {
     let compared = Compared::measure(rounds, measure_round).await?;
     let costs = (0..RATES.len()).map(|index| describe_cost(&compared, index));
     let rates = (0..CLIENTS.len()).map(|index| describe_rate(&compared, index));
-    Ok(costs.chain(rates).chain(describe_peer(&compared, &peer_rates)).collect())
+    Ok(costs
+        .chain(rates)
+        .chain(describe_peer(&compared, &peer_rates))
+        .collect())
 }
 
 async fn measure_build(build: &Build, votes: &Votes, seconds: u32) -> Result<Round> {
@@ -56,11 +59,23 @@ async fn measure_build(build: &Build, votes: &Votes, seconds: u32) -> Result<Rou
     let servers = servers?;
     let mongo = mongo.context("no MongoDB")?;
     let ingest = servers.start_ingest_of(build).await?;
-    let variables = [servers.variables(), vec![("MAREA_MONGO", mongo.url("marea"))]].concat();
+    let variables = [
+        servers.variables(),
+        vec![("MAREA_MONGO", mongo.url("marea"))],
+    ]
+    .concat();
     let tally = start_program(build, "tally", &variables, servers.folder.path()).await?;
-    let counter = Counter::new(&ingest.url, format!("{}/contests/bands/standings", tally.url));
-    counter.measure_rates(votes, CLIENTS[1], WARM_UP_SECONDS).await?;
-    let mut round = Round { costs: vec![], rates: vec![] };
+    let counter = Counter::new(
+        &ingest.url,
+        format!("{}/contests/bands/standings", tally.url),
+    );
+    counter
+        .measure_rates(votes, CLIENTS[1], WARM_UP_SECONDS)
+        .await?;
+    let mut round = Round {
+        costs: vec![],
+        rates: vec![],
+    };
     for (rate, ..) in RATES {
         let cost = counter.measure_cost(votes, rate, seconds).await?;
         eprintln!("counted: {}, {rate}/s: {}", build.name, cost.describe());
@@ -68,7 +83,11 @@ async fn measure_build(build: &Build, votes: &Votes, seconds: u32) -> Result<Rou
     }
     for clients in CLIENTS {
         let rates = counter.measure_rates(votes, clients, seconds).await?;
-        eprintln!("counted: {}, {clients} clients: {}", build.name, rates.describe());
+        eprintln!(
+            "counted: {}, {clients} clients: {}",
+            build.name,
+            rates.describe()
+        );
         round.rates.push(rates);
     }
     Ok(round)
@@ -81,7 +100,9 @@ async fn measure_peer(votes: &Votes, seconds: u32) -> Result<Option<Rates>> {
     let mongo = mongo.context("no MongoDB")?;
     let amqp = servers.rabbit.url(0);
     let redis = servers.redis.urls().remove(0);
-    let Some(peer) = start_counting_peer(&amqp, &mongo.url("peer"), &redis, servers.folder.path()).await? else {
+    let Some(peer) =
+        start_counting_peer(&amqp, &mongo.url("peer"), &redis, servers.folder.path()).await?
+    else {
         return Ok(None);
     };
     let counter = Counter::new(&peer.url, format!("{}/standings", peer.url));
@@ -94,9 +115,12 @@ async fn measure_peer(votes: &Votes, seconds: u32) -> Result<Option<Rates>> {
 
 fn describe_cost(compared: &Compared<Round>, index: usize) -> Row {
     let (rate, max_ratio, goal) = RATES[index];
-    let [ours, baseline] = compared.find_medians(|round| round.costs[index].cpu.total()).map(|at| &at.costs[index]);
+    let [ours, baseline] = compared
+        .find_medians(|round| round.costs[index].cpu.total())
+        .map(|at| &at.costs[index]);
     let ratio = ours.cpu.total() / baseline.cpu.total();
-    let is_in_time = rate.total_cmp(&TIMED_RATE).is_ne() || (ours.answered_p99 <= 25.0 && ours.visible_p99 <= 300.0);
+    let is_in_time = rate.total_cmp(&TIMED_RATE).is_ne()
+        || (ours.answered_p99 <= 25.0 && ours.visible_p99 <= 300.0);
     Row {
         what: format!("CPU time per 1,000 single votes at {rate}/s, services and real servers"),
         ours: ours.describe(),
@@ -108,9 +132,14 @@ fn describe_cost(compared: &Compared<Round>, index: usize) -> Row {
 }
 
 fn describe_rate(compared: &Compared<Round>, index: usize) -> Row {
-    let [ours, baseline] = compared.find_medians(|round| round.rates[index].accepted).map(|round| &round.rates[index]);
+    let [ours, baseline] = compared
+        .find_medians(|round| round.rates[index].accepted)
+        .map(|round| &round.rates[index]);
     Row {
-        what: format!("single votes of {} client(s) that wait for each answer, real servers", CLIENTS[index]),
+        what: format!(
+            "single votes of {} client(s) that wait for each answer, real servers",
+            CLIENTS[index]
+        ),
         ours: ours.describe(),
         bare: format!("{BASELINE}: {}", baseline.describe()),
         ratio: format!("{:.2}", ours.accepted / baseline.accepted),
@@ -122,11 +151,19 @@ fn describe_rate(compared: &Compared<Round>, index: usize) -> Row {
 fn describe_peer(compared: &Compared<Round>, peer_rounds: &[Rates]) -> Option<Row> {
     let last = CLIENTS.len() - 1;
     let ours = &compared.find_medians(|round| round.rates[last].counted)[0].rates[last];
-    let peer = peer_rounds.iter().max_by(|one, other| one.counted.total_cmp(&other.counted))?;
+    let peer = peer_rounds
+        .iter()
+        .max_by(|one, other| one.counted.total_cmp(&other.counted))?;
     Some(Row {
-        what: format!("single votes counted, {} clients, real servers", CLIENTS[last]),
+        what: format!(
+            "single votes counted, {} clients, real servers",
+            CLIENTS[last]
+        ),
         ours: ours.describe(),
-        bare: format!("Go with a message, an insert and an increment per vote, best round: {}", peer.describe()),
+        bare: format!(
+            "Go with a message, an insert and an increment per vote, best round: {}",
+            peer.describe()
+        ),
         ratio: format!("{:.1}", ours.counted / peer.counted),
         goal: "≥ 5",
         met: ours.counted >= 5.0 * peer.counted,

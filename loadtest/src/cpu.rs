@@ -48,13 +48,16 @@ impl CpuTime {
 
     /// Returns the time used since then.
     pub fn since(mut self, earlier: &Self) -> Self {
-        self.0.iter_mut().for_each(|(program, seconds)| *seconds -= earlier.of(program));
+        self.0
+            .iter_mut()
+            .for_each(|(program, seconds)| *seconds -= earlier.of(program));
         self
     }
 
     /// Leaves out these programs.
     pub fn without(mut self, programs: &[&str]) -> Self {
-        self.0.retain(|program, _| !programs.contains(&program.as_str()));
+        self.0
+            .retain(|program, _| !programs.contains(&program.as_str()));
         self
     }
 
@@ -68,26 +71,39 @@ impl CpuTime {
 /// Shows the sum in milliseconds, and the share of each program.
 impl fmt::Display for CpuTime {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let mut shares: Vec<_> = self.0.iter().map(|(program, seconds)| (program, seconds * 1e3)).collect();
+        let mut shares: Vec<_> = self
+            .0
+            .iter()
+            .map(|(program, seconds)| (program, seconds * 1e3))
+            .collect();
         shares.sort_by(|(_, one), (_, other)| other.total_cmp(one));
         write!(out, "{:.1} ms of CPU time:", self.total() * 1e3)?;
         shares.retain(|(_, millis)| *millis >= 0.05);
-        shares.iter().try_for_each(|(program, millis)| write!(out, " {program} {millis:.1}"))
+        shares
+            .iter()
+            .try_for_each(|(program, millis)| write!(out, " {program} {millis:.1}"))
     }
 }
 
 /// Returns the ids of this process and its descendants.
 pub fn list_descendants() -> BTreeSet<u32> {
     let all = read_processes();
-    all.keys().copied().filter(|pid| is_descendant(*pid, &all)).collect()
+    all.keys()
+        .copied()
+        .filter(|pid| is_descendant(*pid, &all))
+        .collect()
 }
 
 /// Returns the highest resident memory of this process's descendants with these names, added up, in MiB.
 pub fn sum_peak_memory(programs: &[&str]) -> u64 {
     let all = read_processes();
-    let named =
-        all.iter().filter(|(pid, stat)| programs.contains(&stat.program.as_str()) && is_descendant(**pid, &all));
-    named.map(|(pid, _)| read_memory(*pid, "VmHWM:")).sum::<u64>() >> 20
+    let named = all.iter().filter(|(pid, stat)| {
+        programs.contains(&stat.program.as_str()) && is_descendant(**pid, &all)
+    });
+    named
+        .map(|(pid, _)| read_memory(*pid, "VmHWM:"))
+        .sum::<u64>()
+        >> 20
 }
 
 /// Returns the CPU seconds of a process, or 0 if it does not exist.
@@ -102,8 +118,13 @@ pub fn resident(pid: u32) -> u64 {
 
 fn read_memory(pid: u32, field: &str) -> u64 {
     let text = std::fs::read_to_string(format!("/proc/{pid}/status")).unwrap_or_default();
-    let kibibytes =
-        text.lines().find_map(|line| line.strip_prefix(field)?.trim().strip_suffix(" kB")?.parse::<u64>().ok());
+    let kibibytes = text.lines().find_map(|line| {
+        line.strip_prefix(field)?
+            .trim()
+            .strip_suffix(" kB")?
+            .parse::<u64>()
+            .ok()
+    });
     kibibytes.unwrap_or_default() << 10
 }
 
@@ -116,13 +137,19 @@ fn is_descendant(pid: u32, all: &HashMap<u32, ProcessStat>) -> bool {
 fn read_processes() -> HashMap<u32, ProcessStat> {
     let folders = std::fs::read_dir("/proc").into_iter().flatten().flatten();
     let pids = folders.filter_map(|e| e.file_name().to_str()?.parse().ok());
-    pids.filter_map(|pid: u32| Some((pid, stat(pid)?))).collect()
+    pids.filter_map(|pid: u32| Some((pid, stat(pid)?)))
+        .collect()
 }
 
 /// Returns the name of a program. In Marea's images, all have the same one, so it is taken from their Deployment.
 fn name_program(pid: u32, own_name: &str) -> String {
-    let pod = (own_name == "program").then(|| testkit::ContainerProcess::read_pod_name(pid)).flatten();
-    pod.as_deref().and_then(|pod| pod.rsplitn(3, '-').last()).unwrap_or(own_name).to_owned()
+    let pod = (own_name == "program")
+        .then(|| testkit::ContainerProcess::read_pod_name(pid))
+        .flatten();
+    pod.as_deref()
+        .and_then(|pod| pod.rsplitn(3, '-').last())
+        .unwrap_or(own_name)
+        .to_owned()
 }
 
 /// Returns `None` if the process has ended.

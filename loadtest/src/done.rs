@@ -47,8 +47,12 @@ pub async fn on_the_api_server() -> Result<Vec<Row>> {
     let installation = TaskInstallation::start().await?;
     let before = CpuTime::now();
     let mut ours = time_tasks(&installation.client).await?;
-    eprintln!("tasks of five objects, including their deletion: {}", CpuTime::now().since(&before).per(TASKS as f64));
-    let mut bare = cluster::five_applies(&installation.kubernetes.client().await, TASKS, WARM_UP).await?;
+    eprintln!(
+        "tasks of five objects, including their deletion: {}",
+        CpuTime::now().since(&before).per(TASKS as f64)
+    );
+    let mut bare =
+        cluster::five_applies(&installation.kubernetes.client().await, TASKS, WARM_UP).await?;
     let p50 = percentile(&mut ours, 50.0);
     let bare = percentile(&mut bare, 50.0);
     let passive = Row {
@@ -84,10 +88,20 @@ pub async fn on_the_api_server() -> Result<Vec<Row>> {
 async fn time_tasks(client: &Client) -> Result<Vec<f64>> {
     let mut millis = vec![];
     for number in 0..TASKS {
-        let objects =
-            |part| format!("apiVersion: v1\nkind: ConfigMap\nmetadata:\n  name: b{number}-{part}\ndata:\n  k: v\n");
+        let objects = |part| {
+            format!(
+                "apiVersion: v1\nkind: ConfigMap\nmetadata:\n  name: b{number}-{part}\ndata:\n  k: v\n"
+            )
+        };
         let content = (0..5).map(objects).collect::<Vec<_>>().join("---\n");
-        let taken = time_task(client, vec![SourceFile { name: "five.yaml".into(), content }]).await?;
+        let taken = time_task(
+            client,
+            vec![SourceFile {
+                name: "five.yaml".into(),
+                content,
+            }],
+        )
+        .await?;
         if number >= WARM_UP {
             millis.push(taken);
         }
@@ -98,7 +112,14 @@ async fn time_tasks(client: &Client) -> Result<Vec<f64>> {
 /// Returns the milliseconds from POST to DONE for a client that long-polls. Deletes the task afterwards.
 async fn time_task(client: &Client, files: Vec<SourceFile>) -> Result<f64> {
     let began = Instant::now();
-    let id = client.submit_task(&Upload { files, ..Upload::default() }).await?.id.to_string();
+    let id = client
+        .submit_task(&Upload {
+            files,
+            ..Upload::default()
+        })
+        .await?
+        .id
+        .to_string();
     wait_for_state(client, &id, State::Done).await?;
     let millis = began.elapsed().as_secs_f64() * 1e3;
     client.delete_task(&id).await?;
@@ -110,11 +131,17 @@ async fn wait_for_state(client: &Client, id: &str, wanted: State) -> Result<()> 
     let began = Instant::now();
     let mut version = 0;
     while began.elapsed() < TASK_TIMEOUT {
-        let status = client.wait_for_status(id, version, Duration::from_secs(10)).await?;
+        let status = client
+            .wait_for_status(id, version, Duration::from_secs(10))
+            .await?;
         if status.state == wanted {
             return Ok(());
         }
-        ensure!(!status.state.is_final() || wanted == State::RolledBack, "{id} ended as {}", status.state.as_str());
+        ensure!(
+            !status.state.is_final() || wanted == State::RolledBack,
+            "{id} ended as {}",
+            status.state.as_str()
+        );
         version = status.version;
     }
     anyhow::bail!("{id} did not become {} in time", wanted.as_str())
@@ -128,10 +155,17 @@ fn sample_files() -> Result<Vec<SourceFile>> {
     for entry in std::fs::read_dir(folder)? {
         let path = entry?.path();
         if path.extension().is_some_and(|e| e == "yaml") {
-            let name = path.file_name().context("a file has a name")?.to_string_lossy().into_owned();
+            let name = path
+                .file_name()
+                .context("a file has a name")?
+                .to_string_lossy()
+                .into_owned();
             let text = std::fs::read_to_string(&path)?;
             let lines = text.lines().filter(|line| !line.contains(" {marea.dev/"));
-            files.push(SourceFile { name, content: lines.collect::<Vec<_>>().join("\n") });
+            files.push(SourceFile {
+                name,
+                content: lines.collect::<Vec<_>>().join("\n"),
+            });
         }
     }
     Ok(files)

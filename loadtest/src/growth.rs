@@ -43,7 +43,11 @@ pub async fn measure(ended: usize, ballots: usize, tasks: usize) -> Result<Vec<R
 /// Adds `total` items, rounded up, and compares the server with a tenth of them and with all.
 async fn compare_sizes<D: GrowingData>(data: D, total: usize) -> Result<Vec<Row>> {
     let part = total.div_ceil(PARTS).next_multiple_of(D::STEP);
-    let mut growth = Growth { data, server: Server::start().await?, part };
+    let mut growth = Growth {
+        data,
+        server: Server::start().await?,
+        part,
+    };
     let rates = growth.add_part(1).await?;
     let small = growth.measure_server(rates).await?;
     for number in 2..PARTS {
@@ -51,12 +55,21 @@ async fn compare_sizes<D: GrowingData>(data: D, total: usize) -> Result<Vec<Row>
     }
     let rates = growth.add_part(PARTS).await?;
     let large = growth.measure_server(rates).await?;
-    Ok(small.iter().zip(&large).map(|(small, large)| result_row::<D>(part, small, large)).collect())
+    Ok(small
+        .iter()
+        .zip(&large)
+        .map(|(small, large)| result_row::<D>(part, small, large))
+        .collect())
 }
 
 fn result_row<D: GrowingData>(part: usize, small: &Figure, large: &Figure) -> Row {
     Row {
-        what: format!("`marea up` with {} {}: {}", PARTS * part, D::ITEMS, large.what),
+        what: format!(
+            "`marea up` with {} {}: {}",
+            PARTS * part,
+            D::ITEMS,
+            large.what
+        ),
         ours: large.text(),
         bare: format!("with {part}: {}", small.text()),
         ratio: format!("{:.2}", large.value / small.value),
@@ -76,10 +89,18 @@ struct Growth<D> {
 impl<D: GrowingData> Growth<D> {
     /// Adds a part, and returns the rates of its last items.
     async fn add_part(&mut self, number: usize) -> Result<Vec<Figure>> {
-        let measured = (self.part / 5).max(D::MIN_MEASURED).next_multiple_of(D::STEP).min(self.part);
+        let measured = (self.part / 5)
+            .max(D::MIN_MEASURED)
+            .next_multiple_of(D::STEP)
+            .min(self.part);
         self.add_items(self.part - measured).await?;
         let rates = self.add_items(measured).await?;
-        eprintln!("growth: {} {}: {}", number * self.part, D::ITEMS, describe_figures(&rates));
+        eprintln!(
+            "growth: {} {}: {}",
+            number * self.part,
+            D::ITEMS,
+            describe_figures(&rates)
+        );
         Ok(rates)
     }
 
@@ -103,7 +124,11 @@ impl<D: GrowingData> Growth<D> {
         Ok(vec![
             Figure::new("accepted", rate(accepting), "/s"),
             Figure::new(D::PROCESSED, rate(elapsed), "/s"),
-            Figure::new(format!("CPU per 1,000 {}", D::ITEMS), spent * 1e6 / count as f64, " ms"),
+            Figure::new(
+                format!("CPU per 1,000 {}", D::ITEMS),
+                spent * 1e6 / count as f64,
+                " ms",
+            ),
         ])
     }
 
@@ -114,16 +139,32 @@ impl<D: GrowingData> Growth<D> {
         for (what, addresses) in self.data.list_reads(&self.server.up.url) {
             let mut millis = time_reads(&addresses).await?;
             for p in [50.0, 99.0] {
-                figures.push(Figure::new(format!("{what}, p{p}"), percentile(&mut millis, p), " ms"));
+                figures.push(Figure::new(
+                    format!("{what}, p{p}"),
+                    percentile(&mut millis, p),
+                    " ms",
+                ));
             }
         }
-        figures.push(Figure::new("resident memory", self.server.up.memory()?, " MiB"));
+        figures.push(Figure::new(
+            "resident memory",
+            self.server.up.memory()?,
+            " MiB",
+        ));
         figures.push(Figure::new("orderly stop", self.server.stop().await?, " s"));
-        figures.push(Figure::new("data folder", self.server.measure_folder()?, " MiB"));
+        figures.push(Figure::new(
+            "data folder",
+            self.server.measure_folder()?,
+            " MiB",
+        ));
         let began = Instant::now();
         self.server.start_again().await?;
         self.data.wait_until_processed(&self.server.up.url).await?;
-        figures.push(Figure::new("start until it serves all data", began.elapsed().as_secs_f64(), " s"));
+        figures.push(Figure::new(
+            "start until it serves all data",
+            began.elapsed().as_secs_f64(),
+            " s",
+        ));
         // The table is printed only at the end, which may be hours later.
         eprintln!("growth: {}", describe_figures(&figures));
         Ok(figures)

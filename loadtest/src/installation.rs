@@ -26,7 +26,14 @@ const VOTES: usize = 10_000;
 /// Number of runs through each address. They alternate, so that a slow minute affects both.
 const RUNS: usize = 3;
 /// Programs that a vote passes.
-const VOTE_PROGRAMS: [&str; 6] = ["nginx", "ingest", "beam.smp", "tally", "mongod", "valkey-server"];
+const VOTE_PROGRAMS: [&str; 6] = [
+    "nginx",
+    "ingest",
+    "beam.smp",
+    "tally",
+    "mongod",
+    "valkey-server",
+];
 /// Time in which tally has to count the votes that still wait at the end of a run.
 const COUNT_TIMEOUT: Duration = Duration::from_mins(5);
 /// Interval at which the standings are read meanwhile.
@@ -51,21 +58,33 @@ struct Throughput {
 pub async fn measure(seconds: u32, rounds: usize) -> Result<Vec<Row>> {
     // Outside of the node's network, because it downloads packages.
     let built =
-        tokio::process::Command::new(workspace().join("libs/testing/testkit/servers/stand-ins.sh")).output().await?;
-    ensure!(built.status.success(), "no stand-in images: {}", String::from_utf8_lossy(&built.stderr));
+        tokio::process::Command::new(workspace().join("libs/testing/testkit/servers/stand-ins.sh"))
+            .output()
+            .await?;
+    ensure!(
+        built.status.success(),
+        "no stand-in images: {}",
+        String::from_utf8_lossy(&built.stderr)
+    );
     let measure_build = async |build: &Build| {
         let run = async || {
             let cluster = Box::pin(FullCluster::start()).await?;
             Some(Box::pin(install_and_measure(&cluster, build, seconds)).await)
         };
-        tokio::task::block_in_place(|| in_own_network(run)).context("this machine cannot start the node")?
+        tokio::task::block_in_place(|| in_own_network(run))
+            .context("this machine cannot start the node")?
     };
     let compared = Compared::measure(rounds, measure_build).await?;
     let [ours, baseline] = compared.find_medians(|installed| installed.through_front.rate);
     let compare = |service: &str, ours: &Throughput| Row {
-        what: format!("single votes through the Service `{service}` into MongoDB, {CONNECTIONS} connections"),
+        what: format!(
+            "single votes through the Service `{service}` into MongoDB, {CONNECTIONS} connections"
+        ),
         ours: ours.description.clone(),
-        bare: format!("{BASELINE} through `front`: {}", baseline.through_front.description),
+        bare: format!(
+            "{BASELINE} through `front`: {}",
+            baseline.through_front.description
+        ),
         ratio: format!("{:.2}", ours.rate / baseline.through_front.rate),
         goal: NO_GOAL,
         met: ours.rate >= 1.6 * baseline.through_front.rate,
@@ -78,21 +97,43 @@ pub async fn measure(seconds: u32, rounds: usize) -> Result<Vec<Row>> {
         goal: "≤ 1",
         met: ours.memory <= baseline.memory,
     };
-    Ok(vec![Row { goal: "≥ 1.6", ..compare("votes", &ours.direct) }, compare("front", &ours.through_front), memory])
+    Ok(vec![
+        Row {
+            goal: "≥ 1.6",
+            ..compare("votes", &ours.direct)
+        },
+        compare("front", &ours.through_front),
+        memory,
+    ])
 }
 
-async fn install_and_measure(cluster: &FullCluster, build: &Build, seconds: u32) -> Result<Installed> {
+async fn install_and_measure(
+    cluster: &FullCluster,
+    build: &Build,
+    seconds: u32,
+) -> Result<Installed> {
     cluster.load_marea(&collect_programs(build, cluster.home())?, "bench");
-    let installed = cluster.command(build.tree.join("k8s/install")).args(["--tag", "bench"]).output()?;
+    let installed = cluster
+        .command(build.tree.join("k8s/install"))
+        .args(["--tag", "bench"])
+        .output()?;
     // The installer ends with the current `marea doctor`, which objects to the baseline's version.
-    ensure!(installed.status.success() || build.name == BASELINE, "{}", String::from_utf8_lossy(&installed.stderr));
-    let direct = cluster.kubectl("--namespace marea get service votes -o jsonpath={.spec.clusterIP}");
+    ensure!(
+        installed.status.success() || build.name == BASELINE,
+        "{}",
+        String::from_utf8_lossy(&installed.stderr)
+    );
+    let direct =
+        cluster.kubectl("--namespace marea get service votes -o jsonpath={.spec.clusterIP}");
     let urls = [cluster.find_front(), format!("http://{direct}:8080")];
     let client = Client::new(&urls[0], Some(cluster.read_token("marea-demo")))?;
     let list = cluster.home().join("votes");
     write(&list, &ballots(VOTES))?;
-    let restarts =
-        || cluster.kubectl("--namespace marea get pods -o jsonpath={..restartCount}").replace(['0', ' '], "");
+    let restarts = || {
+        cluster
+            .kubectl("--namespace marea get pods -o jsonpath={..restartCount}")
+            .replace(['0', ' '], "")
+    };
     let restarts_before = restarts();
     let mut runs = [vec![], vec![]];
     for _ in 0..RUNS {
@@ -102,12 +143,19 @@ async fn install_and_measure(cluster: &FullCluster, build: &Build, seconds: u32)
             runs.push(run);
         }
     }
-    ensure!(restarts() == restarts_before, "a container restarted, perhaps at its limit of memory");
+    ensure!(
+        restarts() == restarts_before,
+        "a container restarted, perhaps at its limit of memory"
+    );
     let [through_front, direct] = runs.map(|mut runs| {
         runs.sort_by(|one, other| one.rate.total_cmp(&other.rate));
         runs.swap_remove(RUNS / 2)
     });
-    Ok(Installed { through_front, direct, memory: sum_peak_memory(&VOTE_PROGRAMS) })
+    Ok(Installed {
+        through_front,
+        direct,
+        memory: sum_peak_memory(&VOTE_PROGRAMS),
+    })
 }
 
 /// Returns a folder with the programs of all images. Those that are no services come from the current build.
@@ -115,7 +163,11 @@ fn collect_programs(build: &Build, parent: &Path) -> Result<PathBuf> {
     let folder = parent.join("programs");
     std::fs::create_dir(&folder)?;
     for name in std::fs::read_to_string(workspace().join("docker/programs"))?.lines() {
-        let program = if ["marea", "runner", "swj"].contains(&name) { binary(name) } else { build.find_program(name) };
+        let program = if ["marea", "runner", "swj"].contains(&name) {
+            binary(name)
+        } else {
+            build.find_program(name)
+        };
         std::os::unix::fs::symlink(program?, folder.join(name))?;
     }
     Ok(folder)
@@ -126,9 +178,19 @@ async fn vote(client: &Client, url: &str, list: &Path, seconds: u32) -> Result<T
     let before = await_counted(client, 0).await?;
     let cpu = CpuTime::now();
     let began = Instant::now();
-    let run = wrk::Run { script: "votes.lua", input: ("BALLOTS", list), connections: CONNECTIONS, seconds };
+    let run = wrk::Run {
+        script: "votes.lua",
+        input: ("BALLOTS", list),
+        connections: CONNECTIONS,
+        seconds,
+    };
     let load = wrk::run(url, &run).await?;
-    ensure!(load.failed == 0, "{} of {} votes failed", load.failed, load.requests);
+    ensure!(
+        load.failed == 0,
+        "{} of {} votes failed",
+        load.failed,
+        load.requests
+    );
     let wanted = before + load.requests;
     let probe = || async {
         tokio::time::sleep(COUNT_INTERVAL).await;
@@ -136,17 +198,23 @@ async fn vote(client: &Client, url: &str, list: &Path, seconds: u32) -> Result<T
         ensure!(counted >= wanted, "{counted} of {wanted} are counted");
         Ok(())
     };
-    until("the standings", COUNT_TIMEOUT, probe).await.map_err(|why| anyhow!(why))?;
+    until("the standings", COUNT_TIMEOUT, probe)
+        .await
+        .map_err(|why| anyhow!(why))?;
     let rate = load.requests as f64 / began.elapsed().as_secs_f64();
     let cpu = CpuTime::now().since(&cpu).per(load.requests as f64 / 1e3);
     // wrk does not wait for the last request of each connection.
     let counted = await_counted(client, wanted).await?;
-    ensure!(counted <= wanted + u64::from(CONNECTIONS), "{counted} are counted, but only {wanted} were accepted");
+    ensure!(
+        counted <= wanted + u64::from(CONNECTIONS),
+        "{counted} are counted, but only {wanted} were accepted"
+    );
     let accepted = load.rate();
     let p50 = load.p50 as f64 / 1e3;
     let p99 = load.p99 as f64 / 1e3;
-    let description =
-        format!("{rate:.0}/s counted, {accepted:.0}/s accepted, p50 {p50:.0} ms, p99 {p99:.0} ms; 1,000 votes: {cpu}");
+    let description = format!(
+        "{rate:.0}/s counted, {accepted:.0}/s accepted, p50 {p50:.0} ms, p99 {p99:.0} ms; 1,000 votes: {cpu}"
+    );
     Ok(Throughput { rate, description })
 }
 
@@ -155,8 +223,13 @@ async fn await_counted(client: &Client, minimum: u64) -> Result<u64> {
     let probe = || async {
         tokio::time::sleep(COUNT_INTERVAL).await;
         let audit = client.audit("bands").await?;
-        ensure!(audit.settled && audit.totals.counted >= minimum, "{audit:?}");
+        ensure!(
+            audit.settled && audit.totals.counted >= minimum,
+            "{audit:?}"
+        );
         Ok(audit.totals.counted)
     };
-    until("the audit", COUNT_TIMEOUT, probe).await.map_err(|why| anyhow!(why))
+    until("the audit", COUNT_TIMEOUT, probe)
+        .await
+        .map_err(|why| anyhow!(why))
 }

@@ -61,14 +61,28 @@ impl Stores {
 
     async fn start_counter(self) -> Result<Counter> {
         if matches!(self, Self::Embedded) {
-            return Ok(Counter { up: Up::start(&[]).await?, _servers: None });
+            return Ok(Counter {
+                up: Up::start(&[]).await?,
+                _servers: None,
+            });
         }
 
         let servers = Servers::start(1).await?;
         let mongo = Mongo::start().await.context("no MongoDB")?;
         let (amqp, redis) = (servers.rabbit.url(0), servers.redis.url());
-        let up = Up::start(&["--amqp", &amqp, "--redis", &redis, "--mongo", &mongo.url("marea")]).await?;
-        Ok(Counter { up, _servers: Some((servers, mongo)) })
+        let up = Up::start(&[
+            "--amqp",
+            &amqp,
+            "--redis",
+            &redis,
+            "--mongo",
+            &mongo.url("marea"),
+        ])
+        .await?;
+        Ok(Counter {
+            up,
+            _servers: Some((servers, mongo)),
+        })
     }
 }
 
@@ -89,7 +103,12 @@ pub async fn measure(rounds: usize) -> Result<Vec<Row>> {
 }
 
 /// Takes turns between the bridge and the two streams, and reports the medians.
-async fn compare_ways(kafka: &Kafka, stores: Stores, folder: &Path, rounds: usize) -> Result<Vec<Row>> {
+async fn compare_ways(
+    kafka: &Kafka,
+    stores: Stores,
+    folder: &Path,
+    rounds: usize,
+) -> Result<Vec<Row>> {
     let (mut runs, mut plain_rates, mut id_rates) = (vec![], vec![], vec![]);
     for round in 0..rounds {
         runs.push(count_topic(kafka, stores, &format!("{stores:?}-{round}"), folder).await?);
@@ -97,12 +116,21 @@ async fn compare_ways(kafka: &Kafka, stores: Stores, folder: &Path, rounds: usiz
         plain_rates.push(count_stream(stores, &folder.join(PLAIN_FILE)).await?);
     }
 
-    let median = |read: fn(&BridgeRun) -> f64| percentile(&mut runs.iter().map(read).collect::<Vec<_>>(), 50.0);
-    let (rate, bridge, broker) = (median(|run| run.rate), median(|run| run.seconds[0]), median(|run| run.seconds[1]));
+    let median = |read: fn(&BridgeRun) -> f64| {
+        percentile(&mut runs.iter().map(read).collect::<Vec<_>>(), 50.0)
+    };
+    let (rate, bridge, broker) = (
+        median(|run| run.rate),
+        median(|run| run.seconds[0]),
+        median(|run| run.seconds[1]),
+    );
     let compare = |peer: &str, rates: &mut [f64]| {
         let peer_rate = percentile(rates, 50.0);
         Row {
-            what: format!("{BALLOTS} records in Kafka → counted, {}", stores.describe()),
+            what: format!(
+                "{BALLOTS} records in Kafka → counted, {}",
+                stores.describe()
+            ),
             ours: format!("{rate:.0} ballots/s; CPU: bridge {bridge:.1} s, Kafka {broker:.1} s"),
             bare: format!("{peer}: {peer_rate:.0}/s"),
             ratio: format!("{:.2}", rate / peer_rate),
@@ -120,13 +148,19 @@ async fn compare_ways(kafka: &Kafka, stores: Stores, folder: &Path, rounds: usiz
         goal: "≤ 150 MB",
         met: megabytes <= MAX_MEGABYTES,
     };
-    Ok(vec![compare("NDJSON with ids", &mut id_rates), compare("NDJSON without ids", &mut plain_rates), memory])
+    Ok(vec![
+        compare("NDJSON with ids", &mut id_rates),
+        compare("NDJSON without ids", &mut plain_rates),
+        memory,
+    ])
 }
 
 /// Installs Kafka and builds the bridge, which no other scenario needs.
 fn prepare_programs() -> Result<()> {
     run(Command::new(workspace().join("libs/testing/testkit/servers/further.sh")).arg("kafka"))?;
-    run(Command::new("make").args(["--no-print-directory", "kafka-bridge", "ARGS=--release"]).current_dir(workspace()))
+    run(Command::new("make")
+        .args(["--no-print-directory", "kafka-bridge", "ARGS=--release"])
+        .current_dir(workspace()))
 }
 
 fn run(command: &mut Command) -> Result<()> {
@@ -138,18 +172,32 @@ fn run(command: &mut Command) -> Result<()> {
 /// Gives each ballot an id like that of a record. Only such ballots can be sent again without counting twice.
 fn add_ids(ballots: &[String]) -> Vec<String> {
     let numbered = ballots.iter().enumerate().map(|(number, ballot)| {
-        let (partition, offset) = (number * PARTITIONS / BALLOTS, number % (BALLOTS / PARTITIONS));
-        format!(r#"{{"id":"{partition}.{offset}.{number:011x}",{}"#, &ballot[1..])
+        let (partition, offset) = (
+            number * PARTITIONS / BALLOTS,
+            number % (BALLOTS / PARTITIONS),
+        );
+        format!(
+            r#"{{"id":"{partition}.{offset}.{number:011x}",{}"#,
+            &ballot[1..]
+        )
     });
     numbered.collect()
 }
 
 fn fill_topic(kafka: &Kafka, ballots: &Path) -> Result<()> {
     let partitions = PARTITIONS.to_string();
-    run(kafka.tool("TopicCommand").args(["--create", "--topic", "votes", "--partitions", &partitions]))?;
+    run(kafka.tool("TopicCommand").args([
+        "--create",
+        "--topic",
+        "votes",
+        "--partitions",
+        &partitions,
+    ]))?;
 
     let mut producer = kafka.tool("ConsoleProducer");
-    run(producer.args(["--topic", "votes", "--compression-codec", "lz4"]).stdin(File::open(ballots)?))
+    run(producer
+        .args(["--topic", "votes", "--compression-codec", "lz4"])
+        .stdin(File::open(ballots)?))
 }
 
 async fn count_topic(kafka: &Kafka, stores: Stores, group: &str, logs: &Path) -> Result<BridgeRun> {
@@ -163,17 +211,30 @@ async fn count_topic(kafka: &Kafka, stores: Stores, group: &str, logs: &Path) ->
         ("MAREA_KAFKA_GROUP", group.to_owned()),
         ("MAREA_TOPICS", "votes=bands".to_owned()),
     ];
-    let bridge = RunningService::spawn(&Build::current()?, "kafka-bridge", &variables, &logs.join("bridge.log"))?;
-    let rate = measure_counting(up).await.with_context(|| bridge.process.tail())?;
+    let bridge = RunningService::spawn(
+        &Build::current()?,
+        "kafka-bridge",
+        &variables,
+        &logs.join("bridge.log"),
+    )?;
+    let rate = measure_counting(up)
+        .await
+        .with_context(|| bridge.process.tail())?;
 
     let pid = bridge.process.pid().context("the bridge has ended")?;
     let seconds = [cpu::seconds(pid), cpu::seconds(broker) - broker_seconds];
-    Ok(BridgeRun { rate, megabytes: read_peak_memory(pid)?, seconds })
+    Ok(BridgeRun {
+        rate,
+        megabytes: read_peak_memory(pid)?,
+        seconds,
+    })
 }
 
 async fn count_stream(stores: Stores, ballots: &Path) -> Result<f64> {
     let Counter { up, .. } = &Box::pin(stores.start_counter()).await?;
-    let request = http().post(format!("{}/votes/bands", up.url)).header("content-type", "application/x-ndjson");
+    let request = http()
+        .post(format!("{}/votes/bands", up.url))
+        .header("content-type", "application/x-ndjson");
     let request = request.timeout(TIMEOUT).body(std::fs::read(ballots)?);
 
     let send = async { anyhow::Ok(request.send().await?.error_for_status()?) };
@@ -187,16 +248,26 @@ async fn measure_counting(up: &Up) -> Result<f64> {
     let mut first = None;
 
     loop {
-        let counted = client.standings("bands", &[("top", "1")]).await?.totals.counted;
+        let counted = client
+            .standings("bands", &[("top", "1")])
+            .await?
+            .totals
+            .counted;
         if counted > 0 {
             let (began, before) = *first.get_or_insert((Instant::now(), counted));
             if counted >= BALLOTS as u64 {
-                ensure!(counted == BALLOTS as u64, "{counted} ballots count instead of {BALLOTS}");
+                ensure!(
+                    counted == BALLOTS as u64,
+                    "{counted} ballots count instead of {BALLOTS}"
+                );
                 return Ok((counted - before) as f64 / began.elapsed().as_secs_f64());
             }
         }
 
-        ensure!(Instant::now() < deadline, "only {counted} of {BALLOTS} ballots count");
+        ensure!(
+            Instant::now() < deadline,
+            "only {counted} of {BALLOTS} ballots count"
+        );
         tokio::time::sleep(CHECK_INTERVAL).await;
     }
 }

@@ -28,7 +28,14 @@ const WORKERS: usize = 16;
 /// Time limit for the whole measurement.
 const TIMEOUT: Duration = Duration::from_secs(120);
 /// Programs of Kubernetes and of the load, as Linux shortens their names.
-const OTHER_PROGRAMS: [&str; 6] = ["kube-apiserver", "kube-controller", "kube-scheduler", "etcd", "kwok", "loadtest"];
+const OTHER_PROGRAMS: [&str; 6] = [
+    "kube-apiserver",
+    "kube-controller",
+    "kube-scheduler",
+    "etcd",
+    "kwok",
+    "loadtest",
+];
 /// Bucket with the folders of tasks.
 pub const TASK_BUCKET: &str = "tasks";
 
@@ -54,7 +61,11 @@ impl TaskInstallation {
     }
 
     /// Starts everything on such a cluster. With `task_storage`, tasks can ask for RabbitMQ and for that storage.
-    pub async fn start_with(build: &Build, options: KubernetesOptions, task_storage: Option<&S3>) -> Result<Self> {
+    pub async fn start_with(
+        build: &Build,
+        options: KubernetesOptions,
+        task_storage: Option<&S3>,
+    ) -> Result<Self> {
         let folder = tempfile::tempdir()?;
         let rabbit = RabbitMq::start(1).await.context("no RabbitMQ")?;
         let redis = RedisCluster::start().await.context("no Redis")?;
@@ -62,13 +73,22 @@ impl TaskInstallation {
         let mut variables = vec![
             ("MAREA_AMQP", rabbit.url(0)),
             ("MAREA_REDIS", redis.url()),
-            ("MAREA_BLOBS", format!("file://{}", folder.path().join("records").display())),
+            (
+                "MAREA_BLOBS",
+                format!("file://{}", folder.path().join("records").display()),
+            ),
             ("MAREA_ACCESS", "local".to_owned()),
-            ("MAREA_INTERNAL_TOKEN", "0123456789abcdef0123456789abcdef".to_owned()),
+            (
+                "MAREA_INTERNAL_TOKEN",
+                "0123456789abcdef0123456789abcdef".to_owned(),
+            ),
         ];
         // Simulated containers do not crash, so the time for which they would have to stay up is not measured.
         let mut logins = vec![
-            ("MAREA_KUBECONFIG", kubernetes.kubeconfig().display().to_string()),
+            (
+                "MAREA_KUBECONFIG",
+                kubernetes.kubeconfig().display().to_string(),
+            ),
             ("MAREA_STABLE_SECONDS", "0".to_owned()),
         ];
         if let Some(s3) = task_storage {
@@ -79,8 +99,12 @@ impl TaskInstallation {
         let applier = start_program(build, "cluster-applier", &with_cluster, folder.path()).await?;
         let manager = start_program(build, "yaml-manager", &variables, folder.path()).await?;
         let entrypoint = start_program(build, "entrypoint", &variables, folder.path()).await?;
-        let status_worker = start_program(build, "status-worker", &variables, folder.path()).await?;
-        let routes = [("/status", vec![status_worker.url]), ("/", vec![entrypoint.url])];
+        let status_worker =
+            start_program(build, "status-worker", &variables, folder.path()).await?;
+        let routes = [
+            ("/status", vec![status_worker.url]),
+            ("/", vec![entrypoint.url]),
+        ];
         let gateway = Gateway::start(&routes).await;
         Ok(Self {
             client: Client::new(&gateway.url, None)?,
@@ -88,7 +112,12 @@ impl TaskInstallation {
             rabbit,
             gateway,
             _redis: redis,
-            _services: vec![applier.process, manager.process, entrypoint.process, status_worker.process],
+            _services: vec![
+                applier.process,
+                manager.process,
+                entrypoint.process,
+                status_worker.process,
+            ],
             _folder: folder,
         })
     }
@@ -96,8 +125,15 @@ impl TaskInstallation {
 
 /// Returns the addresses of the servers for tasks, as pods reach them.
 fn list_task_addresses(rabbit: &RabbitMq, s3: &S3) -> [(&'static str, String); 2] {
-    let host = rabbit.authorities()[0].rsplit('@').next().unwrap_or_default().to_owned();
-    [("MAREA_TASK_RABBITMQ", format!("amqp://{host}")), ("MAREA_TASK_STORAGE", s3.create_bucket(TASK_BUCKET))]
+    let host = rabbit.authorities()[0]
+        .rsplit('@')
+        .next()
+        .unwrap_or_default()
+        .to_owned();
+    [
+        ("MAREA_TASK_RABBITMQ", format!("amqp://{host}")),
+        ("MAREA_TASK_STORAGE", s3.create_bucket(TASK_BUCKET)),
+    ]
 }
 
 /// Returns the settings with which cluster-applier manages the users of tasks.
@@ -106,13 +142,17 @@ fn list_task_logins(rabbit: &RabbitMq, s3: &S3) -> [(&'static str, String); 4] {
     let key = s3.key();
     let secret = s3.secret();
     let region = s3.region();
-    let options =
-        format!("aws_endpoint={endpoint},aws_access_key_id={key},aws_secret_access_key={secret},aws_region={region}");
+    let options = format!(
+        "aws_endpoint={endpoint},aws_access_key_id={key},aws_secret_access_key={secret},aws_region={region}"
+    );
     [
         ("MAREA_TASK_RABBITMQ_ADMIN", rabbit.management(0).to_owned()),
         ("MAREA_TASK_STORAGE_OPTIONS", options),
         ("MAREA_TASK_STORAGE_IAM", s3.iam_url().to_owned()),
-        ("MAREA_TASK_SECRET", "fedcba9876543210fedcba9876543210".to_owned()),
+        (
+            "MAREA_TASK_SECRET",
+            "fedcba9876543210fedcba9876543210".to_owned(),
+        ),
     ]
 }
 
@@ -133,7 +173,8 @@ struct TaskRun {
 /// Measures tasks of one object, from the first POST until the last one is DONE: their rate, and their CPU time compared
 /// with the baseline.
 pub async fn measure(count: usize, rounds: usize) -> Result<Vec<Row>> {
-    let compared = Compared::measure(rounds, async |build| measure_build(build, count).await).await?;
+    let compared =
+        Compared::measure(rounds, async |build| measure_build(build, count).await).await?;
     let [median, _] = compared.find_medians(|round| round.runs[0].rate);
     let ours = median.runs[0].rate;
     let bare = median.bare_rate;
@@ -146,7 +187,9 @@ pub async fn measure(count: usize, rounds: usize) -> Result<Vec<Row>> {
         met: ours >= 200.0 && ours >= 0.75 * bare,
     }];
     for (index, tenant) in ["no limit", "`max_tasks`"].into_iter().enumerate() {
-        let [ours, baseline] = compared.find_medians(|round| round.runs[index].cpu.total()).map(|at| &at.runs[index]);
+        let [ours, baseline] = compared
+            .find_medians(|round| round.runs[index].cpu.total())
+            .map(|at| &at.runs[index]);
         let ratio = ours.cpu.total() / baseline.cpu.total();
         rows.push(Row {
             what: format!("CPU time per task outside Kubernetes, {tenant}"),
@@ -161,7 +204,8 @@ pub async fn measure(count: usize, rounds: usize) -> Result<Vec<Row>> {
 }
 
 async fn measure_build(build: &Build, count: usize) -> Result<Round> {
-    let installation = TaskInstallation::start_with(build, KubernetesOptions::default(), None).await?;
+    let installation =
+        TaskInstallation::start_with(build, KubernetesOptions::default(), None).await?;
     let limited = create_limited_tenant(&installation, 2 * count).await?;
     let measure_tenant = async |client: &Client| {
         run_tasks(client, "warm", count / 10).await?;
@@ -169,32 +213,69 @@ async fn measure_build(build: &Build, count: usize) -> Result<Round> {
         let rate = run_tasks(client, "task", count).await?;
         let cpu = CpuTime::now().since(&before).per(count as f64);
         eprintln!("line: {}: {rate:.0}/s, {cpu}", build.name);
-        anyhow::Ok(TaskRun { rate, cpu: cpu.without(&OTHER_PROGRAMS) })
+        anyhow::Ok(TaskRun {
+            rate,
+            cpu: cpu.without(&OTHER_PROGRAMS),
+        })
     };
-    let runs = [measure_tenant(&installation.client).await?, measure_tenant(&limited).await?];
+    let runs = [
+        measure_tenant(&installation.client).await?,
+        measure_tenant(&limited).await?,
+    ];
     let bare_rate = cluster::tasks(&installation.kubernetes.client().await, WORKERS, count).await?;
     Ok(Round { runs, bare_rate })
 }
 
 /// Returns a client of a new tenant with a limit of tasks.
-async fn create_limited_tenant(installation: &TaskInstallation, max_tasks: usize) -> Result<Client> {
+async fn create_limited_tenant(
+    installation: &TaskInstallation,
+    max_tasks: usize,
+) -> Result<Client> {
     let namespace: Namespace = serde_json::from_value(json!({"metadata": {"name": "limited"}}))?;
-    Api::all(installation.kubernetes.client().await).create(&PostParams::default(), &namespace).await?;
+    Api::all(installation.kubernetes.client().await)
+        .create(&PostParams::default(), &namespace)
+        .await?;
     let admin = &installation.client;
-    let tenant: Tenant =
-        serde_json::from_value(json!({"name": "limited", "namespaces": ["limited"], "max_tasks": max_tasks}))?;
-    admin.put_tenant(&tenant, false).await.context("no tenant")?;
+    let tenant: Tenant = serde_json::from_value(
+        json!({"name": "limited", "namespaces": ["limited"], "max_tasks": max_tasks}),
+    )?;
+    admin
+        .put_tenant(&tenant, false)
+        .await
+        .context("no tenant")?;
     let scopes = [Scope::Read, Scope::Write].into();
-    let request = TokenRequest { tenant: tenant.name, scopes, expires: None, note: "load".to_owned() };
-    Ok(admin.with_token(Some(admin.create_token(&request).await.context("no token")?.token)))
+    let request = TokenRequest {
+        tenant: tenant.name,
+        scopes,
+        expires: None,
+        note: "load".to_owned(),
+    };
+    Ok(admin.with_token(Some(
+        admin
+            .create_token(&request)
+            .await
+            .context("no token")?
+            .token,
+    )))
 }
 
 async fn run_tasks(client: &Client, prefix: &str, count: usize) -> Result<f64> {
     let began = Instant::now();
     let post = |number: usize| async move {
-        let content = format!("apiVersion: v1\nkind: ConfigMap\nmetadata:\n  name: {prefix}-{number}\ndata:\n  k: v\n");
-        let files = vec![SourceFile { name: "one.yaml".into(), content }];
-        let id = client.submit_task(&Upload { files, ..Upload::default() }).await?.id;
+        let content = format!(
+            "apiVersion: v1\nkind: ConfigMap\nmetadata:\n  name: {prefix}-{number}\ndata:\n  k: v\n"
+        );
+        let files = vec![SourceFile {
+            name: "one.yaml".into(),
+            content,
+        }];
+        let id = client
+            .submit_task(&Upload {
+                files,
+                ..Upload::default()
+            })
+            .await?
+            .id;
         anyhow::Ok(id.to_string())
     };
     let posts = stream::iter((0..count).map(post)).buffer_unordered(CONCURRENT_POSTS);
@@ -202,12 +283,18 @@ async fn run_tasks(client: &Client, prefix: &str, count: usize) -> Result<f64> {
     for id in &ids {
         let mut version = 0;
         loop {
-            let status = client.wait_for_status(id, version, Duration::from_secs(1)).await?;
+            let status = client
+                .wait_for_status(id, version, Duration::from_secs(1))
+                .await?;
             version = status.version;
             if status.state == State::Done {
                 break;
             }
-            ensure!(began.elapsed() < TIMEOUT && !status.state.is_final(), "{id} is {}", status.state.as_str());
+            ensure!(
+                began.elapsed() < TIMEOUT && !status.state.is_final(),
+                "{id} is {}",
+                status.state.as_str()
+            );
         }
     }
     Ok(count as f64 / began.elapsed().as_secs_f64())

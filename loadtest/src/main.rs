@@ -198,14 +198,20 @@ const DRILL_SECONDS: u32 = 420;
 async fn main() -> ExitCode {
     let cli = Cli::parse();
     if !cfg!(target_os = "linux") {
-        eprintln!("error: the benchmarks need Linux, because they read CPU time and memory from /proc");
+        eprintln!(
+            "error: the benchmarks need Linux, because they read CPU time and memory from /proc"
+        );
         return ExitCode::FAILURE;
     }
     bootstrap::install_tls();
     let mut rows = vec![];
     let mut failed = false;
     for scenario in Scenario::value_variants() {
-        let wanted = if cli.only.is_empty() { !scenario.is_long() } else { cli.only.contains(scenario) };
+        let wanted = if cli.only.is_empty() {
+            !scenario.is_long()
+        } else {
+            cli.only.contains(scenario)
+        };
         if !wanted {
             continue;
         }
@@ -215,13 +221,19 @@ async fn main() -> ExitCode {
                 failed = true;
                 eprintln!(
                     "error: {}: {error:#}",
-                    scenario.to_possible_value().map_or(String::new(), |v| v.get_name().into())
+                    scenario
+                        .to_possible_value()
+                        .map_or(String::new(), |v| v.get_name().into())
                 );
             }
         }
     }
     println!("{}", report::markdown(&rows));
-    if failed { ExitCode::FAILURE } else { ExitCode::SUCCESS }
+    if failed {
+        ExitCode::FAILURE
+    } else {
+        ExitCode::SUCCESS
+    }
 }
 
 async fn measure(scenario: Scenario, cli: &Cli) -> Result<Vec<Row>> {
@@ -256,14 +268,28 @@ async fn measure(scenario: Scenario, cli: &Cli) -> Result<Vec<Row>> {
         Scenario::Installation => installation::measure(cli.seconds, cli.rounds.get()).await,
         Scenario::Computation => computation::measure().await,
         Scenario::Growth => growth::measure(cli.ended, cli.ballots, cli.growth_tasks).await,
-        Scenario::Replicas => replicas::measure(&cli.part, cli.seconds, cli.rounds.get(), cli.tasks).await,
-        Scenario::Scaling => Box::pin(scaling::measure(&cli.service)).await.map(|()| vec![]),
-        Scenario::Study => Box::pin(scaling::study::measure(cli.step_seconds, &cli.think)).await.map(|()| vec![]),
-        Scenario::Autoscaler => Box::pin(scaling::comparison::measure(cli.step_seconds, &cli.think)).await,
-        Scenario::Reaction => Box::pin(scaling::comparison::measure_reaction()).await,
-        Scenario::Boards => Box::pin(scaling::boards::measure(&cli.think)).await.map(|()| vec![]),
-        Scenario::Drill => {
-            Box::pin(scaling::drill::measure(DRILL_SECONDS, &cli.think, cli.other.as_deref())).await.map(|()| vec![])
+        Scenario::Replicas => {
+            replicas::measure(&cli.part, cli.seconds, cli.rounds.get(), cli.tasks).await
         }
+        Scenario::Scaling => Box::pin(scaling::measure(&cli.service))
+            .await
+            .map(|()| vec![]),
+        Scenario::Study => Box::pin(scaling::study::measure(cli.step_seconds, &cli.think))
+            .await
+            .map(|()| vec![]),
+        Scenario::Autoscaler => {
+            Box::pin(scaling::comparison::measure(cli.step_seconds, &cli.think)).await
+        }
+        Scenario::Reaction => Box::pin(scaling::comparison::measure_reaction()).await,
+        Scenario::Boards => Box::pin(scaling::boards::measure(&cli.think))
+            .await
+            .map(|()| vec![]),
+        Scenario::Drill => Box::pin(scaling::drill::measure(
+            DRILL_SECONDS,
+            &cli.think,
+            cli.other.as_deref(),
+        ))
+        .await
+        .map(|()| vec![]),
     }
 }

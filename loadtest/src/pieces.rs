@@ -52,16 +52,24 @@ pub async fn measure() -> Result<Vec<Row>> {
             !fs::read_to_string(folder.join("marea.log"))?.contains("observe"),
             "this machine cannot observe pieces"
         );
-        unobserved.push(run_echo(folder, PIECES, &["--again", "--no-observe"]).await?.seconds);
+        unobserved.push(
+            run_echo(folder, PIECES, &["--again", "--no-observe"])
+                .await?
+                .seconds,
+        );
         xargs.push(run_peer(folder, "xargs", &["-P", "2", "-n", "1"]).await?);
     }
     let ours = percentile(&mut ours, 50.0);
     let xargs = percentile(&mut xargs, 50.0);
     let unobserved = percentile(&mut unobserved, 50.0);
-    let what = format!("`marea run`, {PIECES} pieces of `/bin/echo` on 2 workers, median of {ROUNDS}");
+    let what =
+        format!("`marea run`, {PIECES} pieces of `/bin/echo` on 2 workers, median of {ROUNDS}");
     let (parallel, ratio) = if has_parallel().await {
         let seconds = run_peer(folder, "parallel", &["-j2", "--joblog", "joblog"]).await?;
-        (describe_speed(PIECES, seconds), format!("{:.2}", ours / seconds))
+        (
+            describe_speed(PIECES, seconds),
+            format!("{:.2}", ours / seconds),
+        )
     } else {
         ("not installed".into(), NO_GOAL.into())
     };
@@ -94,12 +102,17 @@ pub async fn measure() -> Result<Vec<Row>> {
 }
 
 fn describe_speed(pieces: u32, seconds: f64) -> String {
-    format!("{seconds:.2} s, {:.1} pieces/s", f64::from(pieces) / seconds)
+    format!(
+        "{seconds:.2} s, {:.1} pieces/s",
+        f64::from(pieces) / seconds
+    )
 }
 
 /// Returns the numbers from 1 to `count`, one per line.
 fn list_numbers(count: u32) -> String {
-    (1..=count).map(|number| number.to_string() + "\n").collect()
+    (1..=count)
+        .map(|number| number.to_string() + "\n")
+        .collect()
 }
 
 /// Runs `/bin/echo` for the numbers from 1 to `count`, and checks the output.
@@ -110,12 +123,19 @@ async fn run_echo(folder: &Path, count: u32, options: &[&str]) -> Result<RunUsag
     arguments.extend_from_slice(options);
     arguments.extend(["--", "/bin/echo"]);
     let usage = run_marea(folder, &arguments, &mut output).await?;
-    ensure!(output == list_numbers(count).into_bytes(), "marea run did not print the numbers {range} in order");
+    ensure!(
+        output == list_numbers(count).into_bytes(),
+        "marea run did not print the numbers {range} in order"
+    );
     Ok(usage)
 }
 
 /// Runs `marea run` with two workers. It works in `folder`, and keeps its runs there.
-async fn run_marea(folder: &Path, arguments: &[&str], output: &mut (impl AsyncWrite + Unpin)) -> Result<RunUsage> {
+async fn run_marea(
+    folder: &Path,
+    arguments: &[&str],
+    output: &mut (impl AsyncWrite + Unpin),
+) -> Result<RunUsage> {
     run_marea_with(folder, arguments, &[], output).await
 }
 
@@ -128,13 +148,26 @@ async fn run_marea_with(
 ) -> Result<RunUsage> {
     let log = folder.join("marea.log");
     let mut command = Command::new(binary("marea")?);
-    command.args(["run", "x", "--workers", "2"]).args(arguments).envs(variables.iter().copied());
-    command.current_dir(folder).env("XDG_STATE_HOME", folder.join("state")).env_remove("MAREA_TOKEN");
-    command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(File::create(&log)?).kill_on_drop(true);
+    command
+        .args(["run", "x", "--workers", "2"])
+        .args(arguments)
+        .envs(variables.iter().copied());
+    command
+        .current_dir(folder)
+        .env("XDG_STATE_HOME", folder.join("state"))
+        .env_remove("MAREA_TOKEN");
+    command
+        .stdin(Stdio::null())
+        .stdout(Stdio::piped())
+        .stderr(File::create(&log)?)
+        .kill_on_drop(true);
     let began = Instant::now();
     let mut child = command.spawn()?;
     let pid = child.id().context("marea has no process id")?;
-    let mut stdout = child.stdout.take().context("marea has no standard output")?;
+    let mut stdout = child
+        .stdout
+        .take()
+        .context("marea has no standard output")?;
     let mut copying = Box::pin(tokio::io::copy(&mut stdout, output));
     let mut megabytes = 0.0;
     let output_bytes = loop {
@@ -145,14 +178,24 @@ async fn run_marea_with(
     };
     let status = child.wait().await?;
     let seconds = began.elapsed().as_secs_f64();
-    ensure!(status.success(), "marea run ended with {status}: {}", fs::read_to_string(&log)?);
-    Ok(RunUsage { seconds, megabytes, output_bytes })
+    ensure!(
+        status.success(),
+        "marea run ended with {status}: {}",
+        fs::read_to_string(&log)?
+    );
+    Ok(RunUsage {
+        seconds,
+        megabytes,
+        output_bytes,
+    })
 }
 
 /// Returns the peak resident memory of a process in MB, or `None` if it has ended.
 fn read_peak_megabytes(pid: u32) -> Option<f64> {
     let status = fs::read_to_string(format!("/proc/{pid}/status")).ok()?;
-    let value = status.lines().find_map(|line| line.strip_prefix("VmHWM:"))?;
+    let value = status
+        .lines()
+        .find_map(|line| line.strip_prefix("VmHWM:"))?;
     let kibibytes: f64 = value.trim().strip_suffix(" kB")?.parse().ok()?;
     Some(kibibytes * 1024.0 / 1e6)
 }
@@ -169,17 +212,32 @@ async fn run_peer(folder: &Path, program: &str, options: &[&str]) -> Result<f64>
     let output = folder.join("output");
     fs::write(&input, list_numbers(PIECES))?;
     let mut command = Command::new(program);
-    command.args(options).arg("/bin/echo").current_dir(folder).kill_on_drop(true);
+    command
+        .args(options)
+        .arg("/bin/echo")
+        .current_dir(folder)
+        .kill_on_drop(true);
     // Appends, so that two processes never write at the same position.
     File::create(&output)?;
-    command.stdin(File::open(&input)?).stdout(File::options().append(true).open(&output)?);
+    command
+        .stdin(File::open(&input)?)
+        .stdout(File::options().append(true).open(&output)?);
     let began = Instant::now();
-    let status = command.status().await.with_context(|| format!("cannot start {program}"))?;
+    let status = command
+        .status()
+        .await
+        .with_context(|| format!("cannot start {program}"))?;
     let seconds = began.elapsed().as_secs_f64();
     ensure!(status.success(), "{program} ended with {status}");
     let printed = fs::read_to_string(&output)?;
-    let mut numbers = printed.lines().map(str::parse::<u32>).collect::<Result<Vec<_>, _>>()?;
+    let mut numbers = printed
+        .lines()
+        .map(str::parse::<u32>)
+        .collect::<Result<Vec<_>, _>>()?;
     numbers.sort_unstable();
-    ensure!(numbers.into_iter().eq(1..=PIECES), "{program} did not print each number once");
+    ensure!(
+        numbers.into_iter().eq(1..=PIECES),
+        "{program} did not print each number once"
+    );
     Ok(seconds)
 }

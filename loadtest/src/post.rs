@@ -23,7 +23,8 @@ use crate::{
 /// Number of connections: enough for requests to share commits and confirms.
 const CONNECTIONS: u32 = 128;
 /// Smallest possible task: one ConfigMap. The script replaces the name, because an object belongs to only one task.
-const BODY: &str = "apiVersion: v1\nkind: ConfigMap\nmetadata:\n  name: NAME\ndata:\n  key: value\n";
+const BODY: &str =
+    "apiVersion: v1\nkind: ConfigMap\nmetadata:\n  name: NAME\ndata:\n  key: value\n";
 
 /// Measures `marea up` with durable storage, while the tasks are processed as well.
 pub async fn in_up(seconds: u32) -> Result<Vec<Row>> {
@@ -37,7 +38,13 @@ pub async fn in_up(seconds: u32) -> Result<Vec<Row>> {
     );
     drop(up);
     let time = Duration::from_secs(seconds.into());
-    let bare = bare::inserts(&folder.path().join("bare"), BODY.as_bytes(), CONNECTIONS as usize, time).await?;
+    let bare = bare::inserts(
+        &folder.path().join("bare"),
+        BODY.as_bytes(),
+        CONNECTIONS as usize,
+        time,
+    )
+    .await?;
     Ok(vec![result_row(
         "POST /yaml accepted, `marea up`, durable",
         load,
@@ -56,7 +63,10 @@ pub async fn over_a_broker(seconds: u32) -> Result<Vec<Row>> {
         rabbit: RabbitMq::start(1).await.context("no RabbitMQ")?,
         redis: RedisCluster::start().await.context("no Redis")?,
     };
-    Ok(vec![servers.measure_with_folder(seconds).await?, servers.measure_with_s3(seconds).await?])
+    Ok(vec![
+        servers.measure_with_folder(seconds).await?,
+        servers.measure_with_s3(seconds).await?,
+    ])
 }
 
 /// Servers that entrypoint needs in addition to the store of its records.
@@ -70,13 +80,24 @@ impl Servers {
     async fn measure_with_folder(&self, seconds: u32) -> Result<Row> {
         let url = format!("file://{}", self.folder.path().join("records").display());
         let options = Options::default();
-        let load = self.run_entrypoint("folder", &url, &options, seconds).await?;
+        let load = self
+            .run_entrypoint("folder", &url, &options, seconds)
+            .await?;
         let blobs = ObjectBlobs::open(&url, &options)?;
         let bus = RabbitMqBus::connect(Config::new(self.rabbit.url(0))).await?;
         let time = Duration::from_secs(seconds.into());
-        let bare = bare::records_and_messages(&blobs, &bus, BODY.as_bytes(), CONNECTIONS as usize, time).await?;
+        let bare =
+            bare::records_and_messages(&blobs, &bus, BODY.as_bytes(), CONNECTIONS as usize, time)
+                .await?;
         let what = "POST /yaml accepted, one RabbitMQ node, records in a folder";
-        Ok(result_row(what, load, "record and confirm, no HTTP", bare, "≥ 2,000/s", 2_000.0))
+        Ok(result_row(
+            what,
+            load,
+            "record and confirm, no HTTP",
+            bare,
+            "≥ 2,000/s",
+            2_000.0,
+        ))
     }
 
     async fn measure_with_s3(&self, seconds: u32) -> Result<Row> {
@@ -86,24 +107,47 @@ impl Servers {
         let load = self.run_entrypoint("S3", &url, &options, seconds).await?;
         let puts = put_rate(&ObjectBlobs::open(&url, &options)?, seconds).await?;
         let what = "POST /yaml accepted, one RabbitMQ node, records in S3";
-        Ok(result_row(what, load, "conditional puts", puts, "≥ 0.9 of the puts", 0.9 * puts))
+        Ok(result_row(
+            what,
+            load,
+            "conditional puts",
+            puts,
+            "≥ 0.9 of the puts",
+            0.9 * puts,
+        ))
     }
 
     /// Sends load to an entrypoint with this store.
-    async fn run_entrypoint(&self, name: &str, url: &str, options: &Options, seconds: u32) -> Result<wrk::Load> {
-        let settings: Vec<String> = options.settings.iter().map(|(key, value)| format!("{key}={value}")).collect();
+    async fn run_entrypoint(
+        &self,
+        name: &str,
+        url: &str,
+        options: &Options,
+        seconds: u32,
+    ) -> Result<wrk::Load> {
+        let settings: Vec<String> = options
+            .settings
+            .iter()
+            .map(|(key, value)| format!("{key}={value}"))
+            .collect();
         let variables = [
             ("MAREA_AMQP", self.rabbit.url(0)),
             ("MAREA_REDIS", self.redis.url()),
             ("MAREA_BLOBS", url.to_owned()),
             ("MAREA_BLOBS_OPTIONS", settings.join(",")),
             ("MAREA_ACCESS", "local".to_owned()),
-            ("MAREA_INTERNAL_TOKEN", "0123456789abcdef0123456789abcdef".to_owned()),
+            (
+                "MAREA_INTERNAL_TOKEN",
+                "0123456789abcdef0123456789abcdef".to_owned(),
+            ),
         ];
         let entrypoint = start_service("entrypoint", &variables, self.folder.path()).await?;
         let before = CpuTime::now();
         let load = run_load(&entrypoint.url, self.folder.path(), seconds).await?;
-        eprintln!("post-broker, {name}: {}", CpuTime::now().since(&before).per(load.requests as f64));
+        eprintln!(
+            "post-broker, {name}: {}",
+            CpuTime::now().since(&before).per(load.requests as f64)
+        );
         Ok(load)
     }
 }
@@ -116,27 +160,57 @@ fn s3_options(s3: &S3) -> Options {
         ("aws_secret_access_key", s3.secret()),
         ("aws_allow_http", "true"),
     ];
-    Options { settings: settings.map(|(key, value)| (key.to_owned(), value.to_owned())).into(), ..Options::default() }
+    Options {
+        settings: settings
+            .map(|(key, value)| (key.to_owned(), value.to_owned()))
+            .into(),
+        ..Options::default()
+    }
 }
 
 /// Returns how many records per second the store creates for as many clients as entrypoint has.
 async fn put_rate(blobs: &ObjectBlobs, seconds: u32) -> Result<f64> {
     let put = || async {
         let key = format!("bare/tasks/{}/000001/command", task_model::TaskId::new());
-        blobs.create(&key, Bytes::from_static(BODY.as_bytes())).await.map(drop).context("put")
+        blobs
+            .create(&key, Bytes::from_static(BODY.as_bytes()))
+            .await
+            .map(drop)
+            .context("put")
     };
-    bare::rate(CONNECTIONS as usize, Duration::from_secs(seconds.into()), put).await
+    bare::rate(
+        CONNECTIONS as usize,
+        Duration::from_secs(seconds.into()),
+        put,
+    )
+    .await
 }
 
 async fn run_load(url: &str, folder: &Path, seconds: u32) -> Result<wrk::Load> {
     let body = folder.join("body.yaml");
     std::fs::write(&body, BODY)?;
-    let run = wrk::Run { script: "post.lua", input: ("BODY", &body), connections: CONNECTIONS, seconds };
+    let run = wrk::Run {
+        script: "post.lua",
+        input: ("BODY", &body),
+        connections: CONNECTIONS,
+        seconds,
+    };
     wrk::run(url, &run).await
 }
 
-fn result_row(what: &str, load: wrk::Load, kind: &str, bare: f64, goal: &'static str, least: f64) -> Row {
-    let failed = if load.failed > 0 { format!(", {} failed", load.failed) } else { String::new() };
+fn result_row(
+    what: &str,
+    load: wrk::Load,
+    kind: &str,
+    bare: f64,
+    goal: &'static str,
+    least: f64,
+) -> Row {
+    let failed = if load.failed > 0 {
+        format!(", {} failed", load.failed)
+    } else {
+        String::new()
+    };
     Row {
         what: what.to_owned(),
         ours: format!(

@@ -32,7 +32,11 @@ pub enum Part {
 
 /// Measures these parts, or all if none is named.
 pub async fn measure(only: &[Part], seconds: u32, rounds: usize, burst: usize) -> Result<Vec<Row>> {
-    let parts = if only.is_empty() { Part::value_variants() } else { only };
+    let parts = if only.is_empty() {
+        Part::value_variants()
+    } else {
+        only
+    };
     let mut rows = vec![];
     for part in parts {
         rows.extend(match part {

@@ -23,8 +23,10 @@ pub struct Row {
 
 /// Returns the table, below a description of the machine.
 pub fn markdown(rows: &[Row]) -> String {
-    let mut text =
-        format!("{}\n\n| measurement | Marea | minimal client, same run | ratio | goal | met |\n", describe_machine());
+    let mut text = format!(
+        "{}\n\n| measurement | Marea | minimal client, same run | ratio | goal | met |\n",
+        describe_machine()
+    );
     text.push_str("|---|---|---|---|---|---|\n");
     for row in rows {
         let met = match (row.goal, row.met) {
@@ -33,7 +35,9 @@ pub fn markdown(rows: &[Row]) -> String {
             (_, false) => "**no**",
         };
         let cells = [&row.what, &row.ours, &row.bare, &row.ratio];
-        cells.iter().for_each(|cell| write!(text, "| {cell} ").expect("a String takes any text"));
+        cells
+            .iter()
+            .for_each(|cell| write!(text, "| {cell} ").expect("a String takes any text"));
         writeln!(text, "| {} | {met} |", row.goal).expect("a String takes any text");
     }
     text
@@ -43,11 +47,19 @@ pub fn markdown(rows: &[Row]) -> String {
 fn describe_machine() -> String {
     let read = |path| std::fs::read_to_string(path).unwrap_or_default();
     let field = |text: &str, name: &str| {
-        let line = text.lines().find(|l| l.starts_with(name)).unwrap_or_default();
-        line.split_once(':').map(|(_, v)| v.trim().to_owned()).unwrap_or_default()
+        let line = text
+            .lines()
+            .find(|l| l.starts_with(name))
+            .unwrap_or_default();
+        line.split_once(':')
+            .map(|(_, v)| v.trim().to_owned())
+            .unwrap_or_default()
     };
     let cores = std::thread::available_parallelism().map_or(0, usize::from);
-    let memory: u64 = field(&read("/proc/meminfo"), "MemTotal").trim_end_matches(" kB").parse().unwrap_or(0);
+    let memory: u64 = field(&read("/proc/meminfo"), "MemTotal")
+        .trim_end_matches(" kB")
+        .parse()
+        .unwrap_or(0);
     let kernel = read("/proc/sys/kernel/osrelease");
     format!(
         "Machine: {}, {cores} cores shared by the servers, the load and Marea, {} GiB, Linux {}; {}.",
@@ -62,5 +74,8 @@ fn describe_machine() -> String {
 pub fn percentile(samples: &mut [f64], p: f64) -> f64 {
     samples.sort_by(f64::total_cmp);
     let rank = (p / 100.0 * samples.len() as f64).ceil() as usize;
-    samples.get(rank.clamp(1, samples.len().max(1)) - 1).copied().unwrap_or(f64::NAN)
+    samples
+        .get(rank.clamp(1, samples.len().max(1)) - 1)
+        .copied()
+        .unwrap_or(f64::NAN)
 }

@@ -59,41 +59,78 @@ pub async fn measure(only: &[String]) -> Result<()> {
     let mut driven = vec![];
     let mut gaps = vec![];
     let is_wanted = |service: &&str| only.is_empty() || only.iter().any(|name| name == service);
-    for load in LOADS.iter().filter(|load| load.services.iter().any(is_wanted)) {
+    for load in LOADS
+        .iter()
+        .filter(|load| load.services.iter().any(is_wanted))
+    {
         eprintln!("scaling: load on {}: {load}", load.services.join(", "));
-        driven.extend(drive::scale_up(&cluster, load).await.with_context(|| load.services.join(", "))?);
+        driven.extend(
+            drive::scale_up(&cluster, load)
+                .await
+                .with_context(|| load.services.join(", "))?,
+        );
         eprintln!("{}", drive::markdown(&driven));
-        for service in load.services.iter().filter(|service| WITHOUT_METRIC.contains(service)) {
+        for service in load
+            .services
+            .iter()
+            .filter(|service| WITHOUT_METRIC.contains(service))
+        {
             gaps.push(MetricGap {
                 service,
                 replicas: cluster.observer.desired(service),
                 since: cluster.observer.now(),
             });
             let without_metrics: Vec<&str> = gaps.iter().map(|gap| gap.service).collect();
-            cluster.stack.prometheus.drop_metrics_of(&without_metrics).await?;
+            cluster
+                .stack
+                .prometheus
+                .drop_metrics_of(&without_metrics)
+                .await?;
         }
     }
     let vanished = measure_gaps(&cluster, &gaps).await?;
     eprintln!("scaling: {vanished:?}");
-    let all_down =
-        || async { cluster.observer.all_at_one().then_some(()).ok_or("some services have more than one pod") };
-    until("one pod of each service", SCALE_DOWN_TIMEOUT, all_down).await.map_err(anyhow::Error::msg)?;
+    let all_down = || async {
+        cluster
+            .observer
+            .all_at_one()
+            .then_some(())
+            .ok_or("some services have more than one pod")
+    };
+    until("one pod of each service", SCALE_DOWN_TIMEOUT, all_down)
+        .await
+        .map_err(anyhow::Error::msg)?;
     let samples = cluster.observer.samples();
-    driven.iter_mut().for_each(|result| result.find_scale_down(&samples));
-    let report = Report { driven, vanished, samples };
+    driven
+        .iter_mut()
+        .for_each(|result| result.find_scale_down(&samples));
+    let report = Report {
+        driven,
+        vanished,
+        samples,
+    };
     if only.is_empty() {
         write("scaling.json", &serde_json::to_string(&report)?)?;
         plot::replicas("scaling.svg", &report.samples)?;
     }
     println!("{}", drive::markdown(&report.driven));
     for gap in &report.vanished {
-        let GapResult { service, replicas_before, replicas_after, seconds, condition } = gap;
+        let GapResult {
+            service,
+            replicas_before,
+            replicas_after,
+            seconds,
+            condition,
+        } = gap;
         println!(
             "{service}: {replicas_before} replicas; after {seconds:.0} s without a metric: {replicas_after} \
              ({condition})"
         );
     }
-    let keep_replicas = report.vanished.iter().all(|gap| gap.replicas_after >= gap.replicas_before);
+    let keep_replicas = report
+        .vanished
+        .iter()
+        .all(|gap| gap.replicas_after >= gap.replicas_before);
     ensure!(keep_replicas, "a missing metric was treated as zero");
     Ok(())
 }
@@ -107,7 +144,10 @@ struct MetricGap {
 
 /// Waits until nothing uses the old metrics any more, reads the replicas, and restores the metrics.
 async fn measure_gaps(cluster: &Cluster, gaps: &[MetricGap]) -> Result<Vec<GapResult>> {
-    let remaining = gaps.iter().map(|gap| gap.since + METRIC_GAP - cluster.observer.now()).fold(0.0, f64::max);
+    let remaining = gaps
+        .iter()
+        .map(|gap| gap.since + METRIC_GAP - cluster.observer.now())
+        .fold(0.0, f64::max);
     tokio::time::sleep(Duration::from_secs_f64(remaining)).await;
 
     let mut results = vec![];

@@ -41,10 +41,20 @@ pub async fn measure(count: usize, seconds: u32) -> Result<Vec<Row>> {
     read_all(&up.url, &ids).await?;
     let warm = run(&up, "status.lua", &list, seconds).await?;
     let bare = run(&up, "livez.lua", &list, seconds).await?;
-    eprintln!("status: {:.0} MiB of memory after reading {count} statuses", up.memory()?);
+    eprintln!(
+        "status: {:.0} MiB of memory after reading {count} statuses",
+        up.memory()?
+    );
     let what = format!("GET /status of random ones among {count} tasks, `marea up`");
     Ok(vec![
-        Row { goal: NO_GOAL, ..result_row(format!("{what}, most of them read for the first time"), &cold, &empty) },
+        Row {
+            goal: NO_GOAL,
+            ..result_row(
+                format!("{what}, most of them read for the first time"),
+                &cold,
+                &empty,
+            )
+        },
         result_row(format!("{what}, each read before"), &warm, &bare),
     ])
 }
@@ -54,8 +64,15 @@ fn result_row(what: String, read: &LoadResult, bare: &LoadResult) -> Row {
     let p99 = read.load.p99 as f64 / 1e3;
     Row {
         what,
-        ours: format!("{rate:.0}/s, p99 {p99:.1} ms, {:.0} µs of CPU time each", read.micros),
-        bare: format!("GET /livez of the same process: {:.0}/s, {:.0} µs", bare.load.rate(), bare.micros),
+        ours: format!(
+            "{rate:.0}/s, p99 {p99:.1} ms, {:.0} µs of CPU time each",
+            read.micros
+        ),
+        bare: format!(
+            "GET /livez of the same process: {:.0}/s, {:.0} µs",
+            bare.load.rate(),
+            bare.micros
+        ),
         ratio: format!("{:.2}", rate / bare.load.rate()),
         goal: "≥ 30,000/s",
         met: rate >= MIN_RATE,
@@ -64,8 +81,20 @@ fn result_row(what: String, read: &LoadResult, bare: &LoadResult) -> Row {
 
 async fn run(up: &Up, script: &str, ids: &Path, seconds: u32) -> Result<LoadResult> {
     let before = up.seconds();
-    let load = wrk::run(&up.url, &wrk::Run { script, input: ("IDS", ids), connections: CONNECTIONS, seconds }).await?;
-    Ok(LoadResult { load, micros: load.micros_each(up.seconds() - before) })
+    let load = wrk::run(
+        &up.url,
+        &wrk::Run {
+            script,
+            input: ("IDS", ids),
+            connections: CONNECTIONS,
+            seconds,
+        },
+    )
+    .await?;
+    Ok(LoadResult {
+        load,
+        micros: load.micros_each(up.seconds() - before),
+    })
 }
 
 /// Reads every status once.
@@ -73,7 +102,15 @@ async fn read_all(url: &str, ids: &str) -> Result<()> {
     let client = http();
     let read = |id: &str| {
         let request = client.get(format!("{url}/status/{id}"));
-        async move { request.send().await?.error_for_status()?.bytes().await.map(drop) }
+        async move {
+            request
+                .send()
+                .await?
+                .error_for_status()?
+                .bytes()
+                .await
+                .map(drop)
+        }
     };
     let reads = stream::iter(ids.lines().map(read)).buffer_unordered(CONNECTIONS as usize);
     Ok(reads.try_collect::<()>().await?)
@@ -81,10 +118,13 @@ async fn read_all(url: &str, ids: &str) -> Result<()> {
 
 /// Stores finished tasks, and returns their ids, one per line.
 async fn store_tasks(folder: &Path, count: usize) -> Result<String> {
-    let states: Arc<dyn StateStore> = Arc::new(EmbeddedStateStore::open(Database::open(folder)?).await?);
+    let states: Arc<dyn StateStore> =
+        Arc::new(EmbeddedStateStore::open(Database::open(folder)?).await?);
     let mut ids = String::new();
     for first in (0..count).step_by(BATCH) {
-        let tasks: Vec<TaskId> = (first..count.min(first + BATCH)).map(|_| TaskId::new()).collect();
+        let tasks: Vec<TaskId> = (first..count.min(first + BATCH))
+            .map(|_| TaskId::new())
+            .collect();
         tasks.iter().try_for_each(|id| writeln!(ids, "{id}"))?;
         let facts: Vec<Fact> = tasks.into_iter().flat_map(finished_task).collect();
         states.add_facts(&facts).await?;
@@ -111,8 +151,17 @@ fn finished_task(task: TaskId) -> Vec<Fact> {
             take_over: false,
             context: Box::default(),
         }),
-        fact(FactBody::Validated { objects: 1, warnings: vec![], added: vec![] }),
+        fact(FactBody::Validated {
+            objects: 1,
+            warnings: vec![],
+            added: vec![],
+        }),
         fact(FactBody::ApplyStarted { objects: 1 }),
-        fact(FactBody::Applied { observed_version: 1, objects: vec![], kept: vec![], warnings: vec![] }),
+        fact(FactBody::Applied {
+            observed_version: 1,
+            objects: vec![],
+            kept: vec![],
+            warnings: vec![],
+        }),
     ]
 }

@@ -35,7 +35,11 @@ pub async fn measure(seconds: u32) -> Result<Vec<Row>> {
     let mut ratios = vec![];
     for pair in 0..PAIRS {
         // The database grows, so the order alternates.
-        let order = if pair % 2 == 0 { [PAGES, 0] } else { [0, PAGES] };
+        let order = if pair % 2 == 0 {
+            [PAGES, 0]
+        } else {
+            [0, PAGES]
+        };
         for pages in order {
             let rates = if pages == 0 { &mut without } else { &mut with };
             rates.push(measure_rate(&up, &list, pages, seconds).await?);
@@ -46,9 +50,17 @@ pub async fn measure(seconds: u32) -> Result<Vec<Row>> {
     let idle = measure_idle_cores(&up, 0).await?;
     let viewed = measure_idle_cores(&up, PAGES).await?;
     Ok(vec![Row {
-        what: format!("single votes in `marea up` with {PAGES} open pages /system, median of {PAIRS} pairs"),
-        ours: format!("{:.0}/s; without votes {viewed:.3} cores", percentile(&mut with, 50.0)),
-        bare: format!("no page: {:.0}/s; without votes {idle:.3} cores", percentile(&mut without, 50.0)),
+        what: format!(
+            "single votes in `marea up` with {PAGES} open pages /system, median of {PAIRS} pairs"
+        ),
+        ours: format!(
+            "{:.0}/s; without votes {viewed:.3} cores",
+            percentile(&mut with, 50.0)
+        ),
+        bare: format!(
+            "no page: {:.0}/s; without votes {idle:.3} cores",
+            percentile(&mut without, 50.0)
+        ),
         ratio: format!("{ratio:.3} ({:.3} to {:.3})", ratios[0], ratios[PAIRS - 1]),
         goal: "> 0.97",
         met: ratio > 1.0 - MAX_COST,
@@ -56,7 +68,12 @@ pub async fn measure(seconds: u32) -> Result<Vec<Row>> {
 }
 
 async fn measure_rate(up: &Up, list: &Path, pages: u32, seconds: u32) -> Result<f64> {
-    let run = wrk::Run { script: "votes.lua", input: ("BALLOTS", list), connections: 256, seconds };
+    let run = wrk::Run {
+        script: "votes.lua",
+        input: ("BALLOTS", list),
+        connections: 256,
+        seconds,
+    };
     let load = with_open_pages(up, pages, wrk::run(&up.url, &run)).await??;
     ensure!(load.failed == 0, "{} votes failed", load.failed);
     Ok(load.rate())
@@ -73,7 +90,10 @@ async fn measure_idle_cores(up: &Up, pages: u32) -> Result<f64> {
 async fn with_open_pages<T>(up: &Up, pages: u32, work: impl Future<Output = T>) -> Result<T> {
     let mut viewers = JoinSet::new();
     for page in 0..pages {
-        viewers.spawn(follow_page(up.url.clone(), Duration::from_secs(1) * page / pages));
+        viewers.spawn(follow_page(
+            up.url.clone(),
+            Duration::from_secs(1) * page / pages,
+        ));
     }
     let result = work.await;
     match viewers.try_join_next() {
@@ -88,8 +108,18 @@ async fn follow_page(url: String, mut pause: Duration) -> Result<()> {
     let url = format!("{url}/changes/system");
     loop {
         tokio::time::sleep(pause).await;
-        let response = client.get(&url).header("accept-encoding", "gzip").send().await?.error_for_status()?;
-        let millis = response.headers().get("x-marea-pause").context("no pause")?.to_str()?.parse()?;
+        let response = client
+            .get(&url)
+            .header("accept-encoding", "gzip")
+            .send()
+            .await?
+            .error_for_status()?;
+        let millis = response
+            .headers()
+            .get("x-marea-pause")
+            .context("no pause")?
+            .to_str()?
+            .parse()?;
         pause = Duration::from_millis(millis);
         response.bytes().await?;
     }

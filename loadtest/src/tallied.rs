@@ -11,7 +11,10 @@ use crate::report::Row;
 
 /// Measures the embedded database, Redis alone, and real servers.
 pub async fn measure(seconds: u32) -> Result<Vec<Row>> {
-    let mut rows = vec![embedded::measure(seconds).await?, redis::measure(seconds).await?];
+    let mut rows = vec![
+        embedded::measure(seconds).await?,
+        redis::measure(seconds).await?,
+    ];
     rows.extend(mongo::measure(seconds).await?);
     Ok(rows)
 }

@@ -44,7 +44,9 @@ impl Up {
     pub async fn start_on(folder: &Path, arguments: &[&str]) -> Result<Self> {
         let ready = folder.join("ready");
         let mut command = Command::new(binary("marea")?);
-        command.args(["up", "--listen", "127.0.0.1:0", "--data"]).arg(folder.join("data"));
+        command
+            .args(["up", "--listen", "127.0.0.1:0", "--data"])
+            .arg(folder.join("data"));
         command.arg("--ready-file").arg(&ready).args(arguments);
         let began = Instant::now();
         let process = Process::start("marea up", command, &folder.join("marea.log"));
@@ -52,10 +54,28 @@ impl Up {
             tokio::time::sleep(Duration::from_millis(1)).await;
         }
         let started_in = began.elapsed();
-        let url = std::fs::read_to_string(&ready)?.lines().next().unwrap_or_default().trim().to_owned();
-        ensure!(!url.is_empty(), "marea up did not become ready: {}", process.tail());
-        let url = if url.starts_with("http") { url } else { format!("http://{url}") };
-        Ok(Self { url, process, started_in, _folder: None })
+        let url = std::fs::read_to_string(&ready)?
+            .lines()
+            .next()
+            .unwrap_or_default()
+            .trim()
+            .to_owned();
+        ensure!(
+            !url.is_empty(),
+            "marea up did not become ready: {}",
+            process.tail()
+        );
+        let url = if url.starts_with("http") {
+            url
+        } else {
+            format!("http://{url}")
+        };
+        Ok(Self {
+            url,
+            process,
+            started_in,
+            _folder: None,
+        })
     }
 
     /// Returns its CPU time in seconds.
@@ -67,7 +87,10 @@ impl Up {
     pub fn memory(&self) -> Result<f64> {
         let pid = self.process.pid().unwrap_or_default();
         let status = std::fs::read_to_string(format!("/proc/{pid}/status"))?;
-        let line = status.lines().find_map(|l| l.strip_prefix("VmRSS:")).unwrap_or_default();
+        let line = status
+            .lines()
+            .find_map(|l| l.strip_prefix("VmRSS:"))
+            .unwrap_or_default();
         Ok(line.trim().trim_end_matches(" kB").parse::<f64>()? / 1024.0)
     }
 }
@@ -81,7 +104,11 @@ pub struct RunningService {
 }
 
 /// Starts a service with these settings.
-pub async fn start_service(name: &str, variables: &[(&str, String)], logs: &Path) -> Result<RunningService> {
+pub async fn start_service(
+    name: &str,
+    variables: &[(&str, String)],
+    logs: &Path,
+) -> Result<RunningService> {
     start_program(&Build::current()?, name, variables, logs).await
 }
 
@@ -99,17 +126,36 @@ pub async fn start_program(
 
 impl RunningService {
     /// Starts a service of a build, and does not wait for it.
-    pub fn spawn(build: &Build, name: &str, variables: &[(&str, String)], log: &Path) -> Result<Self> {
+    pub fn spawn(
+        build: &Build,
+        name: &str,
+        variables: &[(&str, String)],
+        log: &Path,
+    ) -> Result<Self> {
         let port = free_port();
         let mut command = Command::new(build.find_program(name)?);
-        command.env("MAREA_LISTEN", format!("127.0.0.1:{port}")).envs(variables.iter().map(|(k, v)| (k, v)));
-        Ok(Self { process: Process::start(name, command, log), url: format!("http://127.0.0.1:{port}") })
+        command
+            .env("MAREA_LISTEN", format!("127.0.0.1:{port}"))
+            .envs(variables.iter().map(|(k, v)| (k, v)));
+        Ok(Self {
+            process: Process::start(name, command, log),
+            url: format!("http://127.0.0.1:{port}"),
+        })
     }
 
     /// Waits until `/readyz` succeeds.
     pub async fn wait_until_ready(&self, name: &str) -> Result<()> {
         let probe = format!("{}/readyz", self.url);
-        let is_ready = || async { http().get(&probe).send().await?.error_for_status().map(drop) };
-        until(name, START_TIMEOUT, is_ready).await.map_err(|why| anyhow::anyhow!("{why}\n{}", self.process.tail()))
+        let is_ready = || async {
+            http()
+                .get(&probe)
+                .send()
+                .await?
+                .error_for_status()
+                .map(drop)
+        };
+        until(name, START_TIMEOUT, is_ready)
+            .await
+            .map_err(|why| anyhow::anyhow!("{why}\n{}", self.process.tail()))
     }
 }

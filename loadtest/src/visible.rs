@@ -66,7 +66,12 @@ async fn measure_highest_rate(seconds: u32) -> Result<Row> {
     let marks = Arc::new(MarkedVotes::default());
     let following = tokio::spawn(follow_standings(up.url.clone(), marks.clone()));
     let before = up.seconds();
-    let run = wrk::Run { script: "votes.lua", input: ("BALLOTS", &list), connections: 256, seconds };
+    let run = wrk::Run {
+        script: "votes.lua",
+        input: ("BALLOTS", &list),
+        connections: 256,
+        seconds,
+    };
     let casting = marks.cast(&up.url, Duration::from_secs(seconds.into()));
     let (load, ()) = tokio::try_join!(wrk::run(&up.url, &run), casting)?;
     let cores = load.micros_each(up.seconds() - before);
@@ -93,14 +98,21 @@ async fn measure_load(rate: f64, followers: usize, seconds: u32) -> Result<Vec<R
     let up = Up::start(&[]).await?;
     let marks = Arc::new(MarkedVotes::default());
     let votes = ballots(VOTES);
-    let pace = Pace { rate, connections: CONNECTIONS, seconds };
+    let pace = Pace {
+        rate,
+        connections: CONNECTIONS,
+        seconds,
+    };
     let following = tokio::spawn(follow_standings(up.url.clone(), marks.clone()));
     let received = Arc::new(AtomicUsize::new(0));
     let mut crowd = JoinSet::new();
     (0..followers).for_each(|_| drop(crowd.spawn(count_events(up.url.clone(), received.clone()))));
     let awaiting = Instant::now();
     while received.load(Ordering::Relaxed) < followers {
-        ensure!(awaiting.elapsed() < MARK_TIMEOUT, "not every client received the first standings");
+        ensure!(
+            awaiting.elapsed() < MARK_TIMEOUT,
+            "not every client received the first standings"
+        );
         tokio::time::sleep(MARK_INTERVAL).await;
     }
     let before = up.seconds();
@@ -111,28 +123,63 @@ async fn measure_load(rate: f64, followers: usize, seconds: u32) -> Result<Vec<R
     let received = received.load(Ordering::Relaxed) - already;
     marks.wait_until_shown(&following).await?;
     following.abort();
-    ensure!(crowd.try_join_next().is_none(), "a stream of standings ended");
+    ensure!(
+        crowd.try_join_next().is_none(),
+        "a stream of standings ended"
+    );
     let millis = std::mem::take(&mut *marks.millis.lock().await);
     let seconds = f64::from(seconds);
     let crowd = match followers {
         0 => String::new(),
         // A count of events is far below 2^52.
-        _ => format!(", {followers} clients, {:.0} standings/s", received as f64 / seconds),
+        _ => format!(
+            ", {followers} clients, {:.0} standings/s",
+            received as f64 / seconds
+        ),
     };
-    let rows = vec![result_row(&load, rate, &crowd, millis, spent * 1e6 / (rate * seconds))];
-    let memory =
-        memory(format!("`marea up`, all services, under that load{crowd}"), up.process.pid().context("it ended")?)?;
-    Ok(rows.into_iter().chain([Row { goal: NO_GOAL, ..memory }]).collect())
+    let rows = vec![result_row(
+        &load,
+        rate,
+        &crowd,
+        millis,
+        spent * 1e6 / (rate * seconds),
+    )];
+    let memory = memory(
+        format!("`marea up`, all services, under that load{crowd}"),
+        up.process.pid().context("it ended")?,
+    )?;
+    Ok(rows
+        .into_iter()
+        .chain([Row {
+            goal: NO_GOAL,
+            ..memory
+        }])
+        .collect())
 }
 
-fn result_row(load: &PacedResult, wanted: f64, crowd: &str, mut millis: Vec<f64>, cores: f64) -> Row {
+fn result_row(
+    load: &PacedResult,
+    wanted: f64,
+    crowd: &str,
+    mut millis: Vec<f64>,
+    cores: f64,
+) -> Row {
     let p50 = percentile(&mut millis, 50.0);
     let p99 = percentile(&mut millis, 99.0);
     let marked = format!("p50 {p50:.0} ms, p99 {p99:.0} ms of {} votes", millis.len());
-    let PacedResult { rate, p99: answered, failed, .. } = load;
+    let PacedResult {
+        rate,
+        p99: answered,
+        failed,
+        ..
+    } = load;
     Row {
-        what: format!("cast → visible in standings, `marea up`, durable, at {rate:.0} votes/s{crowd}"),
-        ours: format!("{marked}; 202 p99 {answered:.1} ms, {failed} failed, CPU {cores:.0} ms per 1,000"),
+        what: format!(
+            "cast → visible in standings, `marea up`, durable, at {rate:.0} votes/s{crowd}"
+        ),
+        ours: format!(
+            "{marked}; 202 p99 {answered:.1} ms, {failed} failed, CPU {cores:.0} ms per 1,000"
+        ),
         bare: NO_GOAL.into(),
         ratio: NO_GOAL.into(),
         goal: "p99 ≤ 100 ms",
@@ -193,7 +240,11 @@ impl MarkedVotes {
 /// Follows the stream of standings. Each event ends with an empty line.
 async fn follow_standings(url: String, marks: Arc<MarkedVotes>) -> Result<()> {
     let request = http().get(format!("{url}/contests/bands/standings?tally=bands"));
-    let mut answer = request.header("accept", "text/event-stream").send().await?.error_for_status()?;
+    let mut answer = request
+        .header("accept", "text/event-stream")
+        .send()
+        .await?
+        .error_for_status()?;
     let mut buffer = Vec::new();
     while let Some(chunk) = answer.chunk().await? {
         buffer.extend_from_slice(&chunk);
@@ -208,7 +259,11 @@ async fn follow_standings(url: String, marks: Arc<MarkedVotes>) -> Result<()> {
 /// Counts the events of the stream of standings. Returns only with an error.
 async fn count_events(url: String, received: Arc<AtomicUsize>) -> Result<()> {
     let request = http().get(format!("{url}/contests/bands/standings?tally=bands"));
-    let mut answer = request.header("accept", "text/event-stream").send().await?.error_for_status()?;
+    let mut answer = request
+        .header("accept", "text/event-stream")
+        .send()
+        .await?
+        .error_for_status()?;
     // An event arrives as one chunk, or its last chunk ends with an empty line.
     while let Some(chunk) = answer.chunk().await? {
         if chunk.ends_with(b"\n\n") {

@@ -51,21 +51,31 @@ pub async fn measure(nodes: usize, seconds: u32) -> Result<Vec<Row>> {
     let ingest = servers.start_ingest().await?;
     let ours = Server::of("ingest", &ingest.process, ingest.url.clone())?;
     let started = start_peers(&servers.rabbit.url(0), servers.folder.path()).await?;
-    let peers = started.iter().map(|peer| Server::of(peer.name, &peer.process, peer.url.clone()));
+    let peers = started
+        .iter()
+        .map(|peer| Server::of(peer.name, &peer.process, peer.url.clone()));
     let peers = peers.collect::<Result<Vec<_>>>()?;
     let hello = MinimalServer::start().await?;
-    let bare = Server { name: "hyper alone", url: hello.url.clone(), pid: std::process::id() };
+    let bare = Server {
+        name: "hyper alone",
+        url: hello.url.clone(),
+        pid: std::process::id(),
+    };
     let list = servers.folder.path().join("votes.ndjson");
     let votes = ballots(VOTES);
     write(&list, &votes)?;
     run_each(&peers, &list, MIN_GOAL_CONNECTIONS, WARM_UP_SECONDS).await?;
-    ours.run(&list, MIN_GOAL_CONNECTIONS, WARM_UP_SECONDS).await?;
+    ours.run(&list, MIN_GOAL_CONNECTIONS, WARM_UP_SECONDS)
+        .await?;
     let mut rows = vec![];
     let mut peers_maximum = 0.0_f64;
     for connections in CONNECTIONS {
         empty_queues(&started, &servers.rabbit).await?;
         let theirs = run_each(&peers, &list, connections, seconds).await?;
-        peers_maximum = theirs.iter().map(|peer| peer.load.rate()).fold(peers_maximum, f64::max);
+        peers_maximum = theirs
+            .iter()
+            .map(|peer| peer.load.rate())
+            .fold(peers_maximum, f64::max);
         let own = ours.run(&list, connections, seconds).await?;
         let bare = bare.run(&list, connections, seconds).await?;
         rows.push(result_row(nodes, connections, &own, &theirs, &bare));
@@ -74,7 +84,10 @@ pub async fn measure(nodes: usize, seconds: u32) -> Result<Vec<Row>> {
         empty_queues(&started, &servers.rabbit).await?;
         rows.push(measure_open_loop(&ours, &peers, &votes, peers_maximum / 2.0, seconds).await?);
     }
-    rows.push(memory(format!("ingest under that load, {nodes} broker node(s)"), ours.pid)?);
+    rows.push(memory(
+        format!("ingest under that load, {nodes} broker node(s)"),
+        ours.pid,
+    )?);
     Ok(rows)
 }
 
@@ -86,7 +99,12 @@ async fn empty_queues(peers: &[Peer], rabbit: &RabbitMq) -> Result<()> {
 }
 
 /// Measures servers one after the other.
-async fn run_each(servers: &[Server], list: &Path, connections: u32, seconds: u32) -> Result<Vec<LoadResult>> {
+async fn run_each(
+    servers: &[Server],
+    list: &Path,
+    connections: u32,
+    seconds: u32,
+) -> Result<Vec<LoadResult>> {
     let mut results = vec![];
     for server in servers {
         results.push(server.run(list, connections, seconds).await?);
@@ -96,33 +114,69 @@ async fn run_each(servers: &[Server], list: &Path, connections: u32, seconds: u3
 
 impl Server {
     fn of(name: &'static str, process: &Process, url: String) -> Result<Self> {
-        Ok(Self { name, url, pid: process.pid().context("it ended")? })
+        Ok(Self {
+            name,
+            url,
+            pid: process.pid().context("it ended")?,
+        })
     }
 
     async fn run(&self, list: &Path, connections: u32, seconds: u32) -> Result<LoadResult> {
         let before = Cores::now(self.pid);
-        let run = wrk::Run { script: "votes.lua", input: ("BALLOTS", list), connections, seconds };
+        let run = wrk::Run {
+            script: "votes.lua",
+            input: ("BALLOTS", list),
+            connections,
+            seconds,
+        };
         let load = wrk::run(&self.url, &run).await?;
-        let cores = Cores::now(self.pid).per_thousand(before, load.requests - load.failed.min(load.requests));
-        Ok(LoadResult { server: self.name, load, cores })
+        let cores = Cores::now(self.pid)
+            .per_thousand(before, load.requests - load.failed.min(load.requests));
+        Ok(LoadResult {
+            server: self.name,
+            load,
+            cores,
+        })
     }
 }
 
 impl LoadResult {
     fn text(&self) -> String {
-        let Load { p50, p99, failed, .. } = self.load;
-        let failed = if failed > 0 { format!(", {failed} failed") } else { String::new() };
+        let Load {
+            p50, p99, failed, ..
+        } = self.load;
+        let failed = if failed > 0 {
+            format!(", {failed} failed")
+        } else {
+            String::new()
+        };
         let p50 = p50 as f64 / 1e3;
         let p99 = p99 as f64 / 1e3;
-        format!("{:.0}/s, p50 {p50:.1} ms, p99 {p99:.1} ms, {}{failed}", self.load.rate(), self.cores)
+        format!(
+            "{:.0}/s, p50 {p50:.1} ms, p99 {p99:.1} ms, {}{failed}",
+            self.load.rate(),
+            self.cores
+        )
     }
 }
 
-fn result_row(nodes: usize, connections: u32, ours: &LoadResult, peers: &[LoadResult], bare: &LoadResult) -> Row {
-    let ratios =
-        |other: &LoadResult| (ours.load.rate() / other.load.rate(), ours.load.p99 as f64 / other.load.p99 as f64);
+fn result_row(
+    nodes: usize,
+    connections: u32,
+    ours: &LoadResult,
+    peers: &[LoadResult],
+    bare: &LoadResult,
+) -> Row {
+    let ratios = |other: &LoadResult| {
+        (
+            ours.load.rate() / other.load.rate(),
+            ours.load.p99 as f64 / other.load.p99 as f64,
+        )
+    };
     let others = || peers.iter().chain([bare]);
-    let results: Vec<_> = others().map(|other| format!("{}: {}", other.server, other.text())).collect();
+    let results: Vec<_> = others()
+        .map(|other| format!("{}: {}", other.server, other.text()))
+        .collect();
     let to_text = |other: &LoadResult| {
         let (rate, p99) = ratios(other);
         format!("{} {rate:.2}, p99 {p99:.2}", other.server)
@@ -132,15 +186,29 @@ fn result_row(nodes: usize, connections: u32, ours: &LoadResult, peers: &[LoadRe
         ours: ours.text(),
         bare: results.join("; "),
         ratio: others().map(to_text).collect::<Vec<_>>().join("; "),
-        goal: if connections >= MIN_GOAL_CONNECTIONS { "≥ 0.75 of hyper alone" } else { NO_GOAL },
+        goal: if connections >= MIN_GOAL_CONNECTIONS {
+            "≥ 0.75 of hyper alone"
+        } else {
+            NO_GOAL
+        },
         met: ratios(bare).0 >= 0.75,
     }
 }
 
 /// Measures half of the peers' maximum rate in an open loop. The servers take turns, because the broker's disk
 /// sometimes pauses, which should not affect only one of them.
-async fn measure_open_loop(ours: &Server, peers: &[Server], votes: &[String], rate: f64, seconds: u32) -> Result<Row> {
-    let pace = Pace { rate, connections: OPEN_LOOP_CONNECTIONS, seconds: seconds.max(3) };
+async fn measure_open_loop(
+    ours: &Server,
+    peers: &[Server],
+    votes: &[String],
+    rate: f64,
+    seconds: u32,
+) -> Result<Row> {
+    let pace = Pace {
+        rate,
+        connections: OPEN_LOOP_CONNECTIONS,
+        seconds: seconds.max(3),
+    };
     let mut own = vec![];
     let mut theirs = vec![vec![]; peers.len()];
     for _ in 0..OPEN_LOOP_ROUNDS {
@@ -152,8 +220,10 @@ async fn measure_open_loop(ours: &Server, peers: &[Server], votes: &[String], ra
     let p99 = median(&own, |round| round.p99);
     let failed: usize = own.iter().map(|round| round.failed).sum();
     let compared = || peers.iter().zip(&theirs);
-    let results = compared().map(|(peer, rounds)| format!("{}: {}", peer.name, describe_rounds(rounds)));
-    let ratios = compared().map(|(peer, rounds)| format!("{} p99 {:.2}", peer.name, p99 / median(rounds, |r| r.p99)));
+    let results =
+        compared().map(|(peer, rounds)| format!("{}: {}", peer.name, describe_rounds(rounds)));
+    let ratios = compared()
+        .map(|(peer, rounds)| format!("{} p99 {:.2}", peer.name, p99 / median(rounds, |r| r.p99)));
     Ok(Row {
         what: format!(
             "POST /votes, open loop at {rate:.0}/s, half of the peers' maximum, median of {OPEN_LOOP_ROUNDS} rounds"
@@ -172,7 +242,9 @@ fn describe_rounds(rounds: &[PacedResult]) -> String {
     let rate = median(rounds, |round| round.rate);
     let p50 = median(rounds, |round| round.p50);
     let p99 = median(rounds, |round| round.p99);
-    format!("{rate:.0}/s, p50 {p50:.1} ms, p99 {p99:.1} ms (worst round {worst:.1} ms), {failed} failed")
+    format!(
+        "{rate:.0}/s, p50 {p50:.1} ms, p99 {p99:.1} ms (worst round {worst:.1} ms), {failed} failed"
+    )
 }
 
 fn median(rounds: &[PacedResult], of: impl Fn(&PacedResult) -> f64) -> f64 {

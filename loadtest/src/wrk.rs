@@ -47,14 +47,36 @@ pub struct Run<'a> {
 
 /// Sends load to a local server.
 pub async fn run(url: &str, run: &Run<'_>) -> Result<Load> {
-    let script = Path::new(env!("CARGO_MANIFEST_DIR")).join("wrk").join(run.script);
+    let script = Path::new(env!("CARGO_MANIFEST_DIR"))
+        .join("wrk")
+        .join(run.script);
     let mut command = Command::new("wrk");
-    command.args(["-t1", "--timeout", "10s", "-c", &run.connections.to_string()]);
-    command.args(["-d", &format!("{}s", run.seconds), "-s"]).arg(script).arg(url);
+    command.args([
+        "-t1",
+        "--timeout",
+        "10s",
+        "-c",
+        &run.connections.to_string(),
+    ]);
+    command
+        .args(["-d", &format!("{}s", run.seconds), "-s"])
+        .arg(script)
+        .arg(url);
     command.env(run.input.0, run.input.1).kill_on_drop(true);
-    let output = command.output().await.context("wrk is not installed (apt-get install wrk)")?;
+    let output = command
+        .output()
+        .await
+        .context("wrk is not installed (apt-get install wrk)")?;
     let text = String::from_utf8_lossy(&output.stdout);
-    ensure!(output.status.success(), "wrk failed: {text}{}", String::from_utf8_lossy(&output.stderr));
-    let line = text.lines().rev().find(|l| l.starts_with('{')).context("wrk printed no result")?;
+    ensure!(
+        output.status.success(),
+        "wrk failed: {text}{}",
+        String::from_utf8_lossy(&output.stderr)
+    );
+    let line = text
+        .lines()
+        .rev()
+        .find(|l| l.starts_with('{'))
+        .context("wrk printed no result")?;
     Ok(serde_json::from_str(line)?)
 }

@@ -23,7 +23,10 @@ fn main() -> io::Result<()> {
     if !variable("TARGET").ends_with("-linux-gnu") {
         return Ok(());
     }
-    let found = Command::new("cc").arg("-print-file-name=libc.a").output()?.stdout;
+    let found = Command::new("cc")
+        .arg("-print-file-name=libc.a")
+        .output()?
+        .stdout;
     if !found.starts_with(b"/") {
         println!(
             "cargo::warning=libc.a is not installed, so the runner is linked dynamically and fails in most images"
@@ -32,12 +35,18 @@ fn main() -> io::Result<()> {
     }
     let folder = Path::new(&variable("OUT_DIR")).join("static");
     fs::create_dir_all(&folder)?;
-    STAND_INS.iter().try_for_each(|(name, script)| fs::write(folder.join(name), script))?;
+    STAND_INS
+        .iter()
+        .try_for_each(|(name, script)| fs::write(folder.join(name), script))?;
     println!("cargo::rustc-link-arg-bins=-L{}", folder.display());
     println!("cargo::rustc-link-arg-bins=-static-pie");
     println!("cargo::rerun-if-changed=name_lookup.c");
     // As an object, because the linker would drop a library that nothing refers to.
-    for object in cc::Build::new().file("name_lookup.c").cargo_metadata(false).compile_intermediates() {
+    for object in cc::Build::new()
+        .file("name_lookup.c")
+        .cargo_metadata(false)
+        .compile_intermediates()
+    {
         println!("cargo::rustc-link-arg-bins={}", object.display());
     }
     println!("cargo::rustc-link-arg-bins=-l:libc.a");

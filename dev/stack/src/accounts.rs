@@ -11,8 +11,14 @@ pub const NAMESPACE: &str = "marea";
 
 /// Returns a kubeconfig with the permissions of a ServiceAccount in the manifests.
 pub fn create_kubeconfig(kubernetes: &Kubernetes, account: &str) -> Result<PathBuf> {
-    let groups = ["system:serviceaccounts", &format!("system:serviceaccounts:{NAMESPACE}")];
-    set_namespace(&kubernetes.kubeconfig_as(&format!("system:serviceaccount:{NAMESPACE}:{account}"), &groups))
+    let groups = [
+        "system:serviceaccounts",
+        &format!("system:serviceaccounts:{NAMESPACE}"),
+    ];
+    set_namespace(&kubernetes.kubeconfig_as(
+        &format!("system:serviceaccount:{NAMESPACE}:{account}"),
+        &groups,
+    ))
 }
 
 /// Returns a copy of a kubeconfig whose default namespace is that of the services.

@@ -14,7 +14,9 @@ pub fn find_program(name: &str) -> Result<PathBuf> {
 /// Reads a file of the repository, and replaces texts in it. Fails if the file no longer has one of them.
 pub fn read_adapted(path: &str, replacements: &[(&str, String)]) -> Result<String> {
     let text = std::fs::read_to_string(testkit::workspace().join(path));
-    let mut text = text.with_context(|| format!("cannot read {path}"))?.replace("\r\n", "\n");
+    let mut text = text
+        .with_context(|| format!("cannot read {path}"))?
+        .replace("\r\n", "\n");
 
     for (from, to) in replacements {
         ensure!(text.contains(from), "cannot find `{from}` in {path}");

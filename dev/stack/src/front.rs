@@ -26,7 +26,15 @@ const UPSTREAMS: [&str; 8] = [
     "autoscaler:8088;",
 ];
 /// One path of each service behind the proxy.
-const PATHS: [&str; 7] = ["/yaml", "/status", "/votes", "/contests", "/login", "/versions", "/scaling"];
+const PATHS: [&str; 7] = [
+    "/yaml",
+    "/status",
+    "/votes",
+    "/contests",
+    "/login",
+    "/versions",
+    "/scaling",
+];
 
 /// The proxy in front of all services.
 pub struct Front {
@@ -39,7 +47,12 @@ pub struct Front {
 }
 
 impl Front {
-    pub(crate) async fn start(folder: &Path, listen: SocketAddr, pods: &Pods, kubernetes: &Kubernetes) -> Result<Self> {
+    pub(crate) async fn start(
+        folder: &Path,
+        listen: SocketAddr,
+        pods: &Pods,
+        kubernetes: &Kubernetes,
+    ) -> Result<Self> {
         let dns_port = free_port();
         let dns = start_dns(folder, dns_port).await?;
 
@@ -53,25 +66,50 @@ impl Front {
             ("CLUSTER_FOLDER", kubernetes.folder().display().to_string()),
             ("LOG_FOLDER", pods.log_folder().display().to_string()),
         ];
-        std::fs::write(folder.join("stack.conf"), read_adapted("dev/stack/nginx.conf", &values)?)?;
+        std::fs::write(
+            folder.join("stack.conf"),
+            read_adapted("dev/stack/nginx.conf", &values)?,
+        )?;
         std::fs::write(folder.join("nginx.conf"), adapt_front(listen, &to_pods)?)?;
 
         // As root, nginx would change to a user that the machine may lack.
-        let user = if rustix::process::geteuid().is_root() { "user root;" } else { "" };
+        let user = if rustix::process::geteuid().is_root() {
+            "user root;"
+        } else {
+            ""
+        };
         let mut command = Command::new(find_program("nginx")?);
-        command.arg("-p").arg(folder).args(["-c", "nginx.conf", "-e", "stderr", "-g", &format!("daemon off; {user}")]);
+        command.arg("-p").arg(folder).args([
+            "-c",
+            "nginx.conf",
+            "-e",
+            "stderr",
+            "-g",
+            &format!("daemon off; {user}"),
+        ]);
 
         let nginx = Process::start("nginx", command, &folder.join("nginx.log"));
-        nginx.await_ready(START_TIMEOUT, || TcpStream::connect(("127.0.0.1", applier_port))).await;
+        nginx
+            .await_ready(START_TIMEOUT, || {
+                TcpStream::connect(("127.0.0.1", applier_port))
+            })
+            .await;
         let applier_url = format!("http://127.0.0.1:{applier_port}");
-        Ok(Self { url: format!("http://{listen}"), applier_url, nginx, _dns: dns })
+        Ok(Self {
+            url: format!("http://{listen}"),
+            applier_url,
+            nginx,
+            _dns: dns,
+        })
     }
 
     /// Waits until nginx has found a pod of each service.
     pub(crate) async fn await_routes(&self) {
         let public = PATHS.map(|path| format!("{}{path}", self.url));
         for url in public.iter().chain([&self.applier_url]) {
-            self.nginx.await_ready(START_TIMEOUT, || check_route(url)).await;
+            self.nginx
+                .await_ready(START_TIMEOUT, || check_route(url))
+                .await;
         }
     }
 }
@@ -83,19 +121,23 @@ async fn check_route(url: &str) -> Result<()> {
 }
 
 async fn start_dns(folder: &Path, port: u16) -> Result<Process> {
-    let settings = format!(".:{port} {{\n  bind 127.0.0.1\n  hosts {HOSTS} {{\n    reload 200ms\n  }}\n}}\n");
+    let settings =
+        format!(".:{port} {{\n  bind 127.0.0.1\n  hosts {HOSTS} {{\n    reload 200ms\n  }}\n}}\n");
     std::fs::write(folder.join("Corefile"), settings)?;
 
     let mut command = Command::new(find_program("coredns")?);
     command.current_dir(folder).args(["-conf", "Corefile"]);
     let process = Process::start("coredns", command, &folder.join("coredns.log"));
-    process.await_ready(START_TIMEOUT, || TcpStream::connect(("127.0.0.1", port))).await;
+    process
+        .await_ready(START_TIMEOUT, || TcpStream::connect(("127.0.0.1", port)))
+        .await;
     Ok(process)
 }
 
 /// Returns the configuration of `k8s/front` with local addresses. `to_pods` replaces the port of each Service.
 fn adapt_front(listen: SocketAddr, to_pods: &str) -> Result<String> {
-    let guard = r#"if ($is_foreign_host) { return 403 "only requests to localhost are allowed\n"; }"#;
+    let guard =
+        r#"if ($is_foreign_host) { return 403 "only requests to localhost are allowed\n"; }"#;
     let mut replacements = vec![
         ("listen 8080 ", format!("{guard}\n    listen {listen} ")),
         (" /tmp/", " ".to_owned()),
@@ -117,7 +159,11 @@ mod tests {
     fn every_upstream_of_the_shipped_proxy_leads_to_pods() {
         let adapted = adapt_front("127.0.0.1:8090".parse().unwrap(), "PODS;").unwrap();
 
-        assert_eq!(adapted.matches("  upstream ").count(), adapted.matches(":PODS;").count(), "{adapted}");
+        assert_eq!(
+            adapted.matches("  upstream ").count(),
+            adapted.matches(":PODS;").count(),
+            "{adapted}"
+        );
         assert!(adapted.contains("listen 127.0.0.1:8090 "), "{adapted}");
     }
 }

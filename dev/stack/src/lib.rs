@@ -72,7 +72,10 @@ impl Stack {
         let folder = own.path();
 
         eprintln!("[stack] starting Kubernetes, RabbitMQ, Redis Cluster, MongoDB and S3");
-        let plane = KubernetesOptions { autoscaler_period: options.autoscaler_period, ..KubernetesOptions::default() };
+        let plane = KubernetesOptions {
+            autoscaler_period: options.autoscaler_period,
+            ..KubernetesOptions::default()
+        };
         let (kubernetes, stores) = tokio::join!(Kubernetes::start(plane), Stores::start());
         let kubernetes = kubernetes.context("Kubernetes is not installed")?;
         let stores = stores?;
@@ -97,14 +100,30 @@ impl Stack {
             adapter_port,
             pod_port: pods.port(),
         };
-        overlay::apply(&kubernetes, folder, &addresses, &options.patches, &options.objects).await?;
-        let adapter = prometheus::start_adapter(&kubernetes, folder, &prometheus.url, adapter_port)?;
+        overlay::apply(
+            &kubernetes,
+            folder,
+            &addresses,
+            &options.patches,
+            &options.objects,
+        )
+        .await?;
+        let adapter =
+            prometheus::start_adapter(&kubernetes, folder, &prometheus.url, adapter_port)?;
 
         eprintln!("[stack] waiting for the services");
         pods.await_ready().await?;
         front.await_routes().await;
 
-        Ok(Self { front, pods, _adapter: adapter, prometheus, kubernetes, stores, folder: own })
+        Ok(Self {
+            front,
+            pods,
+            _adapter: adapter,
+            prometheus,
+            kubernetes,
+            stores,
+            folder: own,
+        })
     }
 
     /// Returns a folder that is removed with the stack.

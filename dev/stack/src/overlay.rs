@@ -31,7 +31,8 @@ pub fn patch(kind: &str, name: &str, operations: &Value) -> Value {
 
 /// Returns a patch that leaves out the objects of a kind that match a label selector; all of them if it is empty.
 pub fn leave_out(kind: &str, labels: &str) -> Value {
-    let gone = json!({"$patch": "delete", "apiVersion": "v1", "kind": kind, "metadata": {"name": "any"}});
+    let gone =
+        json!({"$patch": "delete", "apiVersion": "v1", "kind": kind, "metadata": {"name": "any"}});
     json!({"target": {"kind": kind, "labelSelector": labels}, "patch": gone.to_string()})
 }
 
@@ -66,7 +67,10 @@ pub(crate) async fn apply(
     let folder = folder.join("overlay");
     std::fs::create_dir_all(&folder)?;
     // Kustomize accepts no absolute paths.
-    std::os::unix::fs::symlink(testkit::workspace().join("k8s/overlays/single"), folder.join("single"))?;
+    std::os::unix::fs::symlink(
+        testkit::workspace().join("k8s/overlays/single"),
+        folder.join("single"),
+    )?;
     let objects = json!({"apiVersion": "v1", "kind": "List", "items": objects});
     std::fs::write(folder.join("objects.json"), objects.to_string())?;
 
@@ -80,10 +84,19 @@ pub(crate) async fn apply(
     });
     std::fs::write(folder.join("kustomization.yaml"), kustomization.to_string())?;
 
-    let mut kubectl = tokio::process::Command::from(kubernetes.kubectl().context("kubectl is not installed")?);
-    kubectl.args(["apply", "--server-side", "-k"]).arg(&folder).env("KUBECACHEDIR", &folder).kill_on_drop(true);
+    let mut kubectl =
+        tokio::process::Command::from(kubernetes.kubectl().context("kubectl is not installed")?);
+    kubectl
+        .args(["apply", "--server-side", "-k"])
+        .arg(&folder)
+        .env("KUBECACHEDIR", &folder)
+        .kill_on_drop(true);
     let output = kubectl.output().await?;
-    ensure!(output.status.success(), "kubectl apply: {}", String::from_utf8_lossy(&output.stderr));
+    ensure!(
+        output.status.success(),
+        "kubectl apply: {}",
+        String::from_utf8_lossy(&output.stderr)
+    );
     Ok(())
 }
 
@@ -112,20 +125,43 @@ fn list_local_patches(kubernetes: &Kubernetes, to: &Addresses<'_>) -> Result<Vec
     ]);
 
     let mut patches = vec![
-        patch("Service", "prometheus-adapter", &json!([{"op": "replace", "path": "/spec", "value": by_name}])),
-        patch("APIService", ".*", &json!([{"op": "add", "path": "/spec/service/port", "value": to.adapter_port}])),
+        patch(
+            "Service",
+            "prometheus-adapter",
+            &json!([{"op": "replace", "path": "/spec", "value": by_name}]),
+        ),
+        patch(
+            "APIService",
+            ".*",
+            &json!([{"op": "add", "path": "/spec/service/port", "value": to.adapter_port}]),
+        ),
         json!({"target": {"kind": "Deployment", "labelSelector": SERVICE_LABEL}, "patch": pod_port.to_string()}),
         set_variable("console", "MAREA_SERVER", &to.front.url),
-        set_variable("entrypoint|status-worker", "MAREA_APPLIER_URL", &to.front.applier_url),
+        set_variable(
+            "entrypoint|status-worker",
+            "MAREA_APPLIER_URL",
+            &to.front.applier_url,
+        ),
         set_variable("autoscaler", "OPTIONAL_MAREA_PROMETHEUS_URL", to.prometheus),
-        set_variable("autoscaler", "MAREA_OWN_URL", &format!("http://$(POD_IP):{}", to.pod_port)),
-        patch_variables("ingest", &json!([{"name": "OPTIONAL_MAREA_DIRECT_LISTEN", "$patch": "delete"}])),
+        set_variable(
+            "autoscaler",
+            "MAREA_OWN_URL",
+            &format!("http://$(POD_IP):{}", to.pod_port),
+        ),
+        patch_variables(
+            "ingest",
+            &json!([{"name": "OPTIONAL_MAREA_DIRECT_LISTEN", "$patch": "delete"}]),
+        ),
         // A patch moves its variables to the front, and POD_IP must come before those that use it.
         patch_variables(".*", &listen),
     ];
     for service in ["cluster-applier", "autoscaler", "versions"] {
         let kubeconfig = create_kubeconfig(kubernetes, service)?;
-        patches.push(set_variable(service, "MAREA_KUBECONFIG", &kubeconfig.to_string_lossy()));
+        patches.push(set_variable(
+            service,
+            "MAREA_KUBECONFIG",
+            &kubeconfig.to_string_lossy(),
+        ));
     }
     Ok(patches)
 }

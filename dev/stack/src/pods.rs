@@ -46,17 +46,32 @@ pub struct Pods {
 
 impl Pods {
     /// Starts to run processes for the pods, and to list them in `folder`.
-    pub(crate) async fn follow(kubernetes: &Kubernetes, programs: &Path, folder: &Path) -> Result<Self> {
+    pub(crate) async fn follow(
+        kubernetes: &Kubernetes,
+        programs: &Path,
+        folder: &Path,
+    ) -> Result<Self> {
         for service in SERVICES {
-            ensure!(programs.join(service).is_file(), "{service} is not built in {}", programs.display());
+            ensure!(
+                programs.join(service).is_file(),
+                "{service} is not built in {}",
+                programs.display()
+            );
         }
 
         let runner = Arc::new(PodRunner::start(kubernetes, NAMESPACE, &[]).await);
-        let pods = Self { runner, port: free_port() };
+        let pods = Self {
+            runner,
+            port: free_port(),
+        };
         pods.provide(OWN_TAG, programs);
 
         write_lists(&[], pods.port, folder)?;
-        tokio::spawn(keep_lists_current(Arc::downgrade(&pods.runner), pods.port, folder.to_owned()));
+        tokio::spawn(keep_lists_current(
+            Arc::downgrade(&pods.runner),
+            pods.port,
+            folder.to_owned(),
+        ));
         Ok(pods)
     }
 
@@ -69,10 +84,20 @@ impl Pods {
     /// Waits until each service has a ready process.
     pub(crate) async fn await_ready(&self) -> Result<()> {
         let began = Instant::now();
-        while let Some(service) = SERVICES.into_iter().find(|service| self.ready(service) == 0) {
+        while let Some(service) = SERVICES
+            .into_iter()
+            .find(|service| self.ready(service) == 0)
+        {
             if began.elapsed() > START_TIMEOUT {
-                let tails: Vec<String> = self.processes(service).iter().map(|process| process.tail()).collect();
-                bail!("{service} is not ready after {START_TIMEOUT:?}\n{}", tails.join("\n"));
+                let tails: Vec<String> = self
+                    .processes(service)
+                    .iter()
+                    .map(|process| process.tail())
+                    .collect();
+                bail!(
+                    "{service} is not ready after {START_TIMEOUT:?}\n{}",
+                    tails.join("\n")
+                );
             }
             sleep(CHECK_INTERVAL).await;
         }
@@ -82,7 +107,8 @@ impl Pods {
     /// Sets the folder of the programs for an image tag.
     pub fn provide(&self, tag: &str, folder: &Path) {
         for service in SERVICES {
-            self.runner.add_image(&format!("marea/{service}:{tag}"), &folder.join(service));
+            self.runner
+                .add_image(&format!("marea/{service}:{tag}"), &folder.join(service));
         }
     }
 
@@ -93,7 +119,8 @@ impl Pods {
 
     /// Replaces a file from a ConfigMap in the running pods of a service, as a kubelet does within a minute.
     pub fn replace_mounted_file(&self, service: &str, path: &str, text: &str) -> Result<()> {
-        self.pods_of(service).try_for_each(|pod| update_file(&pod.folder.join(path), text))
+        self.pods_of(service)
+            .try_for_each(|pod| update_file(&pod.folder.join(path), text))
     }
 
     /// Returns the number of ready processes of a service.
@@ -104,12 +131,18 @@ impl Pods {
     /// Returns the addresses of a service's ready processes.
     pub fn urls(&self, service: &str) -> Vec<String> {
         let ready = self.pods_of(service).filter(PodProcess::is_ready);
-        ready.map(|pod| format!("http://{}:{}", pod.address, self.port)).collect()
+        ready
+            .map(|pod| format!("http://{}:{}", pod.address, self.port))
+            .collect()
     }
 
     /// Returns the name of each pod with the id of its process.
     pub fn pids(&self) -> Vec<(String, u32)> {
-        self.runner.pods().into_iter().filter_map(|pod| Some((pod.name, pod.process.pid()?))).collect()
+        self.runner
+            .pods()
+            .into_iter()
+            .filter_map(|pod| Some((pod.name, pod.process.pid()?)))
+            .collect()
     }
 
     /// Returns the current processes of a service.
@@ -118,7 +151,10 @@ impl Pods {
     }
 
     fn pods_of(&self, service: &str) -> impl Iterator<Item = PodProcess> {
-        self.runner.pods().into_iter().filter(move |pod| service_of(pod) == service && !pod.is_stopping())
+        self.runner
+            .pods()
+            .into_iter()
+            .filter(move |pod| service_of(pod) == service && !pod.is_stopping())
     }
 }
 
@@ -126,19 +162,30 @@ async fn keep_lists_current(runner: Weak<PodRunner>, port: u16, folder: PathBuf)
     loop {
         sleep(CHECK_INTERVAL).await;
 
-        let Some(runner) = runner.upgrade() else { return };
+        let Some(runner) = runner.upgrade() else {
+            return;
+        };
         if let Err(error) = write_lists(&runner.pods(), port, &folder) {
-            eprintln!("[stack] cannot list the pods in {}: {error}", folder.display());
+            eprintln!(
+                "[stack] cannot list the pods in {}: {error}",
+                folder.display()
+            );
         }
     }
 }
 
 fn write_lists(pods: &[PodProcess], port: u16, folder: &Path) -> Result<()> {
     let ready = pods.iter().filter(|pod| pod.is_ready());
-    let hosts: String = ready.map(|pod| format!("{} {}\n", pod.address, service_of(pod))).collect();
+    let hosts: String = ready
+        .map(|pod| format!("{} {}\n", pod.address, service_of(pod)))
+        .collect();
     update_file(&folder.join(HOSTS), &hosts)?;
 
-    let targets: Value = pods.iter().filter(|pod| !pod.is_stopping()).map(|pod| describe_target(pod, port)).collect();
+    let targets: Value = pods
+        .iter()
+        .filter(|pod| !pod.is_stopping())
+        .map(|pod| describe_target(pod, port))
+        .collect();
     update_file(&folder.join(TARGETS), &targets.to_string())
 }
 
@@ -155,5 +202,7 @@ fn describe_target(pod: &PodProcess, port: u16) -> Value {
 }
 
 fn service_of(pod: &PodProcess) -> &str {
-    pod.labels.get("app.kubernetes.io/name").map_or("", String::as_str)
+    pod.labels
+        .get("app.kubernetes.io/name")
+        .map_or("", String::as_str)
 }

@@ -14,8 +14,12 @@ pub struct Stores {
 
 impl Stores {
     pub(crate) async fn start() -> Result<Self> {
-        let (rabbit, redis, mongo, s3) =
-            tokio::join!(RabbitMq::start(1), RedisCluster::start(), Mongo::start(), S3::start());
+        let (rabbit, redis, mongo, s3) = tokio::join!(
+            RabbitMq::start(1),
+            RedisCluster::start(),
+            Mongo::start(),
+            S3::start()
+        );
         let stores = Self {
             rabbit: rabbit.context("RabbitMQ is not installed")?,
             redis: redis.context("Redis is not installed")?,

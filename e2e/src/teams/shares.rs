@@ -26,34 +26,57 @@ impl Person<'_> {
     /// Starts a run that wants more workers than the cluster has. Its pieces take 20 s, and have no retry.
     pub(super) async fn start_run(&self, name: &str, pieces: u32, priority: &str) {
         let workers = CAPACITY + 2;
-        let options = format!("--range 1..{pieces} --workers {workers} --priority {priority} --retries 0");
-        let mut command = self.command(&format!("run {name} {options} --image busybox:1 --detach --shell"));
+        let options =
+            format!("--range 1..{pieces} --workers {workers} --priority {priority} --retries 0");
+        let mut command = self.command(&format!(
+            "run {name} {options} --image busybox:1 --detach --shell"
+        ));
         command.arg("sleep 20; expr {} '*' {}");
         run(command).await.expect_success();
     }
 
     /// Returns the names of a run's workers that run, and have not been asked to end.
     pub(super) async fn list_workers(&self, name: &str) -> BTreeSet<String> {
-        let filter = format!("--selector app.kubernetes.io/name={name}-worker --field-selector status.phase=Running");
+        let filter = format!(
+            "--selector app.kubernetes.io/name={name}-worker --field-selector status.phase=Running"
+        );
         let columns = "custom-columns=:.metadata.name,:.metadata.deletionTimestamp";
-        let listed = self.kubectl(&format!("get pods {filter} --no-headers -o {columns}")).await;
-        listed.lines().filter_map(|line| line.strip_suffix("<none>")).map(|name| name.trim().to_owned()).collect()
+        let listed = self
+            .kubectl(&format!("get pods {filter} --no-headers -o {columns}"))
+            .await;
+        listed
+            .lines()
+            .filter_map(|line| line.strip_suffix("<none>"))
+            .map(|name| name.trim().to_owned())
+            .collect()
     }
 
     pub(super) async fn await_workers(&self, name: &str, count: usize) {
         let began = Instant::now();
         await_ok(&format!("{name} has {count} workers"), async || {
             let workers = self.list_workers(name).await;
-            assert!(began.elapsed() < TURN_TIME, "expected {count} workers of {name}, not {workers:?}");
-            if workers.len() == count { Ok(()) } else { Err(format!("{workers:?}")) }
+            assert!(
+                began.elapsed() < TURN_TIME,
+                "expected {count} workers of {name}, not {workers:?}"
+            );
+            if workers.len() == count {
+                Ok(())
+            } else {
+                Err(format!("{workers:?}"))
+            }
         })
         .await;
-        println!("{name} has {count} workers after {} s", began.elapsed().as_secs());
+        println!(
+            "{name} has {count} workers after {} s",
+            began.elapsed().as_secs()
+        );
     }
 }
 
 fn list_squares(count: u32) -> String {
-    (1..=count).map(|number| (number * number).to_string() + "\n").collect()
+    (1..=count)
+        .map(|number| (number * number).to_string() + "\n")
+        .collect()
 }
 
 pub(super) async fn check_short_run(alpha: &Person<'_>, beta: &Person<'_>) {
@@ -62,12 +85,17 @@ pub(super) async fn check_short_run(alpha: &Person<'_>, beta: &Person<'_>) {
     let before = alpha.list_workers("long").await;
 
     let began = Instant::now();
-    let printed = beta.marea("run short --range 1..3 --image busybox:1 --timeout 3m -- expr {} * {}").await;
+    let printed = beta
+        .marea("run short --range 1..3 --image busybox:1 --timeout 3m -- expr {} * {}")
+        .await;
     let time = began.elapsed();
     println!("the short run took {} s", time.as_secs());
     assert_eq!(printed.expect_success(), list_squares(3));
     assert!(time < SHORT_RUN_TIME, "the short run took {time:?}");
-    assert!(!before.is_subset(&alpha.list_workers("long").await), "no worker of alpha was preempted");
+    assert!(
+        !before.is_subset(&alpha.list_workers("long").await),
+        "no worker of alpha was preempted"
+    );
     alpha.await_workers("long", CAPACITY).await;
 }
 
@@ -77,10 +105,20 @@ pub(super) async fn check_weights(alpha: &Person<'_>, beta: &Person<'_>) {
     beta.await_workers("rival", SHARES[1]).await;
     let began = Instant::now();
     await_ok("the shares were observed", async || {
-        let counts = [alpha.list_workers("long").await.len(), beta.list_workers("rival").await.len()];
-        let is_fair = counts.iter().zip(SHARES).all(|(count, share)| count.abs_diff(share) <= 1);
+        let counts = [
+            alpha.list_workers("long").await.len(),
+            beta.list_workers("rival").await.len(),
+        ];
+        let is_fair = counts
+            .iter()
+            .zip(SHARES)
+            .all(|(count, share)| count.abs_diff(share) <= 1);
         assert!(is_fair, "expected {SHARES:?} workers, not {counts:?}");
-        if began.elapsed() > OBSERVED_TIME { Ok(()) } else { Err(format!("{counts:?}")) }
+        if began.elapsed() > OBSERVED_TIME {
+            Ok(())
+        } else {
+            Err(format!("{counts:?}"))
+        }
     })
     .await;
 }
@@ -90,15 +128,28 @@ pub(super) async fn check_priority(alpha: &Person<'_>, beta: &Person<'_>) {
     alpha.start_run("urgent", 1_000, "high").await;
     alpha.await_workers("urgent", SHARES[0]).await;
     alpha.await_workers("long", 0).await;
-    assert_eq!(beta.list_workers("rival").await, rivals, "a high priority has displaced another team");
+    assert_eq!(
+        beta.list_workers("rival").await,
+        rivals,
+        "a high priority has displaced another team"
+    );
 }
 
 /// Returns the tasks that `marea queue` shows to somebody.
 async fn read_queue(person: &Person<'_>) -> Vec<Value> {
     let queue = person.ask_marea("queue").await;
-    let tasks = queue["tasks"].as_array().unwrap_or_else(|| panic!("no tasks in {queue}"));
-    let describe =
-        |task: &Value| json!([task["tenant"], task["name"], task["priority"], task["running"], task["before"]]);
+    let tasks = queue["tasks"]
+        .as_array()
+        .unwrap_or_else(|| panic!("no tasks in {queue}"));
+    let describe = |task: &Value| {
+        json!([
+            task["tenant"],
+            task["name"],
+            task["priority"],
+            task["running"],
+            task["before"]
+        ])
+    };
     tasks.iter().map(describe).collect()
 }
 
@@ -111,7 +162,11 @@ pub(super) async fn check_queue(alpha: &Person<'_>, beta: &Person<'_>) {
     let administrator = Person::administrator(alpha.user);
     await_ok("the administrator sees all runs", async || {
         let queue = read_queue(&administrator).await;
-        if queue == all { Ok(()) } else { Err(format!("{queue:?}")) }
+        if queue == all {
+            Ok(())
+        } else {
+            Err(format!("{queue:?}"))
+        }
     })
     .await;
     assert_eq!(read_queue(alpha).await, all[..2]);
@@ -120,11 +175,17 @@ pub(super) async fn check_queue(alpha: &Person<'_>, beta: &Person<'_>) {
 
     let status = alpha.marea("status long").await.expect_success();
     println!("{status}");
-    assert_says(&status, "the tenant's share of the cluster; 1 task of the tenant is before it");
+    assert_says(
+        &status,
+        "the tenant's share of the cluster; 1 task of the tenant is before it",
+    );
 }
 
 pub(super) async fn end_competition(alpha: &Person<'_>, beta: &Person<'_>) {
-    let (urgent, rival) = tokio::join!(alpha.marea("delete urgent --wait"), beta.marea("delete rival --wait"));
+    let (urgent, rival) = tokio::join!(
+        alpha.marea("delete urgent --wait"),
+        beta.marea("delete rival --wait")
+    );
     urgent.expect_success();
     rival.expect_success();
     alpha.await_workers("long", CAPACITY).await;
@@ -135,9 +196,16 @@ pub(super) async fn check_long_result(alpha: &Person<'_>) {
     let status = await_ok("the run has ended", async || {
         let ran = alpha.marea("status long --output json").await;
         let status: Value = serde_json::from_str(&ran.out).map_err(|_| ran.err)?;
-        if status["state"] == "DONE" || status["state"] == "FAILED" { Ok(status) } else { Err(ran.out) }
+        if status["state"] == "DONE" || status["state"] == "FAILED" {
+            Ok(status)
+        } else {
+            Err(ran.out)
+        }
     })
     .await;
     assert_eq!(status["state"], "DONE", "{status}");
-    assert_eq!(alpha.marea("result long").await.expect_success(), list_squares(LONG_PIECES));
+    assert_eq!(
+        alpha.marea("result long").await.expect_success(),
+        list_squares(LONG_PIECES)
+    );
 }

@@ -18,7 +18,13 @@ const TOLERANCE: f64 = 0.05;
 const POD_CPU: f64 = 0.1;
 const POD_GIB: f64 = 0.125;
 /// Services that take part in runs and in their usage.
-const SERVICES: [&str; 5] = ["entrypoint", "yaml-manager", "cluster-applier", "status-worker", "autoscaler"];
+const SERVICES: [&str; 5] = [
+    "entrypoint",
+    "yaml-manager",
+    "cluster-applier",
+    "status-worker",
+    "autoscaler",
+];
 
 /// Logs every change of the pods of tasks, also of those that are deleted before the end.
 pub(super) struct PodWatch(Process);
@@ -28,8 +34,14 @@ impl PodWatch {
         let fields = "{.metadata.namespace},{.metadata.uid},{.spec.containers[0].resources.requests.cpu},\
             {.status.startTime},{.status.containerStatuses[0].state.terminated.finishedAt},\
             {.status.initContainerStatuses[0].state.terminated.finishedAt}{'\\n'}";
-        let words = format!("get pods --all-namespaces --selector marea.dev/tenant --watch -o jsonpath={fields}");
-        Self(Process::start("watch of pods", user.command("kubectl", &words), &user.cluster.home().join("pods.log")))
+        let words = format!(
+            "get pods --all-namespaces --selector marea.dev/tenant --watch -o jsonpath={fields}"
+        );
+        Self(Process::start(
+            "watch of pods",
+            user.command("kubectl", &words),
+            &user.cluster.home().join("pods.log"),
+        ))
     }
 
     /// Returns the hours for which the pods of a namespace have run, without those that request nothing.
@@ -39,7 +51,9 @@ impl PodWatch {
         let mut hours_by_pod = HashMap::new();
         for line in log.lines() {
             let fields: Vec<&str> = line.split(',').collect();
-            let [own, uid, "100m", start, end, init_end] = fields[..] else { continue };
+            let [own, uid, "100m", start, end, init_end] = fields[..] else {
+                continue;
+            };
             let parse = |time: &str| time.parse::<Timestamp>().ok();
             if let Some((start, end)) = parse(start).zip(parse(end).max(parse(init_end)))
                 && own == namespace
@@ -56,22 +70,31 @@ pub(super) async fn kill_services(team: &Person<'_>) {
     let user = team.user;
     join_all(SERVICES.map(async |name| kill_pods(user, &format!("deployment/{name}")).await)).await;
 
-    user.kubectl("scale deployment cluster-applier --replicas 0").await;
+    user.kubectl("scale deployment cluster-applier --replicas 0")
+        .await;
     await_ok("cluster-applier has ended", async || {
         let pods = user.list_pods("cluster-applier").await;
-        if pods.is_empty() { Ok(()) } else { Err(pods.join(" ")) }
+        if pods.is_empty() {
+            Ok(())
+        } else {
+            Err(pods.join(" "))
+        }
     })
     .await;
     let workers = Vec::from_iter(team.list_workers("long").await);
     assert!(workers.len() >= 2, "the run has ended too early");
-    team.kubectl(&format!("delete pods {} {}", workers[0], workers[1])).await;
-    user.kubectl("scale deployment cluster-applier --replicas 1").await;
+    team.kubectl(&format!("delete pods {} {}", workers[0], workers[1]))
+        .await;
+    user.kubectl("scale deployment cluster-applier --replicas 1")
+        .await;
 }
 
 pub(super) async fn check_usage(watch: &PodWatch, teams: [&Person<'_>; 2]) {
     for team in teams {
         await_ok("the pods have ended", async || {
-            let pods = team.kubectl("get pods --field-selector status.phase!=Succeeded,status.phase!=Failed").await;
+            let pods = team
+                .kubectl("get pods --field-selector status.phase!=Succeeded,status.phase!=Failed")
+                .await;
             if pods.is_empty() { Ok(()) } else { Err(pods) }
         })
         .await;
@@ -79,19 +102,40 @@ pub(super) async fn check_usage(watch: &PodWatch, teams: [&Person<'_>; 2]) {
             let hours = watch.count_hours(team.tenant);
             let report = team.ask_marea("usage").await;
             let compare = |resource: &str, per_pod: f64| {
-                let reported = report["total"]["hours"][resource].as_f64().expect("a report has its total");
+                let reported = report["total"]["hours"][resource]
+                    .as_f64()
+                    .expect("a report has its total");
                 reported / (hours * per_pod) - 1.0
             };
             let differences = [compare("cpu", POD_CPU), compare("gib", POD_GIB)];
-            let summary = format!("{}: {hours:.4} pod hours; usage differs by {differences:.4?}", team.tenant);
-            if differences.iter().all(|part| part.abs() <= TOLERANCE) { Ok(summary) } else { Err(summary) }
+            let summary = format!(
+                "{}: {hours:.4} pod hours; usage differs by {differences:.4?}",
+                team.tenant
+            );
+            if differences.iter().all(|part| part.abs() <= TOLERANCE) {
+                Ok(summary)
+            } else {
+                Err(summary)
+            }
         })
         .await;
         println!("{summary}");
     }
     let administrator = Person::administrator(teams[0].user);
     let report = administrator.ask_marea("usage --by tenant,task").await;
-    let has_deleted_run = |row: &serde_json::Value| row["tenant"] == "beta" && row["task"] == "rival";
-    assert!(report["rows"].as_array().is_some_and(|rows| rows.iter().any(has_deleted_run)), "{report}");
-    println!("{}", administrator.marea("usage --by tenant,task").await.expect_success());
+    let has_deleted_run =
+        |row: &serde_json::Value| row["tenant"] == "beta" && row["task"] == "rival";
+    assert!(
+        report["rows"]
+            .as_array()
+            .is_some_and(|rows| rows.iter().any(has_deleted_run)),
+        "{report}"
+    );
+    println!(
+        "{}",
+        administrator
+            .marea("usage --by tenant,task")
+            .await
+            .expect_success()
+    );
 }

@@ -39,11 +39,17 @@ fn main() -> Result<(), env::VarError> {
     println!("cargo::rerun-if-changed=build.rs");
     let mut build = cc::Build::new();
     build.file(Path::new(&env::var("DEP_SQLITE3_INCLUDE")?).join("sqlite3.c"));
-    build.flags(USUAL_OPTIONS).flags(OWN_OPTIONS).warnings(false).debug(false);
+    build
+        .flags(USUAL_OPTIONS)
+        .flags(OWN_OPTIONS)
+        .warnings(false)
+        .debug(false);
     // The tests and `make up` spend much of their time in SQLite.
     if env::var("OPT_LEVEL")? == "0" {
         build.opt_level(1);
     }
-    build.link_lib_modifier("+whole-archive").compile("marea_sqlite3");
+    build
+        .link_lib_modifier("+whole-archive")
+        .compile("marea_sqlite3");
     Ok(())
 }

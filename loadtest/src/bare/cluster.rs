@@ -34,8 +34,13 @@ async fn apply(client: &Client, object: &Value) -> Result<()> {
 }
 
 async fn send_apply(client: &Client, object: &Value, force: bool) -> Result<DynamicObject> {
-    let parameters = PatchParams { force, ..PatchParams::apply("bare").validation_ignore() };
-    Ok(api(client, object)?.patch(name(object), &parameters, &Patch::Apply(object)).await?)
+    let parameters = PatchParams {
+        force,
+        ..PatchParams::apply("bare").validation_ignore()
+    };
+    Ok(api(client, object)?
+        .patch(name(object), &parameters, &Patch::Apply(object))
+        .await?)
 }
 
 /// Measures five sequential applies of new ConfigMaps. Returns milliseconds per round.
@@ -56,7 +61,12 @@ pub async fn five_applies(client: &Client, rounds: usize, warm: usize) -> Result
 /// Returns the milliseconds from the first apply of a sample's objects until every `kind: Job` is complete and every
 /// Deployment is ready. Deletes the objects afterwards.
 pub async fn apply_and_watch(client: &Client, files: &[SourceFile]) -> Result<f64> {
-    let rendering = render(files, &task_model::Tenant::local(), task_model::TaskId::new(), Defaults::Add);
+    let rendering = render(
+        files,
+        &task_model::Tenant::local(),
+        task_model::TaskId::new(),
+        Defaults::Add,
+    );
     let rendered = rendering.rendered.context("the sample is accepted")?;
     let objects: Vec<Value> = rendered.objects.into_iter().map(|o| o.manifest).collect();
     let began = Instant::now();
@@ -73,10 +83,19 @@ fn is_active(object: &Value) -> bool {
 }
 
 fn is_done(object: &Value) -> bool {
-    let wanted = if object["kind"] == "Job" { "Complete" } else { "Available" };
-    let conditions = object["status"]["conditions"].as_array().map_or(&[][..], Vec::as_slice);
+    let wanted = if object["kind"] == "Job" {
+        "Complete"
+    } else {
+        "Available"
+    };
+    let conditions = object["status"]["conditions"]
+        .as_array()
+        .map_or(&[][..], Vec::as_slice);
     let replicas = object["spec"]["replicas"] == object["status"]["readyReplicas"];
-    conditions.iter().any(|c| c["type"] == wanted && c["status"] == "True") && (wanted == "Complete" || replicas)
+    conditions
+        .iter()
+        .any(|c| c["type"] == wanted && c["status"] == "True")
+        && (wanted == "Complete" || replicas)
 }
 
 async fn wait_until_done(client: &Client, object: &Value) -> Result<()> {
@@ -92,7 +111,10 @@ async fn wait_until_done(client: &Client, object: &Value) -> Result<()> {
         return Ok(());
     }
     let version = list.metadata.resource_version.unwrap_or_default();
-    let mut events = std::pin::pin!(api.watch(&WatchParams::default().fields(&fields), &version).await?);
+    let mut events = std::pin::pin!(
+        api.watch(&WatchParams::default().fields(&fields), &version)
+            .await?
+    );
     while let Some(event) = events.try_next().await? {
         if matches!(&event, WatchEvent::Added(o) | WatchEvent::Modified(o) if seen(o)) {
             return Ok(());
@@ -103,7 +125,8 @@ async fn wait_until_done(client: &Client, object: &Value) -> Result<()> {
 
 async fn delete(client: &Client, object: &Value) -> Result<()> {
     let api = api(client, object)?;
-    api.delete(name(object), &DeleteParams::background()).await?;
+    api.delete(name(object), &DeleteParams::background())
+        .await?;
     while api.get_opt(name(object)).await?.is_some() {
         tokio::time::sleep(Duration::from_millis(20)).await;
     }
@@ -125,6 +148,8 @@ pub async fn tasks(client: &Client, workers: usize, count: usize) -> Result<f64>
         apply(client, &object).await
     };
     let began = Instant::now();
-    futures::stream::iter((0..count).map(Ok)).try_for_each_concurrent(workers, one).await?;
+    futures::stream::iter((0..count).map(Ok))
+        .try_for_each_concurrent(workers, one)
+        .await?;
     Ok(count as f64 / began.elapsed().as_secs_f64())
 }

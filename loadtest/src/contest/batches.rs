@@ -23,16 +23,24 @@ const QUEUES: usize = 4;
 const CONCURRENT_PUBLISHES: usize = 32;
 
 /// Creates batches of different ballots, each with an id of its own.
-pub fn create_batches(definition: &Definition, ballots: &[String], count: usize) -> Result<Vec<Bytes>> {
+pub fn create_batches(
+    definition: &Definition,
+    ballots: &[String],
+    count: usize,
+) -> Result<Vec<Bytes>> {
     let producer = Uuid::now_v7();
     let batch = |number: usize| {
         let mut segments = Vec::new();
         for at in 0..BALLOTS {
             let json = ballots[(number * BALLOTS + at) % ballots.len()].as_bytes();
-            let ballot = definition.parse_ballot(json, None).map_err(|error| anyhow::anyhow!("{error:?}"))?;
+            let ballot = definition
+                .parse_ballot(json, None)
+                .map_err(|error| anyhow::anyhow!("{error:?}"))?;
             append_single_ballot(&mut segments, "", Uuid::now_v7(), &ballot);
         }
-        Ok(header(definition, producer, number)?.encode(&segments).into())
+        Ok(header(definition, producer, number)?
+            .encode(&segments)
+            .into())
     };
     (0..count).map(batch).collect()
 }
@@ -58,7 +66,11 @@ fn header(definition: &Definition, producer: Uuid, at: usize) -> Result<BatchHea
 }
 
 /// Publishes the batches, and waits for every confirm.
-pub async fn publish_batches(bus: &dyn Bus, definition: &Definition, batches: &[Bytes]) -> Result<()> {
+pub async fn publish_batches(
+    bus: &dyn Bus,
+    definition: &Definition,
+    batches: &[Bytes],
+) -> Result<()> {
     let key: Arc<str> = format!("votes.{}", definition.name).into();
     let one = |(index, body): (usize, &Bytes)| {
         let key = key.clone();
@@ -66,9 +78,16 @@ pub async fn publish_batches(bus: &dyn Bus, definition: &Definition, batches: &[
         async move {
             let id = Uuid::now_v7().to_string();
             let message = Message::binary(EVENT_TYPE, id, "contests/bands", Timestamp::now(), body);
-            let route = Route::Ballots { key, group: &VOTES, index: index % QUEUES };
+            let route = Route::Ballots {
+                key,
+                group: &VOTES,
+                index: index % QUEUES,
+            };
             bus.publish(&route, message).await.context("publish")
         }
     };
-    stream::iter(batches.iter().enumerate().map(one)).buffer_unordered(CONCURRENT_PUBLISHES).try_collect().await
+    stream::iter(batches.iter().enumerate().map(one))
+        .buffer_unordered(CONCURRENT_PUBLISHES)
+        .try_collect()
+        .await
 }

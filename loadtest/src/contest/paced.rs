@@ -72,15 +72,21 @@ struct OpenLoop {
 /// Posts these bodies in turn to `http://<address>/votes`.
 pub async fn run(url: &str, bodies: &[String], pace: Pace) -> Result<PacedResult> {
     let times = (0_u32..).map(|number| Duration::from_secs_f64(f64::from(number) / pace.rate));
-    let schedule = times.take_while(|after| after.as_secs() < pace.seconds.into()).collect();
+    let schedule = times
+        .take_while(|after| after.as_secs() < pace.seconds.into())
+        .collect();
     run_schedule(url, bodies, pace.connections, schedule).await
 }
 
 /// Returns the times of voters who act independently at this mean rate, the same for the same seed.
 pub fn draw_random_schedule(rate: f64, seconds: u32, seed: u64) -> Vec<Duration> {
     let mut random = StdRng::seed_from_u64(seed);
-    let next = |last: &Duration| Some(*last + Duration::from_secs_f64(-(1.0 - random.random::<f64>()).ln() / rate));
-    std::iter::successors(Some(Duration::ZERO), next).take_while(|after| after.as_secs() < seconds.into()).collect()
+    let next = |last: &Duration| {
+        Some(*last + Duration::from_secs_f64(-(1.0 - random.random::<f64>()).ln() / rate))
+    };
+    std::iter::successors(Some(Duration::ZERO), next)
+        .take_while(|after| after.as_secs() < seconds.into())
+        .collect()
 }
 
 /// Like [`run`], with the time of each request.
@@ -90,11 +96,23 @@ pub async fn run_schedule(
     connections: usize,
     schedule: Vec<Duration>,
 ) -> Result<PacedResult> {
-    let measured = schedule.last().context("no requests")?.saturating_sub(WARM_UP).as_secs_f64();
-    let address = url.strip_prefix("http://").context("expected http://")?.to_owned();
+    let measured = schedule
+        .last()
+        .context("no requests")?
+        .saturating_sub(WARM_UP)
+        .as_secs_f64();
+    let address = url
+        .strip_prefix("http://")
+        .context("expected http://")?
+        .to_owned();
     let requests = bodies.iter().map(|body| request(&address, body)).collect();
     let start = Instant::now() + Duration::from_millis(200);
-    let load = Arc::new(OpenLoop { schedule, requests, next: AtomicUsize::new(0), start });
+    let load = Arc::new(OpenLoop {
+        schedule,
+        requests,
+        next: AtomicUsize::new(0),
+        start,
+    });
     let workers = (0..connections).map(|_| {
         let load = load.clone();
         let address = address.clone();
@@ -108,12 +126,19 @@ pub async fn run_schedule(
     }
     let p50 = percentile(&mut millis, 50.0);
     let p99 = percentile(&mut millis, 99.0);
-    Ok(PacedResult { rate: millis.len() as f64 / measured, p50, p99, failed, start })
+    Ok(PacedResult {
+        rate: millis.len() as f64 / measured,
+        p50,
+        p99,
+        failed,
+        start,
+    })
 }
 
 fn request(host: &str, body: &str) -> Vec<u8> {
     let length = body.len();
-    let head = format!("POST /votes HTTP/1.1\r\nhost: {host}\r\ncontent-type: application/json\r\n");
+    let head =
+        format!("POST /votes HTTP/1.1\r\nhost: {host}\r\ncontent-type: application/json\r\n");
     format!("{head}content-length: {length}\r\n\r\n{body}").into_bytes()
 }
 
@@ -125,10 +150,14 @@ impl OpenLoop {
         let mut buffer = Vec::with_capacity(MAX_RESPONSE_BYTES);
         loop {
             let number = self.next.fetch_add(1, Ordering::Relaxed);
-            let Some(&after) = self.schedule.get(number) else { return Ok(result) };
+            let Some(&after) = self.schedule.get(number) else {
+                return Ok(result);
+            };
             let due = self.start + after;
             sleep_until(due).await;
-            stream.write_all(&self.requests[number % self.requests.len()]).await?;
+            stream
+                .write_all(&self.requests[number % self.requests.len()])
+                .await?;
             let (status, is_last) = read_response(&mut stream, &mut buffer).await?;
             if is_last {
                 stream = connect(address).await?;
@@ -158,11 +187,19 @@ async fn read_response(stream: &mut TcpStream, buffer: &mut Vec<u8>) -> Result<(
             stream.read_buf(buffer).await? > 0 && buffer.len() <= MAX_RESPONSE_BYTES,
             "the connection ended or is not HTTP"
         );
-        let Some(end) = buffer.windows(4).position(|w| w == b"\r\n\r\n") else { continue };
+        let Some(end) = buffer.windows(4).position(|w| w == b"\r\n\r\n") else {
+            continue;
+        };
         let head = String::from_utf8_lossy(&buffer[..end]).to_ascii_lowercase();
-        let length = head.lines().find_map(|l| l.strip_prefix("content-length:")).context("no content-length")?;
+        let length = head
+            .lines()
+            .find_map(|l| l.strip_prefix("content-length:"))
+            .context("no content-length")?;
         if buffer.len() >= end + 4 + length.trim().parse::<usize>()? {
-            return Ok((head.split(' ').nth(1).context("no status")?.parse()?, head.contains("connection: close")));
+            return Ok((
+                head.split(' ').nth(1).context("no status")?.parse()?,
+                head.contains("connection: close"),
+            ));
         }
     }
 }

@@ -13,7 +13,9 @@ use std::{
 use anyhow::{Result, ensure};
 use bytes::Bytes;
 use http_body_util::{BodyExt, Full};
-use hyper::{Request, Response, StatusCode, body::Incoming, header, server::conn::http1, service::service_fn};
+use hyper::{
+    Request, Response, StatusCode, body::Incoming, header, server::conn::http1, service::service_fn,
+};
 use hyper_util::rt::TokioIo;
 use testkit::{Process, RabbitMq, free_port, http, until};
 use tokio::{net::TcpListener, task::AbortHandle};
@@ -40,13 +42,17 @@ pub struct Peer {
 /// packages are missing. `folder` is for programs and logs.
 pub async fn start_peers(amqp: &str, folder: &Path) -> Result<Vec<Peer>> {
     let sources = Path::new(env!("CARGO_MANIFEST_DIR")).join("peers");
-    let commands =
-        [(FASTIFY, install_fastify(&sources.join("fastify"))?), (GO, build_go(&sources.join("go"), "", folder)?)];
+    let commands = [
+        (FASTIFY, install_fastify(&sources.join("fastify"))?),
+        (GO, build_go(&sources.join("go"), "", folder)?),
+    ];
     let mut peers = vec![];
     for (name, command) in commands {
         match command {
             Some(command) => peers.push(Peer::start(name, command, amqp, folder).await?),
-            None => eprintln!("votes: skipping {name}; loadtest/peers/README.md lists its requirements"),
+            None => {
+                eprintln!("votes: skipping {name}; loadtest/peers/README.md lists its requirements")
+            }
         }
     }
     Ok(peers)
@@ -54,8 +60,17 @@ pub async fn start_peers(amqp: &str, folder: &Path) -> Result<Vec<Peer>> {
 
 /// Starts the peer in Go so that it also counts. `redis` is the URL of one node. Returns `None`, with a message, if Go or
 /// its modules are missing.
-pub async fn start_counting_peer(amqp: &str, mongo: &str, redis: &str, folder: &Path) -> Result<Option<Peer>> {
-    let Some(mut command) = build_go(&Path::new(env!("CARGO_MANIFEST_DIR")).join("peers/go"), "counter", folder)?
+pub async fn start_counting_peer(
+    amqp: &str,
+    mongo: &str,
+    redis: &str,
+    folder: &Path,
+) -> Result<Option<Peer>> {
+    let Some(mut command) = build_go(
+        &Path::new(env!("CARGO_MANIFEST_DIR")).join("peers/go"),
+        "counter",
+        folder,
+    )?
     else {
         eprintln!("counted: skipping {GO}; loadtest/peers/README.md lists its requirements");
         return Ok(None);
@@ -65,23 +80,40 @@ pub async fn start_counting_peer(amqp: &str, mongo: &str, redis: &str, folder: &
 }
 
 impl Peer {
-    async fn start(name: &'static str, mut command: Command, amqp: &str, folder: &Path) -> Result<Self> {
+    async fn start(
+        name: &'static str,
+        mut command: Command,
+        amqp: &str,
+        folder: &Path,
+    ) -> Result<Self> {
         let port = free_port();
         let queue = format!("peer.{name}");
-        command.env("PORT", port.to_string()).env("AMQP", amqp).env("QUEUE", &queue);
+        command
+            .env("PORT", port.to_string())
+            .env("AMQP", amqp)
+            .env("QUEUE", &queue);
         let process = Process::start(name, command, &folder.join(format!("{name}.log")));
         let url = format!("http://127.0.0.1:{port}");
         let live = format!("{url}/livez");
         let probe = || async { http().get(&live).send().await?.error_for_status().map(drop) };
         let ready = until(name, START_TIMEOUT, probe).await;
         ensure!(ready.is_ok(), "{name} did not start: {}", process.tail());
-        Ok(Self { name, url, process, queue })
+        Ok(Self {
+            name,
+            url,
+            process,
+            queue,
+        })
     }
 
     /// Empties the queue, which has no consumer. With a million messages in it, the broker needs twice the CPU time per
     /// vote. The queue must be in the default virtual host.
     pub async fn empty_queue(&self, rabbit: &RabbitMq) -> Result<()> {
-        let url = format!("{}/api/queues/%2F/{}/contents", rabbit.management(0), self.queue);
+        let url = format!(
+            "{}/api/queues/%2F/{}/contents",
+            rabbit.management(0),
+            self.queue
+        );
         http().delete(url).send().await?.error_for_status()?;
         Ok(())
     }
@@ -92,9 +124,13 @@ fn install_fastify(source: &Path) -> Result<Option<Command>> {
     let mut install = Command::new("npm");
     install.args(["ci", "--silent"]).current_dir(source);
     let has_packages = source.join("node_modules/fastify").exists();
-    let is_ready = is_installed("node") && (has_packages || (is_installed("npm") && install.status()?.success()));
+    let is_ready = is_installed("node")
+        && (has_packages || (is_installed("npm") && install.status()?.success()));
     let mut command = Command::new("node");
-    command.arg("server.js").current_dir(source).env("NODE_ENV", "production");
+    command
+        .arg("server.js")
+        .current_dir(source)
+        .env("NODE_ENV", "production");
     Ok(is_ready.then_some(command))
 }
 
@@ -103,7 +139,9 @@ fn install_fastify(source: &Path) -> Result<Option<Command>> {
 fn build_go(source: &Path, tags: &str, folder: &Path) -> Result<Option<Command>> {
     let program = folder.join("go-peer");
     let mut build = Command::new("go");
-    build.args(["build", "-trimpath", "-buildvcs=false", "-tags", tags, "-o"]).arg(&program);
+    build
+        .args(["build", "-trimpath", "-buildvcs=false", "-tags", tags, "-o"])
+        .arg(&program);
     build.current_dir(source).env("CGO_ENABLED", "0");
     let is_built = is_installed("go") && build.status()?.success();
     Ok(is_built.then(|| Command::new(program)))
@@ -111,7 +149,9 @@ fn build_go(source: &Path, tags: &str, folder: &Path) -> Result<Option<Command>>
 
 fn is_installed(program: &str) -> bool {
     let folders = std::env::var_os("PATH").unwrap_or_default();
-    std::env::split_paths(&folders).map(|folder: PathBuf| folder.join(program)).any(|path| path.is_file())
+    std::env::split_paths(&folders)
+        .map(|folder: PathBuf| folder.join(program))
+        .any(|path| path.is_file())
 }
 
 /// Minimal hyper server in this process, which reads the body and answers 202. Ends when it is dropped.
@@ -130,10 +170,16 @@ impl MinimalServer {
             while let Ok((stream, _)) = listener.accept().await {
                 let _ = stream.set_nodelay(true);
                 // Errors of a connection come from its client.
-                tokio::spawn(http1::Builder::new().serve_connection(TokioIo::new(stream), service_fn(answer_request)));
+                tokio::spawn(
+                    http1::Builder::new()
+                        .serve_connection(TokioIo::new(stream), service_fn(answer_request)),
+                );
             }
         });
-        Ok(Self { url, accepting: accepting.abort_handle() })
+        Ok(Self {
+            url,
+            accepting: accepting.abort_handle(),
+        })
     }
 }
 
@@ -145,9 +191,13 @@ impl Drop for MinimalServer {
 
 async fn answer_request(request: Request<Incoming>) -> Result<Response<Full<Bytes>>, Infallible> {
     let _body = request.into_body().collect().await;
-    let body = Bytes::from_static(br#"{"accepted":1,"ids":["01890a5d-ac96-774b-bcce-b302099a8057"]}"#);
+    let body =
+        Bytes::from_static(br#"{"accepted":1,"ids":["01890a5d-ac96-774b-bcce-b302099a8057"]}"#);
     let mut response = Response::new(Full::new(body));
     *response.status_mut() = StatusCode::ACCEPTED;
-    response.headers_mut().insert(header::CONTENT_TYPE, header::HeaderValue::from_static("application/json"));
+    response.headers_mut().insert(
+        header::CONTENT_TYPE,
+        header::HeaderValue::from_static("application/json"),
+    );
     Ok(response)
 }

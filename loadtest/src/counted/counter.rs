@@ -62,7 +62,10 @@ pub struct Counter {
 impl Votes {
     /// Creates the same votes in every run.
     pub fn create() -> Result<Self> {
-        let votes = Self { bodies: ballots(VOTES), file: NamedTempFile::new()? };
+        let votes = Self {
+            bodies: ballots(VOTES),
+            file: NamedTempFile::new()?,
+        };
         write(votes.file.path(), &votes.bodies)?;
         Ok(votes)
     }
@@ -71,26 +74,39 @@ impl Votes {
 impl Counter {
     /// Creates the counter of the only system that runs.
     pub fn new(url: &str, standings: String) -> Self {
-        Self { urls: vec![url.to_owned()], standings, other_processes: BTreeSet::new() }
+        Self {
+            urls: vec![url.to_owned()],
+            standings,
+            other_processes: BTreeSet::new(),
+        }
     }
 
     /// Sends votes at random times and to random addresses, while one client follows the standings.
     pub async fn measure_cost(&self, votes: &Votes, rate: f64, seconds: u32) -> Result<Cost> {
         let shares = self.urls.len();
-        let schedules: Vec<_> =
-            (1..=shares as u64).map(|seed| paced::draw_random_schedule(rate / shares as f64, seconds, seed)).collect();
-        let before = until("the standings", COUNT_TIMEOUT, || self.read_counted()).await.map_err(|why| anyhow!(why))?;
+        let schedules: Vec<_> = (1..=shares as u64)
+            .map(|seed| paced::draw_random_schedule(rate / shares as f64, seconds, seed))
+            .collect();
+        let before = until("the standings", COUNT_TIMEOUT, || self.read_counted())
+            .await
+            .map_err(|why| anyhow!(why))?;
         let follower = Follower::start(&self.standings).await?;
 
         let cpu = CpuTime::now_except(&self.other_processes);
         let loads = self.urls.iter().zip(&schedules);
-        let loads =
-            loads.map(|(url, times)| paced::run_schedule(url, &votes.bodies, CONNECTIONS / shares, times.clone()));
+        let loads = loads.map(|(url, times)| {
+            paced::run_schedule(url, &votes.bodies, CONNECTIONS / shares, times.clone())
+        });
         let loads = try_join_all(loads).await?;
 
         let mut due = vec![];
         for (load, schedule) in loads.iter().zip(&schedules) {
-            ensure!(load.failed == 0, "{} of {} votes failed", load.failed, schedule.len());
+            ensure!(
+                load.failed == 0,
+                "{} of {} votes failed",
+                load.failed,
+                schedule.len()
+            );
             due.extend(schedule.iter().map(|after| load.start + *after));
         }
         due.sort();
@@ -104,13 +120,28 @@ impl Counter {
     }
 
     /// Sends votes to the first address as fast as it answers.
-    pub async fn measure_rates(&self, votes: &Votes, connections: u32, seconds: u32) -> Result<Rates> {
+    pub async fn measure_rates(
+        &self,
+        votes: &Votes,
+        connections: u32,
+        seconds: u32,
+    ) -> Result<Rates> {
         let before = self.read_counted().await.unwrap_or_default();
         let cpu = CpuTime::now_except(&self.other_processes);
         let began = Instant::now();
-        let run = wrk::Run { script: "votes.lua", input: ("BALLOTS", votes.file.path()), connections, seconds };
+        let run = wrk::Run {
+            script: "votes.lua",
+            input: ("BALLOTS", votes.file.path()),
+            connections,
+            seconds,
+        };
         let load = wrk::run(&self.urls[0], &run).await?;
-        ensure!(load.failed == 0, "{} of {} votes failed", load.failed, load.requests);
+        ensure!(
+            load.failed == 0,
+            "{} of {} votes failed",
+            load.failed,
+            load.requests
+        );
 
         let wanted = before + load.requests;
         let is_counted = || async {
@@ -118,32 +149,56 @@ impl Counter {
             ensure!(counted >= wanted, "{counted} of {wanted} are counted");
             Ok(())
         };
-        until("the standings", COUNT_TIMEOUT, is_counted).await.map_err(|why| anyhow!(why))?;
+        until("the standings", COUNT_TIMEOUT, is_counted)
+            .await
+            .map_err(|why| anyhow!(why))?;
         let counted = load.requests as f64 / began.elapsed().as_secs_f64();
         let cpu = self.measure_cpu_per_thousand(&cpu, load.requests as f64);
 
         // wrk does not wait for the last request of each connection.
         tokio::time::sleep(Duration::from_secs(1)).await;
         let all = self.read_counted().await?;
-        ensure!(all <= wanted + u64::from(connections), "{all} are counted, but only {wanted} were accepted");
-        Ok(Rates { accepted: load.rate(), counted, cpu })
+        ensure!(
+            all <= wanted + u64::from(connections),
+            "{all} are counted, but only {wanted} were accepted"
+        );
+        Ok(Rates {
+            accepted: load.rate(),
+            counted,
+            cpu,
+        })
     }
 
     /// Returns the CPU time that services and servers have used since `earlier`, per 1,000 votes.
     fn measure_cpu_per_thousand(&self, earlier: &CpuTime, votes: f64) -> CpuTime {
-        CpuTime::now_except(&self.other_processes).since(earlier).without(&OTHER_PROGRAMS).per(votes / 1e3)
+        CpuTime::now_except(&self.other_processes)
+            .since(earlier)
+            .without(&OTHER_PROGRAMS)
+            .per(votes / 1e3)
     }
 
     async fn read_counted(&self) -> Result<u64> {
-        let standings: serde_json::Value = http().get(&self.standings).send().await?.error_for_status()?.json().await?;
-        standings["totals"]["counted"].as_u64().context("standings without totals")
+        let standings: serde_json::Value = http()
+            .get(&self.standings)
+            .send()
+            .await?
+            .error_for_status()?
+            .json()
+            .await?;
+        standings["totals"]["counted"]
+            .as_u64()
+            .context("standings without totals")
     }
 }
 
 impl Cost {
     /// Returns the text for the table.
     pub fn describe(&self) -> String {
-        let Self { cpu, answered_p99, visible_p99 } = self;
+        let Self {
+            cpu,
+            answered_p99,
+            visible_p99,
+        } = self;
         format!("{cpu}; p99: 202 after {answered_p99:.0} ms, visible after {visible_p99:.0} ms")
     }
 }
@@ -151,6 +206,9 @@ impl Cost {
 impl Rates {
     /// Returns the text for the table.
     pub fn describe(&self) -> String {
-        format!("{:.0}/s accepted, {:.0}/s counted; per 1,000 votes {}", self.accepted, self.counted, self.cpu)
+        format!(
+            "{:.0}/s accepted, {:.0}/s counted; per 1,000 votes {}",
+            self.accepted, self.counted, self.cpu
+        )
     }
 }

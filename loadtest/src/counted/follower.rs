@@ -28,8 +28,14 @@ pub struct Follower {
 impl Follower {
     /// Opens the stream of the tally that the page of the standings shows.
     pub async fn start(standings: &str) -> Result<Self> {
-        let request = http().get(format!("{standings}?tally=bands")).header("accept", "text/event-stream");
-        let mut response = request.timeout(Duration::from_hours(1)).send().await?.error_for_status()?;
+        let request = http()
+            .get(format!("{standings}?tally=bands"))
+            .header("accept", "text/event-stream");
+        let mut response = request
+            .timeout(Duration::from_hours(1))
+            .send()
+            .await?
+            .error_for_status()?;
         let (sender, events) = mpsc::unbounded_channel();
         let reading = tokio::spawn(async move {
             let mut buffer = Vec::new();
@@ -37,26 +43,45 @@ impl Follower {
                 buffer.extend_from_slice(&chunk);
                 while let Some(end) = buffer.iter().position(|byte| *byte == b'\n') {
                     if let Some(data) = buffer[..end].strip_prefix(b"data:") {
-                        sender.send((serde_json::from_slice::<Standings>(data)?.totals.counted, Instant::now()))?;
+                        sender.send((
+                            serde_json::from_slice::<Standings>(data)?.totals.counted,
+                            Instant::now(),
+                        ))?;
                     }
                     buffer.drain(..=end);
                 }
             }
             Ok(())
         });
-        Ok(Self { events, _reading: AbortOnDropHandle::new(reading) })
+        Ok(Self {
+            events,
+            _reading: AbortOnDropHandle::new(reading),
+        })
     }
 
     /// Returns the milliseconds from each time in `due` until the standings showed that many further votes. `before` is
     /// their number before the first one.
-    pub async fn measure_delays(mut self, before: u64, due: &[Instant], limit: Duration) -> Result<Vec<f64>> {
+    pub async fn measure_delays(
+        mut self,
+        before: u64,
+        due: &[Instant],
+        limit: Duration,
+    ) -> Result<Vec<f64>> {
         let mut delays = Vec::with_capacity(due.len());
         while delays.len() < due.len() {
-            let event = tokio::time::timeout(limit, self.events.recv()).await.ok().flatten();
+            let event = tokio::time::timeout(limit, self.events.recv())
+                .await
+                .ok()
+                .flatten();
             let (counted, arrival) = event.context("the standings did not show all votes")?;
             let shown = usize::try_from(counted.saturating_sub(before))?;
-            let new = due.get(delays.len()..shown).context("the standings lost votes, or have too many")?;
-            delays.extend(new.iter().map(|due| arrival.duration_since(*due).as_secs_f64() * 1e3));
+            let new = due
+                .get(delays.len()..shown)
+                .context("the standings lost votes, or have too many")?;
+            delays.extend(
+                new.iter()
+                    .map(|due| arrival.duration_since(*due).as_secs_f64() * 1e3),
+            );
         }
         Ok(delays)
     }

@@ -31,8 +31,14 @@ pub struct CastBallots {
 impl CastBallots {
     /// Generates ballots, and casts none yet.
     pub fn generate() -> Self {
-        let bodies = ballots(DISTINCT_BALLOTS).chunks(Self::STEP).map(|lines| lines.join("\n")).collect();
-        Self { bodies, accepted: 0 }
+        let bodies = ballots(DISTINCT_BALLOTS)
+            .chunks(Self::STEP)
+            .map(|lines| lines.join("\n"))
+            .collect();
+        Self {
+            bodies,
+            accepted: 0,
+        }
     }
 }
 
@@ -47,14 +53,18 @@ impl GrowingData for CastBallots {
         let client = http();
         let address = format!("{url}/votes");
         let send = |body: String| {
-            let request = client.post(&address).header("content-type", "application/x-ndjson").body(body);
+            let request = client
+                .post(&address)
+                .header("content-type", "application/x-ndjson")
+                .body(body);
             async move {
                 let response = request.send().await?;
                 anyhow::Ok((response.status().as_u16(), response.text().await?))
             }
         };
         let cast = |number: usize| cast_ballots(&self.bodies[number % self.bodies.len()], &send);
-        let requests = stream::iter((0..count / Self::STEP).map(cast)).buffer_unordered(CONNECTIONS);
+        let requests =
+            stream::iter((0..count / Self::STEP).map(cast)).buffer_unordered(CONNECTIONS);
         requests.try_collect::<()>().await?;
         self.accepted += count as u64;
         Ok(())
@@ -65,15 +75,26 @@ impl GrowingData for CastBallots {
         let client = Client::new(url, None)?;
         let accepted = self.accepted;
         let compare = || async {
-            let standings = client.standings("bands", &[("tally", "bands"), ("top", "1")]).await;
+            let standings = client
+                .standings("bands", &[("tally", "bands"), ("top", "1")])
+                .await;
             let counted = standings.map_err(|e| e.to_string())?.totals.counted;
-            if counted == accepted { Ok(()) } else { Err(format!("{counted} of {accepted} accepted ballots count")) }
+            if counted == accepted {
+                Ok(())
+            } else {
+                Err(format!("{counted} of {accepted} accepted ballots count"))
+            }
         };
-        until("the standings", PROCESSING_TIMEOUT, compare).await.map_err(anyhow::Error::msg)
+        until("the standings", PROCESSING_TIMEOUT, compare)
+            .await
+            .map_err(anyhow::Error::msg)
     }
 
     fn list_reads(&self, url: &str) -> Vec<(&'static str, Vec<String>)> {
-        vec![("GET standings", vec![format!("{url}/contests/bands/standings"); READS])]
+        vec![(
+            "GET standings",
+            vec![format!("{url}/contests/bands/standings"); READS],
+        )]
     }
 }
 
@@ -100,7 +121,10 @@ fn is_accepted(status: u16, response: &str) -> Result<bool> {
     match status {
         202 => {
             let accepted = serde_json::from_str::<CastAnswer>(response)?.accepted;
-            ensure!(accepted == CastBallots::STEP as u64, "only {accepted} ballots were accepted: {response}");
+            ensure!(
+                accepted == CastBallots::STEP as u64,
+                "only {accepted} ballots were accepted: {response}"
+            );
             Ok(true)
         }
         429 | 503 => Ok(false),
@@ -122,5 +146,10 @@ fn add_ids(ballots: &str, request: &str) -> String {
         let start = format!(r#"{{"id":"{request}.{position}","#);
         ballot.replacen('{', &start, 1)
     };
-    ballots.lines().enumerate().map(add_id).collect::<Vec<_>>().join("\n")
+    ballots
+        .lines()
+        .enumerate()
+        .map(add_id)
+        .collect::<Vec<_>>()
+        .join("\n")
 }

@@ -30,10 +30,18 @@ pub async fn measure(contests: usize) -> Result<Vec<Row>> {
     let mut server = Server::start().await?;
     let new = measure_idle(&mut server, WARM_UP).await?;
     let client = &Client::new(&server.up.url, None)?.retry_for(PROCESSING_TIMEOUT);
-    let tasks = stream::iter(0..contests * TASKS_PER_CONTEST).map(|number| run_task(client, number));
-    tasks.buffer_unordered(CONCURRENT_TASKS).try_collect::<()>().await?;
-    let ended = stream::iter(0..contests).map(async |number| run_contest(client, &format!("ended-{number}")).await);
-    ended.buffer_unordered(CONCURRENT_CONTESTS).try_collect::<()>().await?;
+    let tasks =
+        stream::iter(0..contests * TASKS_PER_CONTEST).map(|number| run_task(client, number));
+    tasks
+        .buffer_unordered(CONCURRENT_TASKS)
+        .try_collect::<()>()
+        .await?;
+    let ended = stream::iter(0..contests)
+        .map(async |number| run_contest(client, &format!("ended-{number}")).await);
+    ended
+        .buffer_unordered(CONCURRENT_CONTESTS)
+        .try_collect::<()>()
+        .await?;
     eprintln!("growth: {contests} contests are closed");
     let used = measure_idle(&mut server, REST_TIME).await?;
     let compare = |(new, used): (&Figure, &Figure)| {
@@ -56,9 +64,20 @@ pub async fn measure(contests: usize) -> Result<Vec<Row>> {
 }
 
 async fn run_task(client: &Client, number: usize) -> Result<()> {
-    let content = format!("{{apiVersion: v1, kind: ConfigMap, metadata: {{name: ended-{number}}}}}");
-    let files = vec![SourceFile { name: "one.yaml".into(), content }];
-    let id = client.submit_task(&Upload { files, ..Upload::default() }).await?.id.to_string();
+    let content =
+        format!("{{apiVersion: v1, kind: ConfigMap, metadata: {{name: ended-{number}}}}}");
+    let files = vec![SourceFile {
+        name: "one.yaml".into(),
+        content,
+    }];
+    let id = client
+        .submit_task(&Upload {
+            files,
+            ..Upload::default()
+        })
+        .await?
+        .id
+        .to_string();
     await_state(client, &id, State::Done).await?;
     client.delete_task(&id).await?;
     await_state(client, &id, State::RolledBack).await
@@ -70,15 +89,25 @@ async fn await_state(client: &Client, id: &str, wanted: State) -> Result<()> {
         ensure!(state == wanted, "it is {}", state.as_str());
         Ok(())
     };
-    until(id, PROCESSING_TIMEOUT, has_state).await.map_err(anyhow::Error::msg)
+    until(id, PROCESSING_TIMEOUT, has_state)
+        .await
+        .map_err(anyhow::Error::msg)
 }
 
 async fn run_contest(client: &Client, name: &str) -> Result<()> {
     let parts = "kind: votes, fields: {band: {type: string}}, tallies: {bands: {by: [band]}}";
     let file = format!("{{name: {name}, title: Ended, {parts}}}");
     // A tenant may have only so many contests that do not rest yet.
-    let create = || client.put_contest(name, ContestSource::File(&file), PutContestOptions::default());
-    until(name, PROCESSING_TIMEOUT, create).await.map_err(anyhow::Error::msg)?;
+    let create = || {
+        client.put_contest(
+            name,
+            ContestSource::File(&file),
+            PutContestOptions::default(),
+        )
+    };
+    until(name, PROCESSING_TIMEOUT, create)
+        .await
+        .map_err(anyhow::Error::msg)?;
     client.cast(name, br#"[{"band": "Luna"}]"#.to_vec()).await?;
     client.set_gate(name, false, None).await?;
     Ok(())
@@ -91,7 +120,11 @@ async fn measure_idle(server: &mut Server, wait: Duration) -> Result<Vec<Figure>
     server.stop().await?;
     let began = Instant::now();
     server.start_again().await?;
-    figures.push(Figure::new("start until ready", began.elapsed().as_secs_f64(), " s"));
+    figures.push(Figure::new(
+        "start until ready",
+        began.elapsed().as_secs_f64(),
+        " s",
+    ));
     tokio::time::sleep(WARM_UP).await;
     figures.extend(measure_load(server, ", after a restart").await?);
     Ok(figures)
@@ -103,16 +136,38 @@ async fn measure_load(server: &Server, when: &str) -> Result<Vec<Figure>> {
     tokio::time::sleep(IDLE_TIME).await;
     let rate = |amount: f64| amount / IDLE_TIME.as_secs_f64();
     Ok(vec![
-        Figure::new(format!("CPU{when}"), rate(server.up.seconds() - seconds) * 100.0, "% of a core"),
-        Figure::new(format!("{REQUESTS}{when}"), rate(count_requests(server).await? - requests), "/s"),
-        Figure::new(format!("resident memory{when}"), server.up.memory()?, " MiB"),
+        Figure::new(
+            format!("CPU{when}"),
+            rate(server.up.seconds() - seconds) * 100.0,
+            "% of a core",
+        ),
+        Figure::new(
+            format!("{REQUESTS}{when}"),
+            rate(count_requests(server).await? - requests),
+            "/s",
+        ),
+        Figure::new(
+            format!("resident memory{when}"),
+            server.up.memory()?,
+            " MiB",
+        ),
     ])
 }
 
 async fn count_requests(server: &Server) -> Result<f64> {
-    let metrics = http().get(format!("{}/metrics", server.up.url)).send().await?.error_for_status()?.text().await?;
-    let counts = metrics.lines().filter(|line| line.starts_with("marea_blobs_operation_seconds_count"));
-    let total = counts.filter_map(|line| line.rsplit(' ').next()?.parse::<f64>().ok()).sum();
+    let metrics = http()
+        .get(format!("{}/metrics", server.up.url))
+        .send()
+        .await?
+        .error_for_status()?
+        .text()
+        .await?;
+    let counts = metrics
+        .lines()
+        .filter(|line| line.starts_with("marea_blobs_operation_seconds_count"));
+    let total = counts
+        .filter_map(|line| line.rsplit(' ').next()?.parse::<f64>().ok())
+        .sum();
     ensure!(total > 0.0, "the metrics count no requests");
     Ok(total)
 }

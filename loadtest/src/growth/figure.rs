@@ -13,7 +13,11 @@ pub struct Figure {
 impl Figure {
     /// Creates a figure.
     pub fn new(what: impl Into<String>, value: f64, unit: &'static str) -> Self {
-        Self { what: what.into(), value, unit }
+        Self {
+            what: what.into(),
+            value,
+            unit,
+        }
     }
 
     /// Returns the value with its unit.
@@ -29,5 +33,9 @@ impl Figure {
 
 /// Describes figures on one line.
 pub fn describe_figures(figures: &[Figure]) -> String {
-    figures.iter().map(|figure| format!("{} {}", figure.what, figure.text())).collect::<Vec<_>>().join("; ")
+    figures
+        .iter()
+        .map(|figure| format!("{} {}", figure.what, figure.text()))
+        .collect::<Vec<_>>()
+        .join("; ")
 }

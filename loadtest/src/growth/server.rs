@@ -26,7 +26,10 @@ impl Server {
     /// Starts it with a new folder.
     pub async fn start() -> Result<Self> {
         let folder = tempfile::tempdir()?;
-        Ok(Self { up: Up::start_on(folder.path(), &[]).await?, folder })
+        Ok(Self {
+            up: Up::start_on(folder.path(), &[]).await?,
+            folder,
+        })
     }
 
     /// Stops it in an orderly way, and returns the seconds taken.
@@ -34,7 +37,11 @@ impl Server {
         let began = Instant::now();
         self.up.process.terminate();
         let end = self.up.process.await_end(RESTART_TIMEOUT).await;
-        ensure!(end == Ok(Some(0)), "marea up ended with {end:?}\n{}", self.up.process.tail());
+        ensure!(
+            end == Ok(Some(0)),
+            "marea up ended with {end:?}\n{}",
+            self.up.process.tail()
+        );
         Ok(began.elapsed().as_secs_f64())
     }
 
@@ -47,7 +54,11 @@ impl Server {
         process.restart();
         while !ready.exists() {
             let may_start = began.elapsed() < RESTART_TIMEOUT && !process.has_ended();
-            ensure!(may_start, "marea up did not become ready: {}", process.tail());
+            ensure!(
+                may_start,
+                "marea up did not become ready: {}",
+                process.tail()
+            );
             tokio::time::sleep(Duration::from_millis(1)).await;
         }
         self.up.url = fs::read_to_string(&ready)?.trim().to_owned();
@@ -79,7 +90,13 @@ pub async fn time_reads(addresses: &[String]) -> Result<Vec<f64>> {
     let mut millis = vec![];
     for address in addresses {
         let began = Instant::now();
-        client.get(address).send().await?.error_for_status()?.bytes().await?;
+        client
+            .get(address)
+            .send()
+            .await?
+            .error_for_status()?
+            .bytes()
+            .await?;
         millis.push(began.elapsed().as_secs_f64() * 1e3);
     }
     Ok(millis)

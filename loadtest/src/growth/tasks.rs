@@ -34,13 +34,26 @@ impl GrowingData for SubmittedTasks {
     async fn add(&mut self, url: &str, count: usize) -> Result<()> {
         let client = &Client::new(url, None)?.retry_for(RETRY_TIME);
         let submit = |number: usize| async move {
-            let content =
-                format!("apiVersion: v1\nkind: ConfigMap\nmetadata:\n  name: growth-{number}\ndata:\n  k: v\n");
-            let files = vec![SourceFile { name: "one.yaml".into(), content }];
-            anyhow::Ok(client.submit_task(&Upload { files, ..Upload::default() }).await?.id)
+            let content = format!(
+                "apiVersion: v1\nkind: ConfigMap\nmetadata:\n  name: growth-{number}\ndata:\n  k: v\n"
+            );
+            let files = vec![SourceFile {
+                name: "one.yaml".into(),
+                content,
+            }];
+            anyhow::Ok(
+                client
+                    .submit_task(&Upload {
+                        files,
+                        ..Upload::default()
+                    })
+                    .await?
+                    .id,
+            )
         };
         let first = self.ids.len();
-        let posts = stream::iter((first..first + count).map(submit)).buffer_unordered(CONCURRENT_POSTS);
+        let posts =
+            stream::iter((first..first + count).map(submit)).buffer_unordered(CONCURRENT_POSTS);
         self.ids.extend(posts.try_collect::<Vec<_>>().await?);
         Ok(())
     }
@@ -48,10 +61,24 @@ impl GrowingData for SubmittedTasks {
     /// Checks only the last tasks, because tasks are processed approximately in their order.
     async fn wait_until_processed(&self, url: &str) -> Result<()> {
         let client = Client::new(url, None)?;
-        for id in self.ids.iter().rev().take(CONCURRENT_POSTS).map(TaskId::to_string) {
+        for id in self
+            .ids
+            .iter()
+            .rev()
+            .take(CONCURRENT_POSTS)
+            .map(TaskId::to_string)
+        {
             let read_final_state = || async {
-                let state = client.get_status(&id).await.map_err(|e| e.to_string())?.state;
-                if state.is_final() { Ok(state) } else { Err(format!("it is {}", state.as_str())) }
+                let state = client
+                    .get_status(&id)
+                    .await
+                    .map_err(|e| e.to_string())?
+                    .state;
+                if state.is_final() {
+                    Ok(state)
+                } else {
+                    Err(format!("it is {}", state.as_str()))
+                }
             };
             let end = until(&format!("task {id}"), PROCESSING_TIMEOUT, read_final_state).await;
             let state = end.map_err(anyhow::Error::msg)?;
@@ -61,10 +88,18 @@ impl GrowingData for SubmittedTasks {
     }
 
     fn list_reads(&self, url: &str) -> Vec<(&'static str, Vec<String>)> {
-        let status = |number: usize| format!("{url}/status/{}", self.ids[number * READ_DISTANCE % self.ids.len()]);
+        let status = |number: usize| {
+            format!(
+                "{url}/status/{}",
+                self.ids[number * READ_DISTANCE % self.ids.len()]
+            )
+        };
         vec![
             ("GET status of a task", (0..READS).map(status).collect()),
-            ("GET first page of tasks", vec![format!("{url}/status"); READS]),
+            (
+                "GET first page of tasks",
+                vec![format!("{url}/status"); READS],
+            ),
         ]
     }
 }

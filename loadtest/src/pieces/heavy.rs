@@ -41,7 +41,14 @@ pub(super) async fn run_peers(commands: Vec<Command>) -> Result<(f64, Vec<u8>)> 
     let mut started = vec![];
     for mut command in commands {
         let output = tempfile::NamedTempFile::new()?;
-        started.push((command.stdin(Stdio::null()).stdout(output.reopen()?).kill_on_drop(true).spawn()?, output));
+        started.push((
+            command
+                .stdin(Stdio::null())
+                .stdout(output.reopen()?)
+                .kill_on_drop(true)
+                .spawn()?,
+            output,
+        ));
     }
     for (child, _) in &mut started {
         let status = child.wait().await?;
@@ -60,22 +67,37 @@ pub(super) struct Rounds {
 }
 
 impl Rounds {
-    pub(super) fn add(&mut self, (ours, output): (f64, Vec<u8>), (peer, expected): (f64, Vec<u8>)) -> Result<()> {
-        ensure!(!output.is_empty() && output == expected, "Marea and its peer printed different results");
+    pub(super) fn add(
+        &mut self,
+        (ours, output): (f64, Vec<u8>),
+        (peer, expected): (f64, Vec<u8>),
+    ) -> Result<()> {
+        ensure!(
+            !output.is_empty() && output == expected,
+            "Marea and its peer printed different results"
+        );
         self.ours.push(ours);
         self.peer.push(peer);
         Ok(())
     }
 
     pub(super) fn find_medians(mut self) -> (f64, f64) {
-        (percentile(&mut self.ours, 50.0), percentile(&mut self.peer, 50.0))
+        (
+            percentile(&mut self.ours, 50.0),
+            percentile(&mut self.peer, 50.0),
+        )
     }
 }
 
 /// Measures a trivial function, next to a pool of `multiprocessing`.
 pub async fn measure_calls() -> Result<Vec<Row>> {
     let script = locate("pieces/trivial.py");
-    let arguments = ["--range", &format!("1..{CALLS}"), "--call", &format!("{}:double", script.display())];
+    let arguments = [
+        "--range",
+        &format!("1..{CALLS}"),
+        "--call",
+        &format!("{}:double", script.display()),
+    ];
     let mut rounds = Rounds::default();
     for _ in 0..ROUNDS {
         let mut output = vec![];
@@ -86,9 +108,14 @@ pub async fn measure_calls() -> Result<Vec<Row>> {
     }
     let (ours, pool) = rounds.find_medians();
     Ok(vec![Row {
-        what: format!("`marea run --call`, {CALLS} calls of a trivial function on 2 workers, median of {ROUNDS}"),
+        what: format!(
+            "`marea run --call`, {CALLS} calls of a trivial function on 2 workers, median of {ROUNDS}"
+        ),
         ours: describe_speed(CALLS, ours),
-        bare: format!("`multiprocessing.Pool(2).imap`: {}", describe_speed(CALLS, pool)),
+        bare: format!(
+            "`multiprocessing.Pool(2).imap`: {}",
+            describe_speed(CALLS, pool)
+        ),
         ratio: format!("{:.2}", ours / pool),
         goal: "≤ 0.6 times the time",
         met: ours / pool <= MAX_CALL_RATIO,
@@ -100,10 +127,22 @@ pub(super) async fn install_packages(folder: &Path, arguments: &[&OsStr]) -> Res
     let programs = folder.join("environment/bin");
     let mut create = Command::new("python3");
     create.args(["-m", "venv"]).arg(folder.join("environment"));
-    run_peers(vec![create]).await.context("cannot create an environment for Python")?;
+    run_peers(vec![create])
+        .await
+        .context("cannot create an environment for Python")?;
     let mut install = Command::new(programs.join("python3"));
-    install.args(["-m", "pip", "install", "--quiet", "--disable-pip-version-check"]).args(arguments);
-    run_peers(vec![install]).await.context("cannot install the packages")?;
+    install
+        .args([
+            "-m",
+            "pip",
+            "install",
+            "--quiet",
+            "--disable-pip-version-check",
+        ])
+        .args(arguments);
+    run_peers(vec![install])
+        .await
+        .context("cannot install the packages")?;
     Ok(programs)
 }
 
@@ -112,28 +151,53 @@ pub async fn measure_model() -> Result<Vec<Row>> {
     let folder = tempfile::tempdir()?;
     let folder = folder.path();
     let sample = locate("../docs/samples/embed");
-    let programs = install_packages(folder, &["-r".as_ref(), sample.join("requirements.txt").as_ref()]).await?;
+    let programs = install_packages(
+        folder,
+        &["-r".as_ref(), sample.join("requirements.txt").as_ref()],
+    )
+    .await?;
     let path = format!("{}:{}", programs.display(), std::env::var("PATH")?);
     let manual = fs::read_to_string(locate("../docs/architecture.md"))?;
     let words: Vec<&str> = manual.split_whitespace().collect();
-    let names: Vec<String> = (0..TEXTS).map(|number| format!("texts/{number:04}.txt")).collect();
+    let names: Vec<String> = (0..TEXTS)
+        .map(|number| format!("texts/{number:04}.txt"))
+        .collect();
     fs::create_dir(folder.join("texts"))?;
     for (name, text) in names.iter().zip(words.windows(TEXT_WORDS).cycle()) {
         fs::write(folder.join(name), text.join(" "))?;
     }
     let prepare_loop = |names: &[String]| {
         let mut command = Command::new(programs.join("python3"));
-        command.arg("-B").arg(locate("pieces/loop.py")).args(names).current_dir(folder);
-        command.env("PYTHONPATH", &sample).env("OMP_NUM_THREADS", "1");
+        command
+            .arg("-B")
+            .arg(locate("pieces/loop.py"))
+            .args(names)
+            .current_dir(folder);
+        command
+            .env("PYTHONPATH", &sample)
+            .env("OMP_NUM_THREADS", "1");
         command
     };
-    run_peers(vec![prepare_loop(&names[..1])]).await.context("cannot download the model")?;
-    let arguments = ["--each", "texts", "--again", "--call", &format!("{}:embed", sample.join("embed.py").display())];
+    run_peers(vec![prepare_loop(&names[..1])])
+        .await
+        .context("cannot download the model")?;
+    let arguments = [
+        "--each",
+        "texts",
+        "--again",
+        "--call",
+        &format!("{}:embed", sample.join("embed.py").display()),
+    ];
     let mut rounds = Rounds::default();
     for _ in 0..ROUNDS {
         let mut output = vec![];
-        let usage =
-            run_marea_with(folder, &arguments, &[("PATH", &path), ("OMP_NUM_THREADS", "1")], &mut output).await?;
+        let usage = run_marea_with(
+            folder,
+            &arguments,
+            &[("PATH", &path), ("OMP_NUM_THREADS", "1")],
+            &mut output,
+        )
+        .await?;
         rounds.add(
             (usage.seconds, output),
             run_peers(names.chunks(names.len() / 2).map(prepare_loop).collect()).await?,
@@ -141,7 +205,9 @@ pub async fn measure_model() -> Result<Vec<Row>> {
     }
     let (ours, loops) = rounds.find_medians();
     Ok(vec![Row {
-        what: format!("`marea run --call`, {TEXTS} texts through all-MiniLM-L6-v2 on 2 workers, median of {ROUNDS}"),
+        what: format!(
+            "`marea run --call`, {TEXTS} texts through all-MiniLM-L6-v2 on 2 workers, median of {ROUNDS}"
+        ),
         ours: describe_speed(TEXTS, ours),
         bare: format!("two loops: {}", describe_speed(TEXTS, loops)),
         ratio: format!("{:.2}", ours / loops),
@@ -182,12 +248,29 @@ pub async fn measure_chunks() -> Result<Vec<Row>> {
         let mut megabytes = 0f64;
         for _ in 0..ROUNDS {
             let mut output = vec![];
-            let arguments = ["--chunks", "table.csv", "--chunk-size", size, "--again", "--", "grep", "needle"];
+            let arguments = [
+                "--chunks",
+                "table.csv",
+                "--chunk-size",
+                size,
+                "--again",
+                "--",
+                "grep",
+                "needle",
+            ];
             let usage = run_marea(folder.path(), &arguments, &mut output).await?;
             megabytes = megabytes.max(usage.megabytes);
             let mut parallel = Command::new("parallel");
             parallel
-                .args(["--will-cite", "-j2", "--pipepart", "-k", "--block", size, "-a"])
+                .args([
+                    "--will-cite",
+                    "-j2",
+                    "--pipepart",
+                    "-k",
+                    "--block",
+                    size,
+                    "-a",
+                ])
                 .arg(&table)
                 .arg("grep needle");
             rounds.add((usage.seconds, output), run_peers(vec![parallel]).await?)?;

@@ -40,17 +40,35 @@ struct Times {
 
 /// Measures one run of each kind. The row says so if this machine cannot run the node.
 pub async fn measure() -> Result<Vec<Row>> {
-    let what = format!("`marea run --image`, {PIECES} pieces of `/bin/echo` on 2 workers, real node, start to end");
-    let Some(measured) = tokio::task::spawn_blocking(|| in_own_network(start_and_run)).await? else {
+    let what = format!(
+        "`marea run --image`, {PIECES} pieces of `/bin/echo` on 2 workers, real node, start to end"
+    );
+    let Some(measured) = tokio::task::spawn_blocking(|| in_own_network(start_and_run)).await?
+    else {
         let ours = "skipped: this machine cannot start the node".into();
-        return Ok(vec![Row { what, ours, bare: NO_GOAL.into(), ratio: NO_GOAL.into(), goal: NO_GOAL, met: true }]);
+        return Ok(vec![Row {
+            what,
+            ours,
+            bare: NO_GOAL.into(),
+            ratio: NO_GOAL.into(),
+            goal: NO_GOAL,
+            met: true,
+        }]);
     };
-    let Times { echo: ours, persistent, job, tiny, repeat } = measured?;
+    let Times {
+        echo: ours,
+        persistent,
+        job,
+        tiny,
+        repeat,
+    } = measured?;
     let persistent_rate = f64::from(PERSISTENT_PIECES) / persistent;
     let rate = f64::from(PIECES) / ours;
     let job_rate = f64::from(COMPLETIONS) / job;
     let describe_wait = |what: &str, seconds: f64, goal, limit: f64| Row {
-        what: format!("`marea run --image`, idle installation, {what}, from command to result, median of {TINY_RUNS}"),
+        what: format!(
+            "`marea run --image`, idle installation, {what}, from command to result, median of {TINY_RUNS}"
+        ),
         ours: format!("{seconds:.2} s"),
         bare: NO_GOAL.into(),
         ratio: NO_GOAL.into(),
@@ -63,13 +81,18 @@ pub async fn measure() -> Result<Vec<Row>> {
         Row {
             what,
             ours: describe_speed(PIECES, ours),
-            bare: format!("Indexed Job, {COMPLETIONS} pieces: {}", describe_speed(COMPLETIONS, job)),
+            bare: format!(
+                "Indexed Job, {COMPLETIONS} pieces: {}",
+                describe_speed(COMPLETIONS, job)
+            ),
             ratio: format!("{:.0} times the rate", rate / job_rate),
             goal: "≥ 300 pieces/s",
             met: rate >= MIN_RATE,
         },
         Row {
-            what: format!("`marea run --image --persistent`, {PERSISTENT_PIECES} pieces through `cat`, likewise"),
+            what: format!(
+                "`marea run --image --persistent`, {PERSISTENT_PIECES} pieces through `cat`, likewise"
+            ),
             ours: describe_speed(PERSISTENT_PIECES, persistent),
             bare: format!("a process per piece: {}", describe_speed(PIECES, ours)),
             ratio: format!("{:.1} times the rate", persistent_rate / rate),
@@ -90,7 +113,14 @@ async fn run_all(installation: &NodeInstallation) -> Result<Times> {
     let job = run_indexed_job(installation.cluster.client().await).await?;
     let folder = tempfile::tempdir()?;
     let timeout = format!("{}s", TIMEOUT.as_secs());
-    let options = ["--image", BUSYBOX_IMAGE, "--server", installation.url.as_str(), "--timeout", timeout.as_str()];
+    let options = [
+        "--image",
+        BUSYBOX_IMAGE,
+        "--server",
+        installation.url.as_str(),
+        "--timeout",
+        timeout.as_str(),
+    ];
     let mut tiny = vec![];
     let mut repeats = vec![];
     for _ in 0..TINY_RUNS {
@@ -99,27 +129,48 @@ async fn run_all(installation: &NodeInstallation) -> Result<Times> {
         tokio::time::sleep(TINY_PAUSE).await;
         repeats.push(run_echo(folder.path(), 3, &options).await?.seconds);
         let mut delete = tokio::process::Command::new(testkit::binary("marea"));
-        let deleted = delete.args(["delete", "x", "--wait", "--server", &installation.url]).output().await?;
-        ensure!(deleted.status.success(), "{}", String::from_utf8_lossy(&deleted.stderr));
+        let deleted = delete
+            .args(["delete", "x", "--wait", "--server", &installation.url])
+            .output()
+            .await?;
+        ensure!(
+            deleted.status.success(),
+            "{}",
+            String::from_utf8_lossy(&deleted.stderr)
+        );
     }
-    let [tiny, repeat] =
-        [tiny, repeats].map(|mut times| *times.select_nth_unstable_by(TINY_RUNS / 2, f64::total_cmp).1);
+    let [tiny, repeat] = [tiny, repeats].map(|mut times| {
+        *times
+            .select_nth_unstable_by(TINY_RUNS / 2, f64::total_cmp)
+            .1
+    });
     let echo = run_echo(folder.path(), PIECES, &options).await?.seconds;
     let range = format!("1..{PERSISTENT_PIECES}");
     let mut output = vec![];
-    let arguments = [&options[..], &["--range", &range, "--persistent", "--", "cat"]].concat();
-    let persistent = run_marea(folder.path(), &arguments, &mut output).await?.seconds;
+    let arguments = [
+        &options[..],
+        &["--range", &range, "--persistent", "--", "cat"],
+    ]
+    .concat();
+    let persistent = run_marea(folder.path(), &arguments, &mut output)
+        .await?
+        .seconds;
     ensure!(
         output == list_numbers(PERSISTENT_PIECES).into_bytes(),
         "marea run did not print the numbers {range} in order"
     );
-    Ok(Times { echo, persistent, job, tiny, repeat })
+    Ok(Times {
+        echo,
+        persistent,
+        job,
+        tiny,
+        repeat,
+    })
 }
 
 /// Runs `/bin/echo` in one pod per piece, two at a time, and returns the seconds until all have succeeded.
 async fn run_indexed_job(client: kube::Client) -> Result<f64> {
-    let container =
-        json!({"name": "echo", "image": BUSYBOX_IMAGE, "command": ["/bin/echo", "$(JOB_COMPLETION_INDEX)"]});
+    let container = json!({"name": "echo", "image": BUSYBOX_IMAGE, "command": ["/bin/echo", "$(JOB_COMPLETION_INDEX)"]});
     let job: Job = serde_json::from_value(json!({
         "apiVersion": "batch/v1", "kind": "Job", "metadata": {"name": "indexed"},
         "spec": {
@@ -135,7 +186,10 @@ async fn run_indexed_job(client: kube::Client) -> Result<f64> {
         if status.succeeded.map(i32::unsigned_abs) == Some(COMPLETIONS) {
             return Ok(began.elapsed().as_secs_f64());
         }
-        ensure!(began.elapsed() < TIMEOUT, "the Indexed Job has not finished: {status:?}");
+        ensure!(
+            began.elapsed() < TIMEOUT,
+            "the Indexed Job has not finished: {status:?}"
+        );
         tokio::time::sleep(JOB_INTERVAL).await;
     }
 }

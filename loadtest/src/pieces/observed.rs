@@ -35,13 +35,24 @@ pub async fn measure_numpy() -> Result<Vec<Row>> {
     let path = format!("{}:{}", programs.display(), std::env::var("PATH")?);
     let variables = [("PATH", path.as_str()), ("OMP_NUM_THREADS", "1")];
     let script = locate("pieces/matrices.py").display().to_string();
-    let arguments = ["--range", &format!("1..{NUMPY_PIECES}"), "--again", "--", "python3", &script];
+    let arguments = [
+        "--range",
+        &format!("1..{NUMPY_PIECES}"),
+        "--again",
+        "--",
+        "python3",
+        &script,
+    ];
     let mut rounds = Rounds::default();
     for _ in 0..ROUNDS {
         let mut output = vec![];
         let usage = run_marea_with(folder, &arguments, &variables, &mut output).await?;
         let mut xargs = Command::new("sh");
-        xargs.args(["-c", &format!("seq {NUMPY_PIECES} | xargs -P 2 -n 1 python3 \"$0\" | sort -n"), &script]);
+        xargs.args([
+            "-c",
+            &format!("seq {NUMPY_PIECES} | xargs -P 2 -n 1 python3 \"$0\" | sort -n"),
+            &script,
+        ]);
         xargs.envs(variables).current_dir(folder);
         rounds.add((usage.seconds, output), run_peers(vec![xargs]).await?)?;
     }
@@ -63,34 +74,59 @@ pub async fn measure_many_calls() -> Result<Vec<Row>> {
     let folder = tempfile::tempdir()?;
     let folder = folder.path();
     let programs = install_packages(folder, &LARGE_PACKAGES.map(AsRef::as_ref)).await?;
-    let environment = programs.parent().context("the environment has no folder")?.display().to_string();
+    let environment = programs
+        .parent()
+        .context("the environment has no folder")?
+        .display()
+        .to_string();
     let python = programs.join("python3").display().to_string();
     let printing = "import sys\nfor line in range(50000): print(line, file=sys.stderr)";
     let commands = [
-        ("`find -size +1k` over a large virtual environment", vec!["find", &environment, "-size", "+1k"]),
-        ("Python printing 50,000 lines to standard error", vec![&python, "-c", printing]),
+        (
+            "`find -size +1k` over a large virtual environment",
+            vec!["find", &environment, "-size", "+1k"],
+        ),
+        (
+            "Python printing 50,000 lines to standard error",
+            vec![&python, "-c", printing],
+        ),
     ];
     // Each ends when this process closes its input.
     let start_loop = || {
         let source = "import sys, threading\ndef spin():\n    while True: pass\n\
                       threading.Thread(target=spin, daemon=True).start()\nsys.stdin.read()";
-        Command::new(&python).args(["-c", source]).stdin(Stdio::piped()).kill_on_drop(true).spawn()
+        Command::new(&python)
+            .args(["-c", source])
+            .stdin(Stdio::piped())
+            .kill_on_drop(true)
+            .spawn()
     };
     let _loops = [start_loop()?, start_loop()?];
     let mut rows = vec![];
     for (what, command) in commands {
         let mut times = [vec![], vec![]];
         for _ in 0..BUSY_ROUNDS {
-            for (options, times) in
-                [&["--once", "--"][..], &["--once", "--no-observe", "--"]].into_iter().zip(&mut times)
+            for (options, times) in [&["--once", "--"][..], &["--once", "--no-observe", "--"]]
+                .into_iter()
+                .zip(&mut times)
             {
-                times.push(run_marea(folder, &[options, &command].concat(), &mut tokio::io::sink()).await?.seconds);
+                times.push(
+                    run_marea(
+                        folder,
+                        &[options, &command].concat(),
+                        &mut tokio::io::sink(),
+                    )
+                    .await?
+                    .seconds,
+                );
                 fs::remove_dir_all(folder.join("state"))?;
             }
         }
         let [observed, unobserved] = times.map(|mut times| percentile(&mut times, 50.0));
         rows.push(Row {
-            what: format!("`marea run`, {what}, while two loops keep the cores busy, median of {BUSY_ROUNDS}"),
+            what: format!(
+                "`marea run`, {what}, while two loops keep the cores busy, median of {BUSY_ROUNDS}"
+            ),
             ours: format!("{observed:.2} s"),
             bare: format!("`--no-observe`: {unobserved:.2} s"),
             ratio: format!("{:.1}", observed / unobserved),
@@ -107,8 +143,12 @@ pub async fn measure_recognition() -> Result<Vec<Row>> {
     let folder = folder.path();
     for (name, count) in [("in", FILES), ("common", COMMON_FILES)] {
         fs::create_dir(folder.join(name))?;
-        (0..count)
-            .try_for_each(|number| fs::write(folder.join(format!("{name}/{number:06}")), format!("{number}\n")))?;
+        (0..count).try_for_each(|number| {
+            fs::write(
+                folder.join(format!("{name}/{number:06}")),
+                format!("{number}\n"),
+            )
+        })?;
     }
     // A process for each piece would give the same kind of records, but the first start would take ten minutes.
     let source = "import glob\nCOMMON = [open(path).read() for path in glob.glob('common/*')]\n\
@@ -123,9 +163,13 @@ pub async fn measure_recognition() -> Result<Vec<Row>> {
         let mut output = vec![];
         ours.push(run_marea(folder, &arguments, &mut output).await?.seconds);
         let log = fs::read_to_string(folder.join("marea.log"))?;
-        ensure!(output == expected && !log.contains("running"), "the run was not reused: {log}");
+        ensure!(
+            output == expected && !log.contains("running"),
+            "the run was not reused: {log}"
+        );
         let mut peer = Command::new("find");
-        peer.args(["in", "common", "-newer", "job.py"]).current_dir(folder);
+        peer.args(["in", "common", "-newer", "job.py"])
+            .current_dir(folder);
         find.push(run_peers(vec![peer]).await?.0);
     }
     let ours = percentile(&mut ours, 50.0);
@@ -134,7 +178,10 @@ pub async fn measure_recognition() -> Result<Vec<Row>> {
         what: format!(
             "`marea run` again, after {FILES} pieces that each read {COMMON_FILES} common files, median of {ROUNDS}"
         ),
-        ours: format!("{ours:.2} s, {} bytes of records per piece", measure_records(folder)? / u64::from(FILES)),
+        ours: format!(
+            "{ours:.2} s, {} bytes of records per piece",
+            measure_records(folder)? / u64::from(FILES)
+        ),
         bare: format!("`find -newer`, which reads only the times: {find:.2} s"),
         ratio: format!("{:.1}", ours / find),
         goal: "≤ 3 s",
@@ -144,6 +191,9 @@ pub async fn measure_recognition() -> Result<Vec<Row>> {
 
 /// Returns the size of the journal and of the sets of paths.
 fn measure_records(folder: &Path) -> Result<u64> {
-    let run = fs::read_dir(folder.join("state/marea/runs"))?.next().context("there is no run")??.path();
+    let run = fs::read_dir(folder.join("state/marea/runs"))?
+        .next()
+        .context("there is no run")??
+        .path();
     Ok(fs::metadata(run.join("journal"))?.len() + fs::metadata(run.join("observed"))?.len())
 }

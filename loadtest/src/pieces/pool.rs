@@ -38,23 +38,50 @@ impl Samples {
         let mut checksums = vec![];
         for (side, tool) in ["marea", "peer"].into_iter().enumerate() {
             let mut script = Command::new(python);
-            script.arg("-B").arg(locate("pieces/pool.py")).args([work, tool, &port.to_string()]).current_dir(folder);
-            script.env("PYTHONPATH", locate("../python")).env("MAREA_PROGRAM", binary("marea")?);
-            let output = script.env("XDG_STATE_HOME", folder.join("state")).kill_on_drop(true).output().await?;
-            ensure!(output.status.success(), "{tool} has failed: {}", String::from_utf8_lossy(&output.stderr));
+            script
+                .arg("-B")
+                .arg(locate("pieces/pool.py"))
+                .args([work, tool, &port.to_string()])
+                .current_dir(folder);
+            script
+                .env("PYTHONPATH", locate("../python"))
+                .env("MAREA_PROGRAM", binary("marea")?);
+            let output = script
+                .env("XDG_STATE_HOME", folder.join("state"))
+                .kill_on_drop(true)
+                .output()
+                .await?;
+            ensure!(
+                output.status.success(),
+                "{tool} has failed: {}",
+                String::from_utf8_lossy(&output.stderr)
+            );
             let text = String::from_utf8(output.stdout)?;
             let mut words = text.split_whitespace();
-            let mut read_number = || anyhow::Ok(words.next().context("a number is missing")?.parse::<f64>()?);
+            let mut read_number = || {
+                anyhow::Ok(
+                    words
+                        .next()
+                        .context("a number is missing")?
+                        .parse::<f64>()?,
+                )
+            };
             self.seconds[side].push(read_number()?);
             self.megabytes[side] = self.megabytes[side].max(read_number()?);
             checksums.push(read_number()?.to_bits());
         }
-        ensure!(checksums[0] == checksums[1], "Marea and its peer have returned different results");
+        ensure!(
+            checksums[0] == checksums[1],
+            "Marea and its peer have returned different results"
+        );
         Ok(())
     }
 
     fn describe(mut self, what: &str, peer: &str, goal: &'static str, max_ratio: f64) -> Row {
-        let [ours, theirs] = self.seconds.each_mut().map(|seconds| percentile(seconds, 50.0));
+        let [ours, theirs] = self
+            .seconds
+            .each_mut()
+            .map(|seconds| percentile(seconds, 50.0));
         Row {
             what: format!("`marea.Pool`, {what}, median of {ROUNDS}"),
             ours: format!("{ours:.2} s, {:.0} MB", self.megabytes[0]),
@@ -73,14 +100,18 @@ async fn answer(stream: TcpStream) -> Result<()> {
     stream.read_line(&mut line).await?;
     tokio::time::sleep(REQUEST_TIME).await;
     let number = line.split([' ', '/']).nth(2).unwrap_or_default();
-    Ok(stream.write_all(format!("HTTP/1.0 200 OK\r\n\r\n{number}").as_bytes()).await?)
+    Ok(stream
+        .write_all(format!("HTTP/1.0 200 OK\r\n\r\n{number}").as_bytes())
+        .await?)
 }
 
 /// Measures large results, tiny calls and requests. Downloads numpy, joblib and cloudpickle.
 pub async fn measure() -> Result<Vec<Row>> {
     let environment = tempfile::tempdir()?;
     let packages = ["numpy", "joblib", "cloudpickle"].map(AsRef::as_ref);
-    let python = install_packages(environment.path(), &packages).await?.join("python3");
+    let python = install_packages(environment.path(), &packages)
+        .await?
+        .join("python3");
     let listener = TcpListener::bind("127.0.0.1:0").await?;
     let port = listener.local_addr()?.port();
     let mut server = tokio::task::JoinSet::new();
@@ -89,7 +120,13 @@ pub async fn measure() -> Result<Vec<Row>> {
             tokio::spawn(answer(stream));
         }
     });
-    let [mut arrays, mut reused_arrays, mut calls, mut reused_calls, mut requests] = <[Samples; 5]>::default();
+    let [
+        mut arrays,
+        mut reused_arrays,
+        mut calls,
+        mut reused_calls,
+        mut requests,
+    ] = <[Samples; 5]>::default();
     for _ in 0..ROUNDS {
         let folder = tempfile::tempdir()?;
         for (samples, work) in [
@@ -105,12 +142,35 @@ pub async fn measure() -> Result<Vec<Row>> {
     let joblib = "joblib with `Memory`";
     let is_small = requests.megabytes[0] <= MAX_REQUEST_MEGABYTES;
     let what = "5,000 requests of 100 ms, 100 in flight";
-    let requests = requests.describe(what, "asyncio", "≤ 1.2 times the time, ≤ 150 MB", MAX_REQUEST_RATIO);
+    let requests = requests.describe(
+        what,
+        "asyncio",
+        "≤ 1.2 times the time, ≤ 150 MB",
+        MAX_REQUEST_RATIO,
+    );
     Ok(vec![
-        arrays.describe("200 results of 500 × 500 floats", joblib, "≤ 1.2 times the time", MAX_ARRAY_RATIO),
-        reused_arrays.describe("the same, repeated", joblib, "≤ 1.2 times the time", MAX_ARRAY_RATIO),
-        calls.describe("20,000 tiny calls", joblib, "≤ 0.5 times the time", MAX_CALL_RATIO),
+        arrays.describe(
+            "200 results of 500 × 500 floats",
+            joblib,
+            "≤ 1.2 times the time",
+            MAX_ARRAY_RATIO,
+        ),
+        reused_arrays.describe(
+            "the same, repeated",
+            joblib,
+            "≤ 1.2 times the time",
+            MAX_ARRAY_RATIO,
+        ),
+        calls.describe(
+            "20,000 tiny calls",
+            joblib,
+            "≤ 0.5 times the time",
+            MAX_CALL_RATIO,
+        ),
         reused_calls.describe("the same, repeated", joblib, NO_GOAL, f64::INFINITY),
-        Row { met: requests.met && is_small, ..requests },
+        Row {
+            met: requests.met && is_small,
+            ..requests
+        },
     ])
 }

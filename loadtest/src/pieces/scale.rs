@@ -31,7 +31,9 @@ pub async fn measure() -> Result<Vec<Row>> {
     let many_millis = many.seconds * 1e3 / f64::from(MANY_PIECES);
     Ok(vec![
         Row {
-            what: format!("`marea run`, {MANY_PIECES} pieces of `/bin/echo` on 2 workers, time per piece"),
+            what: format!(
+                "`marea run`, {MANY_PIECES} pieces of `/bin/echo` on 2 workers, time per piece"
+            ),
             ours: format!("{many_millis:.3} ms"),
             bare: format!("{FEW_PIECES} pieces: {few_millis:.3} ms"),
             ratio: format!("{:.2}", many_millis / few_millis),
@@ -53,12 +55,19 @@ pub async fn measure() -> Result<Vec<Row>> {
 async fn repeat_over_files() -> Result<RunUsage> {
     let folder = tempfile::tempdir()?;
     std::fs::create_dir(folder.path().join("in"))?;
-    (0..FEW_PIECES)
-        .try_for_each(|number| std::fs::write(folder.path().join(format!("in/{number}")), number.to_string()))?;
+    (0..FEW_PIECES).try_for_each(|number| {
+        std::fs::write(
+            folder.path().join(format!("in/{number}")),
+            number.to_string(),
+        )
+    })?;
     let arguments = ["--each", "in", "--", "/bin/echo", "{}"];
     let first = run_marea(folder.path(), &arguments, &mut tokio::io::sink()).await?;
     let repeated = run_marea(folder.path(), &arguments, &mut tokio::io::sink()).await?;
-    ensure!(repeated.output_bytes == first.output_bytes, "the second start printed another result");
+    ensure!(
+        repeated.output_bytes == first.output_bytes,
+        "the second start printed another result"
+    );
     Ok(repeated)
 }
 
@@ -77,9 +86,21 @@ fn describe_repeat(noun: &str, usage: &RunUsage) -> Row {
 async fn run_large_output() -> Result<RunUsage> {
     let folder = tempfile::tempdir()?;
     let range = format!("{OUTPUT_BYTES}..{OUTPUT_BYTES}");
-    let arguments = ["--range", range.as_str(), "--", "head", "-c", "{}", "/dev/zero"];
+    let arguments = [
+        "--range",
+        range.as_str(),
+        "--",
+        "head",
+        "-c",
+        "{}",
+        "/dev/zero",
+    ];
     let usage = run_marea(folder.path(), &arguments, &mut tokio::io::sink()).await?;
-    ensure!(usage.output_bytes == OUTPUT_BYTES, "marea run printed {} of {OUTPUT_BYTES} bytes", usage.output_bytes);
+    ensure!(
+        usage.output_bytes == OUTPUT_BYTES,
+        "marea run printed {} of {OUTPUT_BYTES} bytes",
+        usage.output_bytes
+    );
     Ok(usage)
 }
 

@@ -98,29 +98,54 @@ impl CloudStorage {
             s3.secret(),
             s3.region(),
         );
-        let variables = [("MAREA_BLOBS", s3.create_bucket(BUCKET)), ("MAREA_BLOBS_OPTIONS", options)];
+        let variables = [
+            ("MAREA_BLOBS", s3.create_bucket(BUCKET)),
+            ("MAREA_BLOBS_OPTIONS", options),
+        ];
 
         let mut connector = HttpConnector::new();
         connector.set_nodelay(true);
         let client = Client::builder(TokioExecutor::new()).build(connector);
-        let proxy = Arc::new(Proxy { s3, client, requests: Mutex::default() });
+        let proxy = Arc::new(Proxy {
+            s3,
+            client,
+            requests: Mutex::default(),
+        });
 
-        let listener = socket.listen(ACCEPT_BACKLOG)?.tap_io(|stream| drop(stream.set_nodelay(true)));
-        let router = Router::new().fallback(answer_request).with_state(proxy.clone());
+        let listener = socket
+            .listen(ACCEPT_BACKLOG)?
+            .tap_io(|stream| drop(stream.set_nodelay(true)));
+        let router = Router::new()
+            .fallback(answer_request)
+            .with_state(proxy.clone());
         let serving = tokio::spawn(async move { axum::serve(listener, router).await });
-        Ok(Self { variables, proxy, _serving: AbortOnDropHandle::new(serving) })
+        Ok(Self {
+            variables,
+            proxy,
+            _serving: AbortOnDropHandle::new(serving),
+        })
     }
 
     /// Returns the answered requests that began after a time.
     pub fn list_requests_since(&self, then: Instant) -> Vec<StorageRequest> {
-        self.proxy.requests.lock().iter().filter(|request| request.start >= then).cloned().collect()
+        self.proxy
+            .requests
+            .lock()
+            .iter()
+            .filter(|request| request.start >= then)
+            .cloned()
+            .collect()
     }
 
     /// Returns the number of successful writes to keys with this ending.
     pub fn count_writes(&self, ending: &str) -> usize {
         let requests = self.proxy.requests.lock();
-        let writes = requests.iter().filter(|request| request.operation == Operation::Put);
-        writes.filter(|request| request.status.is_success() && request.key.ends_with(ending)).count()
+        let writes = requests
+            .iter()
+            .filter(|request| request.operation == Operation::Put);
+        writes
+            .filter(|request| request.status.is_success() && request.key.ends_with(ending))
+            .count()
     }
 }
 
@@ -130,7 +155,13 @@ async fn answer_request(
     request: Request,
 ) -> Response {
     let start = Instant::now();
-    let path = request.uri().path().splitn(3, '/').nth(2).unwrap_or_default().to_owned();
+    let path = request
+        .uri()
+        .path()
+        .splitn(3, '/')
+        .nth(2)
+        .unwrap_or_default()
+        .to_owned();
     let (operation, key) = if query.contains_key("list-type") {
         (Operation::List, query.remove("prefix").unwrap_or_default())
     } else if [Method::GET, Method::HEAD].contains(request.method()) {
@@ -147,7 +178,13 @@ async fn answer_request(
     tokio::time::sleep(operation.delay() / 2).await;
 
     let status = response.status();
-    proxy.requests.lock().push(StorageRequest { operation, key, status, start, end: Instant::now() });
+    proxy.requests.lock().push(StorageRequest {
+        operation,
+        key,
+        status,
+        start,
+        end: Instant::now(),
+    });
     response
 }
 

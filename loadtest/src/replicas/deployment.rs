@@ -4,13 +4,20 @@ use std::collections::BTreeMap;
 
 use anyhow::{Context, Result, ensure};
 use client::Client;
-use testkit::{CpuLimit, Folder, Gateway, HANG_TIMEOUT, Kubernetes, KubernetesOptions, Mongo, http};
+use testkit::{
+    CpuLimit, Folder, Gateway, HANG_TIMEOUT, Kubernetes, KubernetesOptions, Mongo, http,
+};
 
 use super::cloud_storage::CloudStorage;
 use crate::{build::Build, contest::Servers, up::RunningService};
 
 /// Services that a task passes.
-pub const TASK_SERVICES: [&str; 4] = ["entrypoint", "yaml-manager", "cluster-applier", "status-worker"];
+pub const TASK_SERVICES: [&str; 4] = [
+    "entrypoint",
+    "yaml-manager",
+    "cluster-applier",
+    "status-worker",
+];
 /// Services that a vote passes.
 pub const VOTE_SERVICES: [&str; 2] = ["ingest", "tally"];
 
@@ -46,10 +53,17 @@ impl<'a> Deployment<'a> {
             if !services.contains(&"cluster-applier") {
                 return Ok(None);
             }
-            Box::pin(Kubernetes::start(KubernetesOptions::api_server_only())).await.context("no Kubernetes").map(Some)
+            Box::pin(Kubernetes::start(KubernetesOptions::api_server_only()))
+                .await
+                .context("no Kubernetes")
+                .map(Some)
         };
-        let (servers, storage, mongo, kubernetes) =
-            tokio::try_join!(Box::pin(Servers::start(1)), CloudStorage::start(), mongo, kubernetes)?;
+        let (servers, storage, mongo, kubernetes) = tokio::try_join!(
+            Box::pin(Servers::start(1)),
+            CloudStorage::start(),
+            mongo,
+            kubernetes
+        )?;
 
         let gateway = Gateway::start(&[]).await;
         let logs = Folder::new("replicas");
@@ -67,7 +81,11 @@ impl<'a> Deployment<'a> {
     }
 
     /// Starts servers, and this many replicas of each service.
-    pub async fn start(build: &'a Build, services: &[&'static str], replicas: usize) -> Result<Self> {
+    pub async fn start(
+        build: &'a Build,
+        services: &[&'static str],
+        replicas: usize,
+    ) -> Result<Self> {
         let mut deployment = Self::prepare(build, services).await?;
         for service in services {
             deployment.scale_up(service, replicas, None).await?;
@@ -76,41 +94,69 @@ impl<'a> Deployment<'a> {
     }
 
     /// Starts replicas until the service has this many. `cores` limits each new one.
-    pub async fn scale_up(&mut self, name: &'static str, count: usize, cores: Option<f64>) -> Result<()> {
+    pub async fn scale_up(
+        &mut self,
+        name: &'static str,
+        count: usize,
+        cores: Option<f64>,
+    ) -> Result<()> {
         let variables = self.list_variables(name);
         let replicas = self.replicas.entry(name).or_default();
         while replicas.len() < count {
-            let log = self.logs.path().join(format!("{name}-{}.log", replicas.len()));
+            let log = self
+                .logs
+                .path()
+                .join(format!("{name}-{}.log", replicas.len()));
             let service = RunningService::spawn(self.build, name, &variables, &log)?;
-            let limit = cores.map(|cores| CpuLimit::apply(&service.process, cores)).transpose()?;
+            let limit = cores
+                .map(|cores| CpuLimit::apply(&service.process, cores))
+                .transpose()?;
             replicas.push(Replica { service, limit });
         }
         for replica in replicas {
             replica.service.wait_until_ready(name).await?;
         }
 
-        let routes = [("/status", "status-worker"), ("/contests", "ingest"), ("/", "entrypoint")];
-        self.gateway.set_routes(&routes.map(|(path, service)| (path, self.list_urls(service))));
+        let routes = [
+            ("/status", "status-worker"),
+            ("/contests", "ingest"),
+            ("/", "entrypoint"),
+        ];
+        self.gateway
+            .set_routes(&routes.map(|(path, service)| (path, self.list_urls(service))));
         Ok(())
     }
 
     /// Lets the replicas of a service use all cores.
     pub fn lift_limits(&self, service: &str) -> Result<()> {
-        Ok(self.replicas[service].iter().filter_map(|replica| replica.limit.as_ref()).try_for_each(CpuLimit::lift)?)
+        Ok(self.replicas[service]
+            .iter()
+            .filter_map(|replica| replica.limit.as_ref())
+            .try_for_each(CpuLimit::lift)?)
     }
 
     /// Stops replicas until the service has this many.
     pub async fn scale_down(&mut self, service: &'static str, count: usize) -> Result<()> {
         for replica in self.replicas.entry(service).or_default().split_off(count) {
             replica.service.process.terminate();
-            replica.service.process.await_end(HANG_TIMEOUT).await.map_err(anyhow::Error::msg)?;
+            replica
+                .service
+                .process
+                .await_end(HANG_TIMEOUT)
+                .await
+                .map_err(anyhow::Error::msg)?;
         }
         Ok(())
     }
 
     /// Returns the addresses of a service's replicas.
     pub fn list_urls(&self, service: &str) -> Vec<String> {
-        self.replicas.get(service).into_iter().flatten().map(|replica| replica.service.url.clone()).collect()
+        self.replicas
+            .get(service)
+            .into_iter()
+            .flatten()
+            .map(|replica| replica.service.url.clone())
+            .collect()
     }
 
     /// Returns a client of an administrator, whose requests go to all replicas in turn.
@@ -128,7 +174,10 @@ impl<'a> Deployment<'a> {
             ("ingest", ..) => variables.extend(Servers::list_sample_variables()),
             ("tally", Some(mongo), _) => variables.push(("MAREA_MONGO", mongo.url("marea"))),
             ("cluster-applier" | "autoscaler" | "versions", _, Some(kubernetes)) => {
-                variables.push(("MAREA_KUBECONFIG", kubernetes.kubeconfig().display().to_string()));
+                variables.push((
+                    "MAREA_KUBECONFIG",
+                    kubernetes.kubeconfig().display().to_string(),
+                ));
             }
             _ => {}
         }
@@ -139,8 +188,14 @@ impl<'a> Deployment<'a> {
 /// Returns the sum of a metric over all its labels and these servers.
 pub async fn sum_metric(urls: &[String], name: &str) -> Result<f64> {
     ensure!(!urls.is_empty(), "no server has the metric {name}");
-    let requests =
-        urls.iter().map(|url| async move { http().get(format!("{url}/metrics")).send().await?.text().await });
+    let requests = urls.iter().map(|url| async move {
+        http()
+            .get(format!("{url}/metrics"))
+            .send()
+            .await?
+            .text()
+            .await
+    });
     let pages = futures::future::try_join_all(requests).await?;
 
     let mut sum = 0.0;

@@ -25,8 +25,16 @@ use crate::{
 };
 
 /// All services that use storage or the broker.
-const SERVICES: [&str; 8] =
-    ["entrypoint", "yaml-manager", "cluster-applier", "status-worker", "ingest", "tally", "autoscaler", "versions"];
+const SERVICES: [&str; 8] = [
+    "entrypoint",
+    "yaml-manager",
+    "cluster-applier",
+    "status-worker",
+    "ingest",
+    "tally",
+    "autoscaler",
+    "versions",
+];
 const REPLICAS: usize = 3;
 /// Numbers of tenants, each with [`TASKS_PER_TENANT`] and [`CONTESTS_PER_TENANT`].
 const SIZES: [usize; 2] = [2, 20];
@@ -50,7 +58,9 @@ struct IdleCost {
 
 /// Measures the baseline with the first size, and this build with both.
 pub async fn measure() -> Result<Vec<Row>> {
-    let baseline = Box::pin(measure_build(&Build::baseline().await?, &SIZES[..1])).await?.remove(0);
+    let baseline = Box::pin(measure_build(&Build::baseline().await?, &SIZES[..1]))
+        .await?
+        .remove(0);
     let ours = Box::pin(measure_build(&Build::current()?, &SIZES)).await?;
 
     let rows = SIZES.iter().zip(ours).map(|(tenants, cost)| Row {
@@ -78,12 +88,19 @@ async fn measure_build(build: &Build, sizes: &[usize]) -> Result<Vec<IdleCost>> 
 
         let mut streams = vec![];
         for (number, url) in deployment.list_urls("tally").iter().enumerate() {
-            streams.push(Client::new(url, None)?.standings_stream(&format!("contest-0-{number}"), &[]).await?);
+            streams.push(
+                Client::new(url, None)?
+                    .standings_stream(&format!("contest-0-{number}"), &[])
+                    .await?,
+            );
         }
         tokio::time::sleep(SETTLE_TIME).await;
 
         let cost = measure_cost(&deployment).await?;
-        eprintln!("replicas: {}, idle, {tenants} tenants: {cost}; per second {}", build.name, cost.cpu);
+        eprintln!(
+            "replicas: {}, idle, {tenants} tenants: {cost}; per second {}",
+            build.name, cost.cpu
+        );
         costs.push(cost);
         drop(streams);
     }
@@ -93,9 +110,14 @@ async fn measure_build(build: &Build, sizes: &[usize]) -> Result<Vec<IdleCost>> 
 async fn add_tenants(deployment: &Deployment<'_>, numbers: Range<usize>) -> Result<()> {
     let additions = stream::iter(numbers).map(async |number| {
         let tenant = TaskSender::create(deployment, &format!("tenant-{number}")).await?;
-        let tasks = async { tenant.wait_for_all(&tenant.send_burst(TASKS_PER_TENANT).await?).await };
-        let contests = stream::iter(0..CONTESTS_PER_TENANT)
-            .map(async |contest| add_contest(&tenant.client, &format!("contest-{number}-{contest}")).await);
+        let tasks = async {
+            tenant
+                .wait_for_all(&tenant.send_burst(TASKS_PER_TENANT).await?)
+                .await
+        };
+        let contests = stream::iter(0..CONTESTS_PER_TENANT).map(async |contest| {
+            add_contest(&tenant.client, &format!("contest-{number}-{contest}")).await
+        });
         tokio::try_join!(tasks, contests.buffer_unordered(4).try_collect::<()>()).map(drop)
     });
     additions.buffer_unordered(2).try_collect().await
@@ -105,31 +127,58 @@ async fn add_contest(client: &Client, name: &str) -> Result<()> {
     let file = format!(
         "name: {name}\ntitle: Songs\nkind: votes\nfields: {{song: {{type: string}}}}\ntallies: {{songs: {{by: [song]}}}}\n"
     );
-    client.put_contest(name, ContestSource::File(&file), PutContestOptions::default()).await?;
-    client.cast(name, br#"{"id": "first", "song": "a"}"#.into()).await?;
+    client
+        .put_contest(
+            name,
+            ContestSource::File(&file),
+            PutContestOptions::default(),
+        )
+        .await?;
+    client
+        .cast(name, br#"{"id": "first", "song": "a"}"#.into())
+        .await?;
     Ok(())
 }
 
 async fn measure_cost(deployment: &Deployment<'_>) -> Result<IdleCost> {
     let broker = [deployment.servers.rabbit.metrics(0).to_owned()];
     let publishes_before = sum_metric(&broker, PUBLISHES_METRIC).await?;
-    ensure!(publishes_before > 0.0, "the broker does not count publishes");
+    ensure!(
+        publishes_before > 0.0,
+        "the broker does not count publishes"
+    );
     let cpu = CpuTime::now();
     let began = Instant::now();
 
     while began.elapsed() < MEASURED_TIME {
-        let probes = SERVICES.iter().flat_map(|service| deployment.list_urls(service));
-        let probes = probes.map(async |url| http().get(format!("{url}/readyz")).send().await?.error_for_status());
-        tokio::join!(futures::future::try_join_all(probes), tokio::time::sleep(PROBE_INTERVAL)).0?;
+        let probes = SERVICES
+            .iter()
+            .flat_map(|service| deployment.list_urls(service));
+        let probes = probes.map(async |url| {
+            http()
+                .get(format!("{url}/readyz"))
+                .send()
+                .await?
+                .error_for_status()
+        });
+        tokio::join!(
+            futures::future::try_join_all(probes),
+            tokio::time::sleep(PROBE_INTERVAL)
+        )
+        .0?;
     }
 
     let seconds = began.elapsed().as_secs_f64();
     let requests = deployment.storage.list_requests_since(began);
     print_requests(&requests, seconds);
     Ok(IdleCost {
-        dollars_per_month: requests.iter().map(StorageRequest::dollars).sum::<f64>() / seconds * SECONDS_PER_MONTH,
+        dollars_per_month: requests.iter().map(StorageRequest::dollars).sum::<f64>() / seconds
+            * SECONDS_PER_MONTH,
         requests: requests.len() as f64 / seconds,
-        cpu: CpuTime::now().since(&cpu).without(&["loadtest", "versitygw", "kube-apiserver", "etcd"]).per(seconds),
+        cpu: CpuTime::now()
+            .since(&cpu)
+            .without(&["loadtest", "versitygw", "kube-apiserver", "etcd"])
+            .per(seconds),
         publishes: (sum_metric(&broker, PUBLISHES_METRIC).await? - publishes_before) / seconds,
     })
 }
@@ -138,9 +187,21 @@ async fn measure_cost(deployment: &Deployment<'_>) -> Result<IdleCost> {
 fn print_requests(requests: &[StorageRequest], seconds: f64) {
     let mut counts = BTreeMap::<String, f64>::new();
     for request in requests {
-        let parts = request.key.split('/').map(|part| if part.contains(char::is_numeric) { "*" } else { part });
+        let parts = request.key.split('/').map(|part| {
+            if part.contains(char::is_numeric) {
+                "*"
+            } else {
+                part
+            }
+        });
         let pattern = parts.collect::<Vec<_>>().join("/");
-        *counts.entry(format!("{:?} {pattern} {}", request.operation, request.status.as_u16())).or_default() += 1.0;
+        *counts
+            .entry(format!(
+                "{:?} {pattern} {}",
+                request.operation,
+                request.status.as_u16()
+            ))
+            .or_default() += 1.0;
     }
     for (kind, count) in counts {
         eprintln!("replicas: {:7.2}/s {kind}", count / seconds);
@@ -149,7 +210,12 @@ fn print_requests(requests: &[StorageRequest], seconds: f64) {
 
 impl fmt::Display for IdleCost {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Self { dollars_per_month, requests, publishes, cpu } = self;
+        let Self {
+            dollars_per_month,
+            requests,
+            publishes,
+            cpu,
+        } = self;
         let cores = cpu.total();
         write!(
             out,

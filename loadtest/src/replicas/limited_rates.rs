@@ -33,17 +33,38 @@ pub struct Conditions {
 
 impl Conditions {
     pub fn of(service: &str) -> Self {
-        let usual = Self { cores: 0.05, warm_up: Duration::from_secs(5), time_factor: 1 };
+        let usual = Self {
+            cores: 0.05,
+            warm_up: Duration::from_secs(5),
+            time_factor: 1,
+        };
         // A replica begins all tasks of its prefetch at once, and finishes them together.
-        let in_waves = Self { warm_up: Duration::from_secs(20), time_factor: 2, ..usual };
+        let in_waves = Self {
+            warm_up: Duration::from_secs(20),
+            time_factor: 2,
+            ..usual
+        };
 
         match service {
-            "entrypoint" => Self { cores: 0.025, time_factor: 2, ..usual },
-            "yaml-manager" => Self { cores: 0.025, ..in_waves },
+            "entrypoint" => Self {
+                cores: 0.025,
+                time_factor: 2,
+                ..usual
+            },
+            "yaml-manager" => Self {
+                cores: 0.025,
+                ..in_waves
+            },
             "cluster-applier" => in_waves,
-            "status-worker" => Self { cores: 0.0125, ..usual },
+            "status-worker" => Self {
+                cores: 0.0125,
+                ..usual
+            },
             // Includes several sweeps.
-            "tally" => Self { time_factor: 3, ..usual },
+            "tally" => Self {
+                time_factor: 3,
+                ..usual
+            },
             _ => usual,
         }
     }
@@ -59,29 +80,45 @@ pub async fn measure_server(
 ) -> Result<WorkRates> {
     let mut by_replicas = vec![];
     for replicas in REPLICAS {
-        deployment.scale_up(service, replicas, Some(Conditions::of(service).cores)).await?;
+        deployment
+            .scale_up(service, replicas, Some(Conditions::of(service).cores))
+            .await?;
         let urls = deployment.list_urls(service);
-        let clients = urls.iter().map(|url| Client::new(url, token.cloned())).collect::<Result<Vec<_>, _>>()?;
+        let clients = urls
+            .iter()
+            .map(|url| Client::new(url, token.cloned()))
+            .collect::<Result<Vec<_>, _>>()?;
 
         let answered = Cell::new(0.0);
         let is_measured = Cell::new(false);
-        let senders = clients.iter().cycle().take(replicas * CLIENTS_PER_REPLICA).map(async |client| {
-            while !is_measured.get() {
-                send(client).await?;
-                answered.set(answered.get() + 1.0);
-            }
-            anyhow::Ok(())
-        });
+        let senders = clients
+            .iter()
+            .cycle()
+            .take(replicas * CLIENTS_PER_REPLICA)
+            .map(async |client| {
+                while !is_measured.get() {
+                    send(client).await?;
+                    answered.set(answered.get() + 1.0);
+                }
+                anyhow::Ok(())
+            });
         let measuring = async {
             let rate = measure_rate(service, replicas, seconds, async || Ok(answered.get())).await;
             is_measured.set(true);
             rate
         };
-        by_replicas.push((replicas, tokio::try_join!(measuring, try_join_all(senders))?.0));
+        by_replicas.push((
+            replicas,
+            tokio::try_join!(measuring, try_join_all(senders))?.0,
+        ));
     }
 
     deployment.lift_limits(service)?;
-    Ok(WorkRates { service, unit, by_replicas })
+    Ok(WorkRates {
+        service,
+        unit,
+        by_replicas,
+    })
 }
 
 /// Measures a service that has a backlog until `count_work` reaches `all_work`. Its replicas then finish without limits.
@@ -94,13 +131,24 @@ pub async fn measure_consumer(
 ) -> Result<WorkRates> {
     let mut by_replicas = vec![];
     for replicas in REPLICAS {
-        let rate = measure_backlog(deployment, (service, replicas), seconds, all_work, count_work).await?;
+        let rate = measure_backlog(
+            deployment,
+            (service, replicas),
+            seconds,
+            all_work,
+            count_work,
+        )
+        .await?;
         by_replicas.push((replicas, rate));
     }
 
     deployment.lift_limits(service)?;
     wait_for_work(deployment, all_work, count_work).await?;
-    Ok(WorkRates { service, unit, by_replicas })
+    Ok(WorkRates {
+        service,
+        unit,
+        by_replicas,
+    })
 }
 
 /// Returns the rate at which this many limited replicas work off a backlog.
@@ -111,11 +159,19 @@ pub async fn measure_backlog(
     all_work: usize,
     count_work: &impl AsyncFn(&Deployment<'_>) -> Result<f64>,
 ) -> Result<f64> {
-    deployment.scale_up(service, replicas, Some(Conditions::of(service).cores)).await?;
-    let rate = measure_rate(service, replicas, seconds, async || count_work(deployment).await).await?;
+    deployment
+        .scale_up(service, replicas, Some(Conditions::of(service).cores))
+        .await?;
+    let rate = measure_rate(service, replicas, seconds, async || {
+        count_work(deployment).await
+    })
+    .await?;
 
     let left = all_work as f64 - count_work(deployment).await?;
-    ensure!(left > rate, "{service} has used up its backlog; this machine needs a smaller share of a core");
+    ensure!(
+        left > rate,
+        "{service} has used up its backlog; this machine needs a smaller share of a core"
+    );
     Ok(rate)
 }
 
@@ -129,7 +185,9 @@ pub async fn wait_for_work(
         ensure!(done >= wanted as f64, "{done} of {wanted} are done");
         Ok(())
     };
-    until("the backlog", DRAIN_TIMEOUT, is_done).await.map_err(|why| anyhow!(why))
+    until("the backlog", DRAIN_TIMEOUT, is_done)
+        .await
+        .map_err(|why| anyhow!(why))
 }
 
 /// Returns the work per second. Services finish their work in lumps, so this is the slope of a line through many samples.
@@ -139,7 +197,11 @@ async fn measure_rate(
     seconds: u32,
     count_work: impl AsyncFn() -> Result<f64>,
 ) -> Result<f64> {
-    let Conditions { cores, warm_up, time_factor } = Conditions::of(service);
+    let Conditions {
+        cores,
+        warm_up,
+        time_factor,
+    } = Conditions::of(service);
     tokio::time::sleep(warm_up).await;
 
     let cpu = CpuTime::now();
@@ -152,13 +214,25 @@ async fn measure_rate(
     }
 
     let middle = samples.iter().map(|(time, _)| time).sum::<f64>() / samples.len() as f64;
-    let rise: f64 = samples.iter().map(|(time, work)| (time - middle) * work).sum();
-    let rate = rise / samples.iter().map(|(time, _)| (time - middle).powi(2)).sum::<f64>();
+    let rise: f64 = samples
+        .iter()
+        .map(|(time, work)| (time - middle) * work)
+        .sum();
+    let rate = rise
+        / samples
+            .iter()
+            .map(|(time, _)| (time - middle).powi(2))
+            .sum::<f64>();
 
-    let cpu = CpuTime::now().since(&cpu).per(began.elapsed().as_secs_f64());
+    let cpu = CpuTime::now()
+        .since(&cpu)
+        .per(began.elapsed().as_secs_f64());
     eprintln!("replicas: {replicas} × {service}: {rate:.1}/s; per second {cpu}");
     ensure!(rate > 0.0, "{service} has completed no work");
     let used_share = cpu.of(service) / cores;
-    ensure!(replicas > 1 || used_share >= MIN_USED_SHARE, "{service} is not limited by its CPU time");
+    ensure!(
+        replicas > 1 || used_share >= MIN_USED_SHARE,
+        "{service} is not limited by its CPU time"
+    );
     Ok(rate)
 }

@@ -28,8 +28,12 @@ pub fn draw_work(services: &[WorkRates]) -> Result<()> {
     let area = SVGBackend::new(&path, (640, 340)).into_drawing_area();
     area.fill(&WHITE)?;
 
-    let factors =
-        services.iter().flat_map(|rates| rates.by_replicas.iter().map(|(_, rate)| rate / rates.by_replicas[0].1));
+    let factors = services.iter().flat_map(|rates| {
+        rates
+            .by_replicas
+            .iter()
+            .map(|(_, rate)| rate / rates.by_replicas[0].1)
+    });
     let highest = factors.fold(5.0, f64::max).ceil();
     let mut chart = ChartBuilder::on(&area)
         .margin(15)
@@ -50,14 +54,25 @@ pub fn draw_work(services: &[WorkRates]) -> Result<()> {
 
     for (rates, color) in services.iter().zip(COLORS) {
         let of_one = rates.by_replicas[0].1;
-        let points: Vec<_> = rates.by_replicas.iter().map(|(count, rate)| (*count as f64, rate / of_one)).collect();
+        let points: Vec<_> = rates
+            .by_replicas
+            .iter()
+            .map(|(count, rate)| (*count as f64, rate / of_one))
+            .collect();
         let label = format!("{}: {:.1} ×", rates.service, points[points.len() - 1].1);
         let style = color.filled().stroke_width(2);
         let series = chart.draw_series(LineSeries::new(points, style).point_size(3))?;
-        series.label(label).legend(move |(x, y)| PathElement::new([(x, y), (x + 20, y)], style));
+        series
+            .label(label)
+            .legend(move |(x, y)| PathElement::new([(x, y), (x + 20, y)], style));
     }
 
     let position = SeriesLabelPosition::UpperLeft;
-    chart.configure_series_labels().label_font(FONT).background_style(WHITE).position(position).draw()?;
+    chart
+        .configure_series_labels()
+        .label_font(FONT)
+        .background_style(WHITE)
+        .position(position)
+        .draw()?;
     Ok(area.present()?)
 }

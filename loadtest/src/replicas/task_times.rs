@@ -44,20 +44,35 @@ struct Round {
 
 /// Measures both builds, with a burst of this many tasks.
 pub async fn measure(burst: usize, rounds: usize) -> Result<Vec<Row>> {
-    let compared = Compared::measure(rounds, async |build| Box::pin(measure_build(build, burst)).await).await?;
+    let compared = Compared::measure(rounds, async |build| {
+        Box::pin(measure_build(build, burst)).await
+    })
+    .await?;
 
-    let [ours, baseline] = compared.find_medians(|round| round.after_burst.seconds / round.alone.seconds);
+    let [ours, baseline] =
+        compared.find_medians(|round| round.after_burst.seconds / round.alone.seconds);
     let slowdown = ours.after_burst.seconds / ours.alone.seconds;
     let other_tenant = Row {
-        what: format!("another tenant's task, after a burst of {burst}, of which {} still wait", ours.waiting),
-        ours: format!("{:.2} s; alone {:.2} s", ours.after_burst.seconds, ours.alone.seconds),
-        bare: format!("{BASELINE}: {:.2} s; alone {:.2} s", baseline.after_burst.seconds, baseline.alone.seconds),
+        what: format!(
+            "another tenant's task, after a burst of {burst}, of which {} still wait",
+            ours.waiting
+        ),
+        ours: format!(
+            "{:.2} s; alone {:.2} s",
+            ours.after_burst.seconds, ours.alone.seconds
+        ),
+        bare: format!(
+            "{BASELINE}: {:.2} s; alone {:.2} s",
+            baseline.after_burst.seconds, baseline.alone.seconds
+        ),
         ratio: format!("{slowdown:.1} × alone"),
         goal: "≤ 3",
         met: slowdown <= 3.0,
     };
 
-    let [ours, baseline] = compared.find_medians(|round| round.burst_seconds).map(|round| round.burst_seconds);
+    let [ours, baseline] = compared
+        .find_medians(|round| round.burst_seconds)
+        .map(|round| round.burst_seconds);
     let whole_burst = Row {
         what: "that burst, until all its tasks are DONE".to_owned(),
         ours: format!("{ours:.1} s"),
@@ -71,7 +86,12 @@ pub async fn measure(burst: usize, rounds: usize) -> Result<Vec<Row>> {
         other_tenant,
         whole_burst,
         describe_sequence(&compared, "a new task", |round| round.alone, (5, "≤ 5")),
-        describe_sequence(&compared, "its 50th revision", |round| round.late_revision, (8, "≤ 8")),
+        describe_sequence(
+            &compared,
+            "its 50th revision",
+            |round| round.late_revision,
+            (8, "≤ 8"),
+        ),
     ])
 }
 
@@ -81,11 +101,16 @@ fn describe_sequence(
     select: fn(&Round) -> Timing,
     (limit, goal): (usize, &'static str),
 ) -> Row {
-    let [ours, baseline] = compared.find_medians(|round| select(round).seconds).map(select);
+    let [ours, baseline] = compared
+        .find_medians(|round| select(round).seconds)
+        .map(select);
     Row {
         what: format!("requests to storage in sequence, POST → DONE, {what}"),
         ours: format!("{} in {:.2} s", ours.requests_in_sequence, ours.seconds),
-        bare: format!("{BASELINE}: {} in {:.2} s", baseline.requests_in_sequence, baseline.seconds),
+        bare: format!(
+            "{BASELINE}: {} in {:.2} s",
+            baseline.requests_in_sequence, baseline.seconds
+        ),
         ratio: format!("{:.2}", ours.seconds / baseline.seconds),
         goal,
         met: ours.requests_in_sequence <= limit,
@@ -118,7 +143,8 @@ async fn measure_build(build: &Build, burst: usize) -> Result<Round> {
             ensure!(began.elapsed() < BURST_TIMEOUT, "the burst does not end");
             tokio::time::sleep(CHECK_PAUSE).await;
         }
-        busy.wait_until_done(ids.last().context("the burst has no task")?, 1).await?;
+        busy.wait_until_done(ids.last().context("the burst has no task")?, 1)
+            .await?;
         Ok(began.elapsed().as_secs_f64())
     };
     let sent = Instant::now();
@@ -127,35 +153,64 @@ async fn measure_build(build: &Build, burst: usize) -> Result<Round> {
     busy.wait_for_all(&ids).await?;
 
     print_timeline(sent, storage);
-    let round = Round { alone: find_median(alone), late_revision, after_burst, waiting, burst_seconds };
-    eprintln!("replicas: {}: {round:.2?}; burst accepted in {accepted_seconds:.1} s; per task {cpu}", build.name);
+    let round = Round {
+        alone: find_median(alone),
+        late_revision,
+        after_burst,
+        waiting,
+        burst_seconds,
+    };
+    eprintln!(
+        "replicas: {}: {round:.2?}; burst accepted in {accepted_seconds:.1} s; per task {cpu}",
+        build.name
+    );
     Ok(round)
 }
 
 /// Prints the timed tenant's requests to storage. The gaps between them show where its task has waited.
 fn print_timeline(sent: Instant, storage: &CloudStorage) {
-    for request in storage.list_requests_since(sent).iter().filter(|request| request.key.contains(TIMED_TENANT)) {
+    for request in storage
+        .list_requests_since(sent)
+        .iter()
+        .filter(|request| request.key.contains(TIMED_TENANT))
+    {
         let [start, end] = [request.start, request.end].map(|time| (time - sent).as_secs_f64());
-        eprintln!("replicas: {start:6.2} to {end:.2} s: {:?} {}", request.operation, request.key);
+        eprintln!(
+            "replicas: {start:6.2} to {end:.2} s: {:?} {}",
+            request.operation, request.key
+        );
     }
 }
 
 async fn time_new_task(tenant: &TaskSender, storage: &CloudStorage) -> Result<Timing> {
     let began = Instant::now();
-    let id = tenant.client.submit_task(&tenant.write_next_task(OBJECTS)).await?.id.to_string();
+    let id = tenant
+        .client
+        .submit_task(&tenant.write_next_task(OBJECTS))
+        .await?
+        .id
+        .to_string();
     tenant.wait_until_done(&id, 1).await?;
     Ok(Timing::since(began, storage))
 }
 
 /// Returns the median of the revisions around [`LATE_REVISION`].
 async fn time_late_revision(tenant: &TaskSender, storage: &CloudStorage) -> Result<Timing> {
-    let id = tenant.client.submit_task(&write_config_maps("revised", OBJECTS, 1)).await?.id.to_string();
+    let id = tenant
+        .client
+        .submit_task(&write_config_maps("revised", OBJECTS, 1))
+        .await?
+        .id
+        .to_string();
     tenant.wait_until_done(&id, 1).await?;
 
     let mut timings = vec![];
     for revision in 2..=LATE_REVISION + SAMPLES / 2 {
         let began = Instant::now();
-        tenant.client.replace_task(&id, &write_config_maps("revised", OBJECTS, revision)).await?;
+        tenant
+            .client
+            .replace_task(&id, &write_config_maps("revised", OBJECTS, revision))
+            .await?;
         tenant.wait_until_done(&id, revision).await?;
         if revision >= LATE_REVISION - SAMPLES / 2 {
             timings.push(Timing::since(began, storage));
@@ -169,7 +224,10 @@ impl Timing {
         let seconds = began.elapsed().as_secs_f64();
         let mut requests = storage.list_requests_since(began);
         requests.retain(|request| request.key.contains(TIMED_TENANT));
-        Self { seconds, requests_in_sequence: count_in_sequence(requests) }
+        Self {
+            seconds,
+            requests_in_sequence: count_in_sequence(requests),
+        }
     }
 }
 

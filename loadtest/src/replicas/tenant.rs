@@ -29,33 +29,71 @@ pub struct TaskSender {
 impl TaskSender {
     /// Creates the tenant, its namespace and a token.
     pub async fn create(deployment: &Deployment<'_>, name: &str) -> Result<Self> {
-        deployment.kubernetes.as_ref().context("no Kubernetes")?.create_namespace(name).await;
+        deployment
+            .kubernetes
+            .as_ref()
+            .context("no Kubernetes")?
+            .create_namespace(name)
+            .await;
         let admin = deployment.connect()?;
         let tenant: Tenant = serde_json::from_value(json!({"name": name, "namespaces": [name]}))?;
-        admin.put_tenant(&tenant, false).await.context("no tenant")?;
+        admin
+            .put_tenant(&tenant, false)
+            .await
+            .context("no tenant")?;
 
         let scopes = [Scope::Read, Scope::Write, Scope::Contests, Scope::Ballots].into();
-        let request = TokenRequest { tenant: tenant.name, scopes, expires: None, note: "load".to_owned() };
-        let token = admin.create_token(&request).await.context("no token")?.token;
-        Ok(Self { client: admin.with_token(Some(token.clone())), token, tasks: AtomicUsize::new(0) })
+        let request = TokenRequest {
+            tenant: tenant.name,
+            scopes,
+            expires: None,
+            note: "load".to_owned(),
+        };
+        let token = admin
+            .create_token(&request)
+            .await
+            .context("no token")?
+            .token;
+        Ok(Self {
+            client: admin.with_token(Some(token.clone())),
+            token,
+            tasks: AtomicUsize::new(0),
+        })
     }
 
     /// Returns the files of a new task with this many ConfigMaps.
     pub fn write_next_task(&self, objects: usize) -> Upload {
-        write_config_maps(&format!("task-{}", self.tasks.fetch_add(1, Ordering::Relaxed)), objects, 1)
+        write_config_maps(
+            &format!("task-{}", self.tasks.fetch_add(1, Ordering::Relaxed)),
+            objects,
+            1,
+        )
     }
 
     /// Sends tasks of one object as fast as possible, and returns their ids.
     pub async fn send_burst(&self, count: usize) -> Result<Vec<String>> {
-        let posts = stream::iter(0..count)
-            .map(async |_| anyhow::Ok(self.client.submit_task(&self.write_next_task(1)).await?.id.to_string()));
-        posts.buffer_unordered(CONCURRENT_REQUESTS).try_collect().await
+        let posts = stream::iter(0..count).map(async |_| {
+            anyhow::Ok(
+                self.client
+                    .submit_task(&self.write_next_task(1))
+                    .await?
+                    .id
+                    .to_string(),
+            )
+        });
+        posts
+            .buffer_unordered(CONCURRENT_REQUESTS)
+            .try_collect()
+            .await
     }
 
     /// Waits until the first revision of each task is DONE.
     pub async fn wait_for_all(&self, ids: &[String]) -> Result<()> {
         let waits = stream::iter(ids).map(|id| self.wait_until_done(id, 1));
-        waits.buffer_unordered(CONCURRENT_REQUESTS).try_collect().await
+        waits
+            .buffer_unordered(CONCURRENT_REQUESTS)
+            .try_collect()
+            .await
     }
 
     /// Waits until a revision is DONE.
@@ -63,15 +101,24 @@ impl TaskSender {
         let waiting = async {
             let mut version = 0;
             loop {
-                let status = self.client.wait_for_status(id, version, Duration::from_secs(10)).await?;
+                let status = self
+                    .client
+                    .wait_for_status(id, version, Duration::from_secs(10))
+                    .await?;
                 if status.desired_revision == revision && status.state.is_final() {
-                    ensure!(status.state == State::Done, "{id} ended as {}", status.state.as_str());
+                    ensure!(
+                        status.state == State::Done,
+                        "{id} ended as {}",
+                        status.state.as_str()
+                    );
                     return Ok(());
                 }
                 version = status.version;
             }
         };
-        tokio::time::timeout(TASK_TIMEOUT, waiting).await.with_context(|| format!("{id} is not DONE"))?
+        tokio::time::timeout(TASK_TIMEOUT, waiting)
+            .await
+            .with_context(|| format!("{id} is not DONE"))?
     }
 }
 
@@ -81,5 +128,11 @@ pub fn write_config_maps(name: &str, objects: usize, revision: u32) -> Upload {
         format!("apiVersion: v1\nkind: ConfigMap\nmetadata:\n  name: {name}-{number}\ndata:\n  k: v{revision}\n")
     });
     let content = objects.collect::<Vec<_>>().join("---\n");
-    Upload { files: vec![SourceFile { name: "maps.yaml".into(), content }], ..Upload::default() }
+    Upload {
+        files: vec![SourceFile {
+            name: "maps.yaml".into(),
+            content,
+        }],
+        ..Upload::default()
+    }
 }

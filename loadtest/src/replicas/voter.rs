@@ -20,7 +20,10 @@ pub struct VoteSender {
 
 impl VoteSender {
     pub fn new() -> Self {
-        Self { ballots: crate::contest::ballots(DIFFERENT_VOTES), sent: Cell::new(0) }
+        Self {
+            ballots: crate::contest::ballots(DIFFERENT_VOTES),
+            sent: Cell::new(0),
+        }
     }
 
     pub async fn send_one(&self, client: &Client) -> Result<()> {
@@ -30,7 +33,9 @@ impl VoteSender {
 
     pub async fn send_array(&self, client: &Client, count: usize) -> Result<()> {
         let votes: Vec<_> = (0..count).map(|_| self.write_next()).collect();
-        client.cast(CONTEST, format!("[{}]", votes.join(",")).into()).await?;
+        client
+            .cast(CONTEST, format!("[{}]", votes.join(",")).into())
+            .await?;
         Ok(())
     }
 
@@ -40,15 +45,23 @@ impl VoteSender {
         let sent = self.sent.get() as u64;
         let is_counted_once = async || {
             let counted = reader.standings(CONTEST, &[]).await?.totals.counted;
-            ensure!(counted == sent, "{counted} votes are counted, and {sent} were accepted");
+            ensure!(
+                counted == sent,
+                "{counted} votes are counted, and {sent} were accepted"
+            );
             Ok(())
         };
-        until("the standings", COUNT_TIMEOUT, is_counted_once).await.map_err(|why| anyhow!(why))
+        until("the standings", COUNT_TIMEOUT, is_counted_once)
+            .await
+            .map_err(|why| anyhow!(why))
     }
 
     /// Adds an id, because the client repeats a request whose outcome is unknown.
     fn write_next(&self) -> String {
         let number = self.sent.replace(self.sent.get() + 1);
-        format!(r#"{{"id":"{number:09}",{}"#, &self.ballots[number % self.ballots.len()][1..])
+        format!(
+            r#"{{"id":"{number:09}",{}"#,
+            &self.ballots[number % self.ballots.len()][1..]
+        )
     }
 }

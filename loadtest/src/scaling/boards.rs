@@ -57,9 +57,22 @@ pub async fn measure(think: &str) -> Result<()> {
     let queries = queries::read_queries()?;
     let cluster = Box::pin(Cluster::start(Scaler::HorizontalPodAutoscalers)).await?;
     let _exporters = Exporters::start(&cluster).await?;
-    let files = vec![SourceFile { name: "rented.yaml".into(), content: PAID_TASK.into() }];
-    cluster.client.submit_task(&Upload { files, ..Upload::default() }).await.context("the task of the tenant")?;
-    rules::replace_rules(&cluster.stack.pods, &scaling_rules(&cluster.stack.prometheus.url))?;
+    let files = vec![SourceFile {
+        name: "rented.yaml".into(),
+        content: PAID_TASK.into(),
+    }];
+    cluster
+        .client
+        .submit_task(&Upload {
+            files,
+            ..Upload::default()
+        })
+        .await
+        .context("the task of the tenant")?;
+    rules::replace_rules(
+        &cluster.stack.pods,
+        &scaling_rules(&cluster.stack.prometheus.url),
+    )?;
     let work = async {
         wait_for_data(&cluster, &queries).await?;
         faults::cause_faults(&cluster).await
@@ -69,7 +82,11 @@ pub async fn measure(think: &str) -> Result<()> {
         never = send_other_ballots(&cluster) => return never,
         results = work => results?,
     };
-    println!("{} queries of boards and rules have data; {}", queries.len(), results.join("; "));
+    println!(
+        "{} queries of boards and rules have data; {}",
+        queries.len(),
+        results.join("; ")
+    );
     Ok(())
 }
 
@@ -110,7 +127,11 @@ async fn wait_for_data(cluster: &Cluster, queries: &[Query]) -> Result<()> {
         );
     }
     let named: Vec<String> = open.iter().map(|query| query.to_string()).collect();
-    ensure!(open.is_empty(), "queries without data:\n{}", named.join("\n"));
+    ensure!(
+        open.is_empty(),
+        "queries without data:\n{}",
+        named.join("\n")
+    );
     Ok(())
 }
 
@@ -118,9 +139,15 @@ async fn wait_for_data(cluster: &Cluster, queries: &[Query]) -> Result<()> {
 async fn send_other_ballots(cluster: &Cluster) -> Result<()> {
     let score = r#"{"student":"Ana","age":20,"faculty":"engineering","discipline":"boxing"}"#;
     loop {
-        for (path, ballot) in [("scores", score), ("votes", r#"{"name":"Malacates","rank":9}"#)] {
+        for (path, ballot) in [
+            ("scores", score),
+            ("votes", r#"{"name":"Malacates","rank":9}"#),
+        ] {
             let url = format!("{}/{path}", cluster.stack.front.url);
-            let request = http().post(url).header("content-type", "application/json").bearer_auth(&cluster.token);
+            let request = http()
+                .post(url)
+                .header("content-type", "application/json")
+                .bearer_auth(&cluster.token);
             // The result does not matter, because some requests coincide with a fault.
             drop(request.body(ballot).send().await);
         }

@@ -59,16 +59,31 @@ impl Cluster {
 
         let observer = Observer::start(stack.kubernetes.client().await, stack.pods.clone());
         if scaler == Scaler::Rules {
-            rules::replace_rules(&stack.pods, &rules::mirror_autoscalers(&stack.prometheus.url)?)?;
+            rules::replace_rules(
+                &stack.pods,
+                &rules::mirror_autoscalers(&stack.prometheus.url)?,
+            )?;
         }
 
         let logins = create_tenant(&stack.front.url, &admin_token).await?;
-        Ok(Self { client: logins.tenant, token: logins.tenant_token, admin: logins.admin, observer, stack })
+        Ok(Self {
+            client: logins.tenant,
+            token: logins.tenant_token,
+            admin: logins.admin,
+            observer,
+            stack,
+        })
     }
 
     /// Returns the number of messages in a service's queues, according to the broker.
     pub async fn depth(&self, service: &str) -> Result<f64> {
-        let queues = self.stack.stores.rabbit.depths(0, "%2f").await.map_err(anyhow::Error::msg)?;
+        let queues = self
+            .stack
+            .stores
+            .rabbit
+            .depths(0, "%2f")
+            .await
+            .map_err(anyhow::Error::msg)?;
         let is_its = |name: &str| match service {
             "tally" => name.starts_with("marea.ballots."),
             _ => name.trim_end_matches(".overflow").strip_prefix("marea.") == Some(service),
@@ -96,9 +111,17 @@ impl Cluster {
     /// Runs kubectl in the namespace of the platform.
     pub async fn kubectl(&self, arguments: &[&str]) -> Result<()> {
         let mut command = Command::from(self.stack.kubernetes.kubectl().context("no kubectl")?);
-        let output = command.args(["--namespace", "marea"]).args(arguments).output().await?;
+        let output = command
+            .args(["--namespace", "marea"])
+            .args(arguments)
+            .output()
+            .await?;
         if !output.status.success() {
-            bail!("kubectl {}: {}", arguments.join(" "), String::from_utf8_lossy(&output.stderr));
+            bail!(
+                "kubectl {}: {}",
+                arguments.join(" "),
+                String::from_utf8_lossy(&output.stderr)
+            );
         }
         eprintln!("scaling: kubectl {}", arguments.join(" "));
         Ok(())
@@ -106,7 +129,8 @@ impl Cluster {
 }
 
 fn list_patches(scaler: Scaler) -> Vec<Value> {
-    let quota = json!([{"op": "replace", "path": "/spec/hard/count~1configmaps", "value": CONFIG_MAPS}]);
+    let quota =
+        json!([{"op": "replace", "path": "/spec/hard/count~1configmaps", "value": CONFIG_MAPS}]);
     let mut patches = vec![overlay::patch("ResourceQuota", ".*", &quota)];
     if scaler != Scaler::HorizontalPodAutoscalers {
         patches.push(overlay::leave_out("HorizontalPodAutoscaler", ""));
@@ -116,12 +140,30 @@ fn list_patches(scaler: Scaler) -> Vec<Value> {
 
 /// Creates the tenant of `docs/operation/deploy.md`, and a token for it.
 async fn create_tenant(front: &str, admin_token: &str) -> Result<Logins> {
-    let admin = Client::new(front, Some(admin_token.to_owned()))?.retry_for(Duration::from_secs(30));
-    let tenant: Tenant =
-        serde_json::from_value(json!({"name": TENANT, "namespaces": [TENANT], "service_account": "marea-runner"}))?;
-    admin.put_tenant(&tenant, false).await.context("no tenant")?;
+    let admin =
+        Client::new(front, Some(admin_token.to_owned()))?.retry_for(Duration::from_secs(30));
+    let tenant: Tenant = serde_json::from_value(
+        json!({"name": TENANT, "namespaces": [TENANT], "service_account": "marea-runner"}),
+    )?;
+    admin
+        .put_tenant(&tenant, false)
+        .await
+        .context("no tenant")?;
     let scopes = [Scope::Read, Scope::Write, Scope::Ballots].into();
-    let request = TokenRequest { tenant: tenant.name, scopes, expires: None, note: "load".to_owned() };
-    let token = admin.create_token(&request).await.context("no token")?.token;
-    Ok(Logins { tenant: admin.with_token(Some(token.clone())), admin, tenant_token: token })
+    let request = TokenRequest {
+        tenant: tenant.name,
+        scopes,
+        expires: None,
+        note: "load".to_owned(),
+    };
+    let token = admin
+        .create_token(&request)
+        .await
+        .context("no token")?
+        .token;
+    Ok(Logins {
+        tenant: admin.with_token(Some(token.clone())),
+        admin,
+        tenant_token: token,
+    })
 }

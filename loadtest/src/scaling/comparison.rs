@@ -34,15 +34,26 @@ pub async fn measure(seconds: u32, think: &str) -> Result<Vec<Row>> {
             times = step::measure(&cluster).await?;
         }
     }
-    write("comparison.json", &serde_json::to_string(&(&times, &levels, &samples))?)?;
-    for (scaler, file) in [(Scaler::HorizontalPodAutoscalers, "hpa"), (Scaler::Rules, "rules")] {
+    write(
+        "comparison.json",
+        &serde_json::to_string(&(&times, &levels, &samples))?,
+    )?;
+    for (scaler, file) in [
+        (Scaler::HorizontalPodAutoscalers, "hpa"),
+        (Scaler::Rules, "rules"),
+    ] {
         plot::replicas(&format!("comparison-{file}.svg"), &samples[&scaler])?;
     }
     let lines = [Scaler::HorizontalPodAutoscalers, Scaler::Rules].map(|scaler| Line {
         name: describe_scaler(scaler).to_owned(),
         points: level_points(&levels, scaler, |level| level.millis[3] as f64),
     });
-    plot::lines("comparison-latency.svg", "milliseconds per request, p95", &USERS, &lines)?;
+    plot::lines(
+        "comparison-latency.svg",
+        "milliseconds per request, p95",
+        &USERS,
+        &lines,
+    )?;
     println!("{}", to_markdown(&levels));
     Ok(summarize_steps(times))
 }
@@ -94,7 +105,9 @@ fn to_markdown(levels: &[Level]) -> String {
     );
     for level in levels {
         let pods = level.pods.iter().filter(|(_, count)| **count > 1);
-        let pods: Vec<String> = pods.map(|(service, count)| format!("{service} {count}")).collect();
+        let pods: Vec<String> = pods
+            .map(|(service, count)| format!("{service} {count}"))
+            .collect();
         let failed = level.failures as f64 * 100.0 / level.requests.max(1) as f64;
         let _ = writeln!(
             text,
@@ -105,7 +118,11 @@ fn to_markdown(levels: &[Level]) -> String {
             level.millis[0],
             level.millis[3],
             level.replica_seconds,
-            if pods.is_empty() { "1 each".to_owned() } else { pods.join(", ") },
+            if pods.is_empty() {
+                "1 each".to_owned()
+            } else {
+                pods.join(", ")
+            },
         );
     }
     text

@@ -38,10 +38,13 @@ pub async fn measure(seconds: u32, think: &str, other: Option<&Path>) -> Result<
         switch_build(&cluster, other).await?;
     }
     let before = count_votes(&cluster).await?;
-    let (statistics, replaced) =
-        tokio::try_join!(run_locust(&cluster, USERS, seconds, think), replace_services(&cluster, other.is_some()))?;
-    let (requests, failures) =
-        statistics.iter().fold((0, 0), |(n, bad), request| (n + request.num_requests, bad + request.num_failures));
+    let (statistics, replaced) = tokio::try_join!(
+        run_locust(&cluster, USERS, seconds, think),
+        replace_services(&cluster, other.is_some())
+    )?;
+    let (requests, failures) = statistics.iter().fold((0, 0), |(n, bad), request| {
+        (n + request.num_requests, bad + request.num_failures)
+    });
     let votes = count_accepted(&statistics, "POST /votes");
     let lost = || async {
         let counted = count_votes(&cluster).await? - before;
@@ -50,7 +53,9 @@ pub async fn measure(seconds: u32, think: &str, other: Option<&Path>) -> Result<
         ensure!(open == 0, "{open} tasks have not ended");
         Ok(())
     };
-    testkit::until("all accepted work to finish", END_TIMEOUT, lost).await.map_err(anyhow::Error::msg)?;
+    testkit::until("all accepted work to finish", END_TIMEOUT, lost)
+        .await
+        .map_err(anyhow::Error::msg)?;
     println!(
         "replaced {replaced} processes and drained a node while {USERS} users sent {requests} requests: \
          {failures} failed, {} tasks ended, {votes} votes were counted, none was lost or counted twice",
@@ -62,7 +67,11 @@ pub async fn measure(seconds: u32, think: &str, other: Option<&Path>) -> Result<
 /// Switches every service to the build in this folder, under an image tag of its own.
 async fn switch_build(cluster: &Cluster, other: &Path) -> Result<()> {
     let folder = std::fs::canonicalize(other)?;
-    ensure!(folder.join("entrypoint").exists(), "{} has no programs of Marea", folder.display());
+    ensure!(
+        folder.join("entrypoint").exists(),
+        "{} has no programs of Marea",
+        folder.display()
+    );
 
     cluster.stack.pods.provide(OTHER_TAG, &folder);
     for service in SERVICES {
@@ -73,31 +82,58 @@ async fn switch_build(cluster: &Cluster, other: &Path) -> Result<()> {
 
 async fn set_tag(cluster: &Cluster, service: &str, tag: &str) -> Result<()> {
     let image = format!("service=marea/{service}:{tag}");
-    cluster.kubectl(&["set", "image", &format!("deployment/{service}"), &image]).await
+    cluster
+        .kubectl(&["set", "image", &format!("deployment/{service}"), &image])
+        .await
 }
 
 /// Scales each service to two pods, replaces them one service at a time, and drains a node. If `is_switched`, they run
 /// another build until then. Returns the number of processes, which must all be new.
 async fn replace_services(cluster: &Cluster, is_switched: bool) -> Result<usize> {
     for service in SERVICES {
-        cluster.kubectl(&["scale", &format!("deployment/{service}"), "--replicas", PODS]).await?;
+        cluster
+            .kubectl(&[
+                "scale",
+                &format!("deployment/{service}"),
+                "--replicas",
+                PODS,
+            ])
+            .await?;
     }
     wait_for_rollouts(cluster).await?;
-    let old: BTreeSet<String> = SERVICES.into_iter().flat_map(|service| cluster.stack.pods.urls(service)).collect();
+    let old: BTreeSet<String> = SERVICES
+        .into_iter()
+        .flat_map(|service| cluster.stack.pods.urls(service))
+        .collect();
     for service in SERVICES {
         if is_switched {
             set_tag(cluster, service, OWN_TAG).await?;
         } else {
-            cluster.kubectl(&["rollout", "restart", &format!("deployment/{service}")]).await?;
+            cluster
+                .kubectl(&["rollout", "restart", &format!("deployment/{service}")])
+                .await?;
         }
         wait_for_rollout(cluster, service).await?;
     }
 
-    let drain = ["drain", "node-0", "--ignore-daemonsets", "--delete-emptydir-data", "--force", ROLLOUT_TIMEOUT];
+    let drain = [
+        "drain",
+        "node-0",
+        "--ignore-daemonsets",
+        "--delete-emptydir-data",
+        "--force",
+        ROLLOUT_TIMEOUT,
+    ];
     cluster.kubectl(&drain).await?;
     wait_for_rollouts(cluster).await?;
-    let new: Vec<String> = SERVICES.into_iter().flat_map(|service| cluster.stack.pods.urls(service)).collect();
-    ensure!(new.iter().all(|url| !old.contains(url)), "some of {old:?} still serve: {new:?}");
+    let new: Vec<String> = SERVICES
+        .into_iter()
+        .flat_map(|service| cluster.stack.pods.urls(service))
+        .collect();
+    ensure!(
+        new.iter().all(|url| !old.contains(url)),
+        "some of {old:?} still serve: {new:?}"
+    );
     Ok(new.len())
 }
 
@@ -109,12 +145,20 @@ async fn wait_for_rollouts(cluster: &Cluster) -> Result<()> {
 }
 
 async fn wait_for_rollout(cluster: &Cluster, service: &str) -> Result<()> {
-    cluster.kubectl(&["rollout", "status", &format!("deployment/{service}"), ROLLOUT_TIMEOUT]).await
+    cluster
+        .kubectl(&[
+            "rollout",
+            "status",
+            &format!("deployment/{service}"),
+            ROLLOUT_TIMEOUT,
+        ])
+        .await
 }
 
 fn count_accepted(statistics: &[RequestStats], name: &str) -> u64 {
     let its = statistics.iter().filter(|request| request.name == name);
-    its.map(|request| request.num_requests - request.num_failures).sum()
+    its.map(|request| request.num_requests - request.num_failures)
+        .sum()
 }
 
 async fn count_votes(cluster: &Cluster) -> Result<u64> {
@@ -126,8 +170,15 @@ async fn count_open_tasks(cluster: &Cluster) -> Result<usize> {
     let mut open = 0;
     let mut cursor = None::<String>;
     loop {
-        let page = cluster.client.list_tasks(client::TaskFilter::default(), cursor.as_deref(), PAGE).await?;
-        open += page.tasks.iter().filter(|task| !task.state.is_final()).count();
+        let page = cluster
+            .client
+            .list_tasks(client::TaskFilter::default(), cursor.as_deref(), PAGE)
+            .await?;
+        open += page
+            .tasks
+            .iter()
+            .filter(|task| !task.state.is_final())
+            .count();
         match page.next {
             Some(next) => cursor = Some(next),
             None => return Ok(open),

@@ -49,11 +49,20 @@ impl ScalingResult {
     pub fn find_scale_down(&mut self, samples: &[Sample]) {
         let service = self.service;
         let under_load = samples.iter().filter(|sample| sample.at > self.began);
-        let peak = under_load.map(|sample| sample.desired(service)).max().unwrap_or(self.peak);
-        let last_at_peak = samples.iter().rposition(|sample| sample.desired(service) == peak);
+        let peak = under_load
+            .map(|sample| sample.desired(service))
+            .max()
+            .unwrap_or(self.peak);
+        let last_at_peak = samples
+            .iter()
+            .rposition(|sample| sample.desired(service) == peak);
         let after_peak = last_at_peak.map_or(&[][..], |position| &samples[position..]);
-        let step_down = after_peak.iter().find(|sample| sample.desired(service) < peak);
-        let one_pod = after_peak.iter().find(|sample| sample.desired(service) == 1);
+        let step_down = after_peak
+            .iter()
+            .find(|sample| sample.desired(service) < peak);
+        let one_pod = after_peak
+            .iter()
+            .find(|sample| sample.desired(service) == 1);
         self.peak = peak;
         self.down = step_down.map(|sample| sample.at);
         self.one = one_pod.map(|sample| sample.at);
@@ -69,20 +78,35 @@ pub async fn scale_up(cluster: &Cluster, load: &'static Load) -> Result<Vec<Scal
         watched.push(ServiceProgress::new(cluster, load, service).await?);
     }
     let running_load = load.start(cluster).await?;
-    while !watched.iter().all(|watched| watched.is_settled(observer.now())) {
+    while !watched
+        .iter()
+        .all(|watched| watched.is_settled(observer.now()))
+    {
         tokio::time::sleep(CHECK_INTERVAL).await;
         for watched in &mut watched {
             watched.update(cluster).await?;
         }
-        let late: Vec<&ServiceProgress> = watched.iter().filter(|watched| watched.served.is_none()).collect();
-        ensure!(late.is_empty() || observer.now() < began + DECISION_TIMEOUT, "time limit reached: {late:?}");
+        let late: Vec<&ServiceProgress> = watched
+            .iter()
+            .filter(|watched| watched.served.is_none())
+            .collect();
+        ensure!(
+            late.is_empty() || observer.now() < began + DECISION_TIMEOUT,
+            "time limit reached: {late:?}"
+        );
     }
-    watched.iter_mut().for_each(|watched| watched.peak = observer.desired(watched.service));
+    watched
+        .iter_mut()
+        .for_each(|watched| watched.peak = observer.desired(watched.service));
     drop(running_load);
     let ended = observer.now();
     let mut driven = vec![];
     for watched in watched {
-        let drained = if load.is_backlog() { Some(wait_until_drained(cluster, &watched).await?) } else { None };
+        let drained = if load.is_backlog() {
+            Some(wait_until_drained(cluster, &watched).await?)
+        } else {
+            None
+        };
         driven.push(watched.into_result(ended, drained)?);
     }
     Ok(driven)
@@ -107,7 +131,10 @@ struct ServiceProgress {
 impl ServiceProgress {
     async fn new(cluster: &Cluster, load: &Load, service: &'static str) -> Result<Self> {
         let before = cluster.observer.desired(service).max(1);
-        ensure!(before == 1, "{service} has {before} pods before its load; expected 1");
+        ensure!(
+            before == 1,
+            "{service} has {before} pods before its load; expected 1"
+        );
         Ok(Self {
             service,
             load: load.to_string(),
@@ -131,18 +158,29 @@ impl ServiceProgress {
         let now = cluster.observer.now();
         let desired = cluster.observer.desired(self.service);
         // Requests count from the start; a backlog counts once it exceeds the target for one pod.
-        if self.began.is_none() && (!self.is_backlog || cluster.depth(self.service).await? > self.target) {
+        if self.began.is_none()
+            && (!self.is_backlog || cluster.depth(self.service).await? > self.target)
+        {
             self.began = Some(now);
         }
         if self.exceeded.is_none()
-            && cluster.stack.prometheus.value(&self.query).await?.is_some_and(|v| v > self.target)
+            && cluster
+                .stack
+                .prometheus
+                .value(&self.query)
+                .await?
+                .is_some_and(|v| v > self.target)
         {
             self.exceeded = Some(now);
         }
         if desired > self.before {
             self.decided = self.decided.or(Some(now));
             let whole = cluster.stack.pods.ready(self.service) >= usize::try_from(desired)?;
-            self.served = if whole { self.served.or(Some(now)) } else { None };
+            self.served = if whole {
+                self.served.or(Some(now))
+            } else {
+                None
+            };
         }
         Ok(())
     }
@@ -172,7 +210,11 @@ async fn wait_until_drained(cluster: &Cluster, watched: &ServiceProgress) -> Res
         if cluster.depth(watched.service).await? == 0.0 {
             return Ok(now);
         }
-        ensure!(now < began + DRAIN_TIMEOUT, "the backlog of {} was not processed in time", watched.service);
+        ensure!(
+            now < began + DRAIN_TIMEOUT,
+            "the backlog of {} was not processed in time",
+            watched.service
+        );
         tokio::time::sleep(CHECK_INTERVAL).await;
     }
 }
@@ -186,7 +228,8 @@ pub fn markdown(driven: &[ScalingResult]) -> String {
     for d in driven {
         let after = |at: f64| format!("{:.0} s", at - d.began);
         let end = d.drained.unwrap_or(d.ended);
-        let later = |at: Option<f64>| at.map_or("–".to_owned(), |at| format!("{:.0} s", at - end));
+        let later =
+            |at: Option<f64>| at.map_or("–".to_owned(), |at| format!("{:.0} s", at - end));
         let _ = writeln!(
             text,
             "| {} | {} | {} | {} | {} | {} | {} | {} |",

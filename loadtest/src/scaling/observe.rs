@@ -15,8 +15,16 @@ use stack::Pods;
 use tokio::task::JoinHandle;
 
 /// Services whose replicas are recorded: all except `versions`, which no load affects.
-pub const SERVICES: [&str; 8] =
-    ["entrypoint", "ingest", "console", "yaml-manager", "cluster-applier", "status-worker", "tally", "autoscaler"];
+pub const SERVICES: [&str; 8] = [
+    "entrypoint",
+    "ingest",
+    "console",
+    "yaml-manager",
+    "cluster-applier",
+    "status-worker",
+    "tally",
+    "autoscaler",
+];
 const SAMPLE_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Pods of all services at one time.
@@ -80,7 +88,12 @@ impl Observer {
                 tokio::time::sleep(SAMPLE_INTERVAL).await;
             }
         });
-        Self { began, samples, autoscalers, recording }
+        Self {
+            began,
+            samples,
+            autoscalers,
+            recording,
+        }
     }
 
     /// Returns the seconds since the start.
@@ -96,31 +109,66 @@ impl Observer {
     /// Returns the number of replicas that the autoscaler of a service currently requests.
     pub fn desired(&self, service: &str) -> i32 {
         let Some(sample) = self.last() else { return 0 };
-        sample.services.get(service).map_or(0, |replicas| replicas.desired)
+        sample
+            .services
+            .get(service)
+            .map_or(0, |replicas| replicas.desired)
     }
 
     /// Returns true if each service has exactly one process.
     pub fn all_at_one(&self) -> bool {
-        let Some(sample) = self.last() else { return false };
-        sample.services.values().all(|replicas| replicas.desired == 1 && replicas.ready == 1)
+        let Some(sample) = self.last() else {
+            return false;
+        };
+        sample
+            .services
+            .values()
+            .all(|replicas| replicas.desired == 1 && replicas.ready == 1)
     }
 
     /// Returns the condition `ScalingActive` of an autoscaler, with its reason.
     pub async fn condition(&self, service: &str) -> Result<String> {
-        let status = self.autoscalers.get(service).await?.status.context("an autoscaler without a status")?;
-        let active = status.conditions.into_iter().flatten().find(|c| c.type_ == "ScalingActive");
+        let status = self
+            .autoscalers
+            .get(service)
+            .await?
+            .status
+            .context("an autoscaler without a status")?;
+        let active = status
+            .conditions
+            .into_iter()
+            .flatten()
+            .find(|c| c.type_ == "ScalingActive");
         let active = active.context("an autoscaler without the condition `ScalingActive`")?;
-        Ok(format!("ScalingActive {}, {}", active.status, active.reason.unwrap_or_default()))
+        Ok(format!(
+            "ScalingActive {}, {}",
+            active.status,
+            active.reason.unwrap_or_default()
+        ))
     }
 
     /// Returns the target of an autoscaler's metric, per pod.
     pub async fn target(&self, service: &str) -> Result<f64> {
-        let metrics = self.autoscalers.get(service).await?.spec.and_then(|spec| spec.metrics).unwrap_or_default();
-        let metric = metrics.into_iter().next().context("an autoscaler without a metric")?;
+        let metrics = self
+            .autoscalers
+            .get(service)
+            .await?
+            .spec
+            .and_then(|spec| spec.metrics)
+            .unwrap_or_default();
+        let metric = metrics
+            .into_iter()
+            .next()
+            .context("an autoscaler without a metric")?;
         let external = metric.external.map(|metric| metric.target);
         let pods = metric.pods.map(|metric| metric.target);
         let target = external.or(pods);
-        parse_amount(&target.and_then(|target| target.average_value).context("an autoscaler without a target")?.0)
+        parse_amount(
+            &target
+                .and_then(|target| target.average_value)
+                .context("an autoscaler without a target")?
+                .0,
+        )
     }
 
     fn last(&self) -> Option<Sample> {
@@ -137,17 +185,33 @@ pub fn parse_amount(text: &str) -> Result<f64> {
     Ok(number.parse::<f64>()? * unit)
 }
 
-fn sample(began: Instant, autoscalers: &[HorizontalPodAutoscaler], deployments: &[Deployment], pods: &Pods) -> Sample {
+fn sample(
+    began: Instant,
+    autoscalers: &[HorizontalPodAutoscaler],
+    deployments: &[Deployment],
+    pods: &Pods,
+) -> Sample {
     let services = SERVICES.map(|service| {
         let ready = pods.ready(service);
-        let autoscaler = autoscalers.iter().find(|autoscaler| autoscaler.name_any() == service);
+        let autoscaler = autoscalers
+            .iter()
+            .find(|autoscaler| autoscaler.name_any() == service);
         let status = autoscaler.and_then(|autoscaler| autoscaler.status.as_ref());
         // An autoscaler that never had a metric reports 0, and does not change the replicas.
-        let wanted = status.map(|status| status.desired_replicas.max(status.current_replicas.unwrap_or(0).min(1)));
-        let deployment = deployments.iter().find(|deployment| deployment.name_any() == service);
+        let wanted = status.map(|status| {
+            status
+                .desired_replicas
+                .max(status.current_replicas.unwrap_or(0).min(1))
+        });
+        let deployment = deployments
+            .iter()
+            .find(|deployment| deployment.name_any() == service);
         let own = deployment.and_then(|deployment| deployment.spec.as_ref()?.replicas);
         let desired = wanted.or(own).unwrap_or_default();
         (service.to_owned(), Replicas { desired, ready })
     });
-    Sample { at: began.elapsed().as_secs_f64(), services: services.into() }
+    Sample {
+        at: began.elapsed().as_secs_f64(),
+        services: services.into(),
+    }
 }

@@ -25,20 +25,37 @@ pub fn replicas(name: &str, samples: &[Sample]) -> Result<()> {
     area.fill(&WHITE)?;
     let (legend, panels) = area.split_vertically(30);
     let style = ("sans-serif", 14).into_font();
-    legend.draw_text("requested by the autoscaler", &style.clone().color(&DESIRED), (60, 8))?;
+    legend.draw_text(
+        "requested by the autoscaler",
+        &style.clone().color(&DESIRED),
+        (60, 8),
+    )?;
     legend.draw_text("ready processes", &style.color(&READY), (260, 8))?;
-    legend.draw_text("(seconds)", &("sans-serif", 14).into_font().color(&BLACK), (800, 8))?;
+    legend.draw_text(
+        "(seconds)",
+        &("sans-serif", 14).into_font().color(&BLACK),
+        (800, 8),
+    )?;
     let end = samples.last().map_or(1.0, |sample| sample.at);
-    for (service, panel) in SERVICES.iter().zip(panels.split_evenly((SERVICES.len(), 1))) {
+    for (service, panel) in SERVICES
+        .iter()
+        .zip(panels.split_evenly((SERVICES.len(), 1)))
+    {
         let mut chart = ChartBuilder::on(&panel)
             .caption(service, ("sans-serif", 14))
             .margin_right(15)
             .set_label_area_size(LabelAreaPosition::Left, 40)
             .set_label_area_size(LabelAreaPosition::Bottom, 18)
             .build_cartesian_2d(0.0..end, 0..PODS_END)?;
-        chart.configure_mesh().y_labels(4).light_line_style(WHITE).draw()?;
+        chart
+            .configure_mesh()
+            .y_labels(4)
+            .light_line_style(WHITE)
+            .draw()?;
         let of = |sample: &Sample| sample.services[*service];
-        let ready = samples.iter().map(|s| (s.at, i32::try_from(of(s).ready).unwrap_or(PODS_END)));
+        let ready = samples
+            .iter()
+            .map(|s| (s.at, i32::try_from(of(s).ready).unwrap_or(PODS_END)));
         chart.draw_series(LineSeries::new(ready, READY.stroke_width(2)))?;
         let desired = samples.iter().map(|s| (s.at, of(s).desired));
         chart.draw_series(LineSeries::new(desired, DESIRED.stroke_width(2)))?;
@@ -58,7 +75,10 @@ pub fn lines(name: &str, caption: &str, users: &[u32], lines: &[Line]) -> Result
     let path = folder()?.join(name);
     let area = SVGBackend::new(&path, (WIDTH, 360)).into_drawing_area();
     area.fill(&WHITE)?;
-    let values = lines.iter().flat_map(|line| &line.points).map(|(_, value)| *value);
+    let values = lines
+        .iter()
+        .flat_map(|line| &line.points)
+        .map(|(_, value)| *value);
     let end = values.fold(1.0, f64::max) * 1.1;
     let last = users.len().saturating_sub(1) as f64;
     let mut chart = ChartBuilder::on(&area)
@@ -81,9 +101,12 @@ pub fn lines(name: &str, caption: &str, users: &[u32], lines: &[Line]) -> Result
         .draw()?;
     for (number, line) in lines.iter().enumerate() {
         let color = Palette99::pick(number).to_rgba();
-        let series =
-            chart.draw_series(LineSeries::new(line.points.iter().copied(), color.stroke_width(2)).point_size(3))?;
-        series.label(&line.name).legend(move |(x, y)| PathElement::new([(x, y), (x + 20, y)], color.stroke_width(2)));
+        let series = chart.draw_series(
+            LineSeries::new(line.points.iter().copied(), color.stroke_width(2)).point_size(3),
+        )?;
+        series
+            .label(&line.name)
+            .legend(move |(x, y)| PathElement::new([(x, y), (x + 20, y)], color.stroke_width(2)));
     }
     chart
         .configure_series_labels()

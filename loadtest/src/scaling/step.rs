@@ -76,17 +76,28 @@ impl MetricServer {
         let direct = load.clone();
         let scraped = load.clone();
         // The adapter offers this series.
-        let text =
-            move || async move { format!("marea:service_backlog:min{{service=\"step\"}} {}\n", scraped.load(Relaxed)) };
+        let text = move || async move {
+            format!(
+                "marea:service_backlog:min{{service=\"step\"}} {}\n",
+                scraped.load(Relaxed)
+            )
+        };
         let router = Router::new()
-            .route("/load", get(move || async move { Json(json!({"value": direct.load(Relaxed)})) }))
+            .route(
+                "/load",
+                get(move || async move { Json(json!({"value": direct.load(Relaxed)})) }),
+            )
             .route("/metrics", get(text));
         let serving = tokio::spawn(async move {
             if let Err(error) = axum::serve(listener, router).await {
                 eprintln!("scaling: the metric: {error}");
             }
         });
-        Ok(Self { address, load, serving })
+        Ok(Self {
+            address,
+            load,
+            serving,
+        })
     }
 }
 
@@ -101,25 +112,42 @@ pub async fn measure(cluster: &Cluster) -> Result<StepTimes> {
     cluster.stack.prometheus.add_jobs(&job).await?;
     let deployments: Api<Deployment> = Api::namespaced(client.clone(), "marea");
     for name in DEPLOYMENTS {
-        deployments.create(&PostParams::default(), &serde_json::from_value(deployment(name))?).await?;
+        deployments
+            .create(
+                &PostParams::default(),
+                &serde_json::from_value(deployment(name))?,
+            )
+            .await?;
     }
     let autoscalers: Api<HorizontalPodAutoscaler> = Api::namespaced(client, "marea");
-    autoscalers.create(&PostParams::default(), &serde_json::from_value(autoscaler())?).await?;
-    replace_rules(&cluster.stack.pods, &create_rules(&server.address, &cluster.stack.prometheus.url))?;
+    autoscalers
+        .create(
+            &PostParams::default(),
+            &serde_json::from_value(autoscaler())?,
+        )
+        .await?;
+    replace_rules(
+        &cluster.stack.pods,
+        &create_rules(&server.address, &cluster.stack.prometheus.url),
+    )?;
     let mut times = StepTimes::default();
     // The first step only shows that both work.
     for step in 0..=STEPS {
         server.load.store(LOW_LOAD, Relaxed);
         let is_quiet = || async {
-            let replicas = try_join_all(DEPLOYMENTS.map(|name| read_replicas(&deployments, name))).await?;
+            let replicas =
+                try_join_all(DEPLOYMENTS.map(|name| read_replicas(&deployments, name))).await?;
             ensure!(replicas == [1; DEPLOYMENTS.len()], "{replicas:?} replicas");
             Ok(())
         };
-        until("one replica each", DECISION_TIMEOUT, is_quiet).await.map_err(anyhow::Error::msg)?;
+        until("one replica each", DECISION_TIMEOUT, is_quiet)
+            .await
+            .map_err(anyhow::Error::msg)?;
         tokio::time::sleep(OFFSET * step).await;
         server.load.store(HIGH_LOAD, Relaxed);
         let began = Instant::now();
-        let seconds = try_join_all(DEPLOYMENTS.map(|name| await_step(&deployments, name, began))).await?;
+        let seconds =
+            try_join_all(DEPLOYMENTS.map(|name| await_step(&deployments, name, began))).await?;
         eprintln!("scaling: step {step}: {seconds:.2?} s");
         if step > 0 {
             times.rule.push(seconds[0]);
@@ -128,18 +156,34 @@ pub async fn measure(cluster: &Cluster) -> Result<StepTimes> {
         }
     }
     replace_rules(&cluster.stack.pods, &json!({"rules": []}))?;
-    cluster.kubectl(&[&["delete", "deployment,hpa", "--ignore-not-found"][..], &DEPLOYMENTS].concat()).await?;
+    cluster
+        .kubectl(
+            &[
+                &["delete", "deployment,hpa", "--ignore-not-found"][..],
+                &DEPLOYMENTS,
+            ]
+            .concat(),
+        )
+        .await?;
     Ok(times)
 }
 
 async fn read_replicas(deployments: &Api<Deployment>, name: &str) -> Result<i32> {
-    Ok(deployments.get(name).await?.spec.and_then(|spec| spec.replicas).unwrap_or_default())
+    Ok(deployments
+        .get(name)
+        .await?
+        .spec
+        .and_then(|spec| spec.replicas)
+        .unwrap_or_default())
 }
 
 /// Returns the seconds until a Deployment should have more than one replica.
 async fn await_step(deployments: &Api<Deployment>, name: &str, began: Instant) -> Result<f64> {
     while read_replicas(deployments, name).await? <= 1 {
-        ensure!(began.elapsed() < DECISION_TIMEOUT, "{name} was not scaled in time");
+        ensure!(
+            began.elapsed() < DECISION_TIMEOUT,
+            "{name} was not scaled in time"
+        );
         tokio::time::sleep(CHECK_INTERVAL).await;
     }
     Ok(began.elapsed().as_secs_f64())
@@ -151,7 +195,8 @@ fn deployment(name: &str) -> Value {
         "allowPrivilegeEscalation": false, "capabilities": {"drop": ["ALL"]}, "runAsNonRoot": true,
         "seccompProfile": {"type": "RuntimeDefault"},
     });
-    let container = json!({"name": "main", "image": "registry.example/step:1", "securityContext": security});
+    let container =
+        json!({"name": "main", "image": "registry.example/step:1", "securityContext": security});
     json!({"metadata": {"name": name}, "spec": {
         "replicas": 1, "selector": {"matchLabels": {"app": name}},
         "template": {"metadata": {"labels": {"app": name}}, "spec": {"containers": [container]}},
@@ -159,7 +204,8 @@ fn deployment(name: &str) -> Value {
 }
 
 fn autoscaler() -> Value {
-    let metric = json!({"name": "marea_queue_depth", "selector": {"matchLabels": {"service": "step"}}});
+    let metric =
+        json!({"name": "marea_queue_depth", "selector": {"matchLabels": {"service": "step"}}});
     let target = json!({"type": "AverageValue", "averageValue": TARGET.to_string()});
     json!({"metadata": {"name": BY_AUTOSCALER}, "spec": {
         "scaleTargetRef": {"apiVersion": "apps/v1", "kind": "Deployment", "name": BY_AUTOSCALER},
@@ -171,8 +217,7 @@ fn autoscaler() -> Value {
 
 fn create_rules(address: &str, prometheus: &str) -> Value {
     let create_rule = |name: &str, source: &str, field: &str, value: &str| {
-        let metric =
-            json!({"strategy": "target", "source": source, field: value, "per_replica": true, "target": TARGET});
+        let metric = json!({"strategy": "target", "source": source, field: value, "per_replica": true, "target": TARGET});
         json!({
             "name": name,
             "workload": {"kind": "Deployment", "namespace": "marea", "name": name},
@@ -184,7 +229,12 @@ fn create_rules(address: &str, prometheus: &str) -> Value {
     };
     let mut fast = create_rule(BY_RULE, "load", "json_path", "$.value");
     fast["check_every"] = "1s".into();
-    let default = create_rule(BY_DEFAULT_RULE, "metrics", "query", "marea:service_backlog:min{service=\"step\"}");
+    let default = create_rule(
+        BY_DEFAULT_RULE,
+        "metrics",
+        "query",
+        "marea:service_backlog:min{service=\"step\"}",
+    );
     let sources = json!({
         "load": {"type": "http", "url": format!("http://{address}/load")},
         "metrics": {"type": "prometheus", "url": prometheus},

@@ -58,7 +58,11 @@ pub struct RequestStats {
 /// # Errors
 /// Fails if a server, a service or Locust does not start.
 pub async fn measure(seconds: u32, think: &str) -> Result<()> {
-    let name = if think == "0,0" { "study-eager" } else { "study" };
+    let name = if think == "0,0" {
+        "study-eager"
+    } else {
+        "study"
+    };
     let mut levels = vec![];
     let mut samples = BTreeMap::new();
     for scaler in [Scaler::None, Scaler::HorizontalPodAutoscalers] {
@@ -66,27 +70,60 @@ pub async fn measure(seconds: u32, think: &str) -> Result<()> {
         levels.extend(measure_levels(&cluster, scaler, seconds, think).await?);
         samples.insert(scaler, cluster.observer.samples());
     }
-    write(&format!("{name}.json"), &serde_json::to_string(&(&levels, &samples))?)?;
-    plot::replicas(&format!("{name}-replicas.svg"), &samples[&Scaler::HorizontalPodAutoscalers])?;
+    write(
+        &format!("{name}.json"),
+        &serde_json::to_string(&(&levels, &samples))?,
+    )?;
+    plot::replicas(
+        &format!("{name}-replicas.svg"),
+        &samples[&Scaler::HorizontalPodAutoscalers],
+    )?;
     let percentile = |scaler, which: usize, named: &str| Line {
-        name: format!("{named}, {}", if scaler == Scaler::None { "one pod each" } else { "up to five pods" }),
+        name: format!(
+            "{named}, {}",
+            if scaler == Scaler::None {
+                "one pod each"
+            } else {
+                "up to five pods"
+            }
+        ),
         points: level_points(&levels, scaler, |level| level.millis[which] as f64),
     };
     let shown = [Scaler::None, Scaler::HorizontalPodAutoscalers].into_iter();
-    let shown = shown.flat_map(|scaler| [percentile(scaler, 0, "p50"), percentile(scaler, 3, "p95")]);
-    plot::lines(&format!("{name}-latency.svg"), "milliseconds per request", &USERS, &shown.collect::<Vec<_>>())?;
+    let shown =
+        shown.flat_map(|scaler| [percentile(scaler, 0, "p50"), percentile(scaler, 3, "p95")]);
+    plot::lines(
+        &format!("{name}-latency.svg"),
+        "milliseconds per request",
+        &USERS,
+        &shown.collect::<Vec<_>>(),
+    )?;
     println!("{}", to_markdown(&levels));
     Ok(())
 }
 
 /// Returns the points of a line over the numbers of users.
-pub fn level_points(levels: &[Level], scaler: Scaler, of: impl Fn(&Level) -> f64) -> Vec<(f64, f64)> {
-    let levels = levels.iter().filter(|level| level.scaler == scaler).enumerate();
-    levels.map(|(number, level)| (number as f64, of(level))).collect()
+pub fn level_points(
+    levels: &[Level],
+    scaler: Scaler,
+    of: impl Fn(&Level) -> f64,
+) -> Vec<(f64, f64)> {
+    let levels = levels
+        .iter()
+        .filter(|level| level.scaler == scaler)
+        .enumerate();
+    levels
+        .map(|(number, level)| (number as f64, of(level)))
+        .collect()
 }
 
 /// Measures each number of users.
-pub async fn measure_levels(cluster: &Cluster, scaler: Scaler, seconds: u32, think: &str) -> Result<Vec<Level>> {
+pub async fn measure_levels(
+    cluster: &Cluster,
+    scaler: Scaler,
+    seconds: u32,
+    think: &str,
+) -> Result<Vec<Level>> {
     let mut levels = vec![];
     for users in USERS {
         levels.push(measure_level(cluster, scaler, users, seconds, think).await?);
@@ -95,18 +132,41 @@ pub async fn measure_levels(cluster: &Cluster, scaler: Scaler, seconds: u32, thi
     Ok(levels)
 }
 
-async fn measure_level(cluster: &Cluster, scaler: Scaler, users: u32, seconds: u32, think: &str) -> Result<Level> {
+async fn measure_level(
+    cluster: &Cluster,
+    scaler: Scaler,
+    users: u32,
+    seconds: u32,
+    think: &str,
+) -> Result<Level> {
     let from = cluster.observer.now();
     let statistics = run_locust(cluster, users, seconds, think).await?;
     let samples = cluster.observer.samples();
     let meanwhile: Vec<&Sample> = samples.iter().filter(|sample| sample.at >= from).collect();
-    let max_pods = |service: &str| meanwhile.iter().map(|sample| sample.desired(service)).max().unwrap_or_default();
+    let max_pods = |service: &str| {
+        meanwhile
+            .iter()
+            .map(|sample| sample.desired(service))
+            .max()
+            .unwrap_or_default()
+    };
     let mut times = BTreeMap::<u64, u64>::new();
-    for (millis, count) in statistics.iter().flat_map(|request| &request.response_times) {
-        *times.entry(millis.parse::<f64>()?.round() as u64).or_default() += count;
+    for (millis, count) in statistics
+        .iter()
+        .flat_map(|request| &request.response_times)
+    {
+        *times
+            .entry(millis.parse::<f64>()?.round() as u64)
+            .or_default() += count;
     }
-    let began = statistics.iter().map(|request| request.start_time).fold(f64::MAX, f64::min);
-    let ended = statistics.iter().filter_map(|request| request.last_request_timestamp).fold(0.0, f64::max);
+    let began = statistics
+        .iter()
+        .map(|request| request.start_time)
+        .fold(f64::MAX, f64::min);
+    let ended = statistics
+        .iter()
+        .filter_map(|request| request.last_request_timestamp)
+        .fold(0.0, f64::max);
     Ok(Level {
         scaler,
         users,
@@ -114,14 +174,25 @@ async fn measure_level(cluster: &Cluster, scaler: Scaler, users: u32, seconds: u
         requests: statistics.iter().map(|request| request.num_requests).sum(),
         failures: statistics.iter().map(|request| request.num_failures).sum(),
         millis: [50, 75, 90, 95].map(|percent| percentile(&times, percent)),
-        pods: SERVICES.map(|service| (service.to_owned(), max_pods(service))).into(),
+        pods: SERVICES
+            .map(|service| (service.to_owned(), max_pods(service)))
+            .into(),
         replica_seconds: count_replica_seconds(&meanwhile),
     })
 }
 
 fn count_replica_seconds(samples: &[&Sample]) -> f64 {
-    let ready = |sample: &Sample| sample.services.values().map(|replicas| replicas.ready).sum::<usize>() as f64;
-    samples.windows(2).map(|pair| (pair[1].at - pair[0].at) * ready(pair[0])).sum()
+    let ready = |sample: &Sample| {
+        sample
+            .services
+            .values()
+            .map(|replicas| replicas.ready)
+            .sum::<usize>() as f64
+    };
+    samples
+        .windows(2)
+        .map(|pair| (pair[1].at - pair[0].at) * ready(pair[0]))
+        .sum()
 }
 
 fn percentile(times: &BTreeMap<u64, u64>, percent: u64) -> u64 {
@@ -135,7 +206,12 @@ fn percentile(times: &BTreeMap<u64, u64>, percent: u64) -> u64 {
 }
 
 /// Runs Locust with this many users.
-pub async fn run_locust(cluster: &Cluster, users: u32, seconds: u32, think: &str) -> Result<Vec<RequestStats>> {
+pub async fn run_locust(
+    cluster: &Cluster,
+    users: u32,
+    seconds: u32,
+    think: &str,
+) -> Result<Vec<RequestStats>> {
     let run = testkit::workspace().join("loadtest/locust/run");
     let mut command = Command::new(run);
     command.args([
@@ -148,13 +224,30 @@ pub async fn run_locust(cluster: &Cluster, users: u32, seconds: u32, think: &str
         "--exit-code-on-error",
         "0",
     ]);
-    command.args(["--users", &users.to_string(), "--spawn-rate", &users.to_string()]);
-    command.args(["--run-time", &format!("{seconds}s"), "--stop-timeout", "10", "--no-comparison"]);
-    command.env("MAREA_TOKEN", &cluster.token).stdout(Stdio::piped()).kill_on_drop(true);
+    command.args([
+        "--users",
+        &users.to_string(),
+        "--spawn-rate",
+        &users.to_string(),
+    ]);
+    command.args([
+        "--run-time",
+        &format!("{seconds}s"),
+        "--stop-timeout",
+        "10",
+        "--no-comparison",
+    ]);
+    command
+        .env("MAREA_TOKEN", &cluster.token)
+        .stdout(Stdio::piped())
+        .kill_on_drop(true);
     let output = command.spawn()?.wait_with_output().await?;
     let text = String::from_utf8_lossy(&output.stdout);
     ensure!(output.status.success(), "Locust failed: {text}");
-    let json = text.find('[').map(|at| &text[at..]).context("Locust printed no results")?;
+    let json = text
+        .find('[')
+        .map(|at| &text[at..])
+        .context("Locust printed no results")?;
     serde_json::from_str(json).with_context(|| format!("unexpected output of Locust: {json}"))
 }
 
@@ -164,17 +257,27 @@ fn to_markdown(levels: &[Level]) -> String {
     );
     for level in levels {
         let scaled = level.pods.iter().filter(|(_, count)| **count > 1);
-        let pods: Vec<String> = scaled.map(|(service, count)| format!("{service} {count}")).collect();
+        let pods: Vec<String> = scaled
+            .map(|(service, count)| format!("{service} {count}"))
+            .collect();
         let [p50, p75, p90, p95] = level.millis;
         let failed = level.failures as f64 * 100.0 / level.requests.max(1) as f64;
         let _ = writeln!(
             text,
             "| {} | {} | {} | {failed:.2} % | {:.1} | {p50} ms | {p75} ms | {p90} ms | {p95} ms | {} |",
-            if level.scaler == Scaler::None { "1" } else { "1 to 5" },
+            if level.scaler == Scaler::None {
+                "1"
+            } else {
+                "1 to 5"
+            },
             level.users,
             level.requests,
             level.requests as f64 / level.seconds,
-            if pods.is_empty() { "1 each".to_owned() } else { pods.join(", ") },
+            if pods.is_empty() {
+                "1 each".to_owned()
+            } else {
+                pods.join(", ")
+            },
         );
     }
     text

@@ -30,11 +30,16 @@ pub async fn measure() -> Result<Vec<Row>> {
     let mut variables = servers.variables();
     variables.push(("MAREA_MONGO", mongo.url("marea")));
     let counting = start_service("tally", &variables, servers.folder.path()).await?;
-    let counted_rate = measure_counting(&counting, read_counted(&counting.url).await?, total).await?;
+    let counted_rate =
+        measure_counting(&counting, read_counted(&counting.url).await?, total).await?;
 
     // Another process, so that its peak memory is that of catching up.
     counting.process.terminate();
-    counting.process.await_end(TIMEOUT).await.map_err(anyhow::Error::msg)?;
+    counting
+        .process
+        .await_end(TIMEOUT)
+        .await
+        .map_err(anyhow::Error::msg)?;
     let tally = start_service("tally", &variables, servers.folder.path()).await?;
     let began = Instant::now();
     let ingest = start_with_new_tally(&servers).await?;
@@ -59,7 +64,14 @@ pub async fn measure() -> Result<Vec<Row>> {
         goal: "≤ 1,000 ms",
         met: longest <= 1_000.0,
     };
-    Ok(vec![catching_up, visible, memory("tally meanwhile".into(), tally.process.pid().context("tally ended")?)?])
+    Ok(vec![
+        catching_up,
+        visible,
+        memory(
+            "tally meanwhile".into(),
+            tally.process.pid().context("tally ended")?,
+        )?,
+    ])
 }
 
 /// Starts an ingest whose file of the sample has the further tally `late`.
@@ -84,14 +96,27 @@ async fn vote_until_complete(ingest: &RunningService, tally: &RunningService) ->
     let mut standings = read_standings(tally).await?;
     let mut delays = Vec::new();
 
-    while standings["tallies"].get("late").is_none_or(|late| late.get("catching_up").is_some()) {
+    while standings["tallies"]
+        .get("late")
+        .is_none_or(|late| late.get("catching_up").is_some())
+    {
         let before = standings["totals"]["counted"].clone();
         let sent = Instant::now();
-        let request = http().post(format!("{}/votes", ingest.url)).header("content-type", "application/json");
-        request.body(vote.clone()).send().await?.error_for_status()?;
+        let request = http()
+            .post(format!("{}/votes", ingest.url))
+            .header("content-type", "application/json");
+        request
+            .body(vote.clone())
+            .send()
+            .await?
+            .error_for_status()?;
 
         while standings["totals"]["counted"] == before {
-            ensure!(Instant::now() < deadline, "the tally has not caught up: {}", tally.process.tail());
+            ensure!(
+                Instant::now() < deadline,
+                "the tally has not caught up: {}",
+                tally.process.tail()
+            );
             tokio::time::sleep(CHECK_INTERVAL).await;
             standings = read_standings(tally).await?;
         }
@@ -99,11 +124,17 @@ async fn vote_until_complete(ingest: &RunningService, tally: &RunningService) ->
     }
 
     let tallies = &standings["tallies"];
-    ensure!(tallies["late"]["rows"] == tallies[MODEL]["rows"], "the new tally differs from `{MODEL}`: {standings}");
+    ensure!(
+        tallies["late"]["rows"] == tallies[MODEL]["rows"],
+        "the new tally differs from `{MODEL}`: {standings}"
+    );
     Ok(delays)
 }
 
 async fn read_standings(tally: &RunningService) -> Result<Value> {
-    let answer = http().get(format!("{}/contests/bands/standings?top=100", tally.url)).send().await?;
+    let answer = http()
+        .get(format!("{}/contests/bands/standings?top=100", tally.url))
+        .send()
+        .await?;
     Ok(answer.error_for_status()?.json().await?)
 }

@@ -37,11 +37,17 @@ pub async fn measure(seconds: u32) -> Result<Row> {
     let folder = tempfile::tempdir()?;
     let (context, stores) = open_parts(folder.path()).await?;
     let definition = contests::samples::bands();
-    context.contest_records().put_definition(&definition).await?;
+    context
+        .contest_records()
+        .put_definition(&definition)
+        .await?;
     let count = (MIN_RATE * f64::from(seconds)) as usize / batches::BALLOTS;
     let filled = batches::create_batches(&definition, &ballots(BALLOTS), count)?;
     batches::publish_batches(&*context.bus, &definition, &filled).await?;
-    let config = Config { listen: None, ..Config::default() };
+    let config = Config {
+        listen: None,
+        ..Config::default()
+    };
     let tally = TallyService::new(&context, stores, &config);
     let stop = CancellationToken::new();
     let before = cpu::seconds(std::process::id());
@@ -58,8 +64,14 @@ pub async fn measure(seconds: u32) -> Result<Row> {
     stop.cancel();
     counting.await?;
     Ok(Row {
-        what: format!("{total} ballots, queue → logged and counted, all embedded, batches of {}", batches::BALLOTS),
-        ours: format!("{rate:.0} ballots/s, CPU {:.1} ms per 1,000", spent * 1e6 / total as f64),
+        what: format!(
+            "{total} ballots, queue → logged and counted, all embedded, batches of {}",
+            batches::BALLOTS
+        ),
+        ours: format!(
+            "{rate:.0} ballots/s, CPU {:.1} ms per 1,000",
+            spent * 1e6 / total as f64
+        ),
         bare: NO_GOAL.into(),
         ratio: NO_GOAL.into(),
         goal: "≥ 60,000/s",
@@ -80,10 +92,21 @@ async fn open_parts(folder: &std::path::Path) -> Result<(Context, Stores)> {
     Ok((Context::new("tally", bus, records, states, access), stores))
 }
 
-async fn wait_until_counted(tally: &TallyService, definition: &Definition, total: u64) -> Result<()> {
+async fn wait_until_counted(
+    tally: &TallyService,
+    definition: &Definition,
+    total: u64,
+) -> Result<()> {
     let definition = Arc::new(definition.clone());
     let gate = Gate::default();
-    while tally.read_standings_data(definition.clone(), &gate).await?.counts().totals.counted < total {
+    while tally
+        .read_standings_data(definition.clone(), &gate)
+        .await?
+        .counts()
+        .totals
+        .counted
+        < total
+    {
         tokio::time::sleep(CHECK_INTERVAL).await;
     }
     Ok(())

@@ -75,7 +75,11 @@ pub async fn measure_counting(tally: &RunningService, first: u64, total: u64) ->
             (counted, last_progress) = (now, Instant::now());
         }
         let is_stalled = last_progress.elapsed() >= STALL_TIMEOUT;
-        ensure!(!is_stalled, "only {counted} of {total} ballots were counted: {}", tally.process.tail());
+        ensure!(
+            !is_stalled,
+            "only {counted} of {total} ballots were counted: {}",
+            tally.process.tail()
+        );
     }
     Ok((total - first) as f64 / began.elapsed().as_secs_f64())
 }
@@ -87,7 +91,9 @@ pub async fn fill_queue(servers: &Servers, wanted: usize) -> Result<u64> {
         blobs: format!("file://{}", servers.folder.path().join("records").display()),
         ..bootstrap::Platform::default()
     })?;
-    contest_records::ContestRecords::new(records.blobs()).put_definition(&definition).await?;
+    contest_records::ContestRecords::new(records.blobs())
+        .put_definition(&definition)
+        .await?;
     let bus = RabbitMqBus::connect(rabbitmq::Config::new(servers.rabbit.url(0))).await?;
     let count = wanted / batches::BALLOTS;
     let bodies = batches::create_batches(&definition, &ballots(BALLOTS), count)?;
@@ -96,7 +102,10 @@ pub async fn fill_queue(servers: &Servers, wanted: usize) -> Result<u64> {
 }
 
 pub async fn read_counted(url: &str) -> Result<u64> {
-    let answer = http().get(format!("{url}/contests/bands/standings?tally=bands&top=1")).send().await?;
+    let answer = http()
+        .get(format!("{url}/contests/bands/standings?tally=bands&top=1"))
+        .send()
+        .await?;
     let standings: serde_json::Value = answer.error_for_status()?.json().await?;
     standings["totals"]["counted"].as_u64().context("no totals")
 }
@@ -108,19 +117,34 @@ async fn measure_inserts(url: &str, count: usize, indexed: bool) -> Result<f64> 
     let database = client.default_database().context("no database")?;
     let rows = database.collection::<Document>("ballots");
     if indexed {
-        let newest = IndexModel::builder().keys(doc! { "contest": 1, "time": -1, "_id": -1 }).build();
+        let newest = IndexModel::builder()
+            .keys(doc! { "contest": 1, "time": -1, "_id": -1 })
+            .build();
         rows.create_index(newest).await?;
     }
-    let journaled = WriteConcern::builder().w(Acknowledgment::Majority).journal(true).build();
-    let chunks: Vec<Vec<Document>> =
-        (0..count / DOCUMENTS_PER_INSERT).map(|_| (0..DOCUMENTS_PER_INSERT).map(document).collect()).collect();
+    let journaled = WriteConcern::builder()
+        .w(Acknowledgment::Majority)
+        .journal(true)
+        .build();
+    let chunks: Vec<Vec<Document>> = (0..count / DOCUMENTS_PER_INSERT)
+        .map(|_| (0..DOCUMENTS_PER_INSERT).map(document).collect())
+        .collect();
     let began = Instant::now();
     let inserting = chunks.iter().map(|chunk| {
-        let insert = rows.insert_many(chunk).ordered(false).write_concern(journaled.clone());
+        let insert = rows
+            .insert_many(chunk)
+            .ordered(false)
+            .write_concern(journaled.clone());
         async move { insert.await.map(drop) }
     });
-    stream::iter(inserting).buffer_unordered(CONCURRENT_INSERTS).try_collect::<()>().await?;
-    Ok((count / DOCUMENTS_PER_INSERT * DOCUMENTS_PER_INSERT) as f64 / began.elapsed().as_secs_f64())
+    stream::iter(inserting)
+        .buffer_unordered(CONCURRENT_INSERTS)
+        .try_collect::<()>()
+        .await?;
+    Ok(
+        (count / DOCUMENTS_PER_INSERT * DOCUMENTS_PER_INSERT) as f64
+            / began.elapsed().as_secs_f64(),
+    )
 }
 
 fn document(position: usize) -> Document {

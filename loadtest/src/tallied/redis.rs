@@ -33,21 +33,35 @@ pub async fn measure(seconds: u32) -> Result<Row> {
     let bodies = batches::create_batches(&definition, &ballots(BALLOTS), count)?;
     let entry = |body: &bytes::Bytes| {
         let batch = Batch::decode(body)?;
-        anyhow::Ok(LedgerEntry::from_verdicts(&definition, &batch, &vec![BallotVerdict::Counted; batch.ballots.len()])?)
+        anyhow::Ok(LedgerEntry::from_verdicts(
+            &definition,
+            &batch,
+            &vec![BallotVerdict::Counted; batch.ballots.len()],
+        )?)
     };
     let entries: Vec<LedgerEntry> = bodies.iter().map(entry).collect::<Result<_>>()?;
     let until = Timestamp::now() + SignedDuration::from_mins(10);
     let before = CpuTime::now();
     let began = Instant::now();
-    let rounds = stream::iter(entries.chunks(ENTRIES_PER_ROUND).map(|round| counters.apply_entries(1, round, until)));
-    rounds.buffer_unordered(CONCURRENT_ROUNDS).try_for_each(|_| futures::future::ready(Ok(()))).await?;
+    let rounds = stream::iter(
+        entries
+            .chunks(ENTRIES_PER_ROUND)
+            .map(|round| counters.apply_entries(1, round, until)),
+    );
+    rounds
+        .buffer_unordered(CONCURRENT_ROUNDS)
+        .try_for_each(|_| futures::future::ready(Ok(())))
+        .await?;
     let time: Duration = began.elapsed();
     let spent = CpuTime::now();
     let total = (count * batches::BALLOTS) as f64;
     let each = |program: &str| (spent.of(program) - before.of(program)) * 1e6 / total;
     let rate = total / time.as_secs_f64();
     Ok(Row {
-        what: format!("{total:.0} ballots, the counting step alone, Redis Cluster, batches of {}", batches::BALLOTS),
+        what: format!(
+            "{total:.0} ballots, the counting step alone, Redis Cluster, batches of {}",
+            batches::BALLOTS
+        ),
         ours: format!(
             "{rate:.0} ballots/s, CPU {:.1} + {:.1} ms per 1,000 (Redis)",
             each("loadtest"),

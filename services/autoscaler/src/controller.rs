@@ -91,7 +91,10 @@ impl Controller {
             dependencies: dependencies.clone(),
             leadership,
             memories,
-            rules: ArcSwap::from_pointee(LoadedRules { set: RuleSet::default(), sources }),
+            rules: ArcSwap::from_pointee(LoadedRules {
+                set: RuleSet::default(),
+                sources,
+            }),
             states: Mutex::default(),
             other_autoscalers: ArcSwap::default(),
             claim_lock: RwLock::default(),
@@ -115,10 +118,23 @@ impl Controller {
     }
 
     async fn follow_rules(self: &Arc<Self>, stop: &CancellationToken) {
-        let Dependencies { context, workloads, rule_file, built_in_rules, .. } = &self.dependencies;
+        let Dependencies {
+            context,
+            workloads,
+            rule_file,
+            built_in_rules,
+            ..
+        } = &self.dependencies;
         let file = rule_file.clone();
         let built_in = built_in_rules.clone();
-        let mut reader = RuleReader::open(context, workloads, metric_sources::catalog(), file, built_in).await;
+        let mut reader = RuleReader::open(
+            context,
+            workloads,
+            metric_sources::catalog(),
+            file,
+            built_in,
+        )
+        .await;
         // Dropped, and thereby aborted, if the leadership is lost.
         let mut tasks = JoinSet::new();
         let mut stop_rules = stop.child_token();
@@ -127,7 +143,9 @@ impl Controller {
             let changed = reader.read_changes().await;
             if changed.is_some() || searched.is_none_or(|at| at.elapsed() >= SEARCH_INTERVAL) {
                 let rules = self.rules();
-                let is_complete = self.search_other_autoscalers(changed.as_ref().unwrap_or(&rules.set)).await;
+                let is_complete = self
+                    .search_other_autoscalers(changed.as_ref().unwrap_or(&rules.set))
+                    .await;
                 searched = is_complete.then(Instant::now);
             }
             if let Some(set) = changed {
@@ -138,7 +156,11 @@ impl Controller {
             }
             self.remove_outdated_claims(&reader).await;
             while tasks.try_join_next().is_some() {}
-            if stop.run_until_cancelled(tokio::time::sleep(RELOAD_INTERVAL)).await.is_none() {
+            if stop
+                .run_until_cancelled(tokio::time::sleep(RELOAD_INTERVAL))
+                .await
+                .is_none()
+            {
                 break;
             }
         }
@@ -153,23 +175,43 @@ impl Controller {
         tasks: &mut JoinSet<()>,
         stop: &CancellationToken,
     ) {
-        let errors = set.problems.iter().filter(|problem| problem.is_error()).count();
-        #[expect(clippy::cast_precision_loss, reason = "there are fewer than 2^52 problems")]
+        let errors = set
+            .problems
+            .iter()
+            .filter(|problem| problem.is_error())
+            .count();
+        #[expect(
+            clippy::cast_precision_loss,
+            reason = "there are fewer than 2^52 problems"
+        )]
         metrics::gauge!("autoscaler_rule_file_problems").set(errors as f64);
-        tracing::info!(rules = set.rules.len(), problems = set.problems.len(), "read the scaling rules");
-        let sources =
-            Sources::new(metric_sources::BUILT_IN, set.sources.values().cloned(), &self.dependencies.connections);
+        tracing::info!(
+            rules = set.rules.len(),
+            problems = set.problems.len(),
+            "read the scaling rules"
+        );
+        let sources = Sources::new(
+            metric_sources::BUILT_IN,
+            set.sources.values().cloned(),
+            &self.dependencies.connections,
+        );
         let rules = Arc::new(LoadedRules { set, sources });
         self.memories.add_claims(rules.set.claimed.keys());
         self.rules.store(rules.clone());
-        let may_exist = |name: &str| rules.set.rules.contains_key(name) || reader.may_have_unread_rule(name);
+        let may_exist =
+            |name: &str| rules.set.rules.contains_key(name) || reader.may_have_unread_rule(name);
         self.memories.mark_removed(may_exist, Timestamp::now());
-        self.states.lock().retain(|name, _| rules.set.rules.contains_key(name));
+        self.states
+            .lock()
+            .retain(|name, _| rules.set.rules.contains_key(name));
         tasks.spawn(self.clone().learn_patterns(rules.clone(), stop.clone()));
         // Rules that start together share their first measurements.
         let first = Timestamp::now();
         for name in rules.set.rules.keys() {
-            tasks.spawn(self.clone().run_rule(rules.clone(), name.clone(), first, stop.clone()));
+            tasks.spawn(
+                self.clone()
+                    .run_rule(rules.clone(), name.clone(), first, stop.clone()),
+            );
         }
     }
 
@@ -199,7 +241,11 @@ impl Controller {
     ///
     /// # Errors
     /// If the workload of a rule to resume cannot be read. The rule then stays as it is.
-    pub async fn set_pause(&self, rule: &NamedRule, pause: Option<Pause>) -> Result<bool, ClusterError> {
+    pub async fn set_pause(
+        &self,
+        rule: &NamedRule,
+        pause: Option<Pause>,
+    ) -> Result<bool, ClusterError> {
         let state = self.state_of(&rule.name);
         {
             let _lock = state.decision_lock.lock().await;

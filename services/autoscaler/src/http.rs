@@ -42,30 +42,44 @@ impl Autoscaler {
     /// Returns the controller of this process, or status 503 while no replica scales.
     fn controller(&self) -> Result<Arc<Controller>, HttpError> {
         let controller = self.0.controller.load_full();
-        controller.ok_or_else(|| HttpError::unavailable("no autoscaler has been elected yet; try again"))
+        controller
+            .ok_or_else(|| HttpError::unavailable("no autoscaler has been elected yet; try again"))
     }
 
     /// Returns the rule with this name, or status 404. A tenant may leave out its namespace.
     fn find_rule(&self, caller: &Caller, name: &str) -> Result<FoundRule, HttpError> {
         let controller = self.controller()?;
         let rules = controller.rules();
-        let visible = rules.set.rules.values().filter(|rule| may_see(caller, rule));
+        let visible = rules
+            .set
+            .rules
+            .values()
+            .filter(|rule| may_see(caller, rule));
         let names = visible.map(|rule| rule.name.as_str());
-        let matching: Vec<&str> =
-            names.filter(|known| known.rsplit('/').next() == Some(name) || *known == name).collect();
+        let matching: Vec<&str> = names
+            .filter(|known| known.rsplit('/').next() == Some(name) || *known == name)
+            .collect();
         let found = match matching[..] {
             _ if matching.contains(&name) => name.to_owned(),
             [only] => only.to_owned(),
             [] => {
                 let shown: String = name.chars().take(80).collect();
-                return Err(HttpError::not_found(format!("there is no rule `{shown}`; GET /scaling lists all")));
+                return Err(HttpError::not_found(format!(
+                    "there is no rule `{shown}`; GET /scaling lists all"
+                )));
             }
             _ => {
-                let detail = format!("several rules are named `{name}`; put the namespace and a slash in front");
+                let detail = format!(
+                    "several rules are named `{name}`; put the namespace and a slash in front"
+                );
                 return Err(HttpError::conflict("ambiguous", detail));
             }
         };
-        Ok(FoundRule { controller, rules, name: found })
+        Ok(FoundRule {
+            controller,
+            rules,
+            name: found,
+        })
     }
 
     /// Returns a rule that the caller may pause and resume. A tenant gets status 403 for an administrator's rule, even
@@ -75,27 +89,41 @@ impl Autoscaler {
         if caller.scopes.contains(&Scope::Admin) || found.rule().belongs_to_tenant() {
             return Ok(found);
         }
-        let detail =
-            format!("the rule `{name}` belongs to the administrator; pausing and resuming it need the scope \"admin\"");
-        Err(HttpError::new(StatusCode::FORBIDDEN, "missing-scope", detail))
+        let detail = format!(
+            "the rule `{name}` belongs to the administrator; pausing and resuming it need the scope \"admin\""
+        );
+        Err(HttpError::new(
+            StatusCode::FORBIDDEN,
+            "missing-scope",
+            detail,
+        ))
     }
 }
 
 /// Returns true if the caller may see a rule: an administrator, or the tenant whose workload it scales.
 fn may_see(caller: &Caller, rule: &NamedRule) -> bool {
-    caller.scopes.contains(&Scope::Admin) || caller.tenant.owns_namespace(&rule.definition.workload.namespace)
+    caller.scopes.contains(&Scope::Admin)
+        || caller
+            .tenant
+            .owns_namespace(&rule.definition.workload.namespace)
 }
 
 /// Answers 403 unless the caller has the scope or is an administrator.
 fn require_scope_or_admin(caller: &Caller, scope: Scope) -> Result<(), HttpError> {
-    caller.require_scope(Scope::Admin).or_else(|_| caller.require_scope(scope))
+    caller
+        .require_scope(Scope::Admin)
+        .or_else(|_| caller.require_scope(scope))
 }
 
 impl From<RecordingError> for HttpError {
     fn from(error: RecordingError) -> Self {
         match error {
             RecordingError::Records(error) => error.into(),
-            RecordingError::TooLarge => Self::new(StatusCode::PAYLOAD_TOO_LARGE, "too-large", error.to_string()),
+            RecordingError::TooLarge => Self::new(
+                StatusCode::PAYLOAD_TOO_LARGE,
+                "too-large",
+                error.to_string(),
+            ),
         }
     }
 }

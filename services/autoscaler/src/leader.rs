@@ -60,16 +60,25 @@ pub struct Leadership {
 
 impl Leadership {
     fn new(writes: OpenWrites, requests: Option<mpsc::Sender<StoreRequest>>) -> Self {
-        Self { id: Uuid::now_v7().to_string(), writes, requests }
+        Self {
+            id: Uuid::now_v7().to_string(),
+            writes,
+            requests,
+        }
     }
 
     /// Announces a write to a workload. Returns once the Lease names the workload.
     ///
     /// # Errors
     /// If this process does not lead any more. It must not write then.
-    pub async fn announce_write(&self, workload: &WorkloadRef) -> Result<OpenWrite, LeadershipLost> {
+    pub async fn announce_write(
+        &self,
+        workload: &WorkloadRef,
+    ) -> Result<OpenWrite, LeadershipLost> {
         let write = self.writes.add(workload);
-        let Some(requests) = &self.requests else { return Ok(write) };
+        let Some(requests) = &self.requests else {
+            return Ok(write);
+        };
         let (confirm, confirmed) = oneshot::channel();
         requests.send(confirm).await.map_err(|_| LeadershipLost)?;
         confirmed.await.map_err(|_| LeadershipLost)?;
@@ -92,7 +101,13 @@ impl Candidate {
     pub fn new(workloads: Workloads, lease: Option<LeaseName>, own_url: String) -> Self {
         let host = std::env::var("HOSTNAME").unwrap_or_else(|_| "autoscaler".to_owned());
         let identity = format!("{host}_{}", Uuid::now_v7());
-        Self { workloads, lease, identity, own_url, leader_url: ArcSwapOption::empty() }
+        Self {
+            workloads,
+            lease,
+            identity,
+            own_url,
+            leader_url: ArcSwapOption::empty(),
+        }
     }
 
     /// Returns the URL of the leader. `None` if it is unknown, or this process leads.
@@ -101,7 +116,11 @@ impl Candidate {
     }
 
     /// Runs `lead` whenever this process is elected, until `stop`. Drops it if the leadership is lost.
-    pub async fn run<F: Future<Output = ()>>(&self, stop: &CancellationToken, lead: impl Fn(Leadership) -> F) {
+    pub async fn run<F: Future<Output = ()>>(
+        &self,
+        stop: &CancellationToken,
+        lead: impl Fn(Leadership) -> F,
+    ) {
         while !stop.is_cancelled() {
             match &self.lease {
                 None => lead(Leadership::new(OpenWrites::default(), None)).await,
@@ -114,7 +133,8 @@ impl Candidate {
                 }
             }
             // Gives another replica the chance to take over if this one has failed.
-            stop.run_until_cancelled(tokio::time::sleep(RETRY_INTERVAL * 3)).await;
+            stop.run_until_cancelled(tokio::time::sleep(RETRY_INTERVAL * 3))
+                .await;
         }
     }
 
@@ -147,7 +167,11 @@ impl Candidate {
     /// Makes the writes fail that the previous leader had announced and may still send.
     async fn invalidate_open_writes(&self, leadership: &Leadership) {
         for workload in leadership.writes.list() {
-            while let Err(error) = self.workloads.invalidate_writes(&workload, &leadership.id).await {
+            while let Err(error) = self
+                .workloads
+                .invalidate_writes(&workload, &leadership.id)
+                .await
+            {
                 let is_final = matches!(error, ClusterError::Refused { .. });
                 if !error.is_not_found() {
                     tracing::warn!(%workload, %error, is_final, "could not invalidate writes of the previous leader");
@@ -163,6 +187,10 @@ impl Candidate {
 
     /// Returns true if this process holds the Lease.
     fn holds(&self, lease: &Lease) -> bool {
-        lease.spec.as_ref().and_then(|spec| spec.holder_identity.as_deref()) == Some(self.identity.as_str())
+        lease
+            .spec
+            .as_ref()
+            .and_then(|spec| spec.holder_identity.as_deref())
+            == Some(self.identity.as_str())
     }
 }

@@ -17,7 +17,9 @@ use std::{net::SocketAddr, path::PathBuf, sync::Arc};
 
 use anyhow::Context as _;
 use arc_swap::ArcSwapOption;
-use bootstrap::{CoreContext, MissingSettings, Platform, RecordsContext, Secret, app, listen, serve};
+use bootstrap::{
+    CoreContext, MissingSettings, Platform, RecordsContext, Secret, app, listen, serve,
+};
 use jiff::SignedDuration;
 use kube::Client;
 use metric_sources::Connections;
@@ -101,7 +103,10 @@ impl Autoscaler {
         };
         let workloads = Workloads::new(client.clone(), &config.scaling_namespaces);
         let name = Some(config.scaling_lease.clone()).filter(|name| !name.is_empty());
-        let lease = name.map(|name| LeaseName { namespace: namespace.to_owned(), name });
+        let lease = name.map(|name| LeaseName {
+            namespace: namespace.to_owned(),
+            name,
+        });
         let connections = Connections::new(Some(client), namespace)
             .allow_tenant_hosts(&config.scaling_tenant_hosts)
             .allow_task_rabbitmq(task_rabbitmq);
@@ -110,10 +115,15 @@ impl Autoscaler {
             workloads: workloads.clone(),
             connections: Arc::new(connections),
             recorder: Arc::new(Recorder::new(&context.records, retention)),
-            rule_file: Some(PathBuf::from(&config.scaling_rules)).filter(|path| !path.as_os_str().is_empty()),
+            rule_file: Some(PathBuf::from(&config.scaling_rules))
+                .filter(|path| !path.as_os_str().is_empty()),
             built_in_rules: built_in_rules.into(),
         };
-        let candidate = Candidate::new(workloads, lease, config.own_url.trim_end_matches('/').to_owned());
+        let candidate = Candidate::new(
+            workloads,
+            lease,
+            config.own_url.trim_end_matches('/').to_owned(),
+        );
         Self(Arc::new(Inner {
             dependencies,
             candidate,
@@ -145,15 +155,23 @@ impl Autoscaler {
     pub async fn scale(&self, shutdown: CancellationToken) {
         let is_over = CancellationToken::new();
         let scaling = async {
-            self.0.candidate.run(&shutdown, |leadership| self.lead(leadership, &shutdown)).await;
+            self.0
+                .candidate
+                .run(&shutdown, |leadership| self.lead(leadership, &shutdown))
+                .await;
             is_over.cancel();
         };
-        tokio::join!(scaling, self.0.dependencies.recorder.store_regularly(&is_over));
+        tokio::join!(
+            scaling,
+            self.0.dependencies.recorder.store_regularly(&is_over)
+        );
     }
 
     async fn lead(&self, leadership: Leadership, shutdown: &CancellationToken) {
         let taking_over = Controller::take_over(&self.0.dependencies, leadership);
-        let Some(controller) = shutdown.run_until_cancelled(taking_over).await else { return };
+        let Some(controller) = shutdown.run_until_cancelled(taking_over).await else {
+            return;
+        };
         // Also ends if this future is dropped because the leadership was lost.
         let _until_end = LeadingGuard::new(&self.0.controller, &controller);
         tokio::select! {
@@ -194,7 +212,10 @@ pub fn routes(autoscaler: &Autoscaler) -> OpenApiRouter {
         .routes(routes!(http::pause::pause_rule))
         .routes(routes!(http::resume::resume_rule))
         .routes(routes!(http::replay::replay_rules))
-        .layer(axum::middleware::from_fn_with_state(autoscaler.clone(), http::forward::forward_to_leader))
+        .layer(axum::middleware::from_fn_with_state(
+            autoscaler.clone(),
+            http::forward::forward_to_leader,
+        ))
         .with_state(autoscaler.clone())
 }
 
@@ -202,18 +223,36 @@ pub fn routes(autoscaler: &Autoscaler) -> OpenApiRouter {
 ///
 /// # Errors
 /// If the kubeconfig or a setting is invalid, or the address is not available.
-pub async fn run(context: RecordsContext, config: Config, shutdown: CancellationToken) -> anyhow::Result<()> {
+pub async fn run(
+    context: RecordsContext,
+    config: Config,
+    shutdown: CancellationToken,
+) -> anyhow::Result<()> {
     let connection = apply_engine::connect(&find_cluster(&config)).await?;
     let client = connection.client;
     let namespace = &connection.namespace;
     let autoscaler = Autoscaler::new(&context, client, namespace, &config, "", &Secret::default());
     autoscaler.add_readiness_checks();
-    let figures = ClusterFlow::new(&config.prometheus_url, autoscaler.0.dependencies.workloads.clone(), namespace)?;
+    let figures = ClusterFlow::new(
+        &config.prometheus_url,
+        autoscaler.0.dependencies.workloads.clone(),
+        namespace,
+    )?;
     let routes = routes(&autoscaler).merge(system::routes(Arc::new(figures)));
     let serving = async {
-        let Some(address) = config.listen else { return anyhow::Ok(()) };
-        let listener = listen(&context, address).await.with_context(|| format!("cannot listen on {address}"))?;
-        serve(listener, app(&context, routes), context.platform.max_connection_age(), shutdown.clone()).await;
+        let Some(address) = config.listen else {
+            return anyhow::Ok(());
+        };
+        let listener = listen(&context, address)
+            .await
+            .with_context(|| format!("cannot listen on {address}"))?;
+        serve(
+            listener,
+            app(&context, routes),
+            context.platform.max_connection_age(),
+            shutdown.clone(),
+        )
+        .await;
         Ok(())
     };
     let scaling = async {
@@ -228,6 +267,9 @@ fn find_cluster(config: &Config) -> apply_engine::Source {
     let given = |text: &str| Some(text.to_owned()).filter(|text| !text.is_empty());
     match (given(&config.kubeconfig), given(&config.kube_context)) {
         (None, None) => apply_engine::Source::Infer,
-        (path, context) => apply_engine::Source::Kubeconfig { path: path.map(PathBuf::from), context },
+        (path, context) => apply_engine::Source::Kubeconfig {
+            path: path.map(PathBuf::from),
+            context,
+        },
     }
 }

@@ -76,11 +76,18 @@ impl Block {
         let now = Timestamp::now();
         // As precise as stored blocks, so that they can be compared.
         let start = Timestamp::from_millisecond(now.as_millisecond()).unwrap_or(now);
-        Self { start, recording: Recording::default(), stored: None, changes: 0, stored_changes: 0 }
+        Self {
+            start,
+            recording: Recording::default(),
+            stored: None,
+            changes: 0,
+            stored_changes: 0,
+        }
     }
 
     fn is_full(&self) -> bool {
-        Timestamp::now().duration_since(self.start) >= BLOCK_PERIOD || self.recording.size() >= MAX_BLOCK_BYTES
+        Timestamp::now().duration_since(self.start) >= BLOCK_PERIOD
+            || self.recording.size() >= MAX_BLOCK_BYTES
     }
 }
 
@@ -113,7 +120,10 @@ impl Recorder {
 
     /// Stores the recording regularly and deletes old blocks, until `stop`. Then stores the rest.
     pub async fn store_regularly(&self, stop: &CancellationToken) {
-        Periodic::every("recordings", SAVE_INTERVAL).first_after(SAVE_INTERVAL).run(stop, || self.store_blocks()).await;
+        Periodic::every("recordings", SAVE_INTERVAL)
+            .first_after(SAVE_INTERVAL)
+            .run(stop, || self.store_blocks())
+            .await;
 
         if let Err(error) = self.store_blocks().await {
             tracing::warn!(%error, "could not store the last recordings");
@@ -126,17 +136,25 @@ impl Recorder {
     /// If blob storage does not answer. The change may then be repeated.
     pub async fn edit_recordings(&self, edit: impl Fn(&mut Recording)) -> Result<(), blobs::Error> {
         let mut finished = self.finished.lock().await;
-        finished.iter_mut().for_each(|block| edit(&mut block.recording));
+        finished
+            .iter_mut()
+            .for_each(|block| edit(&mut block.recording));
         edit(&mut self.current.lock().recording);
         for block in self.records.list_recordings().await? {
-            let Some(body) = self.records.read_recording(block).await? else { continue };
-            let Ok(stored) = Recording::decode(&body) else { continue };
+            let Some(body) = self.records.read_recording(block).await? else {
+                continue;
+            };
+            let Ok(stored) = Recording::decode(&body) else {
+                continue;
+            };
             let mut edited = stored.clone();
             edit(&mut edited);
             if edited.size() < stored.size() {
                 let new = self.store_block(block.start, &edited, Some(block)).await?;
                 let mut current = self.current.lock();
-                current.stored = current.stored.map(|own| if own == block { new } else { own });
+                current.stored = current
+                    .stored
+                    .map(|own| if own == block { new } else { own });
             }
         }
         self.recent.lock().edit(edit);
@@ -156,9 +174,12 @@ impl Recorder {
             finished.pop_front();
         }
         while let Some(block) = finished.front() {
-            self.store_block(block.start, &block.recording, block.stored).await?;
+            self.store_block(block.start, &block.recording, block.stored)
+                .await?;
             finished.pop_front();
-            self.retention.apply(&self.records, Timestamp::now()).await?;
+            self.retention
+                .apply(&self.records, Timestamp::now())
+                .await?;
         }
         self.store_current_block().await
     }
@@ -169,7 +190,12 @@ impl Recorder {
             if block.changes == block.stored_changes {
                 return Ok(());
             }
-            (block.start, block.recording.clone(), block.stored, block.changes)
+            (
+                block.start,
+                block.recording.clone(),
+                block.stored,
+                block.changes,
+            )
         };
 
         let stored = self.store_block(start, &recording, previous).await?;
@@ -186,7 +212,10 @@ impl Recorder {
         recording: &Recording,
         previous: Option<RecordingBlock>,
     ) -> Result<RecordingBlock, blobs::Error> {
-        let stored = self.records.put_recording(start, recording.encode().into()).await?;
+        let stored = self
+            .records
+            .put_recording(start, recording.encode().into())
+            .await?;
         self.recent.lock().mark_included(stored);
         if let Some(previous) = previous.filter(|previous| *previous != stored) {
             self.records.delete_recording(previous).await?;
@@ -209,7 +238,8 @@ impl Recorder {
             (block.start, block.recording.copy_matching(&is_wanted))
         };
         // Blocks of earlier leaders may begin after the current one.
-        let is_wanted_block = |block: &RecordingBlock| may_reach(block, since) && block.start != start;
+        let is_wanted_block =
+            |block: &RecordingBlock| may_reach(block, since) && block.start != start;
         let blocks = blocks.into_iter().filter(is_wanted_block).collect();
         let mut all = self.read_blocks(blocks, &is_wanted).await?;
         append(&mut all, own, &is_wanted)?;
@@ -221,7 +251,9 @@ impl Recorder {
         blocks: Vec<RecordingBlock>,
         is_wanted: impl Fn(&Query) -> bool,
     ) -> Result<Recording, RecordingError> {
-        let reads = blocks.into_iter().map(|block| self.records.read_recording(block));
+        let reads = blocks
+            .into_iter()
+            .map(|block| self.records.read_recording(block));
         let mut reads = stream::iter(reads).buffered(CONCURRENT_READS);
         let mut all = Recording::default();
         while let Some(read) = reads.next().await {
@@ -242,7 +274,10 @@ impl Recorder {
         matches: impl Fn(&RecordedDecision) -> bool,
     ) -> Result<Vec<RecordedDecision>, RecordingError> {
         let select = |recording: &Recording| -> Vec<RecordedDecision> {
-            let found = recording.decisions().rev().filter(|one| one.at >= since && matches(one));
+            let found = recording
+                .decisions()
+                .rev()
+                .filter(|one| one.at >= since && matches(one));
             found.take(limit).cloned().collect()
         };
         let recent = self.recent.lock().find_since(since).map(&select);
@@ -267,7 +302,9 @@ impl Recorder {
         let mut blocks = retention::newest_versions(&self.records.list_recordings().await?);
         let since = {
             let recent = self.recent.lock();
-            let since = recent.included_since().unwrap_or_else(|| Timestamp::now() - RECENT_PERIOD);
+            let since = recent
+                .included_since()
+                .unwrap_or_else(|| Timestamp::now() - RECENT_PERIOD);
             blocks.retain(|block| may_reach(block, since) && !recent.includes(block));
             since
         };
@@ -291,8 +328,16 @@ fn decode(body: &[u8]) -> Recording {
 }
 
 /// Appends the wanted part of a block.
-fn append(all: &mut Recording, mut block: Recording, is_wanted: impl Fn(&Query) -> bool) -> Result<(), RecordingError> {
+fn append(
+    all: &mut Recording,
+    mut block: Recording,
+    is_wanted: impl Fn(&Query) -> bool,
+) -> Result<(), RecordingError> {
     block.retain_queries(is_wanted);
     all.append(block);
-    if all.size() > MAX_READ_BYTES { Err(RecordingError::TooLarge) } else { Ok(()) }
+    if all.size() > MAX_READ_BYTES {
+        Err(RecordingError::TooLarge)
+    } else {
+        Ok(())
+    }
 }

@@ -76,7 +76,12 @@ impl RuleMemories {
                 Ok(Some(state)) => {
                     let state = Mutex::new(state);
                     let stored = watch::Sender::new(0);
-                    return Self { records: records.clone(), state, save_request: Notify::new(), stored };
+                    return Self {
+                        records: records.clone(),
+                        state,
+                        save_request: Notify::new(),
+                        stored,
+                    };
                 }
                 Ok(None) => {}
                 Err(error) if is_first => {
@@ -92,7 +97,12 @@ impl RuleMemories {
     /// Returns the memory of a rule.
     pub fn get(&self, rule: &str) -> RuleMemory {
         let state = self.state.lock();
-        state.content.rules.get(rule).map(|stored| stored.memory.clone()).unwrap_or_default()
+        state
+            .content
+            .rules
+            .get(rule)
+            .map(|stored| stored.memory.clone())
+            .unwrap_or_default()
     }
 
     /// Replaces the memory of a rule.
@@ -104,7 +114,13 @@ impl RuleMemories {
         if known.is_some_and(|known| known.memory == memory && known.removed.is_none()) {
             return;
         }
-        state.content.rules.insert(rule.to_owned(), StoredMemory { removed: None, memory });
+        state.content.rules.insert(
+            rule.to_owned(),
+            StoredMemory {
+                removed: None,
+                memory,
+            },
+        );
         state.changes += 1;
     }
 
@@ -122,8 +138,14 @@ impl RuleMemories {
         let mut state = self.state.lock();
         let before = state.content.rules.clone();
         state.content.rules.retain(|rule, stored| {
-            stored.removed = if exists(rule) { None } else { stored.removed.or(Some(now)) };
-            stored.removed.is_none_or(|since| now.duration_since(since) < KEPT_AFTER_REMOVAL)
+            stored.removed = if exists(rule) {
+                None
+            } else {
+                stored.removed.or(Some(now))
+            };
+            stored
+                .removed
+                .is_none_or(|since| now.duration_since(since) < KEPT_AFTER_REMOVAL)
         });
         let has_changed = before != state.content.rules;
         state.changes += u64::from(has_changed);
@@ -132,7 +154,11 @@ impl RuleMemories {
     /// Forgets the matching rules if they are removed, also in the older stored states. Returns `false` if a write takes
     /// longer than `timeout`.
     pub async fn erase_removed(&self, matches: impl Fn(&str) -> bool, timeout: Duration) -> bool {
-        self.state.lock().content.rules.retain(|rule, stored| stored.removed.is_none() || !matches(rule));
+        self.state
+            .lock()
+            .content
+            .rules
+            .retain(|rule, stored| stored.removed.is_none() || !matches(rule));
         // Deleting them instead would let an earlier leader continue the chain.
         for _ in 0..task_records::KEPT_SCALING_STATES {
             self.state.lock().changes += 1;
@@ -158,12 +184,21 @@ impl RuleMemories {
     pub fn find_workloads(&self, matches: impl Fn(&str) -> bool) -> Vec<WorkloadRef> {
         let state = self.state.lock();
         let matching = state.content.rules.iter().filter(|(rule, _)| matches(rule));
-        matching.filter_map(|(_, stored)| stored.memory.workload.clone()).collect()
+        matching
+            .filter_map(|(_, stored)| stored.memory.workload.clone())
+            .collect()
     }
 
     /// Returns the claimed workloads that fit.
     pub fn find_claims(&self, fits: impl Fn(&WorkloadRef) -> bool) -> Vec<WorkloadRef> {
-        self.state.lock().content.claimed.iter().filter(|workload| fits(workload)).cloned().collect()
+        self.state
+            .lock()
+            .content
+            .claimed
+            .iter()
+            .filter(|workload| fits(workload))
+            .cloned()
+            .collect()
     }
 
     /// Forgets a workload whose claim was removed.
@@ -202,7 +237,11 @@ impl RuleMemories {
             }
             (state.content.clone(), state.position + 1, state.changes)
         };
-        if !self.records.create_scaling_state(position, &content).await? {
+        if !self
+            .records
+            .create_scaling_state(position, &content)
+            .await?
+        {
             return self.continue_after_conflict(&content.leader).await;
         }
         self.state.lock().position = position;
@@ -224,9 +263,22 @@ impl RuleMemories {
 }
 
 /// Continues the chain with the last state. Returns `None` if another process did so at the same time.
-async fn try_take_over(records: &Records, leader: &str) -> Result<Option<CurrentState>, blobs::Error> {
-    let (last, content) = records.read_scaling_state::<StoredState>().await?.unwrap_or_default();
-    let content = StoredState { leader: leader.to_owned(), ..content };
+async fn try_take_over(
+    records: &Records,
+    leader: &str,
+) -> Result<Option<CurrentState>, blobs::Error> {
+    let (last, content) = records
+        .read_scaling_state::<StoredState>()
+        .await?
+        .unwrap_or_default();
+    let content = StoredState {
+        leader: leader.to_owned(),
+        ..content
+    };
     let is_created = records.create_scaling_state(last + 1, &content).await?;
-    Ok(is_created.then_some(CurrentState { content, position: last + 1, changes: 0 }))
+    Ok(is_created.then_some(CurrentState {
+        content,
+        position: last + 1,
+        changes: 0,
+    }))
 }

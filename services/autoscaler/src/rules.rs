@@ -34,7 +34,12 @@ enum TextKey {
     /// Rules of the program that runs this service.
     BuiltIn,
     /// Entry of a ConfigMap. The oldest ConfigMap comes first.
-    Entry { created: Timestamp, namespace: String, config_map: String, name: String },
+    Entry {
+        created: Timestamp,
+        namespace: String,
+        config_map: String,
+        name: String,
+    },
 }
 
 impl TextKey {
@@ -107,7 +112,8 @@ impl RuleReader {
     /// cannot be listed.
     pub fn may_have_unread_rule(&self, name: &str) -> bool {
         // The name of a tenant's rule begins with its namespace and a slash.
-        name.split_once('/').is_some_and(|(namespace, _)| !self.is_listed(namespace))
+        name.split_once('/')
+            .is_some_and(|(namespace, _)| !self.is_listed(namespace))
     }
 
     /// Returns false while the ConfigMaps of a namespace cannot be listed.
@@ -127,7 +133,8 @@ impl RuleReader {
         }
         self.store_valid_texts().await;
         let mut set = RuleSet::merge(self.texts.iter().map(|(key, text)| (key.namespace(), text)));
-        set.problems.extend(describe_missing_rights(&self.list_errors));
+        set.problems
+            .extend(describe_missing_rights(&self.list_errors));
         Some(set)
     }
 
@@ -149,9 +156,15 @@ impl RuleReader {
         let Some(path) = &self.path else { return false };
         let name = path.display().to_string();
         let content = tokio::fs::read(path).await.map_err(|error| {
-            Problem::error("unreadable", format!("cannot read the file: {error}; its last valid rules stay in force"))
+            Problem::error(
+                "unreadable",
+                format!("cannot read the file: {error}; its last valid rules stay in force"),
+            )
         });
-        let text = self.texts.entry(TextKey::File).or_insert_with(|| RuleText::new(name, &self.stored));
+        let text = self
+            .texts
+            .entry(TextKey::File)
+            .or_insert_with(|| RuleText::new(name, &self.stored));
         text.update(content, None, &self.catalog)
     }
 
@@ -169,12 +182,16 @@ impl RuleReader {
     /// any has changed, was added or was removed.
     async fn read_config_maps(&mut self, config_maps: Vec<RuleConfigMap>) -> bool {
         let administrator_keys = [TextKey::File, TextKey::BuiltIn];
-        let texts = administrator_keys.iter().filter_map(|key| self.texts.get(key));
+        let texts = administrator_keys
+            .iter()
+            .filter_map(|key| self.texts.get(key));
         let shareable_sources: Vec<_> = texts.flat_map(RuleText::sources).cloned().collect();
         let mut is_changed = false;
         let mut found = BTreeSet::from(administrator_keys);
         for config_map in config_maps {
-            let scope = self.find_scope(&config_map.namespace, &shareable_sources).await;
+            let scope = self
+                .find_scope(&config_map.namespace, &shareable_sources)
+                .await;
             for (name, text) in config_map.files {
                 let shown = format!("{}/{}/{name}", config_map.namespace, config_map.name);
                 let key = TextKey::Entry {
@@ -184,14 +201,19 @@ impl RuleReader {
                     name,
                 };
                 found.insert(key.clone());
-                let entry = self.texts.entry(key).or_insert_with(|| RuleText::new(shown, &self.stored));
+                let entry = self
+                    .texts
+                    .entry(key)
+                    .or_insert_with(|| RuleText::new(shown, &self.stored));
                 is_changed |= entry.update(Ok(text.into_bytes()), Some(&scope), &self.catalog);
                 // The Lease is renewed between two texts, because many of them take seconds.
                 tokio::task::yield_now().await;
             }
         }
         for key in self.find_unlisted_entries() {
-            let scope = self.find_scope(key.namespace().unwrap_or_default(), &shareable_sources).await;
+            let scope = self
+                .find_scope(key.namespace().unwrap_or_default(), &shareable_sources)
+                .await;
             if let Some(entry) = self.texts.get_mut(&key) {
                 is_changed |= entry.update_scope(&scope, &self.catalog);
             }
@@ -204,44 +226,65 @@ impl RuleReader {
 
     /// Returns the known entries in namespaces whose ConfigMaps could not be listed.
     fn find_unlisted_entries(&self) -> Vec<TextKey> {
-        let is_unlisted = |key: &&TextKey| key.namespace().is_some_and(|namespace| !self.is_listed(namespace));
+        let is_unlisted = |key: &&TextKey| {
+            key.namespace()
+                .is_some_and(|namespace| !self.is_listed(namespace))
+        };
         self.texts.keys().filter(is_unlisted).cloned().collect()
     }
 
     async fn find_scope(&mut self, namespace: &str, sources: &[SourceDefinition]) -> TenantScope {
-        let max_replicas = self.tenants.find_max_replicas(&self.context, namespace).await;
+        let max_replicas = self
+            .tenants
+            .find_max_replicas(&self.context, namespace)
+            .await;
         TenantScope::new(namespace, max_replicas, sources)
     }
 
     /// Stores the valid texts, so that the next leader has them while a file has problems or cannot be read.
     async fn store_valid_texts(&mut self) {
         let texts = self.texts.values();
-        let valid: BTreeMap<_, _> =
-            texts.filter_map(|text| Some((text.name.clone(), text.valid_text()?.to_owned()))).collect();
+        let valid: BTreeMap<_, _> = texts
+            .filter_map(|text| Some((text.name.clone(), text.valid_text()?.to_owned())))
+            .collect();
         if valid == self.stored {
             return;
         }
         match self.context.records.put_valid_scaling_rules(&valid).await {
             Ok(()) => self.stored = valid,
-            Err(error) => tracing::warn!(%error, "could not store the valid rules for the next leader"),
+            Err(error) => {
+                tracing::warn!(%error, "could not store the valid rules for the next leader")
+            }
         }
     }
 }
 
 /// Returns the entries of ConfigMaps that an earlier leader stored. The first list of ConfigMaps replaces them, except
 /// in namespaces where it fails.
-fn restore_entries(stored: &BTreeMap<String, String>, file: Option<&Path>) -> BTreeMap<TextKey, RuleText> {
+fn restore_entries(
+    stored: &BTreeMap<String, String>,
+    file: Option<&Path>,
+) -> BTreeMap<TextKey, RuleText> {
     // The path of the administrator's file may look like the name of an entry.
     let file = file.map(|path| path.display().to_string());
     let names = stored.keys().filter(|name| Some(*name) != file.as_ref());
-    names.filter_map(|name| Some((TextKey::parse_stored(name)?, RuleText::new(name.clone(), stored)))).collect()
+    names
+        .filter_map(|name| {
+            Some((
+                TextKey::parse_stored(name)?,
+                RuleText::new(name.clone(), stored),
+            ))
+        })
+        .collect()
 }
 
 /// Returns a problem for each namespace in which this service lacks the right to list ConfigMaps. Outages are not among
 /// them, because they end by themselves.
 fn describe_missing_rights(errors: &ListErrors) -> Vec<Problem> {
     let forbidden = errors.iter().filter(|(_, error)| error.is_forbidden());
-    forbidden.map(|(namespace, _)| describe_missing_right(namespace)).collect()
+    forbidden
+        .map(|(namespace, _)| describe_missing_right(namespace))
+        .collect()
 }
 
 fn describe_missing_right(namespace: &str) -> Problem {
@@ -255,5 +298,8 @@ fn describe_missing_right(namespace: &str) -> Problem {
         "the autoscaler lacks the right to list ConfigMaps in the namespace `{namespace}`, so changes of its rules \
          have no effect; bind the ClusterRole `marea-autoscaler` there"
     );
-    Problem { file: namespace.to_owned(), ..Problem::error("unreadable", message) }
+    Problem {
+        file: namespace.to_owned(),
+        ..Problem::error("unreadable", message)
+    }
 }

@@ -42,7 +42,10 @@ pub trait FlowSource: Send + Sync {
 
 /// Returns the routes. Every replica answers them itself.
 pub fn routes(source: Arc<dyn FlowSource>) -> OpenApiRouter {
-    OpenApiRouter::new().routes(routes!(show_flow)).routes(routes!(show_ballots)).with_state(source)
+    OpenApiRouter::new()
+        .routes(routes!(show_flow))
+        .routes(routes!(show_ballots))
+        .with_state(source)
 }
 
 /// Query parameters of `GET /system/flow`.
@@ -75,7 +78,11 @@ async fn show_flow(
     caller.require_scope(Scope::Admin)?;
     let flow = source.read_flow().await;
     Ok(match query.history {
-        Some(false) => Json(Flow { history: None, ..Flow::clone(&flow) }).into_response(),
+        Some(false) => Json(Flow {
+            history: None,
+            ..Flow::clone(&flow)
+        })
+        .into_response(),
         Some(true) | None => Json(flow).into_response(),
     })
 }

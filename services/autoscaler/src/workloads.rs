@@ -65,10 +65,13 @@ impl ClusterError {
 impl From<kube::Error> for ClusterError {
     fn from(error: kube::Error) -> Self {
         match error {
-            kube::Error::Api(status) if (400..500).contains(&status.code) => {
-                Self::Refused { code: status.code, message: status.message.clone() }
+            kube::Error::Api(status) if (400..500).contains(&status.code) => Self::Refused {
+                code: status.code,
+                message: status.message.clone(),
+            },
+            kube::Error::Api(status) => {
+                Self::Unavailable(format!("{} {}", status.code, status.message))
             }
-            kube::Error::Api(status) => Self::Unavailable(format!("{} {}", status.code, status.message)),
             other => Self::Unavailable(other.to_string()),
         }
     }
@@ -87,7 +90,11 @@ impl Workloads {
     /// Creates a client that searches rules in these namespaces, or in all if there are none. The kube client must not
     /// retry by itself.
     pub fn new(client: Client, namespaces: &[String]) -> Self {
-        Self { client, namespaces: namespaces.into(), permits: Arc::new(Semaphore::new(MAX_REQUESTS)) }
+        Self {
+            client,
+            namespaces: namespaces.into(),
+            permits: Arc::new(Semaphore::new(MAX_REQUESTS)),
+        }
     }
 
     /// Checks that the API server answers, for `/readyz`.
@@ -95,19 +102,33 @@ impl Workloads {
     /// # Errors
     /// If it refuses or does not answer in time.
     pub async fn check_ready(&self) -> Result<(), ClusterError> {
-        with_timeout(self.client.apiserver_version()).await.map(drop)
+        with_timeout(self.client.apiserver_version())
+            .await
+            .map(drop)
     }
 
     /// Waits for a permit, then for the response.
-    async fn send<T>(&self, request: impl Future<Output = kube::Result<T>>) -> Result<T, ClusterError> {
-        let _permit = self.permits.acquire().await.expect("the semaphore is never closed");
+    async fn send<T>(
+        &self,
+        request: impl Future<Output = kube::Result<T>>,
+    ) -> Result<T, ClusterError> {
+        let _permit = self
+            .permits
+            .acquire()
+            .await
+            .expect("the semaphore is never closed");
         with_timeout(request).await
     }
 }
 
-async fn with_timeout<T>(request: impl Future<Output = kube::Result<T>>) -> Result<T, ClusterError> {
+async fn with_timeout<T>(
+    request: impl Future<Output = kube::Result<T>>,
+) -> Result<T, ClusterError> {
     match tokio::time::timeout(REQUEST_TIMEOUT, request).await {
         Ok(answer) => Ok(answer?),
-        Err(_) => Err(ClusterError::Unavailable(format!("no response within {} s", REQUEST_TIMEOUT.as_secs()))),
+        Err(_) => Err(ClusterError::Unavailable(format!(
+            "no response within {} s",
+            REQUEST_TIMEOUT.as_secs()
+        ))),
     }
 }

@@ -43,21 +43,41 @@ pub async fn connect(settings: &Settings, data: &Database) -> Result<Cluster, Fa
 }
 
 async fn start_sandbox(data: &Database) -> Result<Sandbox, Failure> {
-    let options = open_sandbox_options(data.clone()).await.map_err(Failure::failed)?;
+    let options = open_sandbox_options(data.clone())
+        .await
+        .map_err(Failure::failed)?;
     // Reads all pods and other objects that must be in memory.
-    tokio::task::spawn_blocking(|| Sandbox::new(options)).await.map_err(Failure::failed)
+    tokio::task::spawn_blocking(|| Sandbox::new(options))
+        .await
+        .map_err(Failure::failed)
 }
 
-async fn connect_context(context: &str, applier: &cluster_applier::Config) -> Result<Cluster, Failure> {
-    let source = apply_engine::Source::Kubeconfig { path: None, context: Some(context.to_owned()) };
-    let connected = apply_engine::connect(&source)
-        .await
-        .map_err(|e| Failure::usage(e).hint("list your contexts with `kubectl config get-contexts`"))?;
+async fn connect_context(
+    context: &str,
+    applier: &cluster_applier::Config,
+) -> Result<Cluster, Failure> {
+    let source = apply_engine::Source::Kubeconfig {
+        path: None,
+        context: Some(context.to_owned()),
+    };
+    let connected = apply_engine::connect(&source).await.map_err(|e| {
+        Failure::usage(e).hint("list your contexts with `kubectl config get-contexts`")
+    })?;
     let permissions = permissions::read_permissions(&connected.client, &connected.namespace)
         .await
-        .map_err(|e| Failure::failed(format!("the API server {} does not answer: {e}", connected.server)))?;
+        .map_err(|e| {
+            Failure::failed(format!(
+                "the API server {} does not answer: {e}",
+                connected.server
+            ))
+        })?;
     let engine = Box::new(applier.create_engine(&connected));
-    Ok(Cluster::Real { engine, connection: Box::new(connected), context: context.to_owned(), permissions })
+    Ok(Cluster::Real {
+        engine,
+        connection: Box::new(connected),
+        context: context.to_owned(),
+        permissions,
+    })
 }
 
 impl Cluster {
@@ -65,7 +85,9 @@ impl Cluster {
     /// administrator does.
     pub fn engine(&self) -> Engine {
         match self {
-            Self::Simulated(sandbox) => Engine::new(sandbox.client(), Limits::default()).making_namespaces(),
+            Self::Simulated(sandbox) => {
+                Engine::new(sandbox.client(), Limits::default()).making_namespaces()
+            }
             Self::Real { engine, .. } => Engine::clone(engine),
         }
     }
@@ -88,16 +110,23 @@ impl Cluster {
             return Ok(TaskServers::simulated());
         }
         context.platform = Arc::new(platform);
-        cluster_applier::connect_task_servers(context, &settings.applier).await.map_err(Failure::usage)
+        cluster_applier::connect_task_servers(context, &settings.applier)
+            .await
+            .map_err(Failure::usage)
     }
 
     /// Returns the applier's settings. If the user has permissions in a single namespace, only that one is watched.
-    pub fn limit_watched_namespaces(&self, config: &cluster_applier::Config) -> cluster_applier::Config {
+    pub fn limit_watched_namespaces(
+        &self,
+        config: &cluster_applier::Config,
+    ) -> cluster_applier::Config {
         let mut config = config.clone();
         if let Self::Real { permissions, .. } = self
             && config.watch_namespaces.is_empty()
         {
-            config.watch_namespaces.extend(permissions.only_namespace.clone());
+            config
+                .watch_namespaces
+                .extend(permissions.only_namespace.clone());
         }
         config
     }
@@ -105,16 +134,32 @@ impl Cluster {
     /// Creates the autoscaler for this cluster. If the user has permissions in a single namespace, it looks for rules
     /// only there. Rules of tasks may read the RabbitMQ for tasks even if it runs on this computer, whose other
     /// addresses are forbidden to them.
-    pub fn create_autoscaler(&self, context: &CoreContext, settings: &Settings, rules: &str) -> Autoscaler {
+    pub fn create_autoscaler(
+        &self,
+        context: &CoreContext,
+        settings: &Settings,
+        rules: &str,
+    ) -> Autoscaler {
         let mut config = settings.scaling.clone();
         let task_rabbitmq = &settings.applier.task_rabbitmq_admin;
         match self {
-            Self::Simulated(sandbox) => {
-                Autoscaler::new(context, sandbox.client(), "default", &config, rules, task_rabbitmq)
-            }
-            Self::Real { connection, permissions, .. } => {
+            Self::Simulated(sandbox) => Autoscaler::new(
+                context,
+                sandbox.client(),
+                "default",
+                &config,
+                rules,
+                task_rabbitmq,
+            ),
+            Self::Real {
+                connection,
+                permissions,
+                ..
+            } => {
                 if config.scaling_namespaces.is_empty() {
-                    config.scaling_namespaces.extend(permissions.only_namespace.clone());
+                    config
+                        .scaling_namespaces
+                        .extend(permissions.only_namespace.clone());
                 }
                 let client = connection.client.clone();
                 let namespace = &connection.namespace;
@@ -125,17 +170,30 @@ impl Cluster {
 
     /// Lists the environments of the version board. If the settings name namespaces for an environment but no cluster,
     /// they are in this cluster. If the settings name neither for any environment, the first one is this cluster.
-    pub fn list_environments(&self, config: &versions::Config) -> anyhow::Result<Vec<EnvironmentPart>> {
+    pub fn list_environments(
+        &self,
+        config: &versions::Config,
+    ) -> anyhow::Result<Vec<EnvironmentPart>> {
         let (client, only) = match self {
             Self::Simulated(sandbox) => (sandbox.client(), None),
-            Self::Real { connection, permissions, .. } => {
-                (connection.client.clone(), permissions.only_namespace.as_ref())
-            }
+            Self::Real {
+                connection,
+                permissions,
+                ..
+            } => (
+                connection.client.clone(),
+                permissions.only_namespace.as_ref(),
+            ),
         };
         let mut environments = EnvironmentPart::list(config)?;
-        let is_unset = environments.iter().all(|environment| environment.cluster.is_none());
+        let is_unset = environments
+            .iter()
+            .all(|environment| environment.cluster.is_none());
         for (index, environment) in environments.iter_mut().enumerate() {
-            let is_own = matches!(environment.cluster, Some(ClusterAccess::Kubeconfig(apply_engine::Source::Infer)));
+            let is_own = matches!(
+                environment.cluster,
+                Some(ClusterAccess::Kubeconfig(apply_engine::Source::Infer))
+            );
             if is_own || (is_unset && index == 0) {
                 environment.cluster = Some(ClusterAccess::Client(client.clone()));
                 if environment.namespaces.is_empty() {
@@ -148,21 +206,35 @@ impl Cluster {
 
     /// Returns warnings about missing permissions.
     pub fn warnings(&self) -> Vec<String> {
-        let Self::Real { permissions, .. } = self else { return vec![] };
-        let only = permissions
-            .only_namespace
-            .as_ref()
-            .map(|only| format!("permissions in the namespace {only} only; tasks in other namespaces will fail"));
-        only.into_iter().chain(permissions.missing.iter().cloned()).collect()
+        let Self::Real { permissions, .. } = self else {
+            return vec![];
+        };
+        let only = permissions.only_namespace.as_ref().map(|only| {
+            format!("permissions in the namespace {only} only; tasks in other namespaces will fail")
+        });
+        only.into_iter()
+            .chain(permissions.missing.iter().cloned())
+            .collect()
     }
 }
 
 impl fmt::Display for Cluster {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::Simulated(_) => f.write_str("simulated, no container runs (use a real one: --kube-context NAME)"),
-            Self::Real { context, connection, permissions, .. } => {
-                write!(f, "{context}, {}, namespaces: {}", connection.server, permissions.namespaces)
+            Self::Simulated(_) => {
+                f.write_str("simulated, no container runs (use a real one: --kube-context NAME)")
+            }
+            Self::Real {
+                context,
+                connection,
+                permissions,
+                ..
+            } => {
+                write!(
+                    f,
+                    "{context}, {}, namespaces: {}",
+                    connection.server, permissions.namespaces
+                )
             }
         }
     }

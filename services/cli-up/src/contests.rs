@@ -39,7 +39,12 @@ impl Contests {
         let tally = TallyService::new(context, stores, &settings.tally);
         tally.add_readiness_checks();
         let ingest = Ingest::start(context, &settings.ingest).await;
-        Self { ingest, tally, counting: settings.tally.clone(), bus: context.bus.clone() }
+        Self {
+            ingest,
+            tally,
+            counting: settings.tally.clone(),
+            bus: context.bus.clone(),
+        }
     }
 
     /// Fails if every contest file has an error, because ingest would not become ready.
@@ -48,8 +53,11 @@ impl Contests {
         if problems.is_empty() {
             return Ok(());
         }
-        Err(Failure::failed(format!("no contest is valid: {}", problems.join("; ")))
-            .hint("correct the file; `{marea} contest check FILE` shows each problem in its line"))
+        Err(
+            Failure::failed(format!("no contest is valid: {}", problems.join("; "))).hint(
+                "correct the file; `{marea} contest check FILE` shows each problem in its line",
+            ),
+        )
     }
 
     /// Returns the routes of both services.
@@ -66,9 +74,15 @@ impl Contests {
     pub fn serve_public_pages(&self) -> FrontService {
         let ingest = self.ingest.clone();
         let start = get(async move |headers: HeaderMap| ingest.show_open_contests(&headers));
-        let missing = async |headers: HeaderMap| show_message(Texts::for_request(&headers), StatusCode::NOT_FOUND);
-        let pages = ingest::audience_routes(&self.ingest).merge(tally::audience_routes(&self.tally));
-        FrontService::for_public_pages(self.ingest.clone(), public_app(pages.route("/", start).fallback(missing)))
+        let missing = async |headers: HeaderMap| {
+            show_message(Texts::for_request(&headers), StatusCode::NOT_FOUND)
+        };
+        let pages =
+            ingest::audience_routes(&self.ingest).merge(tally::audience_routes(&self.tally));
+        FrontService::for_public_pages(
+            self.ingest.clone(),
+            public_app(pages.route("/", start).fallback(missing)),
+        )
     }
 
     /// Makes addresses for phones follow that of `--share`.
@@ -101,13 +115,21 @@ impl Contests {
 
     /// Counts ballots until `ballots_confirmed` is cancelled and the queues are empty.
     pub fn count_ballots(self, ballots_confirmed: CancellationToken) -> impl Future<Output = ()> {
-        let Self { tally, counting, bus, .. } = self;
+        let Self {
+            tally,
+            counting,
+            bus,
+            ..
+        } = self;
         let stop = CancellationToken::new();
         let ending = {
             let stop = stop.clone();
             async move {
                 ballots_confirmed.cancelled().await;
-                if tokio::time::timeout(COUNT_TIMEOUT, wait_until_empty(&*bus)).await.is_err() {
+                if tokio::time::timeout(COUNT_TIMEOUT, wait_until_empty(&*bus))
+                    .await
+                    .is_err()
+                {
                     tracing::warn!(target: "marea", "time limit reached; the remaining ballots will be counted after the next start");
                 }
                 stop.cancel();
@@ -124,7 +146,10 @@ async fn wait_until_empty(bus: &dyn Bus) {
     loop {
         let mut left = false;
         for group in ballot_groups() {
-            left |= !bus.queue_depth(group.name).await.is_ok_and(|depth| depth.ready + depth.unacknowledged == 0);
+            left |= !bus
+                .queue_depth(group.name)
+                .await
+                .is_ok_and(|depth| depth.ready + depth.unacknowledged == 0);
         }
         if !left {
             return;

@@ -17,7 +17,8 @@ mod tests;
 /// Marks the folder as created by `up`, and excludes it from version control.
 const MARKER_FILE: &str = ".gitignore";
 /// Content of the marker file. A file with other content belongs to the user.
-const MARKER_CONTENT: &str = "# made by marea up; all of it may be deleted while it does not run\n*\n";
+const MARKER_CONTENT: &str =
+    "# made by marea up; all of it may be deleted while it does not run\n*\n";
 /// Files of the database.
 const DATABASE_FILES: [&str; 3] = ["marea.db", "marea.db-wal", "marea.db-shm"];
 /// File that a process locks while it uses the folder.
@@ -32,14 +33,19 @@ pub fn open(options: &UpOptions, folder: &Path) -> Result<Database, Failure> {
         reset(folder)?;
     }
     if is_foreign(folder).map_err(|e| folder_failure(folder, e))? {
-        return Err(Failure::usage(format!("{} contains other files", folder.display()))
-            .hint("choose an empty or a new folder: --data DIR"));
+        return Err(
+            Failure::usage(format!("{} contains other files", folder.display()))
+                .hint("choose an empty or a new folder: --data DIR"),
+        );
     }
     let has_lost_database = !options.reset && is_marked(folder) && !has_database(folder);
     let database = Database::open(folder).map_err(database_failure)?;
     // Only a warning, because deleting the files is a way to start afresh.
     if has_lost_database {
-        report!("warning: the database in {} was deleted; starting with an empty one", folder.display());
+        report!(
+            "warning: the database in {} was deleted; starting with an empty one",
+            folder.display()
+        );
     }
     mark(folder).map_err(|e| folder_failure(folder, e))?;
     Ok(database)
@@ -47,7 +53,12 @@ pub fn open(options: &UpOptions, folder: &Path) -> Result<Database, Failure> {
 
 /// Removes deleted data from the files of the database, which must still be open.
 pub fn compact(folder: &Path) -> Result<(), Failure> {
-    let announce = |bytes: u64| report!("removing deleted data from the database, which has {} MiB", bytes >> 20);
+    let announce = |bytes: u64| {
+        report!(
+            "removing deleted data from the database, which has {} MiB",
+            bytes >> 20
+        )
+    };
     // The folder may have been deleted while the process ran.
     if !has_database(folder) {
         return Ok(());
@@ -62,11 +73,18 @@ pub fn compact(folder: &Path) -> Result<(), Failure> {
 /// Returns true if a folder has files, but no database. Files of others must not be mixed with those of `up`. A
 /// `.gitignore` alone does not count, because it keeps an empty folder under version control.
 fn is_foreign(folder: &Path) -> io::Result<bool> {
-    if is_marked(folder) || DATABASE_FILES.iter().chain([&LOCK_FILE]).any(|name| folder.join(name).exists()) {
+    if is_marked(folder)
+        || DATABASE_FILES
+            .iter()
+            .chain([&LOCK_FILE])
+            .any(|name| folder.join(name).exists())
+    {
         return Ok(false);
     }
     match fs::read_dir(folder) {
-        Ok(mut entries) => Ok(entries.any(|entry| entry.is_ok_and(|entry| entry.file_name() != MARKER_FILE))),
+        Ok(mut entries) => {
+            Ok(entries.any(|entry| entry.is_ok_and(|entry| entry.file_name() != MARKER_FILE)))
+        }
         Err(error) if error.kind() == ErrorKind::NotFound => Ok(false),
         Err(error) => Err(error),
     }
@@ -98,11 +116,17 @@ fn reset(folder: &Path) -> Result<(), Failure> {
     }
     let failed = |error: io::Error| folder_failure(folder, error);
     if is_foreign(folder).map_err(failed)? {
-        return Err(Failure::usage(format!("{} was not created by `marea up`; nothing was deleted", folder.display()))
-            .hint("choose another folder: --data DIR"));
+        return Err(Failure::usage(format!(
+            "{} was not created by `marea up`; nothing was deleted",
+            folder.display()
+        ))
+        .hint("choose another folder: --data DIR"));
     }
     let _lock = FolderLock::acquire(folder).map_err(database_failure)?;
-    DATABASE_FILES.iter().try_for_each(|name| remove(&folder.join(name))).map_err(failed)
+    DATABASE_FILES
+        .iter()
+        .try_for_each(|name| remove(&folder.join(name)))
+        .map_err(failed)
 }
 
 fn remove(file: &Path) -> io::Result<()> {

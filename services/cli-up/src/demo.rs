@@ -24,15 +24,24 @@ pub struct DemoState(Option<TempDir>);
 
 impl DemoState {
     pub fn choose(options: &UpOptions) -> Result<Self, Failure> {
-        let is_temporary =
-            options.demo && (options.ephemeral || open_local_runs().and_then(|runs| Ok(runs.create()?)).is_err());
+        let is_temporary = options.demo
+            && (options.ephemeral
+                || open_local_runs()
+                    .and_then(|runs| Ok(runs.create()?))
+                    .is_err());
         let folder = is_temporary.then(tempfile::tempdir).transpose();
-        Ok(Self(folder.map_err(|error| Failure::failed(format!("cannot create a temporary folder: {error}")))?))
+        Ok(Self(folder.map_err(|error| {
+            Failure::failed(format!("cannot create a temporary folder: {error}"))
+        })?))
     }
 
     /// Returns the state folders whose runs the page shows.
     pub fn list_folders(&self) -> Vec<LocalRuns> {
-        self.0.iter().map(|folder| LocalRuns::new(folder.path().join("marea"))).chain(open_local_runs()).collect()
+        self.0
+            .iter()
+            .map(|folder| LocalRuns::new(folder.path().join("marea")))
+            .chain(open_local_runs())
+            .collect()
     }
 }
 
@@ -45,15 +54,21 @@ pub async fn run(
     state: &DemoState,
     ui: &mut Ui,
 ) -> CommandResult {
-    let client = Client::new(&format!("http://{}", own_address(address)), std::env::var("MAREA_TOKEN").ok())?;
+    let client = Client::new(
+        &format!("http://{}", own_address(address)),
+        std::env::var("MAREA_TOKEN").ok(),
+    )?;
     // In a real cluster, the repeated deployments would use resources of others.
     let rollouts = async {
         if settings.own.kube_context.is_empty() {
             Box::pin(rollouts::run(&client, &settings.versions)).await;
         }
     };
-    let (_, (), shown) =
-        tokio::join!(casting::run(&client), rollouts, show_progress(settings, &client, address, is_shared, state, ui));
+    let (_, (), shown) = tokio::join!(
+        casting::run(&client),
+        rollouts,
+        show_progress(settings, &client, address, is_shared, state, ui)
+    );
     shown
 }
 
@@ -75,22 +90,39 @@ async fn show_progress(
         failure.report(&ui.program);
     }
     let program = ui.program.clone();
-    let load_hint = if banner::is_checkout() { ": make load" } else { "." };
+    let load_hint = if banner::is_checkout() {
+        ": make load"
+    } else {
+        "."
+    };
     let invitation = audience::create_contest(client, address, is_shared).await;
     let below = [
-        format!("The demo casts these made-up ballots itself. More of them add replicas{load_hint}"),
+        format!(
+            "The demo casts these made-up ballots itself. More of them add replicas{load_hint}"
+        ),
         banner::vote_hint(address),
-        format!("Next: {program} status {}   {program} scaling explain worker", task::NAME),
+        format!(
+            "Next: {program} status {}   {program} scaling explain worker",
+            task::NAME
+        ),
         format!("      {program} versions   {program} contest standings bands --watch"),
         format!("      {}   Ctrl-C stops", banner::manual_hint(&program)),
     ];
-    live::show(client, &invitation.into_iter().chain(below).collect::<Vec<_>>(), ui).await
+    live::show(
+        client,
+        &invitation.into_iter().chain(below).collect::<Vec<_>>(),
+        ui,
+    )
+    .await
 }
 
 async fn show_fractal(address: SocketAddr, state: &DemoState, ui: &mut Ui) -> CommandResult {
     let here = std::env::current_dir()?;
     let folders = state.list_folders();
-    let key = folders.first().map(|runs| runs.locate(&here, fractal::NAME).key()).unwrap_or_default();
+    let key = folders
+        .first()
+        .map(|runs| runs.locate(&here, fractal::NAME).key())
+        .unwrap_or_default();
     ui.print_line(format_args!(
         "Rendering a fractal in pieces on this computer: http://{}/runs/{key}",
         own_address(address)
@@ -108,5 +140,7 @@ fn explain_tasks(ui: &mut Ui) -> CommandResult {
         "The demo has two tasks. {sample} has the manifests of a computation. {service} gets a new"
     ))?;
     let advice = format!("To stop it earlier: {program} delete {service}");
-    Ok(ui.print_line(format_args!("version every half minute for 30 minutes. {advice}"))?)
+    Ok(ui.print_line(format_args!(
+        "version every half minute for 30 minutes. {advice}"
+    ))?)
 }

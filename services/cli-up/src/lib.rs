@@ -54,7 +54,9 @@ pub fn run(options: UpOptions, ui: &mut Ui) -> CommandResult {
         return Ok(ui.print_text(&settings.to_yaml())?);
     }
     refuse_open_access(&options, &settings)?;
-    let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build()?;
+    let runtime = tokio::runtime::Builder::new_multi_thread()
+        .enable_all()
+        .build()?;
     let is_new_database = options.reset || !data::has_database(&settings.own.data);
     let data = data::open(&options, &settings.own.data)?;
     secrets_key::set_default(&options, &mut settings, is_new_database)?;
@@ -64,7 +66,11 @@ pub fn run(options: UpOptions, ui: &mut Ui) -> CommandResult {
     runtime.shutdown_background();
     data.remove_temporary_folder();
     done?;
-    if options.ephemeral { Ok(()) } else { data::compact(&folder) }
+    if options.ephemeral {
+        Ok(())
+    } else {
+        data::compact(&folder)
+    }
 }
 
 /// Refuses to listen for other computers without tokens, unless the user allows it.
@@ -72,7 +78,9 @@ fn refuse_open_access(options: &UpOptions, settings: &Settings) -> CommandResult
     let listen = settings.own.listen;
     let token = &settings.platform.admin_token;
     if !token.is_empty() && !bootstrap::is_token(token) {
-        return Err(Failure::usage("--admin-token has the wrong format").hint(bootstrap::TOKEN_HINT));
+        return Err(
+            Failure::usage("--admin-token has the wrong format").hint(bootstrap::TOKEN_HINT)
+        );
     }
     if listen.ip().is_loopback() || options.insecure || !token.is_empty() {
         return Ok(());
@@ -89,23 +97,44 @@ async fn run_services(
     began: Instant,
     ui: &mut Ui,
 ) -> CommandResult {
-    telemetry::install("marea", env!("CARGO_PKG_VERSION"), &settings.platform).map_err(Failure::usage)?;
+    telemetry::install("marea", env!("CARGO_PKG_VERSION"), &settings.platform)
+        .map_err(Failure::usage)?;
     bootstrap::raise_open_files_limit();
     let signals = Signals::listen()?;
     let listener = listen(settings.own.listen)?;
     let address = listener.local_addr()?;
     let shared = options.share.map(share::listen).transpose()?;
-    let keeper = match shared.as_ref().filter(|_| settings.platform.public_url.is_empty()) {
+    let keeper = match shared
+        .as_ref()
+        .filter(|_| settings.platform.public_url.is_empty())
+    {
         Some(shared) => Some(AddressKeeper::start(shared.local_addr()?, data).await?),
         None => None,
     };
-    let listeners = Listeners { own: listener, shared, shared_address: keeper.as_ref().map(AddressKeeper::subscribe) };
+    let listeners = Listeners {
+        own: listener,
+        shared,
+        shared_address: keeper.as_ref().map(AddressKeeper::subscribe),
+    };
     let demo_state = DemoState::choose(options)?;
-    let starting = Box::pin(start(options, &mut settings, data, listeners, &signals, demo_state.list_folders()));
+    let starting = Box::pin(start(
+        options,
+        &mut settings,
+        data,
+        listeners,
+        &signals,
+        demo_state.list_folders(),
+    ));
     // The start may wait for servers for any length of time.
-    let Some(started) = signals.drain.run_until_cancelled(starting).await else { return stop::give_up_start() };
+    let Some(started) = signals.drain.run_until_cancelled(starting).await else {
+        return stop::give_up_start();
+    };
     let (running, cluster, public_contests) = started?;
-    match signals.drain.run_until_cancelled(running.wait_until_ready(settings.uses_servers())).await {
+    match signals
+        .drain
+        .run_until_cancelled(running.wait_until_ready(settings.uses_servers()))
+        .await
+    {
         Some(ready) => ready?,
         None if running.has_accepted_nothing().await => return stop::give_up_start(),
         None => return stop::drain(running, &signals, settings.platform.drain_seconds).await,
@@ -115,19 +144,39 @@ async fn run_services(
     let unused = unused_data::find_unused_data(&settings, data).await?;
     ui.program = program_with_server(&ui.program, address);
     banner::print_start(
-        &banner::StartFacts { options, settings: &settings, address, cluster: &cluster, broken, unused, took },
+        &banner::StartFacts {
+            options,
+            settings: &settings,
+            address,
+            cluster: &cluster,
+            broken,
+            unused,
+            took,
+        },
         ui,
     )?;
     if options.share.is_some() {
-        let url = keeper.as_ref().map(|keeper| keeper.subscribe().borrow().url.clone());
-        share::print_address(&public_contests, url.as_ref().unwrap_or(&settings.platform.public_url), ui)?;
+        let url = keeper
+            .as_ref()
+            .map(|keeper| keeper.subscribe().borrow().url.clone());
+        share::print_address(
+            &public_contests,
+            url.as_ref().unwrap_or(&settings.platform.public_url),
+            ui,
+        )?;
         keeper.iter().for_each(AddressKeeper::warn_about_move);
     }
     if let Some(file) = &options.ready_file {
         write_ready_file(file, address)?;
     }
     let following = keeper.map(|keeper| tokio::spawn(async move { keeper.follow_network().await }));
-    let next_steps = Box::pin(show_next_steps(options, &settings, address, &demo_state, ui));
+    let next_steps = Box::pin(show_next_steps(
+        options,
+        &settings,
+        address,
+        &demo_state,
+        ui,
+    ));
     if let Some(shown) = signals.drain.run_until_cancelled(next_steps).await {
         shown?;
         signals.drain.cancelled().await;
@@ -152,7 +201,11 @@ async fn start(
     options: &UpOptions,
     settings: &mut Settings,
     data: &Database,
-    Listeners { own: listener, shared, shared_address }: Listeners,
+    Listeners {
+        own: listener,
+        shared,
+        shared_address,
+    }: Listeners,
     signals: &Signals,
     local_runs: Vec<LocalRuns>,
 ) -> Result<(RunningServices, Cluster, Vec<String>), Failure> {
@@ -161,18 +214,38 @@ async fn start(
     parts::set_draw_key(settings, data).await?;
     let cluster = cluster::connect(settings, &settings.select_handler_database(data)).await?;
     let task_servers = cluster.connect_task_servers(&mut context, settings).await?;
-    Arc::make_mut(&mut context.platform).public_url.clone_from(&settings.platform.public_url);
+    Arc::make_mut(&mut context.platform)
+        .public_url
+        .clone_from(&settings.platform.public_url);
     let contests = Contests::start(&context, settings, stores).await;
     // With servers, the start waits for every part, and so also for a corrected file.
     if !settings.uses_servers() {
         contests.check_files()?;
     }
-    shared_address.into_iter().for_each(|address| contests.share_at(address));
+    shared_address
+        .into_iter()
+        .for_each(|address| contests.share_at(address));
     let public_contests = contests.list_public_names();
-    let environments = cluster.list_environments(&settings.versions).map_err(|e| Failure::usage(format!("{e:#}")))?;
+    let environments = cluster
+        .list_environments(&settings.versions)
+        .map_err(|e| Failure::usage(format!("{e:#}")))?;
     let versions = Versions::new(&context, environments, &settings.versions);
-    let prepared = PreparedServices { contests, versions, task_servers, local_runs, shared, data: data.clone() };
-    let running = services::start(context, settings, &cluster, prepared, listener, signals.drain.clone())?;
+    let prepared = PreparedServices {
+        contests,
+        versions,
+        task_servers,
+        local_runs,
+        shared,
+        data: data.clone(),
+    };
+    let running = services::start(
+        context,
+        settings,
+        &cluster,
+        prepared,
+        listener,
+        signals.drain.clone(),
+    )?;
     Ok((running, cluster, public_contests))
 }
 
@@ -182,7 +255,11 @@ async fn start(
 fn program_with_server(program: &str, address: SocketAddr) -> String {
     let url = format!("http://{}", services::own_address(address));
     let is_default = url == DEFAULT_SERVER && is_default_server(&url);
-    if is_default { program.to_owned() } else { add_server(program, &url) }
+    if is_default {
+        program.to_owned()
+    } else {
+        add_server(program, &url)
+    }
 }
 
 /// Runs the demo, or prints what to do next. Failed requests of the demo are reported, and the services continue. A
@@ -210,7 +287,9 @@ fn listen(address: SocketAddr) -> Result<TcpListener, Failure> {
 
 /// Writes the server's URL to a file. The file appears complete, because others may read it at once.
 fn write_ready_file(file: &Path, address: SocketAddr) -> Result<(), Failure> {
-    let failed = |error: std::io::Error| Failure::failed(format!("cannot write {}: {error}", file.display()));
+    let failed = |error: std::io::Error| {
+        Failure::failed(format!("cannot write {}: {error}", file.display()))
+    };
     let part = file.with_extension("part");
     let mut opened = fs::File::create(&part).map_err(failed)?;
     writeln!(opened, "http://{address}").map_err(failed)?;

@@ -16,7 +16,12 @@ pub struct UpOptions {
     #[arg(long)]
     pub print_config: bool,
     /// Folder that keeps all data [default: .marea].
-    #[arg(long, value_name = "DIR", env = "MAREA_DATA", conflicts_with = "ephemeral")]
+    #[arg(
+        long,
+        value_name = "DIR",
+        env = "MAREA_DATA",
+        conflicts_with = "ephemeral"
+    )]
     pub data: Option<PathBuf>,
     /// Delete the data of earlier runs first.
     #[arg(long, conflicts_with = "ephemeral")]
@@ -62,16 +67,32 @@ pub struct UpOptions {
     #[arg(long, value_name = "URL", env = "MAREA_MONGO", hide_env_values = true)]
     pub mongo: Option<String>,
     /// Option of the blob storage; may be repeated.
-    #[arg(long, value_name = "KEY=VALUE", env = "MAREA_BLOBS_OPTIONS", hide_env_values = true, value_delimiter = ',')]
+    #[arg(
+        long,
+        value_name = "KEY=VALUE",
+        env = "MAREA_BLOBS_OPTIONS",
+        hide_env_values = true,
+        value_delimiter = ','
+    )]
     pub blobs_option: Vec<String>,
     /// Require tokens; this one is the administrator's.
-    #[arg(long, value_name = "TOKEN", env = "MAREA_ADMIN_TOKEN", hide_env_values = true)]
+    #[arg(
+        long,
+        value_name = "TOKEN",
+        env = "MAREA_ADMIN_TOKEN",
+        hide_env_values = true
+    )]
     pub admin_token: Option<String>,
     /// Allow other computers to connect without a token: anybody who reaches the port can do everything.
     #[arg(long)]
     pub insecure: bool,
     /// Allow web pages of this origin to read contests and to cast ballots; may be repeated.
-    #[arg(long, value_name = "ORIGIN", env = "MAREA_CORS_ORIGIN", value_delimiter = ',')]
+    #[arg(
+        long,
+        value_name = "ORIGIN",
+        env = "MAREA_CORS_ORIGIN",
+        value_delimiter = ','
+    )]
     pub cors_origin: Vec<String>,
     /// Log filter for stderr, for example info or warn,cluster_applier=debug [default: warn].
     #[arg(long, value_name = "FILTER", env = "MAREA_LOG")]
@@ -86,14 +107,18 @@ pub struct UpOptions {
 }
 
 fn parse_shared_address(text: &str) -> Result<SocketAddr, String> {
-    text.parse::<u16>().map(|port| SocketAddr::from(([0, 0, 0, 0], port))).or_else(|_| parse_address(text))
+    text.parse::<u16>()
+        .map(|port| SocketAddr::from(([0, 0, 0, 0], port)))
+        .or_else(|_| parse_address(text))
 }
 
 fn parse_address(text: &str) -> Result<SocketAddr, String> {
     if let Ok(port) = text.parse::<u16>() {
         return Ok(SocketAddr::from(([127, 0, 0, 1], port)));
     }
-    text.parse().map_err(|_| "expected a port, or an IP address and a port, such as 127.0.0.1:8099".to_owned())
+    text.parse().map_err(|_| {
+        "expected a port, or an IP address and a port, such as 127.0.0.1:8099".to_owned()
+    })
 }
 
 /// Options of the command that the demo runs for each piece.
@@ -111,8 +136,14 @@ mod tests {
 
     #[test]
     fn a_port_alone_is_one_of_this_computer() {
-        assert_eq!(parse_address("8091"), Ok(SocketAddr::from(([127, 0, 0, 1], 8091))));
-        assert_eq!(parse_address("[::1]:8091").map(|address| address.port()), Ok(8091));
+        assert_eq!(
+            parse_address("8091"),
+            Ok(SocketAddr::from(([127, 0, 0, 1], 8091)))
+        );
+        assert_eq!(
+            parse_address("[::1]:8091").map(|address| address.port()),
+            Ok(8091)
+        );
         assert!(parse_address("80910").is_err() && parse_address("localhost").is_err());
     }
 }

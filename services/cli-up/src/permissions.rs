@@ -42,23 +42,46 @@ enum PermissionScope {
 }
 
 /// Reads the namespaces and the user's permissions, first for the whole cluster and then for the context's namespace.
-pub async fn read_permissions(client: &Client, namespace: &str) -> Result<UserPermissions, kube::Error> {
+pub async fn read_permissions(
+    client: &Client,
+    namespace: &str,
+) -> Result<UserPermissions, kube::Error> {
     let asked = stream::iter(needed_permissions()).map(|permission| async move {
         Ok::<_, kube::Error>((permission, find_scope(client, permission, namespace).await?))
     });
     let answers: Vec<_> = asked.buffered(CONCURRENT_REQUESTS).try_collect().await?;
-    let only_namespace =
-        answers.iter().any(|(_, scope)| *scope == PermissionScope::Inside).then(|| namespace.to_owned());
+    let only_namespace = answers
+        .iter()
+        .any(|(_, scope)| *scope == PermissionScope::Inside)
+        .then(|| namespace.to_owned());
     let missing = describe_missing(&answers, only_namespace.is_some());
-    Ok(UserPermissions { namespaces: list_namespaces(client).await, only_namespace, missing })
+    Ok(UserPermissions {
+        namespaces: list_namespaces(client).await,
+        only_namespace,
+        missing,
+    })
 }
 
 /// Returns the permissions that applying tasks, reading logs and explaining failures need.
 fn needed_permissions() -> impl Iterator<Item = Permission> {
-    let core = |resource, subresource, verb| Permission { group: "", resource, subresource, verb };
-    let more = [core("pods", "log", "get"), core("events", "", "list"), core("namespaces", "", "create")];
+    let core = |resource, subresource, verb| Permission {
+        group: "",
+        resource,
+        subresource,
+        verb,
+    };
+    let more = [
+        core("pods", "log", "get"),
+        core("events", "", "list"),
+        core("namespaces", "", "create"),
+    ];
     let kinds = ALLOWED_KINDS.iter().flat_map(|kind| {
-        VERBS.map(|verb| Permission { group: kind.group, resource: kind.plural, subresource: "", verb })
+        VERBS.map(|verb| Permission {
+            group: kind.group,
+            resource: kind.plural,
+            subresource: "",
+            verb,
+        })
     });
     kinds.chain(more)
 }
@@ -67,22 +90,37 @@ fn needed_permissions() -> impl Iterator<Item = Permission> {
 /// user with permissions `inside` a single one.
 fn describe_missing(answers: &[(Permission, PermissionScope)], inside: bool) -> Vec<String> {
     let mut verbs = BTreeMap::<String, Vec<&str>>::new();
-    for (permission, _) in answers.iter().filter(|(_, scope)| *scope == PermissionScope::Nowhere) {
+    for (permission, _) in answers
+        .iter()
+        .filter(|(_, scope)| *scope == PermissionScope::Nowhere)
+    {
         if !(inside && permission.resource == "namespaces") {
-            verbs.entry(permission.resource_name()).or_default().push(permission.verb);
+            verbs
+                .entry(permission.resource_name())
+                .or_default()
+                .push(permission.verb);
         }
     }
-    verbs.into_iter().map(|(resource, verbs)| format!("may not {} {resource}", verbs.join(", "))).collect()
+    verbs
+        .into_iter()
+        .map(|(resource, verbs)| format!("may not {} {resource}", verbs.join(", ")))
+        .collect()
 }
 
 impl Permission {
     fn resource_name(&self) -> String {
-        let parts = [self.resource, self.subresource].into_iter().filter(|part| !part.is_empty());
+        let parts = [self.resource, self.subresource]
+            .into_iter()
+            .filter(|part| !part.is_empty());
         parts.collect::<Vec<_>>().join("/")
     }
 }
 
-async fn find_scope(client: &Client, permission: Permission, namespace: &str) -> Result<PermissionScope, kube::Error> {
+async fn find_scope(
+    client: &Client,
+    permission: Permission,
+    namespace: &str,
+) -> Result<PermissionScope, kube::Error> {
     if is_allowed(client, permission, "").await? {
         return Ok(PermissionScope::Everywhere);
     }
@@ -94,8 +132,17 @@ async fn find_scope(client: &Client, permission: Permission, namespace: &str) ->
 }
 
 /// Returns true if the user has a permission in a namespace, or in all of them for `""`.
-async fn is_allowed(client: &Client, permission: Permission, namespace: &str) -> Result<bool, kube::Error> {
-    let Permission { group, resource, subresource, verb } = permission;
+async fn is_allowed(
+    client: &Client,
+    permission: Permission,
+    namespace: &str,
+) -> Result<bool, kube::Error> {
+    let Permission {
+        group,
+        resource,
+        subresource,
+        verb,
+    } = permission;
     let attributes = json!({
         "group": group, "resource": resource, "subresource": subresource, "verb": verb, "namespace": namespace,
     });
@@ -109,13 +156,29 @@ async fn is_allowed(client: &Client, permission: Permission, namespace: &str) ->
         .body(review.to_string().into_bytes())
         .expect("a constant path and header");
     let answer: Value = client.request(request).await?;
-    Ok(answer.pointer("/status/allowed").and_then(Value::as_bool).unwrap_or(false))
+    Ok(answer
+        .pointer("/status/allowed")
+        .and_then(Value::as_bool)
+        .unwrap_or(false))
 }
 
 async fn list_namespaces(client: &Client) -> String {
-    let request = http::Request::get("/api/v1/namespaces").body(Vec::new()).expect("a constant path");
-    let Ok(list) = client.request::<Value>(request).await else { return "may not be listed".to_owned() };
-    let items = list.get("items").and_then(Value::as_array).map(Vec::as_slice).unwrap_or_default();
-    let names = items.iter().filter_map(|item| item.pointer("/metadata/name")?.as_str());
-    names.filter(|name| !name.starts_with("kube-")).collect::<Vec<_>>().join(", ")
+    let request = http::Request::get("/api/v1/namespaces")
+        .body(Vec::new())
+        .expect("a constant path");
+    let Ok(list) = client.request::<Value>(request).await else {
+        return "may not be listed".to_owned();
+    };
+    let items = list
+        .get("items")
+        .and_then(Value::as_array)
+        .map(Vec::as_slice)
+        .unwrap_or_default();
+    let names = items
+        .iter()
+        .filter_map(|item| item.pointer("/metadata/name")?.as_str());
+    names
+        .filter(|name| !name.starts_with("kube-"))
+        .collect::<Vec<_>>()
+        .join(", ")
 }

@@ -21,7 +21,9 @@ use axum::{
     http::request::Parts,
     routing::get,
 };
-use bootstrap::{Caller, Context, HttpError, ReadinessReport, http::is_from_this_computer, telemetry};
+use bootstrap::{
+    Caller, Context, HttpError, ReadinessReport, http::is_from_this_computer, telemetry,
+};
 use cli_platform::local_sources::BALLOTS_PATH;
 use futures::{
     FutureExt as _,
@@ -114,7 +116,9 @@ impl ProcessFlow {
     pub fn new(context: &Context, settings: &Settings, autoscaler: Autoscaler) -> Arc<Self> {
         let bus = context.bus.clone();
         let is_embedded = settings.platform.amqp.is_empty();
-        let depths = Probe::new(MAX_DEPTH_AGE, DEPTH_TIMEOUT, move || read_depths(bus.clone(), is_embedded).boxed());
+        let depths = Probe::new(MAX_DEPTH_AGE, DEPTH_TIMEOUT, move || {
+            read_depths(bus.clone(), is_embedded).boxed()
+        });
         let readiness = context.readiness.clone();
         let outages = Probe::new(MAX_CHECK_AGE, CHECK_TIMEOUT, move || {
             let readiness = readiness.clone();
@@ -131,7 +135,10 @@ impl ProcessFlow {
             autoscaler,
             replaced_stores: list_replaced_stores(settings),
             recording: Mutex::new(recording),
-            report: Mutex::new(ReportCache { outages, last: None }),
+            report: Mutex::new(ReportCache {
+                outages,
+                last: None,
+            }),
         })
     }
 
@@ -150,16 +157,24 @@ impl ProcessFlow {
     pub fn route_source(self: &Arc<Self>) -> Router {
         let read_ballots = async |State(flow): State<Arc<Self>>, mut head: Parts| {
             if !is_from_this_computer(&head) {
-                Caller::from_request_parts(&mut head, &()).await?.require_contest_reader()?;
+                Caller::from_request_parts(&mut head, &())
+                    .await?
+                    .require_contest_reader()?;
             }
             Ok::<_, HttpError>(Json(flow.read_ballots().await))
         };
-        Router::new().route(BALLOTS_PATH, get(read_ballots)).with_state(self.clone())
+        Router::new()
+            .route(BALLOTS_PATH, get(read_ballots))
+            .with_state(self.clone())
     }
 
     async fn share_measurement(&self) -> Arc<Measurement> {
         let mut recording = self.recording.lock().await;
-        match recording.latest.clone().filter(|latest| latest.sample.at.elapsed() < MAX_AGE) {
+        match recording
+            .latest
+            .clone()
+            .filter(|latest| latest.sample.at.elapsed() < MAX_AGE)
+        {
             Some(latest) => latest,
             None => self.measure(&mut recording).await,
         }
@@ -167,18 +182,41 @@ impl ProcessFlow {
 
     async fn measure(&self, recording: &mut Recording) -> Arc<Measurement> {
         let depths = recording.depths.read().await.unwrap_or_default();
-        let sample = Sample { at: Instant::now(), totals: Totals::parse(&telemetry::render_metrics()), depths };
+        let sample = Sample {
+            at: Instant::now(),
+            totals: Totals::parse(&telemetry::render_metrics()),
+            depths,
+        };
         recording.note_rest(&sample);
         let mut reading = recording.compare(&sample);
-        let rules = self.autoscaler.list_rule_figures(MAX_RULES, self.replaced_stores.contains(&parts::KUBERNETES));
+        let rules = self
+            .autoscaler
+            .list_rule_figures(MAX_RULES, self.replaced_stores.contains(&parts::KUBERNETES));
         for rule in &rules {
-            reading.set(Measure::RuleMetric, &rule.name, rule.value.unwrap_or(f64::NAN));
-            reading.set(Measure::RuleReplicas, &rule.name, rule.replicas.map_or(f64::NAN, |replicas| replicas as f64));
+            reading.set(
+                Measure::RuleMetric,
+                &rule.name,
+                rule.value.unwrap_or(f64::NAN),
+            );
+            reading.set(
+                Measure::RuleReplicas,
+                &rule.name,
+                rule.replicas.map_or(f64::NAN, |replicas| replicas as f64),
+            );
         }
         // The clock may have jumped, for example while the computer slept.
-        recording.history.retain(|old| reading.at - HISTORY_LENGTH <= old.at && old.at < reading.at);
+        recording
+            .history
+            .retain(|old| reading.at - HISTORY_LENGTH <= old.at && old.at < reading.at);
         let readings = recording.history.iter().cloned().chain([reading]).collect();
-        recording.latest.insert(Arc::new(Measurement { sample, readings, rules })).clone()
+        recording
+            .latest
+            .insert(Arc::new(Measurement {
+                sample,
+                readings,
+                rules,
+            }))
+            .clone()
     }
 }
 
@@ -194,8 +232,13 @@ impl FlowSource for ProcessFlow {
         let mut readings = measurement.readings.clone();
         if let Some((now, outages)) = readings.last_mut().zip(outages) {
             for store in &STORES {
-                let answers = !outages.list_silent_parts().any(|part| store.checks.contains(&part));
-                let refuses = outages.refusing.keys().any(|part| store.checks.contains(part));
+                let answers = !outages
+                    .list_silent_parts()
+                    .any(|part| store.checks.contains(&part));
+                let refuses = outages
+                    .refusing
+                    .keys()
+                    .any(|part| store.checks.contains(part));
                 now.set(Measure::Refusing, store.name, u8::from(refuses).into());
                 now.set(Measure::Reachable, store.name, u8::from(answers).into());
             }
@@ -203,7 +246,9 @@ impl FlowSource for ProcessFlow {
         let installation = Installation {
             source: FlowOrigin::Process,
             problem: None,
-            scaling: list_services().map(|service| (service, ServiceScaling::Nothing)).collect(),
+            scaling: list_services()
+                .map(|service| (service, ServiceScaling::Nothing))
+                .collect(),
             replaced_stores: self.replaced_stores.clone(),
             rules: measurement.rules.clone(),
         };
@@ -220,8 +265,12 @@ impl FlowSource for ProcessFlow {
 impl Recording {
     /// Notes the difference of the totals if no ballot waits, and none has come or gone since the previous sample.
     fn note_rest(&mut self, now: &Sample) {
-        let read_totals = |sample: &Sample| (sample.totals.queued_ballots, sample.totals.finished_ballots);
-        let is_unchanged = self.latest.as_ref().is_none_or(|latest| read_totals(&latest.sample) == read_totals(now));
+        let read_totals =
+            |sample: &Sample| (sample.totals.queued_ballots, sample.totals.finished_ballots);
+        let is_unchanged = self
+            .latest
+            .as_ref()
+            .is_none_or(|latest| read_totals(&latest.sample) == read_totals(now));
         if is_unchanged && now.depths.get(BALLOTS) == Some(&0.0) {
             self.difference_at_rest = Some(now.totals.queued_ballots - now.totals.finished_ballots);
         }
@@ -231,7 +280,11 @@ impl Recording {
     fn compare(&self, now: &Sample) -> Reading {
         // The first sample has no period, so its rates are unknown.
         let oldest = self.earlier.front().unwrap_or(now);
-        let before = self.earlier.iter().rfind(|sample| now.at - sample.at >= MIN_RATE_WINDOW).unwrap_or(oldest);
+        let before = self
+            .earlier
+            .iter()
+            .rfind(|sample| now.at - sample.at >= MIN_RATE_WINDOW)
+            .unwrap_or(oldest);
         let mut reading = Reading::new(Timestamp::now(), now.at - before.at);
         now.totals.add_rates(&before.totals, &mut reading);
         now.totals.add_percentiles(&oldest.totals, &mut reading);
@@ -239,20 +292,30 @@ impl Recording {
         if let Some(at_rest) = self.difference_at_rest {
             let waiting = now.totals.queued_ballots - now.totals.finished_ballots - at_rest;
             let is_empty = now.depths.get(BALLOTS) == Some(&0.0);
-            reading.set(Measure::Waiting, BALLOTS, if is_empty { 0.0 } else { waiting.max(0.0) });
+            reading.set(
+                Measure::Waiting,
+                BALLOTS,
+                if is_empty { 0.0 } else { waiting.max(0.0) },
+            );
         }
         for (part, depth) in &now.depths {
             reading.set(Measure::Depth, part, *depth);
             if let Some(earlier) = before.depths.get(part) {
-                reading.set(Measure::Growth, part, (depth - earlier) / reading.window.as_secs_f64());
+                reading.set(
+                    Measure::Growth,
+                    part,
+                    (depth - earlier) / reading.window.as_secs_f64(),
+                );
             }
         }
         reading
     }
 
     fn keep(&mut self, measurement: &Measurement) {
-        self.history.extend(measurement.readings.last().map(Reading::to_history));
-        self.earlier.retain(|old| measurement.sample.at - old.at < PERCENTILE_WINDOW);
+        self.history
+            .extend(measurement.readings.last().map(Reading::to_history));
+        self.earlier
+            .retain(|old| measurement.sample.at - old.at < PERCENTILE_WINDOW);
         self.earlier.push_back(measurement.sample.clone());
     }
 }
@@ -260,22 +323,40 @@ impl Recording {
 async fn read_depths(bus: Arc<dyn Bus>, is_embedded: bool) -> Depths {
     let read = async |queue: &'static str| {
         let depth = bus.queue_depth(queue).await.ok();
-        (queue, depth.map(|depth| (depth.ready + depth.unacknowledged) as f64))
+        (
+            queue,
+            depth.map(|depth| (depth.ready + depth.unacknowledged) as f64),
+        )
     };
     let names: Vec<_> = pipeline_queues().map(|queue| queue.name).collect();
-    let (queues, (_, dead_letters)) = tokio::join!(join_all(names.into_iter().map(read)), read(DEAD_LETTER_QUEUE));
+    let (queues, (_, dead_letters)) = tokio::join!(
+        join_all(names.into_iter().map(read)),
+        read(DEAD_LETTER_QUEUE)
+    );
     let sums = CONSUMERS.map(|consumer| {
-        let own = queues.iter().filter(|(queue, _)| find_consumer(queue) == Some(consumer));
+        let own = queues
+            .iter()
+            .filter(|(queue, _)| find_consumer(queue) == Some(consumer));
         (consumer, own.map(|(_, depth)| *depth).sum())
     });
-    let batches = if is_embedded { count_batches(&*bus).await } else { None };
-    let all = queues.into_iter().chain(sums).chain([(DEAD_LETTERS, dead_letters), (BALLOTS, batches)]);
-    all.filter_map(|(part, depth)| Some((part, depth?))).collect()
+    let batches = if is_embedded {
+        count_batches(&*bus).await
+    } else {
+        None
+    };
+    let all = queues
+        .into_iter()
+        .chain(sums)
+        .chain([(DEAD_LETTERS, dead_letters), (BALLOTS, batches)]);
+    all.filter_map(|(part, depth)| Some((part, depth?)))
+        .collect()
 }
 
 /// Counts the batches of ballots in all queues, including the delayed ones.
 async fn count_batches(bus: &dyn Bus) -> Option<f64> {
-    let groups = try_join_all(ballot_groups().map(|group| bus.count_waiting(group))).await.ok()?;
+    let groups = try_join_all(ballot_groups().map(|group| bus.count_waiting(group)))
+        .await
+        .ok()?;
     Some(groups.iter().sum::<u64>() as f64)
 }
 
@@ -287,5 +368,9 @@ fn list_replaced_stores(settings: &Settings) -> Vec<&'static str> {
         (parts::MONGODB, settings.tally.mongo.is_empty()),
         (parts::KUBERNETES, settings.own.kube_context.is_empty()),
     ];
-    stores.into_iter().filter(|(_, is_replaced)| *is_replaced).map(|(name, _)| name).collect()
+    stores
+        .into_iter()
+        .filter(|(_, is_replaced)| *is_replaced)
+        .map(|(name, _)| name)
+        .collect()
 }

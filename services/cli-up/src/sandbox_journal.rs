@@ -5,7 +5,9 @@ use std::{ops::RangeInclusive, sync::Arc};
 use async_trait::async_trait;
 use embedded::{Database, rusqlite};
 use rusqlite::{Connection, OptionalExtension as _, Transaction};
-use sandbox::{Archive, Error, IndexBuilder, IndexChange, IndexRow, Journal, ObjectChange, Options, SavedState};
+use sandbox::{
+    Archive, Error, IndexBuilder, IndexChange, IndexRow, Journal, ObjectChange, Options, SavedState,
+};
 
 #[cfg(test)]
 mod tests;
@@ -29,19 +31,31 @@ type ChangedRow = (String, Option<String>, IndexChange);
 pub async fn open_sandbox_options(database: Database) -> Result<Options, embedded::Error> {
     database.create_tables(SCHEMA).await?;
     let version = database.write(update_index).await?;
-    let restored = version.map(|version| SavedState { version: version.cast_unsigned(), objects: vec![] });
+    let restored = version.map(|version| SavedState {
+        version: version.cast_unsigned(),
+        objects: vec![],
+    });
     let journal = Arc::new(EmbeddedJournal(database));
-    Ok(Options { journal: Some(journal.clone()), archive: Some(journal), restored, ..Options::default() })
+    Ok(Options {
+        journal: Some(journal.clone()),
+        archive: Some(journal),
+        restored,
+        ..Options::default()
+    })
 }
 
 /// Builds the index again if it is missing or outdated. Returns the version of the stored objects, if there are any.
 fn update_index(transaction: &Transaction<'_>) -> rusqlite::Result<Option<i64>> {
     let read_version = |table: &str| {
         let select = format!("SELECT version FROM {table}");
-        transaction.query_row(&select, [], |row| row.get::<_, i64>(0)).optional()
+        transaction
+            .query_row(&select, [], |row| row.get::<_, i64>(0))
+            .optional()
     };
     let version = read_version("sandbox_version")?;
-    let Some(stored) = version.filter(|_| version != read_version("sandbox_index_version").unwrap_or(None)) else {
+    let Some(stored) =
+        version.filter(|_| version != read_version("sandbox_index_version").unwrap_or(None))
+    else {
         return Ok(version);
     };
     tracing::info!(target: "marea", "building the index of the simulated cluster");
@@ -50,7 +64,10 @@ fn update_index(transaction: &Transaction<'_>) -> rusqlite::Result<Option<i64>> 
     let mut select = transaction.prepare("SELECT key, object FROM sandbox_objects")?;
     let mut rows = select.query([])?;
     while let Some(row) = rows.next()? {
-        insert_rows(transaction, &index.index_object(row.get_ref(0)?.as_str()?, row.get_ref(1)?.as_str()?))?;
+        insert_rows(
+            transaction,
+            &index.index_object(row.get_ref(0)?.as_str()?, row.get_ref(1)?.as_str()?),
+        )?;
     }
     insert_rows(transaction, &index.finish())?;
     set_version(transaction, "sandbox_index_version", stored)?;
@@ -61,19 +78,37 @@ fn update_index(transaction: &Transaction<'_>) -> rusqlite::Result<Option<i64>> 
 impl Journal for EmbeddedJournal {
     async fn append(&self, changes: &[ObjectChange]) -> Result<(), Error> {
         let describe = |change: &ObjectChange| {
-            (change.key.clone(), change.object.as_ref().map(|object| object.to_string()), change.index.clone())
+            (
+                change.key.clone(),
+                change.object.as_ref().map(|object| object.to_string()),
+                change.index.clone(),
+            )
         };
         let rows: Vec<ChangedRow> = changes.iter().map(describe).collect();
         // SQLite has signed integers; the version stays far below their limit.
-        let version = changes.iter().map(|c| c.version).max().unwrap_or(0).cast_signed();
-        self.0.write(move |transaction| write_changes(transaction, &rows, version)).await.map_err(to_error)
+        let version = changes
+            .iter()
+            .map(|c| c.version)
+            .max()
+            .unwrap_or(0)
+            .cast_signed();
+        self.0
+            .write(move |transaction| write_changes(transaction, &rows, version))
+            .await
+            .map_err(to_error)
     }
 }
 
-fn write_changes(transaction: &Transaction<'_>, rows: &[ChangedRow], version: i64) -> rusqlite::Result<()> {
-    let mut put = transaction.prepare_cached("INSERT OR REPLACE INTO sandbox_objects (key, object) VALUES (?1, ?2)")?;
+fn write_changes(
+    transaction: &Transaction<'_>,
+    rows: &[ChangedRow],
+    version: i64,
+) -> rusqlite::Result<()> {
+    let mut put = transaction
+        .prepare_cached("INSERT OR REPLACE INTO sandbox_objects (key, object) VALUES (?1, ?2)")?;
     let mut remove = transaction.prepare_cached("DELETE FROM sandbox_objects WHERE key = ?1")?;
-    let mut remove_row = transaction.prepare_cached("DELETE FROM sandbox_index WHERE entry = ?1 AND key = ?2")?;
+    let mut remove_row =
+        transaction.prepare_cached("DELETE FROM sandbox_index WHERE entry = ?1 AND key = ?2")?;
     for (key, object, index) in rows {
         match object {
             Some(object) => put.execute((key, object))?,
@@ -89,8 +124,10 @@ fn write_changes(transaction: &Transaction<'_>, rows: &[ChangedRow], version: i6
 }
 
 fn insert_rows(transaction: &Transaction<'_>, rows: &[IndexRow]) -> rusqlite::Result<()> {
-    let mut insert = transaction.prepare_cached("INSERT OR IGNORE INTO sandbox_index (entry, key) VALUES (?1, ?2)")?;
-    rows.iter().try_for_each(|row| insert.execute([&row.entry, &row.key]).map(drop))
+    let mut insert = transaction
+        .prepare_cached("INSERT OR IGNORE INTO sandbox_index (entry, key) VALUES (?1, ?2)")?;
+    rows.iter()
+        .try_for_each(|row| insert.execute([&row.entry, &row.key]).map(drop))
 }
 
 /// Stores a version, unless a higher one is stored.
@@ -99,14 +136,23 @@ fn set_version(transaction: &Transaction<'_>, table: &str, version: i64) -> rusq
         "INSERT INTO {table} (only_row, version) VALUES (1, ?1)
          ON CONFLICT (only_row) DO UPDATE SET version = max(version, excluded.version)"
     );
-    transaction.prepare_cached(&keep)?.execute([version]).map(drop)
+    transaction
+        .prepare_cached(&keep)?
+        .execute([version])
+        .map(drop)
 }
 
 impl Archive for EmbeddedJournal {
     fn read_object(&self, key: &str) -> Result<Option<String>, Error> {
         let select = "SELECT object FROM sandbox_objects WHERE key = ?1";
-        let read = |connection: &Connection| connection.prepare_cached(select)?.query_row([key], |row| row.get(0));
-        self.0.read(|connection| read(connection).optional()).map_err(to_error)
+        let read = |connection: &Connection| {
+            connection
+                .prepare_cached(select)?
+                .query_row([key], |row| row.get(0))
+        };
+        self.0
+            .read(|connection| read(connection).optional())
+            .map_err(to_error)
     }
 
     fn list_objects(&self, prefix: &str) -> Result<Vec<(String, String)>, Error> {

@@ -16,13 +16,22 @@ const KEY_FILE: &str = "secrets.key";
 
 /// Uses the key in the data folder, unless the settings have one, or other processes may share the records. Only a new
 /// database gets a key, because the backups of an older one may leave out the file.
-pub fn set_default(options: &UpOptions, settings: &mut Settings, is_new_database: bool) -> Result<(), Failure> {
+pub fn set_default(
+    options: &UpOptions,
+    settings: &mut Settings,
+    is_new_database: bool,
+) -> Result<(), Failure> {
     if !settings.platform.secrets_key.is_empty() || !settings.platform.blobs.is_empty() {
         return Ok(());
     }
     let file = settings.own.data.join(KEY_FILE);
-    let key = if options.ephemeral { Ok(generate_secret()) } else { read_or_create_key(&file, is_new_database) };
-    let key = key.map_err(|error| Failure::failed(format!("cannot use {}: {error}", file.display())))?;
+    let key = if options.ephemeral {
+        Ok(generate_secret())
+    } else {
+        read_or_create_key(&file, is_new_database)
+    };
+    let key =
+        key.map_err(|error| Failure::failed(format!("cannot use {}: {error}", file.display())))?;
     settings.platform.secrets_key = key.into();
     Ok(())
 }
@@ -37,7 +46,11 @@ fn read_or_create_key(file: &Path, may_create: bool) -> io::Result<String> {
         Err(_) if !may_create => Ok(String::new()),
         Err(_) => {
             let key = generate_secret();
-            let mut created = fs::File::options().write(true).create_new(true).mode(0o600).open(file)?;
+            let mut created = fs::File::options()
+                .write(true)
+                .create_new(true)
+                .mode(0o600)
+                .open(file)?;
             created.write_all(key.as_bytes())?;
             created.sync_all()?;
             Ok(key)

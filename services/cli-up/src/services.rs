@@ -78,9 +78,18 @@ impl ServiceConfigs {
     fn new(settings: &Settings, address: SocketAddr) -> Self {
         let own = format!("http://{}", own_address(address));
         Self {
-            entrypoint: entrypoint::Config { applier_url: own.clone(), ..settings.entrypoint.clone() },
-            status: status_worker::Config { applier_url: own.clone(), ..settings.status.clone() },
-            page: console::Config { server: own, ..settings.page.clone() },
+            entrypoint: entrypoint::Config {
+                applier_url: own.clone(),
+                ..settings.entrypoint.clone()
+            },
+            status: status_worker::Config {
+                applier_url: own.clone(),
+                ..settings.status.clone()
+            },
+            page: console::Config {
+                server: own,
+                ..settings.page.clone()
+            },
         }
     }
 }
@@ -94,7 +103,14 @@ pub fn start(
     listener: TcpListener,
     stop: CancellationToken,
 ) -> Result<RunningServices, Failure> {
-    let PreparedServices { contests, versions, task_servers, local_runs, shared, data } = prepared;
+    let PreparedServices {
+        contests,
+        versions,
+        task_servers,
+        local_runs,
+        shared,
+        data,
+    } = prepared;
     let address = listener.local_addr()?;
     let configs = ServiceConfigs::new(settings, address);
     let built_in_rules = local_sources::rule_file(own_address(address));
@@ -103,24 +119,44 @@ pub fn start(
     if matches!(cluster, Cluster::Real { .. }) {
         clusters.add_readiness_checks(&context.readiness);
     }
-    let facts = ProcessFacts { is_simulated: matches!(cluster, Cluster::Simulated(_)), local_runs };
+    let facts = ProcessFacts {
+        is_simulated: matches!(cluster, Cluster::Simulated(_)),
+        local_runs,
+    };
     // The internal routes are served on the same port, but are not in the public document.
-    let (internal, _document) = cluster_applier::routes(&context, &clusters, &task_servers).split_for_parts();
-    let routes = merge_routes(&context, &configs, &contests, facts, &stop)?.merge(OpenApiRouter::from(internal));
-    let routes = routes.merge(autoscaler::routes(&autoscaler)).merge(versions::routes(&versions));
+    let (internal, _document) =
+        cluster_applier::routes(&context, &clusters, &task_servers).split_for_parts();
+    let routes = merge_routes(&context, &configs, &contests, facts, &stop)?
+        .merge(OpenApiRouter::from(internal));
+    let routes = routes
+        .merge(autoscaler::routes(&autoscaler))
+        .merge(versions::routes(&versions));
     let flow = ProcessFlow::new(&context, settings, autoscaler.clone());
     let routes = routes.merge(autoscaler::system::routes(flow.clone()));
-    let routes = routes.merge(local_sources::route_simulated_load().merge(flow.route_source()).into());
+    let routes = routes.merge(
+        local_sources::route_simulated_load()
+            .merge(flow.route_source())
+            .into(),
+    );
     let has_private_metrics = !context.access.allows_missing_tokens();
-    let app = App { guard: context.guard.clone(), has_private_metrics, ..App::default() };
+    let app = App {
+        guard: context.guard.clone(),
+        has_private_metrics,
+        ..App::default()
+    };
     add_fault_details(&context.readiness, data.clone());
     let find_fault = move || data.current_fault().map(|fault| fault.to_string());
     let front = explain_outages(contests.front(app.build(&context, routes)), find_fault);
     let max_age = settings.platform.max_connection_age();
-    let limits = Limits { connections: settings.ingest.connections, max_age, ..Limits::default() };
+    let limits = Limits {
+        connections: settings.ingest.connections,
+        max_age,
+        ..Limits::default()
+    };
     let server = Server { limits }.serve_service(listener, front, stop.clone());
-    let shared =
-        shared.map(|shared| Server { limits }.serve_service(shared, contests.serve_public_pages(), stop.clone()));
+    let shared = shared.map(|shared| {
+        Server { limits }.serve_service(shared, contests.serve_public_pages(), stop.clone())
+    });
     let server = async {
         tokio::join!(server, OptionFuture::from(shared));
     };
@@ -129,7 +165,10 @@ pub fn start(
     let requests_ended = CancellationToken::new();
     let ballots_confirmed = CancellationToken::new();
     running.spawn_infallible("http", cancel_after(server, requests_ended.clone()));
-    running.spawn_infallible("ingest", contests.take_ballots(stop.clone(), requests_ended, ballots_confirmed.clone()));
+    running.spawn_infallible(
+        "ingest",
+        contests.take_ballots(stop.clone(), requests_ended, ballots_confirmed.clone()),
+    );
     running.spawn_infallible("tally", contests.count_ballots(ballots_confirmed));
     let applier = cluster_applier::run_on(
         context.clone(),
@@ -155,7 +194,10 @@ pub fn start(
 /// Reports the current fault of the database in `/readyz`, where `marea doctor` finds it.
 fn add_fault_details(readiness: &Readiness, data: Database) {
     readiness.add_details("data", move || {
-        data.current_fault().map(|fault| ("database".to_owned(), fault.to_string())).into_iter().collect()
+        data.current_fault()
+            .map(|fault| ("database".to_owned(), fault.to_string()))
+            .into_iter()
+            .collect()
     });
 }
 
@@ -169,13 +211,19 @@ fn merge_routes(
 ) -> Result<OpenApiRouter, Failure> {
     let mut states = status_worker::routes(context, &configs.status);
     if facts.is_simulated {
-        states = states.layer(map_response(async |response: Response| ([(SIMULATED_HEADER, "true")], response)));
+        states = states.layer(map_response(async |response: Response| {
+            ([(SIMULATED_HEADER, "true")], response)
+        }));
     }
     Ok(OpenApiRouter::new()
         .merge(entrypoint::routes(context, &configs.entrypoint))
         .merge(states)
         .merge(contests.routes())
-        .merge(OpenApiRouter::from(console::routes_in_process(&configs.page, facts, stop.clone())?)))
+        .merge(OpenApiRouter::from(console::routes_in_process(
+            &configs.page,
+            facts,
+            stop.clone(),
+        )?)))
 }
 
 /// Runs a service, and returns its name and result. If it fails or panics, cancels `failed`, then `stop`.
@@ -217,25 +265,54 @@ pub fn own_address(address: SocketAddr) -> SocketAddr {
 impl RunningServices {
     fn new(context: Context, stop: CancellationToken) -> Self {
         let (tasks, unfinished, failed, failure) = Default::default();
-        Self { context, tasks, unfinished, stop, failed, failure }
+        Self {
+            context,
+            tasks,
+            unfinished,
+            stop,
+            failed,
+            failure,
+        }
     }
 
     /// Starts the services that take tasks, validate them and serve their status.
     fn spawn_task_pipeline(&mut self, context: Context, configs: ServiceConfigs) {
         let stop = self.stop.clone();
-        self.spawn("entrypoint", entrypoint::run(context.clone(), configs.entrypoint, stop.clone()));
+        self.spawn(
+            "entrypoint",
+            entrypoint::run(context.clone(), configs.entrypoint, stop.clone()),
+        );
         let manager = yaml_manager::Config { listen: None };
-        self.spawn("yaml-manager", yaml_manager::run((*context).clone(), manager, stop.clone()));
-        self.spawn("status-worker", status_worker::run(context, configs.status, stop));
+        self.spawn(
+            "yaml-manager",
+            yaml_manager::run((*context).clone(), manager, stop.clone()),
+        );
+        self.spawn(
+            "status-worker",
+            status_worker::run(context, configs.status, stop),
+        );
     }
 
-    fn spawn(&mut self, name: &'static str, service: impl Future<Output = anyhow::Result<()>> + Send + 'static) {
+    fn spawn(
+        &mut self,
+        name: &'static str,
+        service: impl Future<Output = anyhow::Result<()>> + Send + 'static,
+    ) {
         self.unfinished.insert(name);
-        self.tasks.spawn(run_service(name, service, self.failed.clone(), self.stop.clone()));
+        self.tasks.spawn(run_service(
+            name,
+            service,
+            self.failed.clone(),
+            self.stop.clone(),
+        ));
     }
 
     /// Like [`RunningServices::spawn`], for a service that cannot fail.
-    fn spawn_infallible(&mut self, name: &'static str, service: impl Future<Output = ()> + Send + 'static) {
+    fn spawn_infallible(
+        &mut self,
+        name: &'static str,
+        service: impl Future<Output = ()> + Send + 'static,
+    ) {
         self.spawn(name, async move {
             service.await;
             Ok(())
@@ -248,13 +325,22 @@ impl RunningServices {
         loop {
             let missing = self.context.readiness.required_outages().await;
             if missing.is_empty() {
-                NOT_FOR_VOTES.into_iter().for_each(|part| self.context.readiness.tolerate(part));
+                NOT_FOR_VOTES
+                    .into_iter()
+                    .for_each(|part| self.context.readiness.tolerate(part));
                 return Ok(());
             }
             if tokio::time::Instant::now() > until {
-                let all = missing.iter().map(|(part, why)| format!("{part}: {why}")).collect::<Vec<_>>().join("; ");
+                let all = missing
+                    .iter()
+                    .map(|(part, why)| format!("{part}: {why}"))
+                    .collect::<Vec<_>>()
+                    .join("; ");
                 if !uses_servers {
-                    return Err(Failure::failed(format!("not ready after {} s: {all}", READY_TIMEOUT.as_secs())));
+                    return Err(Failure::failed(format!(
+                        "not ready after {} s: {all}",
+                        READY_TIMEOUT.as_secs()
+                    )));
                 }
                 tracing::warn!(target: "marea", missing = all, "not ready yet; waiting for every part to answer");
                 until += READY_TIMEOUT;
@@ -289,11 +375,15 @@ impl RunningServices {
                 Ok((name, result)) => {
                     self.unfinished.remove(name);
                     if let Err(error) = result {
-                        self.failure.get_or_insert_with(|| Failure::failed(format!("{name} failed: {error:#}")));
+                        self.failure.get_or_insert_with(|| {
+                            Failure::failed(format!("{name} failed: {error:#}"))
+                        });
                     }
                 }
                 Err(error) => {
-                    self.failure.get_or_insert_with(|| Failure::failed(format!("a service panicked: {error}")));
+                    self.failure.get_or_insert_with(|| {
+                        Failure::failed(format!("a service panicked: {error}"))
+                    });
                 }
             }
         }

@@ -28,17 +28,29 @@ bootstrap::settings! {
 
 /// Settings of separate services that `up` does not have, each with the reason.
 const UNUSED_SETTINGS: [(&str, &str); 11] = [
-    ("access", "without --admin-token this computer's user may do everything; with it every request needs a token"),
+    (
+        "access",
+        "without --admin-token this computer's user may do everything; with it every request needs a token",
+    ),
     ("applier_url", "all services are in this process"),
     ("direct_listen", "no proxy is in front of this process"),
     ("internal_token", "all services are in this process"),
-    ("kubeconfig", "set KUBECONFIG to use a file other than ~/.kube/config, and --kube-context to choose a context"),
+    (
+        "kubeconfig",
+        "set KUBECONFIG to use a file other than ~/.kube/config, and --kube-context to choose a context",
+    ),
     ("own_url", "all services are in this process"),
     ("scaling_lease", "only this process scales"),
     ("server", "the web page shows this process"),
     ("stored_format", "all services are in this process"),
-    ("sweep_seconds", "entrypoint and tally give it different meanings"),
-    ("targets", "there is only one cluster: the simulated one, or that of --kube-context"),
+    (
+        "sweep_seconds",
+        "entrypoint and tally give it different meanings",
+    ),
+    (
+        "targets",
+        "there is only one cluster: the simulated one, or that of --kube-context",
+    ),
 ];
 
 /// Defaults that differ from those of the separate services.
@@ -89,7 +101,9 @@ impl Settings {
 
     /// Returns true if any part is a separate server instead of an embedded one.
     pub fn uses_servers(&self) -> bool {
-        let Platform { amqp, redis, blobs, .. } = &self.platform;
+        let Platform {
+            amqp, redis, blobs, ..
+        } = &self.platform;
         !(amqp.is_empty() && redis.is_empty() && blobs.is_empty() && self.tally.mongo.is_empty())
     }
 
@@ -102,7 +116,11 @@ impl Settings {
     /// A real cluster does not count as a server here, because Marea keeps all necessary data about it in messages and
     /// records.
     pub fn select_handler_database(&self, data: &Database) -> Database {
-        if self.uses_servers() { data.clone() } else { data.without_sync() }
+        if self.uses_servers() {
+            data.clone()
+        } else {
+            data.without_sync()
+        }
     }
 
     /// Returns the settings as YAML, with secrets hidden.
@@ -126,10 +144,24 @@ impl Settings {
 
 /// Returns the help for settings that have no flag.
 pub fn describe_settings_without_flags() -> String {
-    let all = [status_worker::Config::HELP, cluster_applier::Config::HELP, ingest::Config::HELP, tally::Config::HELP]
-        .concat();
-    let more = [autoscaler::Config::HELP, versions::Config::HELP, console::Config::HELP, Platform::HELP].concat();
-    let own = UpSettings::HELP.iter().copied().filter(|(key, _)| *key != "data");
+    let all = [
+        status_worker::Config::HELP,
+        cluster_applier::Config::HELP,
+        ingest::Config::HELP,
+        tally::Config::HELP,
+    ]
+    .concat();
+    let more = [
+        autoscaler::Config::HELP,
+        versions::Config::HELP,
+        console::Config::HELP,
+        Platform::HELP,
+    ]
+    .concat();
+    let own = UpSettings::HELP
+        .iter()
+        .copied()
+        .filter(|(key, _)| *key != "data");
     let wanted = own
         .chain(entrypoint::Config::HELP.iter().copied())
         .chain(all)
@@ -181,10 +213,16 @@ fn given_flags(options: &UpOptions) -> impl Iterator<Item = (&'static str, Strin
         options.log_format.clone(),
         options.otlp.clone(),
     ];
-    FLAGS.into_iter().zip(texts).filter_map(|(key, text)| Some((key, text?)))
+    FLAGS
+        .into_iter()
+        .zip(texts)
+        .filter_map(|(key, text)| Some((key, text?)))
 }
 
-fn read(options: &UpOptions, variables: impl Iterator<Item = (String, String)>) -> Result<Settings, ConfigError> {
+fn read(
+    options: &UpOptions,
+    variables: impl Iterator<Item = (String, String)>,
+) -> Result<Settings, ConfigError> {
     let mut layers = declare_settings();
     for (key, text) in DEFAULTS {
         layers.add_text(key, text, key)?;
@@ -198,15 +236,40 @@ fn read(options: &UpOptions, variables: impl Iterator<Item = (String, String)>) 
     }
     let own: UpSettings = layers.read_settings()?;
     Ok(Settings {
-        own: UpSettings { data: options.data.clone().unwrap_or(own.data), ..own },
+        own: UpSettings {
+            data: options.data.clone().unwrap_or(own.data),
+            ..own
+        },
         platform: layers.read_settings()?,
-        entrypoint: entrypoint::Config { listen: None, ..layers.read_settings()? },
-        status: status_worker::Config { listen: None, ..layers.read_settings()? },
-        applier: cluster_applier::Config { listen: None, ..layers.read_settings()? },
-        ingest: ingest::Config { listen: None, ..layers.read_settings()? },
-        tally: tally::Config { listen: None, ..layers.read_settings()? },
-        scaling: autoscaler::Config { listen: None, scaling_lease: String::new(), ..layers.read_settings()? },
-        versions: versions::Config { listen: None, ..layers.read_settings()? },
+        entrypoint: entrypoint::Config {
+            listen: None,
+            ..layers.read_settings()?
+        },
+        status: status_worker::Config {
+            listen: None,
+            ..layers.read_settings()?
+        },
+        applier: cluster_applier::Config {
+            listen: None,
+            ..layers.read_settings()?
+        },
+        ingest: ingest::Config {
+            listen: None,
+            ..layers.read_settings()?
+        },
+        tally: tally::Config {
+            listen: None,
+            ..layers.read_settings()?
+        },
+        scaling: autoscaler::Config {
+            listen: None,
+            scaling_lease: String::new(),
+            ..layers.read_settings()?
+        },
+        versions: versions::Config {
+            listen: None,
+            ..layers.read_settings()?
+        },
         page: layers.read_settings()?,
     })
 }
@@ -233,7 +296,11 @@ fn is_used(key: &str) -> bool {
 }
 
 fn flag_name(key: &str) -> String {
-    if key == "blobs_options" { "blobs-option".to_owned() } else { key.replace('_', "-") }
+    if key == "blobs_options" {
+        "blobs-option".to_owned()
+    } else {
+        key.replace('_', "-")
+    }
 }
 
 fn variables() -> impl Iterator<Item = (String, String)> {
@@ -259,5 +326,6 @@ fn check_rule_file(rules: &str) -> Result<(), Failure> {
         return Ok(());
     }
     let failure = Failure::usage(format!("{rules} is not a file with scaling rules"));
-    Err(failure.hint("see `{marea} scaling --help`, and check a file with `{marea} scaling check FILE`"))
+    Err(failure
+        .hint("see `{marea} scaling --help`, and check a file with `{marea} scaling check FILE`"))
 }

@@ -46,15 +46,28 @@ impl AddressKeeper {
                 .hint("connect to a network, or name the address: --share=192.168.1.20:8081")
         })?;
         data.create_tables(SCHEMA).await.map_err(Failure::failed)?;
-        let stored = data.read(|db| db.query_row("SELECT json FROM shared_address", [], |row| row.get(0)).optional());
+        let stored = data.read(|db| {
+            db.query_row("SELECT json FROM shared_address", [], |row| row.get(0))
+                .optional()
+        });
         let stored: Option<String> = stored.map_err(Failure::failed)?;
         let follows_network = listening.ip().is_unspecified();
-        let first = SharedAddress { url: url.clone(), follows_network, earlier_url: None, moved_at: None };
-        let last = stored.and_then(|json| serde_json::from_str(&json).ok()).unwrap_or(first);
+        let first = SharedAddress {
+            url: url.clone(),
+            follows_network,
+            earlier_url: None,
+            moved_at: None,
+        };
+        let last = stored
+            .and_then(|json| serde_json::from_str(&json).ok())
+            .unwrap_or(first);
         let keeper = Self {
             listening,
             data: data.clone(),
-            address: watch::Sender::new(SharedAddress { follows_network, ..last }),
+            address: watch::Sender::new(SharedAddress {
+                follows_network,
+                ..last
+            }),
         };
         keeper.move_to(url).await;
         Ok(keeper)
@@ -69,7 +82,9 @@ impl AddressKeeper {
     pub async fn follow_network(&self) {
         loop {
             tokio::time::sleep(CHECK_INTERVAL).await;
-            if let Some(url) = find_url(self.listening).filter(|url| *url != self.address.borrow().url) {
+            if let Some(url) =
+                find_url(self.listening).filter(|url| *url != self.address.borrow().url)
+            {
                 self.move_to(url).await;
                 self.warn_about_move();
             }
@@ -92,9 +107,14 @@ impl AddressKeeper {
                 address.moved_at = Some(Timestamp::now());
             }
         });
-        let json = serde_json::to_string(&*self.address.borrow()).expect("an address has only texts");
+        let json =
+            serde_json::to_string(&*self.address.borrow()).expect("an address has only texts");
         let store = "INSERT OR REPLACE INTO shared_address (only_row, json) VALUES (1, ?1)";
-        if let Err(error) = self.data.write(move |transaction| transaction.execute(store, [json])).await {
+        if let Err(error) = self
+            .data
+            .write(move |transaction| transaction.execute(store, [json]))
+            .await
+        {
             tracing::warn!(target: "marea", %error, "address of --share not stored; the next start may not notice a move");
         }
     }
@@ -116,13 +136,28 @@ fn find_network_address() -> Option<IpAddr> {
 
 /// Prints the address of the shared pages with its QR code. If only one contest has an audience, it is that of its form.
 pub fn print_address(contests: &[String], public_url: &str, ui: &mut Ui) -> CommandResult {
-    let path = if let [only] = contests { audience::vote_path(only) } else { String::new() };
+    let path = if let [only] = contests {
+        audience::vote_path(only)
+    } else {
+        String::new()
+    };
     let url = format!("{}{path}", public_url.trim_end_matches('/'));
-    let who = if audience::is_local_url(&url) { "Browsers on this computer" } else { "Phones in this network" };
-    ui.print_line(format_args!("{who} can vote at {}, and reach nothing else:", escape_controls(&url)))?;
+    let who = if audience::is_local_url(&url) {
+        "Browsers on this computer"
+    } else {
+        "Phones in this network"
+    };
+    ui.print_line(format_args!(
+        "{who} can vote at {}, and reach nothing else:",
+        escape_controls(&url)
+    ))?;
     for line in audience::print_qr_code(&url) {
         // White on black, whatever the terminal's colours are.
-        let (set, reset) = if ui.has_colors() { ("\x1b[97;40m", "\x1b[0m") } else { ("", "") };
+        let (set, reset) = if ui.has_colors() {
+            ("\x1b[97;40m", "\x1b[0m")
+        } else {
+            ("", "")
+        };
         ui.print_line(format_args!("  {set}{line}{reset}"))?;
     }
     Ok(ui.print_line("")?)

@@ -47,7 +47,10 @@ async fn find_outage(readiness: Readiness) -> String {
     loop {
         tokio::time::sleep(CHECK_INTERVAL).await;
         let report = readiness.check_all().await;
-        let silent: BTreeSet<_> = report.list_silent_parts().filter(|part| SERVERS.contains(part)).collect();
+        let silent: BTreeSet<_> = report
+            .list_silent_parts()
+            .filter(|part| SERVERS.contains(part))
+            .collect();
         let lasting: Vec<_> = silent.intersection(&last).copied().collect();
         if !lasting.is_empty() {
             return lasting.join(", ");

@@ -19,7 +19,10 @@ pub struct Clusters {
 impl Clusters {
     /// Uses one cluster for all tasks.
     pub fn single(engine: Engine) -> Self {
-        Self { default: engine, others: Arc::default() }
+        Self {
+            default: engine,
+            others: Arc::default(),
+        }
     }
 
     /// Adds a cluster for tasks that name it as their target.
@@ -36,17 +39,26 @@ impl Clusters {
         let source = if path.is_none() && context.is_none() {
             Source::Infer
         } else {
-            Source::Kubeconfig { path: path.clone(), context }
+            Source::Kubeconfig {
+                path: path.clone(),
+                context,
+            }
         };
 
         let default = config.create_engine(&apply_engine::connect(&source).await?);
         let mut others = BTreeMap::new();
         for (name, context) in &config.targets {
-            let source = Source::Kubeconfig { path: path.clone(), context: Some(context.clone()) };
+            let source = Source::Kubeconfig {
+                path: path.clone(),
+                context: Some(context.clone()),
+            };
             let connection = apply_engine::connect(&source).await?;
             others.insert(name.clone(), config.create_engine(&connection));
         }
-        Ok(Self { default, others: Arc::new(others) })
+        Ok(Self {
+            default,
+            others: Arc::new(others),
+        })
     }
 
     /// Adds the API server of the default cluster to the readiness checks.
@@ -65,7 +77,11 @@ impl Clusters {
 
     /// Returns the engine of a target.
     pub(crate) fn get_engine(&self, target: &str) -> Option<&Engine> {
-        if target.is_empty() { Some(&self.default) } else { self.others.get(target) }
+        if target.is_empty() {
+            Some(&self.default)
+        } else {
+            self.others.get(target)
+        }
     }
 
     /// Returns the engine of a command, or `None` if its target does not exist. A deletion runs where the task was last
@@ -78,8 +94,14 @@ impl Clusters {
         let target = &command.options.target;
         match command.action {
             Action::Apply { .. } => Ok(self.get_engine(target)),
-            Action::Revert { .. } => self.find_revert_engine(target, command.revision, history).await,
-            Action::Delete => self.find_last_engine(command.revision, history).await.map(Some),
+            Action::Revert { .. } => {
+                self.find_revert_engine(target, command.revision, history)
+                    .await
+            }
+            Action::Delete => self
+                .find_last_engine(command.revision, history)
+                .await
+                .map(Some),
         }
     }
 
@@ -99,13 +121,21 @@ impl Clusters {
     }
 
     /// Returns the engine of the last accepted revision below `revision` whose target exists.
-    async fn find_last_engine(&self, revision: Revision, history: &History<'_>) -> Result<&Engine, blobs::Error> {
+    async fn find_last_engine(
+        &self,
+        revision: Revision,
+        history: &History<'_>,
+    ) -> Result<&Engine, blobs::Error> {
         // With a single cluster, which is the usual case, no records are needed.
         if self.others.is_empty() {
             return Ok(&self.default);
         }
-        let target = history.find_existing_target_below(revision, |target| self.get_engine(target).is_some()).await?;
-        Ok(target.and_then(|target| self.get_engine(&target)).unwrap_or(&self.default))
+        let target = history
+            .find_existing_target_below(revision, |target| self.get_engine(target).is_some())
+            .await?;
+        Ok(target
+            .and_then(|target| self.get_engine(&target))
+            .unwrap_or(&self.default))
     }
 
     /// Returns the engines of all clusters.

@@ -67,22 +67,41 @@ impl Config {
         let has_redis = !platform.task_redis.is_empty();
 
         if has_rabbitmq && self.task_rabbitmq_admin.is_empty() {
-            missing.add("task_rabbitmq_admin", "is required with `task_rabbitmq`", "http://user:password@host:15672");
+            missing.add(
+                "task_rabbitmq_admin",
+                "is required with `task_rabbitmq`",
+                "http://user:password@host:15672",
+            );
         }
         if has_redis && self.task_redis_admin.is_empty() {
-            missing.add("task_redis_admin", "is required with `task_redis`", "redis-cluster://user:password@host:6379");
+            missing.add(
+                "task_redis_admin",
+                "is required with `task_redis`",
+                "redis-cluster://user:password@host:6379",
+            );
         }
         if (has_rabbitmq || has_redis) && self.task_secret.is_empty() {
-            missing.add("task_secret", "is required with `task_rabbitmq` or `task_redis`", "$(openssl rand -hex 32)");
+            missing.add(
+                "task_secret",
+                "is required with `task_rabbitmq` or `task_redis`",
+                "$(openssl rand -hex 32)",
+            );
         }
 
-        let Some(storage) = self.find_task_storage(platform) else { return };
+        let Some(storage) = self.find_task_storage(platform) else {
+            return;
+        };
         if !storage.has_key() && !storage.has_role() {
             let example = "aws_access_key_id=ID,aws_secret_access_key=KEY";
-            missing.add("task_storage_options", "needs the login for `task_storage`, unless Marea has a role", example);
+            missing.add(
+                "task_storage_options",
+                "needs the login for `task_storage`, unless Marea has a role",
+                example,
+            );
         }
         if storage.has_role() && storage.iam.is_none() {
-            let need = "is required with a role, because tasks never get the credentials of Marea's role";
+            let need =
+                "is required with a role, because tasks never get the credentials of Marea's role";
             missing.add("task_storage_iam", need, "https://iam.amazonaws.com");
         }
     }
@@ -93,15 +112,27 @@ impl Config {
             return None;
         }
 
-        let options = self.task_storage_options.iter().map(|(name, value)| (name.clone(), value.expose().to_owned()));
+        let options = self
+            .task_storage_options
+            .iter()
+            .map(|(name, value)| (name.clone(), value.expose().to_owned()));
         let iam = Some(self.task_storage_iam.clone()).filter(|url| !url.is_empty());
-        let iam_boundary = Some(self.task_storage_boundary.clone()).filter(|policy| !policy.is_empty());
-        Some(StorageSettings { url: platform.task_storage.clone(), options: options.collect(), iam, iam_boundary })
+        let iam_boundary =
+            Some(self.task_storage_boundary.clone()).filter(|policy| !policy.is_empty());
+        Some(StorageSettings {
+            url: platform.task_storage.clone(),
+            options: options.collect(),
+            iam,
+            iam_boundary,
+        })
     }
 
     /// Creates the engine for a real cluster.
     pub fn create_engine(&self, connection: &Connection) -> Engine {
-        let limits = Limits { in_flight: self.in_flight.max(1), ..Limits::default() };
+        let limits = Limits {
+            in_flight: self.in_flight.max(1),
+            ..Limits::default()
+        };
         Engine::new(connection.client.clone(), limits)
             .with_stable_time(SignedDuration::from_secs(self.stable_seconds.into()))
             .with_queue(&self.queue)

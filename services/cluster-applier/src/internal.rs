@@ -66,12 +66,27 @@ pub fn routes(context: &Context, clusters: &Clusters, servers: &TaskServers) -> 
 
     // These do not use the cluster, and an upload has thousands of parts.
     let storage = OpenApiRouter::new()
-        .route("/internal/uploads/{tenant}", post(uploads::announce_upload).delete(uploads::delete_uploads))
-        .route("/internal/uploads/{tenant}/{id}", get(uploads::read_upload_state))
-        .route("/internal/uploads/{tenant}/{id}/{part}", put(uploads::store_part))
+        .route(
+            "/internal/uploads/{tenant}",
+            post(uploads::announce_upload).delete(uploads::delete_uploads),
+        )
+        .route(
+            "/internal/uploads/{tenant}/{id}",
+            get(uploads::read_upload_state),
+        )
+        .route(
+            "/internal/uploads/{tenant}/{id}/{part}",
+            put(uploads::store_part),
+        )
         .route("/internal/runs/{id}/{part}", get(runs::read_run))
-        .route("/internal/stops/{id}/{start}", put(run_control::request_stop))
-        .route("/internal/secrets/{tenant}/{id}", put(run_control::store_secrets))
+        .route(
+            "/internal/stops/{id}/{start}",
+            put(run_control::request_stop),
+        )
+        .route(
+            "/internal/secrets/{tenant}/{id}",
+            put(run_control::store_secrets),
+        )
         // Limits its own requests to the cluster.
         .route("/internal/queue/{tenant}", get(tenants::read_queue));
 
@@ -86,26 +101,48 @@ pub fn routes(context: &Context, clusters: &Clusters, servers: &TaskServers) -> 
         .route("/internal/lookup", post(lookup::look_up))
         .route("/internal/namespaces", post(tenants::read_namespaces))
         .route("/internal/left-objects", post(tenants::find_left_objects))
-        .route("/internal/left-objects/deletion", post(tenants::delete_left_objects))
+        .route(
+            "/internal/left-objects/deletion",
+            post(tenants::delete_left_objects),
+        )
         .layer(from_fn_with_state(api.clone(), limit_request))
         .merge(storage)
         .layer(from_fn_with_state(api.clone(), check_token))
         .with_state(api)
 }
 
-async fn check_token(State(api): Shared, request: Request, next: Next) -> Result<Response, HttpError> {
-    let authorization = request.headers().get(header::AUTHORIZATION).and_then(|v| v.to_str().ok());
+async fn check_token(
+    State(api): Shared,
+    request: Request,
+    next: Next,
+) -> Result<Response, HttpError> {
+    let authorization = request
+        .headers()
+        .get(header::AUTHORIZATION)
+        .and_then(|v| v.to_str().ok());
     if !is_internal(&api.context.internal_token, authorization) {
         let detail = "this interface is for other services: send the internal token";
-        return Err(HttpError::new(StatusCode::UNAUTHORIZED, "unauthorized", detail));
+        return Err(HttpError::new(
+            StatusCode::UNAUTHORIZED,
+            "unauthorized",
+            detail,
+        ));
     }
     Ok(next.run(request).await)
 }
 
 /// Checks the rate limit, and applies the time-out.
-async fn limit_request(State(api): Shared, request: Request, next: Next) -> Result<Response, HttpError> {
+async fn limit_request(
+    State(api): Shared,
+    request: Request,
+    next: Next,
+) -> Result<Response, HttpError> {
     if !api.limiter.take_token() {
-        return Err(HttpError::new(StatusCode::TOO_MANY_REQUESTS, "rate-limited", "too many requests; try again"));
+        return Err(HttpError::new(
+            StatusCode::TOO_MANY_REQUESTS,
+            "rate-limited",
+            "too many requests; try again",
+        ));
     }
 
     let answered = tokio::time::timeout(TIMEOUT, next.run(request)).await;
@@ -114,18 +151,25 @@ async fn limit_request(State(api): Shared, request: Request, next: Next) -> Resu
 
 /// Returns true if a request has an entry of `internal_token`. Without that setting, every request is refused.
 fn is_internal(token: &Secret, authorization: Option<&str>) -> bool {
-    let authorization = authorization.and_then(|s| s.strip_prefix("Bearer ")).unwrap_or_default();
-    !token.is_empty() && token.list_entries().any(|entry| authorization.as_bytes().ct_eq(entry.as_bytes()).into())
+    let authorization = authorization
+        .and_then(|s| s.strip_prefix("Bearer "))
+        .unwrap_or_default();
+    !token.is_empty()
+        && token
+            .list_entries()
+            .any(|entry| authorization.as_bytes().ct_eq(entry.as_bytes()).into())
 }
 
 /// Converts an error of the engine to an HTTP error.
 fn convert_error(error: StepError) -> HttpError {
     match error {
         StepError::Failed(problems) => {
-            HttpError::unprocessable("not-possible", "the cluster refused the request").with_problems(problems)
+            HttpError::unprocessable("not-possible", "the cluster refused the request")
+                .with_problems(problems)
         }
         StepError::Later(problems) => {
-            HttpError::unavailable("the cluster does not respond; try again").with_problems(problems)
+            HttpError::unavailable("the cluster does not respond; try again")
+                .with_problems(problems)
         }
         StepError::LeaseEnds => HttpError::unavailable("the cluster does not respond; try again"),
     }

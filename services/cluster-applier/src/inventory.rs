@@ -15,13 +15,26 @@ mod tests;
 /// Returns the objects of several revisions, which are sorted newest first, in the form of a single revision. Contains
 /// only the fields that `Session::delete_task` and `Session::prune` use, because thousands of whole revisions may need
 /// gigabytes of memory.
-pub(crate) async fn read_inventory(history: &History<'_>, revisions: &[Revision]) -> Result<Rendered, Error> {
+pub(crate) async fn read_inventory(
+    history: &History<'_>,
+    revisions: &[Revision],
+) -> Result<Rendered, Error> {
     let mut inventory = Rendered::default();
     let mut known = HashSet::new();
     let mut reduced = pin!(history.reduce_rendered(revisions.to_vec(), reduce_revision));
 
-    while let Some(Rendered { objects, extra_kinds, needs, .. }) = reduced.try_next().await? {
-        inventory.objects.extend(objects.into_iter().filter(|object| known.insert(object.manifest.clone())));
+    while let Some(Rendered {
+        objects,
+        extra_kinds,
+        needs,
+        ..
+    }) = reduced.try_next().await?
+    {
+        inventory.objects.extend(
+            objects
+                .into_iter()
+                .filter(|object| known.insert(object.manifest.clone())),
+        );
         for kind in extra_kinds {
             if !inventory.extra_kinds.contains(&kind) {
                 inventory.extra_kinds.push(kind);
@@ -34,10 +47,22 @@ pub(crate) async fn read_inventory(history: &History<'_>, revisions: &[Revision]
 }
 
 fn reduce_revision(revision: Rendered) -> Rendered {
-    let Rendered { objects, extra_kinds, needs, .. } = revision;
-    let objects =
-        objects.into_iter().map(|object| RenderedObject { manifest: reduce_manifest(&object.manifest), ..object });
-    Rendered { objects: objects.collect(), extra_kinds, needs, ..Rendered::default() }
+    let Rendered {
+        objects,
+        extra_kinds,
+        needs,
+        ..
+    } = revision;
+    let objects = objects.into_iter().map(|object| RenderedObject {
+        manifest: reduce_manifest(&object.manifest),
+        ..object
+    });
+    Rendered {
+        objects: objects.collect(),
+        extra_kinds,
+        needs,
+        ..Rendered::default()
+    }
 }
 
 /// Keeps the fields that identify an object, its policies for deletion and rollout, and its claim templates.
@@ -55,7 +80,9 @@ fn reduce_manifest(manifest: &Value) -> Value {
         }
     }
     if let Some(templates) = manifest["spec"]["volumeClaimTemplates"].as_array() {
-        let names = templates.iter().map(|template| json!({"metadata": {"name": template["metadata"]["name"]}}));
+        let names = templates
+            .iter()
+            .map(|template| json!({"metadata": {"name": template["metadata"]["name"]}}));
         reduced["spec"]["volumeClaimTemplates"] = names.collect();
     }
 

@@ -46,7 +46,11 @@ impl HeldLease {
         // Measured before the request: the store starts the lease later, so the lease cannot end earlier than assumed.
         let until = Instant::now() + LEASE_TIME - QUIET_TIME;
         let lease = states.acquire_lease(key, holder, LEASE_TIME).await?;
-        Ok(lease.map(|lease| Self { states: states.clone(), lease, send_until: SendDeadline::new(until) }))
+        Ok(lease.map(|lease| Self {
+            states: states.clone(),
+            lease,
+            send_until: SendDeadline::new(until),
+        }))
     }
 
     /// Runs `work` and renews the lease in the meantime, then releases it. Reports whether the lease was lost, for
@@ -57,15 +61,26 @@ impl HeldLease {
             () = self.keep_renewed() => unreachable!("renewing a lease never ends"),
         };
 
-        let was_held = self.states.release_lease(&self.lease).await.unwrap_or_else(|error| {
-            tracing::debug!(error = %error, "could not release the lease; it will expire");
-            // Counts as held: if another process has taken over the lease in the meantime, it saw `taken_over`, and
-            // schedules the last check itself.
-            true
-        });
+        let was_held = self
+            .states
+            .release_lease(&self.lease)
+            .await
+            .unwrap_or_else(|error| {
+                tracing::debug!(error = %error, "could not release the lease; it will expire");
+                // Counts as held: if another process has taken over the lease in the meantime, it saw `taken_over`, and
+                // schedules the last check itself.
+                true
+            });
 
         let is_certain = was_held && !self.lease.taken_over;
-        (done, if is_certain { Exclusivity::Certain } else { Exclusivity::InDoubt })
+        (
+            done,
+            if is_certain {
+                Exclusivity::Certain
+            } else {
+                Exclusivity::InDoubt
+            },
+        )
     }
 
     async fn keep_renewed(&self) {
@@ -75,7 +90,9 @@ impl HeldLease {
             match self.states.renew_lease(&self.lease, LEASE_TIME).await {
                 Ok(true) => self.send_until.extend(until),
                 Ok(false) => self.send_until.expire(),
-                Err(error) => tracing::debug!(error = %error, "could not renew the lease; it may expire"),
+                Err(error) => {
+                    tracing::debug!(error = %error, "could not renew the lease; it may expire")
+                }
             }
         }
     }

@@ -70,13 +70,20 @@ use task_services::TaskServers;
 use tokio::net::TcpListener;
 use tokio_util::sync::CancellationToken;
 
-use crate::{lifecycle::DeletionLimits, step_handler::StepHandler, task_servers::maintain_servers, watcher::Watcher};
+use crate::{
+    lifecycle::DeletionLimits, step_handler::StepHandler, task_servers::maintain_servers,
+    watcher::Watcher,
+};
 
 /// Runs the service on the configured clusters.
 ///
 /// # Errors
 /// Fails if a kubeconfig is invalid or the address is not available.
-pub async fn run(context: Context, config: Config, shutdown: CancellationToken) -> anyhow::Result<()> {
+pub async fn run(
+    context: Context,
+    config: Config,
+    shutdown: CancellationToken,
+) -> anyhow::Result<()> {
     let clusters = Clusters::connect(&config).await?;
     clusters.add_readiness_checks(&context.readiness);
     let servers = connect_task_servers(&context, &config).await?;
@@ -95,18 +102,29 @@ pub async fn run_on(
     shutdown: CancellationToken,
 ) {
     let blocked = SignedDuration::from_secs(config.rollback_seconds.into());
-    let deletion = DeletionLimits { blocked, give_up: DELETION_TIMEOUT };
+    let deletion = DeletionLimits {
+        blocked,
+        give_up: DELETION_TIMEOUT,
+    };
     let bus = context.bus.clone();
-    let measuring = usage_writer::record_usage(context.clone(), &clusters, shutdown.clone()).boxed();
+    let measuring =
+        usage_writer::record_usage(context.clone(), &clusters, shutdown.clone()).boxed();
     let maintaining = maintain_servers(context.clone(), servers.clone(), shutdown.clone()).boxed();
 
-    let handler = Arc::new(StepHandler::new(context, clusters.clone(), servers, deletion));
+    let handler = Arc::new(StepHandler::new(
+        context,
+        clusters.clone(),
+        servers,
+        deletion,
+    ));
     let watcher = Watcher::new(handler.clone(), &clusters, config.watch_namespaces);
     let consuming = bus.consume(&CLUSTER_APPLIER, handler, shutdown.clone());
     let watching = watcher.run(shutdown).boxed();
 
     // Unlike `join!`, polls only the part that was woken. Otherwise, the work of other replicas would wake all parts.
-    FuturesUnordered::from_iter([consuming, measuring, watching, maintaining]).count().await;
+    FuturesUnordered::from_iter([consuming, measuring, watching, maintaining])
+        .count()
+        .await;
 }
 
 /// Binds the internal interface and returns its server.
@@ -119,7 +137,11 @@ async fn bind_server(
 ) -> anyhow::Result<impl Future<Output = ()> + use<>> {
     let listener = match config.listen {
         None => None,
-        Some(address) => Some(TcpListener::bind(address).await.with_context(|| format!("cannot listen on {address}"))?),
+        Some(address) => Some(
+            TcpListener::bind(address)
+                .await
+                .with_context(|| format!("cannot listen on {address}"))?,
+        ),
     };
 
     let router = bootstrap::app(context, routes(context, clusters, servers));

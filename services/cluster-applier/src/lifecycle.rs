@@ -16,7 +16,8 @@ pub(crate) use deadlines::{DeletionLimits, ReadyDeadline};
 use jiff::{SignedDuration, Timestamp};
 use manifests::rollouts::read_strategy;
 use task_model::{
-    Action, Command, ObjectRef, ObjectStatus, OnFailure, Outcome, Problem, Rendered, Revision, trial::TrialStep,
+    Action, Command, ObjectRef, ObjectStatus, OnFailure, Outcome, Problem, Rendered, Revision,
+    trial::TrialStep,
 };
 pub(crate) use verdict::{Check, Observed, RunVerdict};
 
@@ -211,9 +212,9 @@ impl Phase {
     /// Returns the phase in which a step begins, from its message and the note of its trial.
     pub(crate) fn resume(action: &StepAction, command: &Command, trial: Option<&Trial>) -> Self {
         match (action, trial.filter(|trial| !trial.is_over())) {
-            _ if command.action == Action::Delete => {
-                Self::Deleting { is_blocked: *action == StepAction::Delete { blocked: true } }
-            }
+            _ if command.action == Action::Delete => Self::Deleting {
+                is_blocked: *action == StepAction::Delete { blocked: true },
+            },
             (StepAction::Revert(revert), _) => Self::Reverting(revert.clone()),
             (_, Some(trial)) => Self::Trying(trial.clone()),
             (StepAction::CheckHealth, None) => Self::Waiting,
@@ -226,22 +227,37 @@ impl Phase {
         match self {
             Self::Trying(_) | Self::Waiting => Some(StepAction::CheckHealth),
             Self::Reverting(revert) => Some(StepAction::Revert(revert.clone())),
-            Self::Deleting { is_blocked } => Some(StepAction::Delete { blocked: *is_blocked }),
+            Self::Deleting { is_blocked } => Some(StepAction::Delete {
+                blocked: *is_blocked,
+            }),
             _ => None,
         }
     }
 }
 
 impl Failure {
-    pub(crate) fn new(problems: Vec<Problem>, objects: Option<Vec<ObjectStatus>>, reaction: Reaction) -> Self {
-        Self { problems, objects, reaction }
+    pub(crate) fn new(
+        problems: Vec<Problem>,
+        objects: Option<Vec<ObjectStatus>>,
+        reaction: Reaction,
+    ) -> Self {
+        Self {
+            problems,
+            objects,
+            reaction,
+        }
     }
 
     /// If it is unknown whether a Job ran, a user decides whether to run it again, and nothing is reverted.
     fn reverts(&self, command: &Command) -> bool {
-        let is_undecided = self.problems.iter().any(|problem| problem.code == apply_engine::JOB_OUTCOME_UNKNOWN);
+        let is_undecided = self
+            .problems
+            .iter()
+            .any(|problem| problem.code == apply_engine::JOB_OUTCOME_UNKNOWN);
         match self.reaction {
-            Reaction::AsRequested => command.options.on_failure == OnFailure::Revert && !is_undecided,
+            Reaction::AsRequested => {
+                command.options.on_failure == OnFailure::Revert && !is_undecided
+            }
             Reaction::Revert => true,
             Reaction::Stop | Reaction::End => false,
         }
@@ -249,14 +265,24 @@ impl Failure {
 
     /// Joins the failure of a revert with that of the revision.
     fn of_revert(self, revert: Revert, objects: Option<Vec<ObjectStatus>>) -> Self {
-        let failed = Problem::error("revert_failed", format!("could not revert to revision {}", revert.to));
-        Self::new([revert.problems, vec![failed], self.problems].concat(), self.objects.or(objects), Reaction::End)
+        let failed = Problem::error(
+            "revert_failed",
+            format!("could not revert to revision {}", revert.to),
+        );
+        Self::new(
+            [revert.problems, vec![failed], self.problems].concat(),
+            self.objects.or(objects),
+            Reaction::End,
+        )
     }
 }
 
 /// Returns true if the revision asks for a canary or a blue/green rollout, which is reverted if it fails.
 pub(crate) fn has_rollout(rendered: &Rendered) -> bool {
-    rendered.objects.iter().any(|object| read_strategy(&object.manifest).is_some())
+    rendered
+        .objects
+        .iter()
+        .any(|object| read_strategy(&object.manifest).is_some())
 }
 
 /// Returns the objects that an apply has to write: those that are overwritten or gone, and those that have waited.
@@ -266,7 +292,9 @@ pub(crate) fn list_outdated(observation: &Observation) -> impl Iterator<Item = &
 
 /// Adds what a check has done and seen to the trial. The time of a step begins when its objects are written.
 fn update_trial(phase: &mut Phase, observed: &Observed, now: Timestamp) -> Option<Effect> {
-    let (Phase::Trying(trial), Observed::Check(check)) = (phase, observed) else { return None };
+    let (Phase::Trying(trial), Observed::Check(check)) = (phase, observed) else {
+        return None;
+    };
 
     let has_begun = !trial.is_applied;
     if has_begun {
@@ -283,30 +311,60 @@ fn update_trial(phase: &mut Phase, observed: &Observed, now: Timestamp) -> Optio
 }
 
 fn wait_for_health(observation: Observation) -> Vec<Effect> {
-    vec![Effect::ReportHealth(observation.clone()), Effect::DeleteStuckPods(observation), Effect::Wait]
+    vec![
+        Effect::ReportHealth(observation.clone()),
+        Effect::DeleteStuckPods(observation),
+        Effect::Wait,
+    ]
 }
 
 /// Moves on from a healthy step of a trial when its time is over.
-fn end_step(mut trial: Trial, mut observation: Observation, is_approved: bool, now: Timestamp) -> Transition {
+fn end_step(
+    mut trial: Trial,
+    mut observation: Observation,
+    is_approved: bool,
+    now: Timestamp,
+) -> Transition {
     let mut end = trial.find_step_end(&observation);
     if trial.step == TrialStep::Canary {
-        let approval = if is_approved { trial.since } else { now + APPROVAL_INTERVAL };
+        let approval = if is_approved {
+            trial.since
+        } else {
+            now + APPROVAL_INTERVAL
+        };
         end = Some(end.map_or(approval, |end| end.min(approval)));
     }
 
     if end.is_none_or(|end| end > now) {
         observation.check_by(end);
-        return (Phase::Trying(trial), vec![Effect::ReportHealth(observation), Effect::Wait]);
+        return (
+            Phase::Trying(trial),
+            vec![Effect::ReportHealth(observation), Effect::Wait],
+        );
     }
 
     trial.advance(now);
     let effects = vec![Effect::SaveTrial(trial.clone())];
-    (if trial.is_over() { Phase::Waiting } else { Phase::Trying(trial) }, effects)
+    (
+        if trial.is_over() {
+            Phase::Waiting
+        } else {
+            Phase::Trying(trial)
+        },
+        effects,
+    )
 }
 
 fn begin_revert(failure: Failure, to: Revision, at: &Situation) -> Transition {
-    let revert = Revert { to, since: at.now, problems: task_model::problem::limit_problems(failure.problems) };
-    (Phase::Reverting(revert.clone()), vec![Effect::SaveRevert(revert)])
+    let revert = Revert {
+        to,
+        since: at.now,
+        problems: task_model::problem::limit_problems(failure.problems),
+    };
+    (
+        Phase::Reverting(revert.clone()),
+        vec![Effect::SaveRevert(revert)],
+    )
 }
 
 fn end_without_copies(mut outcome: Outcome, copies: RemainingCopies) -> Transition {
@@ -332,7 +390,14 @@ fn continue_deletion(
     } else if at.is_deletion_hopeless() {
         vec![Effect::GiveUp]
     } else {
-        vec![Effect::ReportBlockers { problems, objects, was_blocked }, Effect::Wait]
+        vec![
+            Effect::ReportBlockers {
+                problems,
+                objects,
+                was_blocked,
+            },
+            Effect::Wait,
+        ]
     };
 
     (Phase::Deleting { is_blocked }, effects)

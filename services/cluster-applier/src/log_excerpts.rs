@@ -16,7 +16,10 @@ pub(crate) async fn save_log_excerpts(
         return;
     }
 
-    if let Err(error) = records.add_log_excerpts(&command.key(), command.revision, excerpts).await {
+    if let Err(error) = records
+        .add_log_excerpts(&command.key(), command.revision, excerpts)
+        .await
+    {
         tracing::warn!(task.id = %command.task, %error, "could not save the last lines of crashed containers");
     }
 }

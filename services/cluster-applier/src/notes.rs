@@ -30,28 +30,52 @@ impl Notes {
     /// notes yet.
     pub(crate) async fn read(records: &Records, step: &TaskStep) -> Result<Self, Error> {
         if step.series.is_none() {
-            return Ok(Self { series: None, revert: None });
+            return Ok(Self {
+                series: None,
+                revert: None,
+            });
         }
-        let (series, revert) = tokio::try_join!(read_note(records, step, SERIES), read_revert(records, step))?;
+        let (series, revert) =
+            tokio::try_join!(read_note(records, step, SERIES), read_revert(records, step))?;
         Ok(Self { series, revert })
     }
 }
 
 /// Returns the revert that a step of the command has started.
-pub(crate) async fn read_revert(records: &Records, step: &TaskStep) -> Result<Option<StepAction>, Error> {
+pub(crate) async fn read_revert(
+    records: &Records,
+    step: &TaskStep,
+) -> Result<Option<StepAction>, Error> {
     read_note(records, step, REVERT).await
 }
 
-async fn read_note<T: DeserializeOwned>(records: &Records, step: &TaskStep, name: &str) -> Result<Option<T>, Error> {
+async fn read_note<T: DeserializeOwned>(
+    records: &Records,
+    step: &TaskStep,
+    name: &str,
+) -> Result<Option<T>, Error> {
     records.read_note(&step.key, step.revision, name).await
 }
 
 /// Records the series of a step as the current one. Other series of the command end by themselves.
 pub(crate) async fn note_series(records: &Records, step: &TaskStep) -> Result<(), Error> {
-    records.put_note(&step.key, step.revision, SERIES, &step.series).await
+    records
+        .put_note(&step.key, step.revision, SERIES, &step.series)
+        .await
 }
 
 /// Records the revert of a step, so that every later step of the command continues it.
-pub(crate) async fn note_revert(records: &Records, step: &TaskStep, revert: Revert) -> Result<(), Error> {
-    records.put_note(&step.key, step.revision, REVERT, &StepAction::Revert(revert)).await
+pub(crate) async fn note_revert(
+    records: &Records,
+    step: &TaskStep,
+    revert: Revert,
+) -> Result<(), Error> {
+    records
+        .put_note(
+            &step.key,
+            step.revision,
+            REVERT,
+            &StepAction::Revert(revert),
+        )
+        .await
 }

@@ -27,14 +27,22 @@ pub(crate) async fn end_command(
     outcome: &Outcome,
     traceparent: Option<&str>,
 ) -> Result<(), HandlerError> {
-    let valid = context.records.put_outcome(&command.key(), command.revision, outcome).await?;
+    let valid = context
+        .records
+        .put_outcome(&command.key(), command.revision, outcome)
+        .await?;
     // Any replica may repeat the last step.
     if !history.existing_records(command.revision).outcome {
         log_outcome(command, &valid, traceparent);
     }
 
     for body in create_outcome_bodies(&valid) {
-        publish_traced(context, &create_fact(command, valid.time, body), traceparent).await?;
+        publish_traced(
+            context,
+            &create_fact(command, valid.time, body),
+            traceparent,
+        )
+        .await?;
     }
     // The metric measures the whole command, although its name says `step`.
     let ending = name_ending(valid.ending);
@@ -48,7 +56,11 @@ fn log_outcome(command: &Command, outcome: &Outcome, traceparent: Option<&str>) 
         state_log::log_superseded("cluster-applier", &command.to_fact(), traceparent);
     }
     for body in create_outcome_bodies(outcome) {
-        state_log::log_fact("cluster-applier", &create_fact(command, outcome.time, body), traceparent);
+        state_log::log_fact(
+            "cluster-applier",
+            &create_fact(command, outcome.time, body),
+            traceparent,
+        );
     }
 }
 

@@ -10,7 +10,9 @@ use task_history::{History, missing_tenant_problem};
 use task_model::{Problem, Rendered, Revision, TaskId, TaskKey, TaskServer};
 use task_services::{Limits, ServerAccess, TaskServers};
 
-use crate::task_servers::{SERVER_UNAVAILABLE, describe_storage_error, limit_step_time, records_unavailable};
+use crate::task_servers::{
+    SERVER_UNAVAILABLE, describe_storage_error, limit_step_time, records_unavailable,
+};
 
 /// Applies revisions for a command of a task.
 pub(crate) struct RevisionApplier<'a> {
@@ -38,7 +40,11 @@ impl RevisionApplier<'_> {
 
         let generation = self.read_credentials_generation().await?;
         let revisions: Vec<_> = std::iter::once(rendered).chain(earlier).collect();
-        let known = self.session.read_credentials(&revisions).await?.filter(|known| known.generation == generation);
+        let known = self
+            .session
+            .read_credentials(&revisions)
+            .await?
+            .filter(|known| known.generation == generation);
         if known.is_none() {
             // `provide` below may create new passwords, which lock out running pods. So a revision that `apply` would
             // refuse before its first write has to fail here already.
@@ -50,10 +56,18 @@ impl RevisionApplier<'_> {
         let kept = kept.filter(|need| self.context.platform.offers(*need));
         let needs: BTreeSet<TaskServer> = rendered.needs.iter().copied().chain(kept).collect();
         let of_run = self.list_run_variables(rendered).await?;
-        let ServerAccess { mut variables, warnings } = self.provide(&needs, rendered, generation, &known).await?;
+        let ServerAccess {
+            mut variables,
+            warnings,
+        } = self.provide(&needs, rendered, generation, &known).await?;
         variables.extend(of_run);
 
-        let mut applied = self.session.clone().with_credentials(variables, generation).apply(rendered).await?;
+        let mut applied = self
+            .session
+            .clone()
+            .with_credentials(variables, generation)
+            .apply(rendered)
+            .await?;
         applied.warnings.extend(warnings);
         Ok(applied)
     }
@@ -66,8 +80,19 @@ impl RevisionApplier<'_> {
         }
 
         let generation = self.read_credentials_generation().await?;
-        match self.session.read_credentials(&[rendered]).await?.filter(|known| known.generation == generation) {
-            Some(known) => self.session.clone().with_credentials(known.variables, generation).apply(rendered).await,
+        match self
+            .session
+            .read_credentials(&[rendered])
+            .await?
+            .filter(|known| known.generation == generation)
+        {
+            Some(known) => {
+                self.session
+                    .clone()
+                    .with_credentials(known.variables, generation)
+                    .apply(rendered)
+                    .await
+            }
             None => self.apply_with_servers(rendered, &[]).await,
         }
     }
@@ -75,13 +100,23 @@ impl RevisionApplier<'_> {
     /// Returns the number of the newest accepted revision, up to this command, that asked for new credentials, or 1.
     /// Credentials in the Secret are used only if they have this generation.
     pub(crate) async fn read_credentials_generation(&self) -> Result<Revision, StepError> {
-        self.history.credentials_generation(self.revision).await.map_err(records_unavailable)
+        self.history
+            .credentials_generation(self.revision)
+            .await
+            .map_err(records_unavailable)
     }
 
     /// Returns the variables with the secrets of a computation, and with the index for its packages.
-    async fn list_run_variables(&self, rendered: &Rendered) -> Result<BTreeMap<String, String>, StepError> {
+    async fn list_run_variables(
+        &self,
+        rendered: &Rendered,
+    ) -> Result<BTreeMap<String, String>, StepError> {
         let mut variables = BTreeMap::new();
-        let Some(spec) = rendered.objects.iter().find_map(|object| find_run_spec(&object.manifest)) else {
+        let Some(spec) = rendered
+            .objects
+            .iter()
+            .find_map(|object| find_run_spec(&object.manifest))
+        else {
             return Ok(variables);
         };
 
@@ -95,12 +130,21 @@ impl RevisionApplier<'_> {
             return Ok(variables);
         }
 
-        let stored = self.context.records.read_secrets(self.key).await.map_err(records_unavailable)?;
+        let stored = self
+            .context
+            .records
+            .read_secrets(self.key)
+            .await
+            .map_err(records_unavailable)?;
         let json = stored.and_then(|stored| self.servers.unseal(self.key, &stored.sealed));
-        let SecretValues(mut values) = json.and_then(|json| serde_json::from_slice(&json).ok()).unwrap_or_default();
+        let SecretValues(mut values) = json
+            .and_then(|json| serde_json::from_slice(&json).ok())
+            .unwrap_or_default();
         for name in &spec.run.options.secret {
             let Some(value) = values.remove(name) else {
-                let message = format!("the task has no value for the secret {name}; run it again with --secret {name}");
+                let message = format!(
+                    "the task has no value for the secret {name}; run it again with --secret {name}"
+                );
                 return Err(StepError::Failed(vec![Problem::error(RUN_FAILED, message)]));
             };
             variables.insert(format!("{SECRET_PREFIX}{name}"), value);
@@ -111,13 +155,28 @@ impl RevisionApplier<'_> {
     /// Returns the task whose outputs a revision wants to read. Anybody can write its id into a manifest, so this checks
     /// that it belongs to the tenant.
     async fn find_earlier_run(&self, rendered: &Rendered) -> Result<Option<TaskId>, StepError> {
-        let Some(id) = list_annotations(rendered, FROM).find_map(|id| id.parse().ok()) else { return Ok(None) };
-        let key = TaskKey { tenant: self.key.tenant.clone(), id };
-        match self.context.states.read_recent_status(&key).await.map_err(records_unavailable)? {
+        let Some(id) = list_annotations(rendered, FROM).find_map(|id| id.parse().ok()) else {
+            return Ok(None);
+        };
+        let key = TaskKey {
+            tenant: self.key.tenant.clone(),
+            id,
+        };
+        match self
+            .context
+            .states
+            .read_recent_status(&key)
+            .await
+            .map_err(records_unavailable)?
+        {
             Some(_) => Ok(Some(id)),
             None => {
-                let message = format!("{FROM} names the task {id}, which this tenant does not have");
-                Err(StepError::Failed(vec![Problem::error("annotation_value", message)]))
+                let message =
+                    format!("{FROM} names the task {id}, which this tenant does not have");
+                Err(StepError::Failed(vec![Problem::error(
+                    "annotation_value",
+                    message,
+                )]))
             }
         }
     }
@@ -129,7 +188,12 @@ impl RevisionApplier<'_> {
         generation: Revision,
         known: &BTreeMap<String, String>,
     ) -> Result<ServerAccess, StepError> {
-        let tenant = self.context.access.find_tenant(&self.key.tenant).await.map_err(records_unavailable)?;
+        let tenant = self
+            .context
+            .access
+            .find_tenant(&self.key.tenant)
+            .await
+            .map_err(records_unavailable)?;
         let tenant = tenant.ok_or_else(|| StepError::Failed(vec![missing_tenant_problem()]))?;
 
         let uploads: Vec<&str> = list_annotations(rendered, UPLOAD).collect();
@@ -144,9 +208,16 @@ impl RevisionApplier<'_> {
         let change = Box::pin(async {
             if needs.contains(&TaskServer::Redis) {
                 // Fails if the Redis for tasks is the one that holds Marea's own state.
-                let state_incarnation =
-                    self.context.states.read_incarnation().await.map_err(|error| error.to_string())?;
-                self.servers.check_redis(&state_incarnation).await.map_err(|error| error.to_string())?;
+                let state_incarnation = self
+                    .context
+                    .states
+                    .read_incarnation()
+                    .await
+                    .map_err(|error| error.to_string())?;
+                self.servers
+                    .check_redis(&state_incarnation)
+                    .await
+                    .map_err(|error| error.to_string())?;
             }
             if let Some(store) = self.servers.open_uploads(&self.key.tenant) {
                 for id in uploads {
@@ -160,14 +231,23 @@ impl RevisionApplier<'_> {
                 .map_err(|error| error.to_string())
         });
 
-        let provided = self.session.run_until_deadline(limit_step_time(change)).await?;
+        let provided = self
+            .session
+            .run_until_deadline(limit_step_time(change))
+            .await?;
         provided.map_err(|text| StepError::Later(vec![Problem::error(SERVER_UNAVAILABLE, text)]))
     }
 }
 
 /// Returns the values that the objects of a revision have for an annotation.
-fn list_annotations<'r>(rendered: &'r Rendered, key: &'static str) -> impl Iterator<Item = &'r str> {
-    rendered.objects.iter().filter_map(move |object| object.manifest["metadata"]["annotations"][key].as_str())
+fn list_annotations<'r>(
+    rendered: &'r Rendered,
+    key: &'static str,
+) -> impl Iterator<Item = &'r str> {
+    rendered
+        .objects
+        .iter()
+        .filter_map(move |object| object.manifest["metadata"]["annotations"][key].as_str())
 }
 
 /// Logs that the workers of a complete computation could not be deleted. The next check of the task tries again.

@@ -12,11 +12,22 @@ use task_model::{
 };
 
 /// Words with which registries and container runtimes say that an image does not exist.
-const MISSING_IMAGE: [&str; 5] =
-    ["not found", "manifest unknown", "name unknown", "no match for platform", "is not present with pull policy"];
+const MISSING_IMAGE: [&str; 5] = [
+    "not found",
+    "manifest unknown",
+    "name unknown",
+    "no match for platform",
+    "is not present with pull policy",
+];
 /// The same for a login that is missing or wrong. Many registries also answer so for an image that does not exist.
-const DENIED_IMAGE: [&str; 6] =
-    ["access denied", "denied:", "unauthorized", "403 forbidden", "no basic auth", "insufficient_scope"];
+const DENIED_IMAGE: [&str; 6] = [
+    "access denied",
+    "denied:",
+    "unauthorized",
+    "403 forbidden",
+    "no basic auth",
+    "insufficient_scope",
+];
 
 /// What the pods of one start show.
 #[derive(Debug, Default)]
@@ -30,16 +41,24 @@ pub(crate) struct PodFindings<'a> {
 }
 
 fn text<'a>(value: &'a Value, pointer: &str) -> &'a str {
-    value.pointer(pointer).and_then(Value::as_str).unwrap_or_default()
+    value
+        .pointer(pointer)
+        .and_then(Value::as_str)
+        .unwrap_or_default()
 }
 
 fn list<'a>(value: &'a Value, pointer: &str) -> &'a [Value] {
-    value.pointer(pointer).and_then(Value::as_array).map_or(&[], Vec::as_slice)
+    value
+        .pointer(pointer)
+        .and_then(Value::as_array)
+        .map_or(&[], Vec::as_slice)
 }
 
 /// Returns the status of the runner's container. An admission webhook may have added others.
 fn find_container<'a>(pod: &'a Value, name: &str) -> Option<&'a Value> {
-    list(pod, "/status/containerStatuses").iter().find(|status| status["name"] == name)
+    list(pod, "/status/containerStatuses")
+        .iter()
+        .find(|status| status["name"] == name)
 }
 
 fn is_running(container: &Value) -> bool {
@@ -47,15 +66,25 @@ fn is_running(container: &Value) -> bool {
 }
 
 fn list_ends(container: &Value) -> impl Iterator<Item = &Value> {
-    ["/state/terminated", "/lastState/terminated"].into_iter().filter_map(|pointer| container.pointer(pointer))
+    ["/state/terminated", "/lastState/terminated"]
+        .into_iter()
+        .filter_map(|pointer| container.pointer(pointer))
 }
 
 pub(crate) fn inspect_pods<'a>(spec: &RunSpec, pods: &'a [Value]) -> PodFindings<'a> {
-    let pods: Vec<_> =
-        pods.iter().filter(|pod| read_pod_spec(pod).is_some_and(|own| own.start == spec.start)).collect();
-    let containers = |name| pods.iter().filter_map(move |pod| Some((*pod, find_container(pod, name)?)));
+    let pods: Vec<_> = pods
+        .iter()
+        .filter(|pod| read_pod_spec(pod).is_some_and(|own| own.start == spec.start))
+        .collect();
+    let containers = |name| {
+        pods.iter()
+            .filter_map(move |pod| Some((*pod, find_container(pod, name)?)))
+    };
     let has_coordinator = containers("coordinator").any(|(_, container)| is_running(container));
-    let mut findings = PodFindings { has_coordinator, ..PodFindings::default() };
+    let mut findings = PodFindings {
+        has_coordinator,
+        ..PodFindings::default()
+    };
 
     for (pod, container) in containers("worker") {
         let deaths = find_deaths(pod, container);
@@ -68,13 +97,15 @@ pub(crate) fn inspect_pods<'a>(spec: &RunSpec, pods: &'a [Value]) -> PodFindings
         findings.deaths.extend(deaths);
     }
 
-    let mut ends =
-        containers("worker").chain(containers("coordinator")).flat_map(|(_, container)| list_ends(container));
+    let mut ends = containers("worker")
+        .chain(containers("coordinator"))
+        .flat_map(|(_, container)| list_ends(container));
     if ends.any(|end| text(end, "/message").starts_with(STORAGE_FULL_MARK)) {
         findings.obstacle = Some(STORAGE_FULL.to_owned());
     } else if !containers("worker").any(|(_, container)| is_running(container)) {
-        findings.obstacle =
-            pods.iter().find_map(|pod| find_image_obstacle(spec, pod).or_else(|| find_missing_claim(pod)));
+        findings.obstacle = pods
+            .iter()
+            .find_map(|pod| find_image_obstacle(spec, pod).or_else(|| find_missing_claim(pod)));
     }
 
     findings
@@ -93,19 +124,28 @@ fn find_deaths(pod: &Value, container: &Value) -> Vec<Death> {
 
     let causes = [of_last_end, Some(DeathCause::Killed)];
     // If the kubelet has lost a container in an eviction, the last end is a placeholder without a mark.
-    let marked = list_ends(container).filter_map(|end| Some((end, text(end, "/message").parse::<Mark>().ok()?)));
+    let marked = list_ends(container)
+        .filter_map(|end| Some((end, text(end, "/message").parse::<Mark>().ok()?)));
     let mut deaths = Vec::new();
     for ((end, mark), cause) in marked.zip(causes) {
         let Some(cause) = cause else { continue };
         let is_out_of_memory = end["reason"] == OUT_OF_MEMORY && cause == DeathCause::Killed;
-        deaths.push(Death { mark, cause: if is_out_of_memory { DeathCause::Memory } else { cause } });
+        deaths.push(Death {
+            mark,
+            cause: if is_out_of_memory {
+                DeathCause::Memory
+            } else {
+                cause
+            },
+        });
     }
     deaths
 }
 
 fn find_image_obstacle(spec: &RunSpec, pod: &Value) -> Option<String> {
-    let mut containers =
-        list(pod, "/status/initContainerStatuses").iter().chain(list(pod, "/status/containerStatuses"));
+    let mut containers = list(pod, "/status/initContainerStatuses")
+        .iter()
+        .chain(list(pod, "/status/containerStatuses"));
     containers.find_map(|container| {
         if PodFailure::classify(text(container, "/state/waiting/reason"), "") != Some(PodFailure::ImagePull) {
             return None;
@@ -132,7 +172,13 @@ fn find_image_obstacle(spec: &RunSpec, pod: &Value) -> Option<String> {
 }
 
 fn find_missing_claim(pod: &Value) -> Option<String> {
-    let scheduled = list(pod, "/status/conditions").iter().find(|condition| condition["type"] == "PodScheduled")?;
-    let (claim, rest) = text(scheduled, "/message").split_once("persistentvolumeclaim \"")?.1.split_once('"')?;
-    rest.starts_with(" not found").then(|| format!("--mount: the tenant has no PersistentVolumeClaim `{claim}`"))
+    let scheduled = list(pod, "/status/conditions")
+        .iter()
+        .find(|condition| condition["type"] == "PodScheduled")?;
+    let (claim, rest) = text(scheduled, "/message")
+        .split_once("persistentvolumeclaim \"")?
+        .1
+        .split_once('"')?;
+    rest.starts_with(" not found")
+        .then(|| format!("--mount: the tenant has no PersistentVolumeClaim `{claim}`"))
 }

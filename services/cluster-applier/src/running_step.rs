@@ -21,7 +21,9 @@ use task_services::TaskServers;
 
 use self::reports::Reporter;
 use crate::{
-    lifecycle::{self, DeletionLimits, Effect, Event, Failure, Observed, Phase, Reaction, Situation},
+    lifecycle::{
+        self, DeletionLimits, Effect, Event, Failure, Observed, Phase, Reaction, Situation,
+    },
     notes::note_revert,
     publish::end_command,
     revision_applier::RevisionApplier,
@@ -49,7 +51,10 @@ pub(crate) struct RunningStep<'a> {
 }
 
 /// Continuation after a step.
-#[expect(clippy::large_enum_variant, reason = "there is one per step, and most are the large variant")]
+#[expect(
+    clippy::large_enum_variant,
+    reason = "there is one per step, and most are the large variant"
+)]
 pub(crate) enum Next {
     /// Nothing, because the command has ended.
     Ended,
@@ -93,8 +98,15 @@ impl RunningStep<'_> {
         let mut refusal = None;
         loop {
             if let Phase::Ended(outcome) = &phase {
-                end_command(self.context, self.command, self.history, self.step.started, outcome, self.traceparent)
-                    .await?;
+                end_command(
+                    self.context,
+                    self.command,
+                    self.history,
+                    self.step.started,
+                    outcome,
+                    self.traceparent,
+                )
+                .await?;
                 return Ok(Next::Ended);
             }
 
@@ -111,7 +123,8 @@ impl RunningStep<'_> {
                 deletion: self.deletion,
             };
             let effects;
-            (phase, effects) = lifecycle::advance(phase, observed, &mut self.step.deadline, &situation);
+            (phase, effects) =
+                lifecycle::advance(phase, observed, &mut self.step.deadline, &situation);
             self.step.action = phase.to_action().unwrap_or(self.step.action);
 
             for effect in effects {
@@ -132,7 +145,13 @@ impl RunningStep<'_> {
 
     /// Returns the phase in which the step begins.
     async fn resume(&mut self) -> Result<Phase, HandlerError> {
-        let Command { revision, options, created, action, .. } = self.command;
+        let Command {
+            revision,
+            options,
+            created,
+            action,
+            ..
+        } = self.command;
         self.step.check_at = None;
         if let Some(outcome) = self.history.outcome(*revision).await? {
             // Its facts may not have been published.
@@ -141,7 +160,10 @@ impl RunningStep<'_> {
 
         if self.history.find_superseding(*revision).await?.is_some() {
             let live = self.history.live_below(*revision).await?;
-            return Ok(Phase::Ended(Outcome { live, ..create_outcome(Ending::Superseded) }));
+            return Ok(Phase::Ended(Outcome {
+                live,
+                ..create_outcome(Ending::Superseded)
+            }));
         }
 
         let is_reverting = matches!(self.step.action, StepAction::Revert(_));
@@ -153,17 +175,33 @@ impl RunningStep<'_> {
             },
             _ => WriteRules::new(options, *created, false),
         };
-        let stable_time = if is_reverting { None } else { options.stable_for() };
-        self.session = self.session.clone().with_rules(rules).with_stable_time(stable_time);
+        let stable_time = if is_reverting {
+            None
+        } else {
+            options.stable_for()
+        };
+        self.session = self
+            .session
+            .clone()
+            .with_rules(rules)
+            .with_stable_time(stable_time);
 
         if !is_reverting && self.asks_for_trial() {
-            self.trial = self.context.records.read_note(&self.step.key, *revision, TRIAL_NOTE).await?;
+            self.trial = self
+                .context
+                .records
+                .read_note(&self.step.key, *revision, TRIAL_NOTE)
+                .await?;
         }
         if let Some(trial) = &self.trial {
             self.step.deadline.postpone_to(trial.since);
         }
 
-        Ok(Phase::resume(&self.step.action, self.command, self.trial.as_ref()))
+        Ok(Phase::resume(
+            &self.step.action,
+            self.command,
+            self.trial.as_ref(),
+        ))
     }
 
     async fn observe(&mut self, phase: &Phase) -> Result<Observed, HandlerError> {
@@ -187,23 +225,38 @@ impl RunningStep<'_> {
     }
 
     /// Returns a failure if the cluster refuses the effect.
-    async fn carry_out(&mut self, effect: Effect, phase: &Phase) -> Result<Option<Failure>, HandlerError> {
-        let Command { revision, options, created, .. } = self.command;
+    async fn carry_out(
+        &mut self,
+        effect: Effect,
+        phase: &Phase,
+    ) -> Result<Option<Failure>, HandlerError> {
+        let Command {
+            revision,
+            options,
+            created,
+            ..
+        } = self.command;
         match effect {
             Effect::PublishStart => {
                 self.log_start();
                 self.publish_start().await?;
             }
             Effect::SaveTrial(trial) => {
-                self.context.records.put_note(&self.step.key, *revision, TRIAL_NOTE, &trial).await?;
+                self.context
+                    .records
+                    .put_note(&self.step.key, *revision, TRIAL_NOTE, &trial)
+                    .await?;
                 self.trial = Some(trial);
             }
             Effect::SaveRevert(revert) => {
                 note_revert(&self.context.records, &self.step, revert).await?;
                 // The crashes of the failed revision say nothing about the live one.
                 self.step.crashes.clear();
-                let session =
-                    self.session.clone().with_crashes(vec![]).with_stable_time_of_at_most(options.stable_for());
+                let session = self
+                    .session
+                    .clone()
+                    .with_crashes(vec![])
+                    .with_stable_time_of_at_most(options.stable_for());
                 self.session = session.with_rules(WriteRules::after_failure(options, *created));
             }
             Effect::ReportHealth(mut observation) => {
@@ -211,7 +264,9 @@ impl RunningStep<'_> {
                     self.add_trial(trial, &mut observation).await?;
                 }
                 let is_urgent = !observation.crashes.is_empty() || self.asks_for_trial();
-                self.reporter().report_observation(&observation, is_urgent).await?;
+                self.reporter()
+                    .report_observation(&observation, is_urgent)
+                    .await?;
             }
             Effect::ReportCopies(copies, mut others) => {
                 if let Phase::Trying(_) = phase {
@@ -220,23 +275,40 @@ impl RunningStep<'_> {
                 self.reporter().report_copies(copies, others).await?;
             }
             Effect::ReportDeletion(objects) => self.reporter().report_deletion(&objects).await?,
-            Effect::ReportBlockers { problems, objects, was_blocked } => {
+            Effect::ReportBlockers {
+                problems,
+                objects,
+                was_blocked,
+            } => {
                 // Counted from the command, because another DELETE begins steps that do not know the earlier reports.
                 let since = created.checked_add(self.deletion.blocked).ok();
-                self.reporter().report_blockers(problems, objects, since, was_blocked).await?;
+                self.reporter()
+                    .report_blockers(problems, objects, since, was_blocked)
+                    .await?;
             }
-            Effect::DeleteStuckPods(observation) => return self.delete_stuck_pods(observation, phase).await,
+            Effect::DeleteStuckPods(observation) => {
+                return self.delete_stuck_pods(observation, phase).await;
+            }
             Effect::Wait | Effect::GiveUp => {}
         }
         Ok(None)
     }
 
     /// Shows the step in the status of the copies, and the workloads of the live revision next to them.
-    async fn add_trial(&self, trial: &Trial, observation: &mut Observation) -> Result<(), HandlerError> {
+    async fn add_trial(
+        &self,
+        trial: &Trial,
+        observation: &mut Observation,
+    ) -> Result<(), HandlerError> {
         trial.show_step(&mut observation.objects);
         if trial.step < TrialStep::Updating {
             let mut old = self.read_live_revision().await?.unwrap_or_default();
-            old.objects.retain(|object| matches!(object.manifest["kind"].as_str(), Some("Deployment" | "StatefulSet")));
+            old.objects.retain(|object| {
+                matches!(
+                    object.manifest["kind"].as_str(),
+                    Some("Deployment" | "StatefulSet")
+                )
+            });
             observation.objects.extend(self.find_existing(&old).await);
         }
         Ok(())
@@ -257,9 +329,17 @@ impl RunningStep<'_> {
             (Phase::Reverting(_), Some(live)) => live,
             _ => self.rendered,
         };
-        let deleted = match self.session.delete_stuck_pods(applied, &observation, live.as_ref()).await {
+        let deleted = match self
+            .session
+            .delete_stuck_pods(applied, &observation, live.as_ref())
+            .await
+        {
             Err(StepError::Failed(problems)) => {
-                return Ok(Some(Failure::new(problems, Some(observation.objects), Reaction::AsRequested)));
+                return Ok(Some(Failure::new(
+                    problems,
+                    Some(observation.objects),
+                    Reaction::AsRequested,
+                )));
             }
             // The next check tries again.
             deleted => deleted.unwrap_or_default(),
@@ -278,26 +358,67 @@ impl RunningStep<'_> {
 
     async fn publish_start(&self) -> Result<(), HandlerError> {
         let body = create_start_body(self.rendered);
-        reports::publish(self.context, self.command, self.session.now(), body, self.traceparent).await
+        reports::publish(
+            self.context,
+            self.command,
+            self.session.now(),
+            body,
+            self.traceparent,
+        )
+        .await
     }
 
     fn log_start(&mut self) {
         if !self.step.start_logged {
             self.step.start_logged = true;
-            let fact = create_fact(self.command, self.session.now(), create_start_body(self.rendered));
+            let fact = create_fact(
+                self.command,
+                self.session.now(),
+                create_start_body(self.rendered),
+            );
             state_log::log_fact("cluster-applier", &fact, self.traceparent);
         }
     }
 
     fn applier(&self) -> RevisionApplier<'_> {
-        let Self { context, servers, history, session, step, .. } = self;
-        RevisionApplier { context, servers, history, session, key: &step.key, revision: step.revision }
+        let Self {
+            context,
+            servers,
+            history,
+            session,
+            step,
+            ..
+        } = self;
+        RevisionApplier {
+            context,
+            servers,
+            history,
+            session,
+            key: &step.key,
+            revision: step.revision,
+        }
     }
 
     fn reporter(&mut self) -> Reporter<'_> {
-        let Self { context, command, traceparent, .. } = *self;
+        let Self {
+            context,
+            command,
+            traceparent,
+            ..
+        } = *self;
         let is_reverting = matches!(self.step.action, StepAction::Revert(_));
-        let trial_step = if is_reverting { None } else { self.trial.as_ref().map(|trial| trial.step) };
-        Reporter { context, command, traceparent, step: &mut self.step, now: self.session.now(), trial_step }
+        let trial_step = if is_reverting {
+            None
+        } else {
+            self.trial.as_ref().map(|trial| trial.step)
+        };
+        Reporter {
+            context,
+            command,
+            traceparent,
+            step: &mut self.step,
+            now: self.session.now(),
+            trial_step,
+        }
     }
 }

@@ -58,7 +58,9 @@ impl Handler for StepHandler {
         let span = tracing::info_span!("task.step", task.id = %id, task.revision = revision, task.stage = stage);
         trace::continue_trace(&span, traceparent);
 
-        self.run_requested_step(step, traceparent, delivery.maybe_repeated).instrument(span).await
+        self.run_requested_step(step, traceparent, delivery.maybe_repeated)
+            .instrument(span)
+            .await
     }
 
     async fn is_healthy(&self) -> bool {
@@ -72,8 +74,20 @@ impl Handler for StepHandler {
 }
 
 impl StepHandler {
-    pub(crate) fn new(context: Context, clusters: Clusters, servers: TaskServers, deletion: DeletionLimits) -> Self {
-        Self { context, clusters, servers, deletion, holder: Uuid::now_v7().to_string(), memory: Memory::default() }
+    pub(crate) fn new(
+        context: Context,
+        clusters: Clusters,
+        servers: TaskServers,
+        deletion: DeletionLimits,
+    ) -> Self {
+        Self {
+            context,
+            clusters,
+            servers,
+            deletion,
+            holder: Uuid::now_v7().to_string(),
+            memory: Memory::default(),
+        }
     }
 
     fn now(&self) -> Timestamp {
@@ -97,7 +111,10 @@ impl StepHandler {
             step.series = None;
         }
 
-        match self.run_step_under_lease(step, traceparent, maybe_repeated).await? {
+        match self
+            .run_step_under_lease(step, traceparent, maybe_repeated)
+            .await?
+        {
             Next::Step(next) => self.publish_step(next, traceparent).await,
             Next::Ended | Next::Dropped => Ok(()),
         }
@@ -108,7 +125,10 @@ impl StepHandler {
     pub(crate) async fn run_step_early(&self, step: TaskStep) -> Result<(), HandlerError> {
         let traceparent = None;
         let maybe_repeated = false;
-        if let Next::Step(next) = self.run_step_under_lease(step, traceparent, maybe_repeated).await? {
+        if let Next::Step(next) = self
+            .run_step_under_lease(step, traceparent, maybe_repeated)
+            .await?
+        {
             self.memory.remember_pending(next);
         }
         Ok(())
@@ -177,7 +197,11 @@ impl StepHandler {
             // If a step begins a series although its command has notes, its message was delivered or published again,
             // or the step waited for the lease of a crashed process. The command may already be reverting.
             let is_repeated = series.is_none() && existing.notes;
-            let revert = if is_repeated { read_revert(records, &step).await? } else { notes.revert };
+            let revert = if is_repeated {
+                read_revert(records, &step).await?
+            } else {
+                notes.revert
+            };
             if let Some(revert) = revert {
                 step.continue_revert(revert);
             }
@@ -186,24 +210,38 @@ impl StepHandler {
             }
 
             let Some(command) = command else {
-                return Err(HandlerError::fail(format!("there is no command {revision} of the task {key}")));
+                return Err(HandlerError::fail(format!(
+                    "there is no command {revision} of the task {key}"
+                )));
             };
             if command.action == Action::Delete {
                 history.complete().await?;
             }
 
-            let traceparent = command.traceparent.clone().or_else(|| traceparent.map(str::to_owned));
-            let Some(session) = self.open_session(&command, rendered.as_ref(), &history, send_until).await? else {
-                return self.end_without_target(&step, &command, &history, traceparent.as_deref()).await;
+            let traceparent = command
+                .traceparent
+                .clone()
+                .or_else(|| traceparent.map(str::to_owned));
+            let Some(session) = self
+                .open_session(&command, rendered.as_ref(), &history, send_until)
+                .await?
+            else {
+                return self
+                    .end_without_target(&step, &command, &history, traceparent.as_deref())
+                    .await;
             };
             if rendered.is_none() && command.action != Action::Delete {
-                return Err(HandlerError::fail(format!("revision {revision} of the task {key} was not rendered")));
+                return Err(HandlerError::fail(format!(
+                    "revision {revision} of the task {key} was not rendered"
+                )));
             }
 
             let running = RunningStep {
                 context: &self.context,
                 deletion: self.deletion,
-                session: session.with_jobs_version(step.jobs_version).with_crashes(step.crashes.clone()),
+                session: session
+                    .with_jobs_version(step.jobs_version)
+                    .with_crashes(step.crashes.clone()),
                 step,
                 command: &command,
                 rendered: &rendered.unwrap_or_default(),
@@ -219,7 +257,13 @@ impl StepHandler {
                     // `entrypoint` may have stored later commands and crashed before it published them. The periodic
                     // searches of status-worker (`lost_states.rs`) and entrypoint (`sweep.rs`) would publish them only
                     // after ten minutes or longer.
-                    republish_commands(&*self.context.bus, records, &key, &history.unprocessed_above(revision)).await?;
+                    republish_commands(
+                        &*self.context.bus,
+                        records,
+                        &key,
+                        &history.unprocessed_above(revision),
+                    )
+                    .await?;
                     Ok(Next::Ended)
                 }
                 Next::Step(next) if series.is_none() => self.begin_series(next).await,
@@ -229,14 +273,19 @@ impl StepHandler {
     }
 
     /// Reads the recent history. For an apply, also reads the previous revision, which it usually replaces.
-    async fn read_history<'a>(&'a self, key: &'a TaskKey, step: &TaskStep) -> Result<History<'a>, blobs::Error> {
+    async fn read_history<'a>(
+        &'a self,
+        key: &'a TaskKey,
+        step: &TaskStep,
+    ) -> Result<History<'a>, blobs::Error> {
         let records = &self.context.records;
         let reading = History::read_recent(records, key, step.revision);
         if step.action != StepAction::Apply || step.revision <= 1 {
             return reading.await;
         }
 
-        let (history, previous) = tokio::join!(reading, records.read_rendered(key, step.revision - 1));
+        let (history, previous) =
+            tokio::join!(reading, records.read_rendered(key, step.revision - 1));
         let mut history = history?;
         // After an error, a step that needs the revision reads it again.
         if let Ok(Some(previous)) = previous {
@@ -258,22 +307,36 @@ impl StepHandler {
         history: &History<'_>,
         send_until: SendDeadline,
     ) -> Result<Option<Session>, HandlerError> {
-        let Some(engine) = self.clusters.find_engine(command, history).await? else { return Ok(None) };
+        let Some(engine) = self.clusters.find_engine(command, history).await? else {
+            return Ok(None);
+        };
 
         let run_as = match rendered {
             Some(rendered) => rendered.run_as.clone(),
             // A deletion uses the account of the newest revision.
-            None => history.newest_rendered(command.revision).await?.and_then(|newest| newest.run_as),
+            None => history
+                .newest_rendered(command.revision)
+                .await?
+                .and_then(|newest| newest.run_as),
         };
 
-        let task = Task { key: command.key(), name: command.name.clone() };
+        let task = Task {
+            key: command.key(),
+            name: command.name.clone(),
+        };
         let session = engine
             .session(task, run_as.as_deref(), send_until, RETRY_TIME)
             .with_owner_lookup(create_owner_lookup(&self.context.records))
             .with_stable_time_of_at_most(command.options.stable_for());
 
-        let is_first = history.existing_records_below(command.revision).all(|(_, existing)| !existing.rendered);
-        Ok(Some(if is_first { session.for_first_revision() } else { session }))
+        let is_first = history
+            .existing_records_below(command.revision)
+            .all(|(_, existing)| !existing.rendered);
+        Ok(Some(if is_first {
+            session.for_first_revision()
+        } else {
+            session
+        }))
     }
 
     async fn end_without_target(
@@ -284,11 +347,24 @@ impl StepHandler {
         traceparent: Option<&str>,
     ) -> Result<Next, HandlerError> {
         let target = &command.options.target;
-        let text = format!("the target `{target}` does not exist: ask an administrator for the available targets");
+        let text = format!(
+            "the target `{target}` does not exist: ask an administrator for the available targets"
+        );
         let problems = vec![Problem::error("unknown_target", text).at("target")];
-        let outcome = Outcome { problems, ..create_outcome(Ending::Failed) };
+        let outcome = Outcome {
+            problems,
+            ..create_outcome(Ending::Failed)
+        };
 
-        end_command(&self.context, command, history, step.started, &outcome, traceparent).await?;
+        end_command(
+            &self.context,
+            command,
+            history,
+            step.started,
+            &outcome,
+            traceparent,
+        )
+        .await?;
         Ok(Next::Ended)
     }
 
@@ -299,7 +375,11 @@ impl StepHandler {
         Ok(Next::Step(next))
     }
 
-    async fn publish_step(&self, next: TaskStep, traceparent: Option<&str>) -> Result<(), HandlerError> {
+    async fn publish_step(
+        &self,
+        next: TaskStep,
+        traceparent: Option<&str>,
+    ) -> Result<(), HandlerError> {
         let route = Route::Delayed(next.delay(self.now()), &CLUSTER_APPLIER);
         let message = next.to_message().with_traceparent(traceparent);
 

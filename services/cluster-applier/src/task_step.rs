@@ -82,19 +82,32 @@ impl TaskStep {
         let fact: Fact = message.decode_data().map_err(HandlerError::fail)?;
         match message.kind.as_str() {
             "dev.marea.task.validated.v1" => Ok(Self::first_step(&fact, StepAction::Apply, now)),
-            "dev.marea.task.rollback_requested.v1" => {
-                Ok(Self::first_step(&fact, StepAction::Delete { blocked: false }, now))
-            }
-            other => Err(HandlerError::fail(format!("cluster-applier does not accept messages of type {other}"))),
+            "dev.marea.task.rollback_requested.v1" => Ok(Self::first_step(
+                &fact,
+                StepAction::Delete { blocked: false },
+                now,
+            )),
+            other => Err(HandlerError::fail(format!(
+                "cluster-applier does not accept messages of type {other}"
+            ))),
         }
     }
 
     fn first_step(fact: &Fact, action: StepAction, now: Timestamp) -> Self {
         let step = Self::new(fact.key(), fact.name.clone(), fact.revision, action, now);
-        Self { deadline: ReadyDeadline::starting(step.started), ..step }
+        Self {
+            deadline: ReadyDeadline::starting(step.started),
+            ..step
+        }
     }
 
-    fn new(key: TaskKey, name: TaskName, revision: Revision, action: StepAction, started: Timestamp) -> Self {
+    fn new(
+        key: TaskKey,
+        name: TaskName,
+        revision: Revision,
+        action: StepAction,
+        started: Timestamp,
+    ) -> Self {
         Self {
             key,
             name,
@@ -115,12 +128,21 @@ impl TaskStep {
 
     /// Creates the last check of the task.
     pub(crate) fn last_check(&self, now: Timestamp) -> Self {
-        Self::new(self.key.clone(), self.name.clone(), self.revision, StepAction::LastCheck, now)
+        Self::new(
+            self.key.clone(),
+            self.name.clone(),
+            self.revision,
+            StepAction::LastCheck,
+            now,
+        )
     }
 
     /// Creates the next step.
     pub(crate) fn repeat(&self) -> Self {
-        Self { earlier_steps: self.earlier_steps + 1, ..self.clone() }
+        Self {
+            earlier_steps: self.earlier_steps + 1,
+            ..self.clone()
+        }
     }
 
     /// Continues a revert that another step of the command started. Changes nothing if the step already reverts.
@@ -137,7 +159,10 @@ impl TaskStep {
 
     /// Returns the delay before this step.
     pub(crate) fn delay(&self, now: Timestamp) -> Delay {
-        let left = self.check_at.map_or(SignedDuration::MAX, |at| at.duration_since(now)).as_secs();
+        let left = self
+            .check_at
+            .map_or(SignedDuration::MAX, |at| at.duration_since(now))
+            .as_secs();
         match (&self.action, self.earlier_steps) {
             (StepAction::Delete { blocked: true } | StepAction::LastCheck, _) => Delay::S15,
             (_, ..=2) => Delay::Ms250,
@@ -153,9 +178,18 @@ impl TaskStep {
     /// published again.
     pub(crate) fn to_message(&self) -> Message {
         let series = self.series.unwrap_or_default();
-        let name = format!("{}/{MESSAGE_NAME}/{}/{}/{series}", self.revision, self.earlier_steps, self.started);
+        let name = format!(
+            "{}/{MESSAGE_NAME}/{}/{}/{series}",
+            self.revision, self.earlier_steps, self.started
+        );
         let id = Uuid::new_v5(&self.key.id.uuid(), name.as_bytes()).to_string();
-        Message::event(MESSAGE_NAME, id, self.key.to_string(), Timestamp::now(), self)
+        Message::event(
+            MESSAGE_NAME,
+            id,
+            self.key.to_string(),
+            Timestamp::now(),
+            self,
+        )
     }
 }
 
@@ -190,7 +224,10 @@ pub(crate) fn hash_blockers(problems: &[Problem], objects: &[ObjectStatus]) -> u
 }
 
 fn format_objects(objects: &[ObjectStatus]) -> String {
-    objects.iter().map(|o| format!("{}|{:?}|{}|{};", o.object, o.health, o.reason, o.message)).collect()
+    objects
+        .iter()
+        .map(|o| format!("{}|{:?}|{}|{};", o.object, o.health, o.reason, o.message))
+        .collect()
 }
 
 /// FNV-1a. Unlike the hasher of std, it gives the same result in every process.

@@ -15,7 +15,10 @@ mod tests;
 /// that pruned the revisions before it. A completed deletion also ends the search, although commands for a deleted task
 /// are refused. Objects that a prune kept on purpose are returned as a revision of their own. If several revisions in a
 /// row have the same object with the same manifest, only the newest of them contains it.
-pub(crate) async fn read_unpruned(history: &History<'_>, revision: Revision) -> Result<Vec<Rendered>, Error> {
+pub(crate) async fn read_unpruned(
+    history: &History<'_>,
+    revision: Revision,
+) -> Result<Vec<Rendered>, Error> {
     let mut found = ChangedObjects::default();
     let mut unread = vec![];
     let mut outcomes = RecordReader::for_outcomes(history);
@@ -27,12 +30,17 @@ pub(crate) async fn read_unpruned(history: &History<'_>, revision: Revision) -> 
                 let live = outcome.live.unwrap_or(below);
                 // `PRUNE_HELD` means that not everything was pruned, so objects of a failed revision and of still
                 // earlier ones may exist.
-                let is_held = outcome.problems.iter().any(|problem| problem.code == apply_engine::PRUNE_HELD);
+                let is_held = outcome
+                    .problems
+                    .iter()
+                    .any(|problem| problem.code == apply_engine::PRUNE_HELD);
                 if is_held && live != below {
                     unread.push(below);
                 }
                 unread.push(live);
-                found.read_revisions(history, std::mem::take(&mut unread)).await?;
+                found
+                    .read_revisions(history, std::mem::take(&mut unread))
+                    .await?;
                 found.add_revision(apply_engine::revision_of_kept_objects(&outcome.kept));
                 if !is_held {
                     break;
@@ -60,7 +68,11 @@ struct ChangedObjects {
 type ObjectIdentity = [String; 4];
 
 impl ChangedObjects {
-    async fn read_revisions(&mut self, history: &History<'_>, revisions: Vec<Revision>) -> Result<(), Error> {
+    async fn read_revisions(
+        &mut self,
+        history: &History<'_>,
+        revisions: Vec<Revision>,
+    ) -> Result<(), Error> {
         let mut read = pin!(history.reduce_rendered(revisions, |rendered| rendered));
         while let Some(rendered) = read.try_next().await? {
             self.add_revision(rendered);
@@ -71,17 +83,33 @@ impl ChangedObjects {
     fn add_revision(&mut self, mut revision: Rendered) {
         revision.objects.retain(|object| {
             let newer = self.oldest.get(&identify_object(&object.manifest));
-            newer.is_none_or(|(revision, index)| self.revisions[*revision].objects[*index].manifest != object.manifest)
+            newer.is_none_or(|(revision, index)| {
+                self.revisions[*revision].objects[*index].manifest != object.manifest
+            })
         });
 
         for (index, object) in revision.objects.iter().enumerate() {
-            self.oldest.insert(identify_object(&object.manifest), (self.revisions.len(), index));
+            self.oldest.insert(
+                identify_object(&object.manifest),
+                (self.revisions.len(), index),
+            );
         }
         self.revisions.push(revision);
     }
 }
 
 fn identify_object(manifest: &Value) -> ObjectIdentity {
-    ["/apiVersion", "/kind", "/metadata/namespace", "/metadata/name"]
-        .map(|pointer| manifest.pointer(pointer).and_then(Value::as_str).unwrap_or_default().to_owned())
+    [
+        "/apiVersion",
+        "/kind",
+        "/metadata/namespace",
+        "/metadata/name",
+    ]
+    .map(|pointer| {
+        manifest
+            .pointer(pointer)
+            .and_then(Value::as_str)
+            .unwrap_or_default()
+            .to_owned()
+    })
 }

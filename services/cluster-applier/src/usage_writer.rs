@@ -37,7 +37,11 @@ const NO_TASK_ID: &str = "00000000-0000-0000-0000-000000000000";
 const NO_TASK_NAME: &str = "other-pods";
 
 /// Stores the usage of all clusters whose pods are measured, until `shutdown`.
-pub(crate) async fn record_usage(context: Context, clusters: &Clusters, shutdown: CancellationToken) {
+pub(crate) async fn record_usage(
+    context: Context,
+    clusters: &Clusters,
+    shutdown: CancellationToken,
+) {
     let mut writers = vec![];
     for (index, engine) in clusters.engines().enumerate() {
         let turn = Turn::new(&context, ServiceLease::Usage(index));
@@ -90,7 +94,9 @@ impl<'a> UsageWriter<'a> {
 
         let writer = tokio::sync::Mutex::new(self);
         let schedule = Periodic::every("usage", ROUND_INTERVAL).retry_within(ROUND_INTERVAL);
-        let rounds = schedule.run(shutdown, || async { writer.lock().await.run_round(&turn).await });
+        let rounds = schedule.run(shutdown, || async {
+            writer.lock().await.run_round(&turn).await
+        });
         tokio::join!(turn.claim(shutdown), rounds);
 
         let mut writer = writer.into_inner();
@@ -102,7 +108,11 @@ impl<'a> UsageWriter<'a> {
     async fn run_round(&mut self, turn: &Turn) -> anyhow::Result<()> {
         // Such a replica leaves the turn to the others, but also writes, because their watches may fail too.
         let is_blind = self.engine.may_miss_pods();
-        let mode = if turn.is_mine() || is_blind { WriteMode::Changes } else { WriteMode::Standby };
+        let mode = if turn.is_mine() || is_blind {
+            WriteMode::Changes
+        } else {
+            WriteMode::Standby
+        };
 
         self.take_pods();
         let stored = self.store_pods(mode).await;
@@ -115,7 +125,9 @@ impl<'a> UsageWriter<'a> {
     /// Returns false if the cluster's pods are not measured.
     fn take_pods(&mut self) -> bool {
         let now = Timestamp::now();
-        let Some(pods) = self.engine.take_pod_times(now) else { return false };
+        let Some(pods) = self.engine.take_pod_times(now) else {
+            return false;
+        };
 
         let oldest = now - SignedDuration::from_hours(24 * i64::from(USAGE_BACKFILL_DAYS + 1));
         for pod in pods.into_iter().filter(|pod| pod.until > oldest) {
@@ -154,7 +166,14 @@ impl<'a> UsageWriter<'a> {
             if let Some(known) = &known
                 && !self.deleted_tenants.contains(&known.tenant)
             {
-                self.pages.set_pod(&PodUsage { until: pod.until, end, ..known.clone() }, Timestamp::now());
+                self.pages.set_pod(
+                    &PodUsage {
+                        until: pod.until,
+                        end,
+                        ..known.clone()
+                    },
+                    Timestamp::now(),
+                );
             }
 
             self.waiting.remove(&pod.uid);
@@ -166,10 +185,19 @@ impl<'a> UsageWriter<'a> {
 
         self.update_deleted_tenants().await;
         // Otherwise a later write could follow the purge, and a new tenant of the same name would get these pods.
-        self.pages.close_pages(&self.context.records, &self.deleted_tenants, mode).await?;
-        self.deleted_tenants.retain(|tenant| self.running.values().flatten().any(|pod| pod.tenant == *tenant));
+        self.pages
+            .close_pages(&self.context.records, &self.deleted_tenants, mode)
+            .await?;
+        self.deleted_tenants.retain(|tenant| {
+            self.running
+                .values()
+                .flatten()
+                .any(|pod| pod.tenant == *tenant)
+        });
 
-        self.pages.write_due(&self.context.records, Timestamp::now(), mode).await?;
+        self.pages
+            .write_due(&self.context.records, Timestamp::now(), mode)
+            .await?;
         failure.map_or(Ok(()), Err)
     }
 
@@ -177,10 +205,21 @@ impl<'a> UsageWriter<'a> {
     /// Reads a tenant only if its pods or any tenant have changed.
     async fn update_deleted_tenants(&mut self) {
         let mut tenants = self.pages.list_tenants();
-        tenants.extend(self.deleted_tenants.iter().map(|tenant| (tenant.clone(), false)));
-        if !tenants.is_empty() && self.tenants_unchanged.is_none_or(|at| at.elapsed() >= TENANT_CHECK_INTERVAL) {
-            self.tenants_unchanged =
-                if self.tenant_changes.may_have_changed().await { None } else { Some(Instant::now()) };
+        tenants.extend(
+            self.deleted_tenants
+                .iter()
+                .map(|tenant| (tenant.clone(), false)),
+        );
+        if !tenants.is_empty()
+            && self
+                .tenants_unchanged
+                .is_none_or(|at| at.elapsed() >= TENANT_CHECK_INTERVAL)
+        {
+            self.tenants_unchanged = if self.tenant_changes.may_have_changed().await {
+                None
+            } else {
+                Some(Instant::now())
+            };
         }
 
         for (tenant, has_changed_pods) in tenants {
@@ -199,7 +238,11 @@ impl<'a> UsageWriter<'a> {
 
     /// Finds the task of a pod by its labels, or else by its owners. An operator's pod may lead to none, and then counts
     /// for the tenant of its namespace.
-    async fn identify_pod(&self, pod: &PodTime, look_ups: &mut LookUps) -> anyhow::Result<Option<PodUsage>> {
+    async fn identify_pod(
+        &self,
+        pod: &PodTime,
+        look_ups: &mut LookUps,
+    ) -> anyhow::Result<Option<PodUsage>> {
         if let Some(key) = &pod.task
             && let Some(usage) = self.describe_pod(pod, key, look_ups).await?
         {
@@ -209,8 +252,13 @@ impl<'a> UsageWriter<'a> {
         if look_ups.tenants.is_empty() {
             look_ups.tenants = self.context.records.list_tenants().await?;
         }
-        let tenant = look_ups.tenants.iter().find(|tenant| tenant.namespaces.contains(&pod.namespace));
-        let Some(tenant) = tenant.cloned() else { return Ok(None) };
+        let tenant = look_ups
+            .tenants
+            .iter()
+            .find(|tenant| tenant.namespaces.contains(&pod.namespace));
+        let Some(tenant) = tenant.cloned() else {
+            return Ok(None);
+        };
 
         if let Some(key) = self.engine.find_owning_task(pod, &tenant).await?
             && let Some(usage) = self.describe_pod(pod, &key, look_ups).await?
@@ -238,7 +286,9 @@ impl<'a> UsageWriter<'a> {
 
     async fn is_on_spot_node(&self, pod: &PodTime, look_ups: &mut LookUps) -> anyhow::Result<bool> {
         if !look_ups.spot_nodes.contains_key(&pod.node) {
-            look_ups.spot_nodes.insert(pod.node.clone(), self.engine.is_spot_node(&pod.node).await?);
+            look_ups
+                .spot_nodes
+                .insert(pod.node.clone(), self.engine.is_spot_node(&pod.node).await?);
         }
         Ok(look_ups.spot_nodes[&pod.node])
     }
@@ -266,12 +316,18 @@ impl<'a> UsageWriter<'a> {
             .get(key)
             .is_some_and(|commands| commands.last().is_none_or(|oldest| oldest.created < latest));
         if !is_known {
-            look_ups.commands.insert(key.clone(), self.read_commands(key, latest).await?);
+            look_ups
+                .commands
+                .insert(key.clone(), self.read_commands(key, latest).await?);
         }
 
         let is_spot = self.is_on_spot_node(pod, look_ups).await?;
         let commands = &look_ups.commands[key];
-        let Some(command) = commands.iter().find(|command| command.created < latest).or(commands.last()) else {
+        let Some(command) = commands
+            .iter()
+            .find(|command| command.created < latest)
+            .or(commands.last())
+        else {
             return Ok(None);
         };
 
@@ -291,8 +347,14 @@ impl<'a> UsageWriter<'a> {
     }
 
     /// Returns the commands that may have created pods, from the newest to the first one before `time`.
-    async fn read_commands(&self, key: &TaskKey, time: Timestamp) -> Result<Vec<Command>, blobs::Error> {
-        let last = guess_last_revision(&*self.context.states, key).await.unwrap_or_default();
+    async fn read_commands(
+        &self,
+        key: &TaskKey,
+        time: Timestamp,
+    ) -> Result<Vec<Command>, blobs::Error> {
+        let last = guess_last_revision(&*self.context.states, key)
+            .await
+            .unwrap_or_default();
         let history = History::read_recent(&self.context.records, key, last + 1).await?;
 
         let commands = read_commands_until(&history, time).await?;
@@ -306,7 +368,10 @@ impl<'a> UsageWriter<'a> {
     }
 }
 
-async fn read_commands_until(history: &History<'_>, time: Timestamp) -> Result<Vec<Command>, blobs::Error> {
+async fn read_commands_until(
+    history: &History<'_>,
+    time: Timestamp,
+) -> Result<Vec<Command>, blobs::Error> {
     let mut commands = vec![];
     for revision in history.accepted_below(task_model::Revision::MAX) {
         let command = match history.command(revision).await {

@@ -24,7 +24,8 @@ use self::{
     watch_lease::hold_watch_lease,
 };
 use crate::{
-    clusters::Clusters, lifecycle::live_health::NextCheck, step_action::StepAction, step_handler::StepHandler,
+    clusters::Clusters, lifecycle::live_health::NextCheck, step_action::StepAction,
+    step_handler::StepHandler,
 };
 
 /// Shortest pause between two checks of a task while a command is in progress. Short, because somebody is waiting for
@@ -49,15 +50,25 @@ pub(crate) struct Watcher {
 }
 
 impl Watcher {
-    pub(crate) fn new(handler: Arc<StepHandler>, clusters: &Clusters, namespaces: Vec<String>) -> Self {
-        Self { handler, clusters: clusters.clone(), namespaces }
+    pub(crate) fn new(
+        handler: Arc<StepHandler>,
+        clusters: &Clusters,
+        namespaces: Vec<String>,
+    ) -> Self {
+        Self {
+            handler,
+            clusters: clusters.clone(),
+            namespaces,
+        }
     }
 
     /// Watches the clusters until `shutdown`.
     pub(crate) async fn run(self, shutdown: CancellationToken) {
         let (sender, receiver) = mpsc::channel(MAX_QUEUED_CHANGES);
-        let watches =
-            self.clusters.engines().map(|engine| engine.watch(&self.namespaces, sender.clone(), shutdown.clone()));
+        let watches = self
+            .clusters
+            .engines()
+            .map(|engine| engine.watch(&self.namespaces, sender.clone(), shutdown.clone()));
 
         let context = &self.handler.context;
         let search_due = watch::Sender::new(false);
@@ -66,19 +77,34 @@ impl Watcher {
 
         let tenants = watch::Sender::new(vec![]);
         let reading = self.follow_tenants(&tenants, &shutdown);
-        let extra_kinds = shutdown.run_until_cancelled(self.watch_extra_kinds(tenants.subscribe(), &sender));
+        let extra_kinds =
+            shutdown.run_until_cancelled(self.watch_extra_kinds(tenants.subscribe(), &sender));
         let checks = shutdown.run_until_cancelled(self.check_changed_tasks(receiver));
 
-        tokio::join!(join_all(watches), reading, extra_kinds, lease, searches, checks);
+        tokio::join!(
+            join_all(watches),
+            reading,
+            extra_kinds,
+            lease,
+            searches,
+            checks
+        );
     }
 
-    async fn follow_tenants(&self, tenants: &watch::Sender<Vec<Tenant>>, shutdown: &CancellationToken) {
+    async fn follow_tenants(
+        &self,
+        tenants: &watch::Sender<Vec<Tenant>>,
+        shutdown: &CancellationToken,
+    ) {
         let context = &self.handler.context;
         let changes = context.watch_changes(TENANT_CHANGES);
 
         Periodic::every("extra_kinds", KINDS_PAUSE)
             .run(shutdown, || async {
-                if let Some(read) = changes.read_if_changed(context.records.list_tenants()).await? {
+                if let Some(read) = changes
+                    .read_if_changed(context.records.list_tenants())
+                    .await?
+                {
                     tenants.send_replace(read);
                 }
                 Ok::<_, blobs::Error>(())
@@ -88,18 +114,30 @@ impl Watcher {
 
     /// Watches the kinds that administrators allowed in addition to `schema::kinds::ALLOWED_KINDS`, and the pods that
     /// their operators create. Both stay watched after the permission was withdrawn, because tasks may still use it.
-    async fn watch_extra_kinds(&self, mut updates: watch::Receiver<Vec<Tenant>>, changed: &mpsc::Sender<TaskKey>) {
+    async fn watch_extra_kinds(
+        &self,
+        mut updates: watch::Receiver<Vec<Tenant>>,
+        changed: &mpsc::Sender<TaskKey>,
+    ) {
         let mut known = BTreeSet::new();
         let mut known_namespaces = BTreeSet::new();
         let mut watches = FuturesUnordered::new();
 
         loop {
             let tenants = updates.borrow_and_update().clone();
-            let namespaces =
-                tenants.iter().filter(|tenant| !tenant.extra_kinds.is_empty()).flat_map(|tenant| &tenant.namespaces);
-            for namespace in namespaces.filter(|namespace| known_namespaces.insert((*namespace).clone())) {
+            let namespaces = tenants
+                .iter()
+                .filter(|tenant| !tenant.extra_kinds.is_empty())
+                .flat_map(|tenant| &tenant.namespaces);
+            for namespace in
+                namespaces.filter(|namespace| known_namespaces.insert((*namespace).clone()))
+            {
                 for engine in self.clusters.engines() {
-                    watches.push(engine.watch_other_pods(namespace.clone(), changed.clone()).boxed());
+                    watches.push(
+                        engine
+                            .watch_other_pods(namespace.clone(), changed.clone())
+                            .boxed(),
+                    );
                 }
             }
 
@@ -110,8 +148,14 @@ impl Watcher {
                 for engine in self.clusters.engines() {
                     let kind = kind.clone();
                     let changed = changed.clone();
-                    watches
-                        .push(async move { engine.watch_extra_kind(&kind, &self.namespaces, changed).await }.boxed());
+                    watches.push(
+                        async move {
+                            engine
+                                .watch_extra_kind(&kind, &self.namespaces, changed)
+                                .await
+                        }
+                        .boxed(),
+                    );
                 }
             }
 
@@ -127,7 +171,11 @@ impl Watcher {
         let mut schedule = Schedule::default();
         let mut running = FuturesUnordered::new();
         loop {
-            let due = if running.len() < MAX_CHECKS { schedule.next_check_time() } else { None };
+            let due = if running.len() < MAX_CHECKS {
+                schedule.next_check_time()
+            } else {
+                None
+            };
             let timer = async {
                 match due {
                     Some(at) => tokio::time::sleep_until(at).await,
@@ -151,10 +199,13 @@ impl Watcher {
 
     async fn check_task(&self, key: TaskKey) -> (TaskKey, CheckResult) {
         // A check that hangs would keep its lease for ever and block all other checks of the task.
-        let checked = match tokio::time::timeout(HANDLE_TIMEOUT, self.run_step_or_report(&key)).await {
-            Ok(checked) => checked,
-            Err(_elapsed) => Err(HandlerError::retry(format!("the check took longer than {HANDLE_TIMEOUT:?}"))),
-        };
+        let checked =
+            match tokio::time::timeout(HANDLE_TIMEOUT, self.run_step_or_report(&key)).await {
+                Ok(checked) => checked,
+                Err(_elapsed) => Err(HandlerError::retry(format!(
+                    "the check took longer than {HANDLE_TIMEOUT:?}"
+                ))),
+            };
 
         let result = checked.unwrap_or_else(
             |(HandlerError::Retry(error) | HandlerError::Postpone(error) | HandlerError::Fail(error))| {
@@ -169,7 +220,11 @@ impl Watcher {
     /// instead, which reports nothing until the command in force has ended.
     async fn run_step_or_report(&self, key: &TaskKey) -> Result<CheckResult, HandlerError> {
         let began = Instant::now();
-        let Some(step) = self.handler.pending_step(key).filter(|step| step.action != StepAction::Apply) else {
+        let Some(step) = self
+            .handler
+            .pending_step(key)
+            .filter(|step| step.action != StepAction::Apply)
+        else {
             return Ok(match self.handler.report_health(key).await? {
                 NextCheck::OnChange => CheckResult::Conclusive(CHECK_PAUSE),
                 NextCheck::At(time) => conclude_until(CHECK_PAUSE, time),
@@ -189,11 +244,19 @@ impl Watcher {
             .pending_step(key)
             .and_then(|next| next.check_at)
             .filter(|at| Some(*at) != step.check_at || *at > Timestamp::now());
-        Ok(check_at.map_or(CheckResult::Conclusive(pause), |time| conclude_until(pause, time)))
+        Ok(check_at.map_or(CheckResult::Conclusive(pause), |time| {
+            conclude_until(pause, time)
+        }))
     }
 }
 
 /// Returns the result of a check that has to be repeated at this time.
 fn conclude_until(pause: Duration, time: Timestamp) -> CheckResult {
-    CheckResult::Temporary { pause, lifetime: Timestamp::now().duration_until(time).try_into().unwrap_or_default() }
+    CheckResult::Temporary {
+        pause,
+        lifetime: Timestamp::now()
+            .duration_until(time)
+            .try_into()
+            .unwrap_or_default(),
+    }
 }

@@ -26,14 +26,27 @@ pub static PAGE_STYLES: LazyLock<Asset> = LazyLock::new(|| {
     Asset::new("page.css", "text/css; charset=utf-8", styles.leak())
 });
 /// Further style sheet of the pages about contests.
-pub static CONTEST_STYLES: LazyLock<Asset> =
-    LazyLock::new(|| Asset::new("contests.css", "text/css; charset=utf-8", include_str!("assets/contests.css")));
+pub static CONTEST_STYLES: LazyLock<Asset> = LazyLock::new(|| {
+    Asset::new(
+        "contests.css",
+        "text/css; charset=utf-8",
+        include_str!("assets/contests.css"),
+    )
+});
 /// Further style sheet of the page `/system`.
-pub static SYSTEM_STYLES: LazyLock<Asset> =
-    LazyLock::new(|| Asset::new("system.css", "text/css; charset=utf-8", include_str!("assets/system.css")));
+pub static SYSTEM_STYLES: LazyLock<Asset> = LazyLock::new(|| {
+    Asset::new(
+        "system.css",
+        "text/css; charset=utf-8",
+        include_str!("assets/system.css"),
+    )
+});
 /// Script that keeps pages up to date, and shows the values of charts.
 pub static LIVE_SCRIPT: LazyLock<Asset> = LazyLock::new(|| {
-    let script = concat!(include_str!("assets/live.js"), include_str!("assets/chart.js"));
+    let script = concat!(
+        include_str!("assets/live.js"),
+        include_str!("assets/chart.js")
+    );
     Asset::new("live.js", "text/javascript; charset=utf-8", script)
 });
 
@@ -52,7 +65,11 @@ impl Asset {
     fn new(name: &str, media_type: &'static str, content: &'static str) -> Self {
         let mut hasher = DefaultHasher::new();
         hasher.write(content.as_bytes());
-        Self { path: format!("/assets/{:016x}/{name}", hasher.finish()), media_type, content }
+        Self {
+            path: format!("/assets/{:016x}/{name}", hasher.finish()),
+            media_type,
+            content,
+        }
     }
 
     fn respond(&self) -> Response {
@@ -69,12 +86,20 @@ impl Asset {
 /// Serves the files.
 pub fn asset_routes<S: Clone + Send + Sync + 'static>() -> Router<S> {
     let assets: [&'static Asset; 4] = [&PAGE_STYLES, &CONTEST_STYLES, &SYSTEM_STYLES, &LIVE_SCRIPT];
-    let add = |routes: Router<S>, asset: &'static Asset| routes.route(&asset.path, get(async move || asset.respond()));
-    assets.into_iter().fold(Router::new(), add).route("/favicon.ico", get(respond_with_icon))
+    let add = |routes: Router<S>, asset: &'static Asset| {
+        routes.route(&asset.path, get(async move || asset.respond()))
+    };
+    assets
+        .into_iter()
+        .fold(Router::new(), add)
+        .route("/favicon.ico", get(respond_with_icon))
 }
 
 async fn respond_with_icon() -> Response {
     // A day, because the address stays the same.
-    let headers = [(header::CONTENT_TYPE, "image/svg+xml"), (header::CACHE_CONTROL, "public, max-age=86400")];
+    let headers = [
+        (header::CONTENT_TYPE, "image/svg+xml"),
+        (header::CACHE_CONTROL, "public, max-age=86400"),
+    ];
     (headers, ICON).into_response()
 }

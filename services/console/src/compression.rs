@@ -16,6 +16,9 @@ pub fn compress_texts() -> CompressionLayer<impl Predicate> {
 
 /// Accepts no event streams, because a compressed event would wait for the next ones.
 fn is_text(_: StatusCode, _: Version, headers: &HeaderMap, _: &Extensions) -> bool {
-    let media_type = headers.get(header::CONTENT_TYPE).and_then(|value| value.to_str().ok()).unwrap_or_default();
+    let media_type = headers
+        .get(header::CONTENT_TYPE)
+        .and_then(|value| value.to_str().ok())
+        .unwrap_or_default();
     media_type.starts_with("text/") && !media_type.starts_with("text/event-stream")
 }

@@ -52,24 +52,53 @@ fn find_wanted_page(request: &Request) -> Option<PathAndQuery> {
     form_page.into_parts().path_and_query
 }
 
-fn render_error(error: &Error, wanted: Option<&PathAndQuery>, can_reload: bool, signed_in: Option<&str>) -> Response {
+fn render_error(
+    error: &Error,
+    wanted: Option<&PathAndQuery>,
+    can_reload: bool,
+    signed_in: Option<&str>,
+) -> Response {
     match error {
-        Error::Refused(refusal) if refusal.body.status == 401 => Redirect::to(&login_address(wanted)).into_response(),
-        Error::Refused(refusal) => {
-            let status = StatusCode::from_u16(refusal.body.status).unwrap_or(StatusCode::BAD_GATEWAY);
-            let text = if refusal.body.detail.is_empty() { &refusal.body.title } else { &refusal.body.detail };
-            // The API's hint names a request. The page has links instead.
-            let text = text.split_once("; GET /").map_or(text.as_str(), |(reason, _)| reason);
-            (status, page::failure(status.as_u16(), text, &refusal.body.errors, false, signed_in)).into_response()
+        Error::Refused(refusal) if refusal.body.status == 401 => {
+            Redirect::to(&login_address(wanted)).into_response()
         }
-        Error::Name { .. } => {
-            (StatusCode::NOT_FOUND, page::failure(404, "This page does not exist.", &[], false, signed_in))
+        Error::Refused(refusal) => {
+            let status =
+                StatusCode::from_u16(refusal.body.status).unwrap_or(StatusCode::BAD_GATEWAY);
+            let text = if refusal.body.detail.is_empty() {
+                &refusal.body.title
+            } else {
+                &refusal.body.detail
+            };
+            // The API's hint names a request. The page has links instead.
+            let text = text
+                .split_once("; GET /")
+                .map_or(text.as_str(), |(reason, _)| reason);
+            (
+                status,
+                page::failure(
+                    status.as_u16(),
+                    text,
+                    &refusal.body.errors,
+                    false,
+                    signed_in,
+                ),
+            )
                 .into_response()
         }
+        Error::Name { .. } => (
+            StatusCode::NOT_FOUND,
+            page::failure(404, "This page does not exist.", &[], false, signed_in),
+        )
+            .into_response(),
         error => {
             tracing::warn!(%error, "request to Marea's API failed");
             let text = "Marea's API is not responding. Nothing is lost; try again in a moment.";
-            (StatusCode::BAD_GATEWAY, page::failure(502, text, &[], can_reload, signed_in)).into_response()
+            (
+                StatusCode::BAD_GATEWAY,
+                page::failure(502, text, &[], can_reload, signed_in),
+            )
+                .into_response()
         }
     }
 }
@@ -78,6 +107,9 @@ fn render_error(error: &Error, wanted: Option<&PathAndQuery>, can_reload: bool, 
 fn login_address(wanted: Option<&PathAndQuery>) -> String {
     match wanted.map(PathAndQuery::as_str) {
         None | Some("/") => "/login".to_owned(),
-        Some(wanted) => format!("/login?next={}", utf8_percent_encode(wanted, NON_ALPHANUMERIC)),
+        Some(wanted) => format!(
+            "/login?next={}",
+            utf8_percent_encode(wanted, NON_ALPHANUMERIC)
+        ),
     }
 }

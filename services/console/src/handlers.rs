@@ -69,17 +69,25 @@ pub struct TableQuery {
 /// content.
 fn change_event(id: impl Display, html: &Markup, announcement: &str) -> Event {
     let change = json!({ "html": html.0, "said": announcement });
-    Event::default().event("change").id(id.to_string()).data(change.to_string())
+    Event::default()
+        .event("change")
+        .id(id.to_string())
+        .data(change.to_string())
 }
 
 /// Returns the status and the problems with which a form for a task is shown again after a failed request, so that its
 /// content is not lost.
 fn explain_failure(error: Error) -> (StatusCode, Vec<Problem>) {
-    let status = error.status().and_then(|status| StatusCode::from_u16(status).ok()).unwrap_or(StatusCode::BAD_GATEWAY);
-    let is_unconfirmed =
-        matches!(error, Error::Unreachable { .. } | Error::Unexpected { .. }) || error.has_code("outcome-unknown");
+    let status = error
+        .status()
+        .and_then(|status| StatusCode::from_u16(status).ok())
+        .unwrap_or(StatusCode::BAD_GATEWAY);
+    let is_unconfirmed = matches!(error, Error::Unreachable { .. } | Error::Unexpected { .. })
+        || error.has_code("outcome-unknown");
     let problem = match error {
-        Error::Refused(refusal) if !refusal.body.errors.is_empty() => return (status, refusal.body.errors),
+        Error::Refused(refusal) if !refusal.body.errors.is_empty() => {
+            return (status, refusal.body.errors);
+        }
         _ if status == StatusCode::UNAUTHORIZED => {
             let message = "you are not signed in, or your token has expired; sign in at `/login` in another tab, and \
                            then send this form again";

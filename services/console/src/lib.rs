@@ -108,10 +108,16 @@ pub fn routes_in_process(
     facts: ProcessFacts,
     stopping: CancellationToken,
 ) -> Result<Router, client::Error> {
-    let ProcessFacts { is_simulated, local_runs } = facts;
+    let ProcessFacts {
+        is_simulated,
+        local_runs,
+    } = facts;
     let client = Client::new(&config.server, None)?;
-    let frame_policy = build_frame_policy(&config.embed_origins)
-        .map_err(|invalid| client::Error::Server { server: invalid.0, reason: EXPECTED_ORIGIN.to_owned() })?;
+    let frame_policy =
+        build_frame_policy(&config.embed_origins).map_err(|invalid| client::Error::Server {
+            server: invalid.0,
+            reason: EXPECTED_ORIGIN.to_owned(),
+        })?;
     let frame_token = Some(config.embed_token.expose()).filter(|token| !token.is_empty());
     let frame_client = frame_token.map(|token| client.with_token(Some(token.to_owned())));
     let secure_cookie = config.secure_cookie;
@@ -131,49 +137,103 @@ pub fn routes_in_process(
         .route("/changes/overview", get(handlers::overview::show_changes))
         .route("/system", get(handlers::system::show_page))
         .route("/changes/system", get(handlers::system::show_changes))
-        .route("/system/runbooks/{name}", get(handlers::system::show_runbook))
+        .route(
+            "/system/runbooks/{name}",
+            get(handlers::system::show_runbook),
+        )
         .route("/tasks", get(handlers::task_list::show_page))
         .route("/changes", get(handlers::task_list::show_changes))
-        .route("/upload", get(handlers::upload::show_form).post(handlers::upload::submit_task))
-        .route("/upload/computation", get(handlers::run_form::show_form).post(handlers::run_form::run_computation))
+        .route(
+            "/upload",
+            get(handlers::upload::show_form).post(handlers::upload::submit_task),
+        )
+        .route(
+            "/upload/computation",
+            get(handlers::run_form::show_form).post(handlers::run_form::run_computation),
+        )
         .route(
             page::COMMAND_PATH,
-            get(handlers::run_form::command::show_form).post(handlers::run_form::command::run_command),
+            get(handlers::run_form::command::show_form)
+                .post(handlers::run_form::command::run_command),
         )
         .route("/runs/{key}", get(handlers::local_runs::show_page))
-        .route("/runs/{key}/changes", get(handlers::local_runs::show_changes))
+        .route(
+            "/runs/{key}/changes",
+            get(handlers::local_runs::show_changes),
+        )
         .route("/runs/{key}/pieces", get(handlers::local_runs::show_table))
-        .route("/tasks/{id}/run/pieces", get(handlers::run_outputs::show_table))
-        .route("/runs/{key}/{download}", get(handlers::local_runs::send_output))
-        .route("/tasks/{id}/run/{download}", get(handlers::run_outputs::send_output))
+        .route(
+            "/tasks/{id}/run/pieces",
+            get(handlers::run_outputs::show_table),
+        )
+        .route(
+            "/runs/{key}/{download}",
+            get(handlers::local_runs::send_output),
+        )
+        .route(
+            "/tasks/{id}/run/{download}",
+            get(handlers::run_outputs::send_output),
+        )
         .route("/tasks/{id}", get(handlers::task::show_page))
         .route("/tasks/{id}/changes", get(handlers::task::show_changes))
-        .route("/tasks/{id}/events", get(handlers::task_events::stream_changes))
+        .route(
+            "/tasks/{id}/events",
+            get(handlers::task_events::stream_changes),
+        )
         .route("/tasks/{id}/manifests", get(handlers::task::show_manifests))
         .route("/tasks/{id}/history", get(handlers::task::show_history))
         .route("/tasks/{id}/result", get(handlers::result::send_result))
         .route("/tasks/{id}/diff", get(handlers::revision_diff::show_page))
         .route("/tasks/{id}/logs", get(handlers::logs::show_page))
-        .route("/tasks/{id}/logs/changes", get(handlers::logs::show_changes))
+        .route(
+            "/tasks/{id}/logs/changes",
+            get(handlers::logs::show_changes),
+        )
         .route("/tasks/{id}/logs/events", get(handlers::logs::stream_lines))
-        .route("/tasks/{id}/replace", get(handlers::upload::show_replace_form).post(handlers::upload::replace_task))
-        .route("/tasks/{id}/revert", get(handlers::confirm::show_revert_form).post(handlers::confirm::revert_task))
-        .route("/tasks/{id}/approve", axum::routing::post(handlers::confirm::approve_canary))
-        .route("/tasks/{id}/stop", axum::routing::post(handlers::confirm::stop_run))
-        .route("/tasks/{id}/delete", get(handlers::confirm::show_delete_form).post(handlers::confirm::delete_task))
+        .route(
+            "/tasks/{id}/replace",
+            get(handlers::upload::show_replace_form).post(handlers::upload::replace_task),
+        )
+        .route(
+            "/tasks/{id}/revert",
+            get(handlers::confirm::show_revert_form).post(handlers::confirm::revert_task),
+        )
+        .route(
+            "/tasks/{id}/approve",
+            axum::routing::post(handlers::confirm::approve_canary),
+        )
+        .route(
+            "/tasks/{id}/stop",
+            axum::routing::post(handlers::confirm::stop_run),
+        )
+        .route(
+            "/tasks/{id}/delete",
+            get(handlers::confirm::show_delete_form).post(handlers::confirm::delete_task),
+        )
         .route("/costs", get(handlers::costs::show_page))
         .route("/costs/csv", get(handlers::costs::send_csv))
         .merge(contest_routes())
         .merge(handlers::organize::routes())
         .merge(scaling_routes())
         .merge(version_routes())
-        .route("/login", get(handlers::login::show_form).post(handlers::login::log_in))
-        .route("/login/provider", get(handlers::provider_login::begin_login))
-        .route(handlers::provider_login::CALLBACK_PATH, get(handlers::provider_login::complete_login))
+        .route(
+            "/login",
+            get(handlers::login::show_form).post(handlers::login::log_in),
+        )
+        .route(
+            "/login/provider",
+            get(handlers::provider_login::begin_login),
+        )
+        .route(
+            handlers::provider_login::CALLBACK_PATH,
+            get(handlers::provider_login::complete_login),
+        )
         .route("/logout", post(handlers::login::log_out))
         .layer(from_fn(error::show_errors))
         // A multipart form is larger than its files, because each part has headers.
-        .layer(DefaultBodyLimit::max(task_model::limits::MAX_BODY_BYTES + (64 << 10)))
+        .layer(DefaultBodyLimit::max(
+            task_model::limits::MAX_BODY_BYTES + (64 << 10),
+        ))
         .layer(from_fn(session::reject_foreign_forms))
         .layer(from_fn(headers::add_security_headers))
         .merge(assets::asset_routes())
@@ -188,34 +248,79 @@ fn contest_routes() -> Router<ConsoleService> {
         // Not `/standings/changes`, because a contest may be named `changes`. The same applies to rules and services.
         .route("/changes/standings", get(handlers::contests::show_changes))
         .route("/standings/{contest}", get(handlers::contest::show_page))
-        .route("/standings/{contest}/changes", get(handlers::contest::show_changes))
-        .route("/standings/{contest}/events", get(handlers::contest_events::stream_changes))
-        .route("/standings/{contest}/tallies/{tally}", get(handlers::tally::show_page))
-        .route("/standings/{contest}/ballots", get(handlers::ballots::show_page))
-        .route("/standings/{contest}/audit", get(handlers::audit::show_page))
-        .route("/standings/{contest}/audit/changes", get(handlers::audit::show_changes))
-        .route("/standings/{contest}/vote", get(handlers::vote::show_page).post(handlers::vote::cast_ballot))
+        .route(
+            "/standings/{contest}/changes",
+            get(handlers::contest::show_changes),
+        )
+        .route(
+            "/standings/{contest}/events",
+            get(handlers::contest_events::stream_changes),
+        )
+        .route(
+            "/standings/{contest}/tallies/{tally}",
+            get(handlers::tally::show_page),
+        )
+        .route(
+            "/standings/{contest}/ballots",
+            get(handlers::ballots::show_page),
+        )
+        .route(
+            "/standings/{contest}/audit",
+            get(handlers::audit::show_page),
+        )
+        .route(
+            "/standings/{contest}/audit/changes",
+            get(handlers::audit::show_changes),
+        )
+        .route(
+            "/standings/{contest}/vote",
+            get(handlers::vote::show_page).post(handlers::vote::cast_ballot),
+        )
 }
 
 /// Returns the routes of scaling rules. They do not use `/scaling`, which belongs to the API.
 fn scaling_routes() -> Router<ConsoleService> {
     Router::new()
         .route("/autoscaling", get(handlers::scaling_rules::show_list))
-        .route("/changes/autoscaling", get(handlers::scaling_rules::show_list_changes))
-        .route("/autoscaling/{rule}", get(handlers::scaling_rules::show_rule))
-        .route("/autoscaling/{rule}/changes", get(handlers::scaling_rules::show_rule_changes))
-        .route("/autoscaling/{rule}/pause", post(handlers::scaling_rules::pause_rule))
-        .route("/autoscaling/{rule}/resume", post(handlers::scaling_rules::resume_rule))
+        .route(
+            "/changes/autoscaling",
+            get(handlers::scaling_rules::show_list_changes),
+        )
+        .route(
+            "/autoscaling/{rule}",
+            get(handlers::scaling_rules::show_rule),
+        )
+        .route(
+            "/autoscaling/{rule}/changes",
+            get(handlers::scaling_rules::show_rule_changes),
+        )
+        .route(
+            "/autoscaling/{rule}/pause",
+            post(handlers::scaling_rules::pause_rule),
+        )
+        .route(
+            "/autoscaling/{rule}/resume",
+            post(handlers::scaling_rules::resume_rule),
+        )
 }
 
 /// Returns the routes of the version board. They do not use `/versions`, which belongs to the API.
 fn version_routes() -> Router<ConsoleService> {
     Router::new()
         .route("/releases", get(handlers::releases::show_board))
-        .route("/changes/releases", get(handlers::releases::show_board_changes))
-        .route("/changes/releases/events", get(handlers::releases::stream_board))
+        .route(
+            "/changes/releases",
+            get(handlers::releases::show_board_changes),
+        )
+        .route(
+            "/changes/releases/events",
+            get(handlers::releases::stream_board),
+        )
         .route("/releases/{service}", get(handlers::releases::show_service))
-        .route("/releases/{service}/changes", get(handlers::releases::show_service_changes))
+        .route(
+            "/releases/{service}/changes",
+            get(handlers::releases::show_service_changes),
+        )
 }
 
 /// Serves the page on its own port.
@@ -226,7 +331,8 @@ pub async fn run(
 ) -> anyhow::Result<()> {
     let wrong = |error| bootstrap::ConnectError::Setting(format!("the setting `server`: {error}"));
     let client = Client::new(&config.server, None).map_err(wrong)?;
-    let wrong = |origin| bootstrap::ConnectError::Setting(format!("the setting `embed_origins`: {origin}"));
+    let wrong =
+        |origin| bootstrap::ConnectError::Setting(format!("the setting `embed_origins`: {origin}"));
     let routes = routes(&config, process.stopping.clone()).map_err(wrong)?;
     process.readiness.add_check("api", move || {
         let client = client.clone();
@@ -234,7 +340,10 @@ pub async fn run(
     });
     // When a gateway serves page and API at one address, it sends this path to the API.
     let document = find_api_page(&config.server, "/docs");
-    let routes = routes.route("/docs", get(async move || Redirect::temporary(document.as_str())));
+    let routes = routes.route(
+        "/docs",
+        get(async move || Redirect::temporary(document.as_str())),
+    );
     // The same applies to the pages for an audience.
     let server = config.server.clone();
     let redirect = get(move |uri: Uri| {
@@ -242,22 +351,34 @@ pub async fn run(
         address.set_query(uri.query());
         std::future::ready(Redirect::temporary(address.as_str()))
     });
-    let routes = routes.route("/vote/{contest}", redirect.clone()).route("/screen/{contest}", redirect);
+    let routes = routes
+        .route("/vote/{contest}", redirect.clone())
+        .route("/screen/{contest}", redirect);
     // The API sends browsers from its path to the board. This does the same without a gateway.
     let routes = routes.route("/versions", get(handlers::releases::redirect_to_board));
     let listener = TcpListener::bind(&config.listen).await;
     let listener = listener.with_context(|| format!("cannot listen on {}", config.listen))?;
     tracing::info!(address = %listener.local_addr()?, "listening");
     let max_age = process.platform.max_connection_age();
-    bootstrap::serve(listener, bootstrap::app_without_servers(&process, routes), max_age, shutdown).await;
+    bootstrap::serve(
+        listener,
+        bootstrap::app_without_servers(&process, routes),
+        max_age,
+        shutdown,
+    )
+    .await;
     Ok(())
 }
 
 /// Returns the address of a page of the API for browsers, without the user and password in `server`.
 fn find_api_page(server: &str, path: &str) -> Url {
     let mut address = Url::parse(server).expect("the client has accepted this address");
-    address.set_username("").expect("an HTTP address has a host");
-    address.set_password(None).expect("an HTTP address has a host");
+    address
+        .set_username("")
+        .expect("an HTTP address has a host");
+    address
+        .set_password(None)
+        .expect("an HTTP address has a host");
     let path = format!("{}{path}", address.path().trim_end_matches('/'));
     address.set_path(&path);
     address
@@ -271,8 +392,11 @@ async fn check_api(client: &Client) -> Result<(), String> {
         Some(..500) => Ok(()),
         _ => Err(error.to_string()),
     };
-    let tasks =
-        client.list_tasks(client::TaskFilter::default(), None, 1).map(|read| read.map(drop).or_else(accept_refusal));
-    let flow = client.get_ballot_flow().map(|read| read.map(drop).or_else(accept_refusal));
+    let tasks = client
+        .list_tasks(client::TaskFilter::default(), None, 1)
+        .map(|read| read.map(drop).or_else(accept_refusal));
+    let flow = client
+        .get_ballot_flow()
+        .map(|read| read.map(drop).or_else(accept_refusal));
     select_ok([tasks.boxed(), flow.boxed()]).await.map(drop)
 }

@@ -7,7 +7,12 @@ use bootstrap::{Program, Threads};
 fn main() -> ExitCode {
     let about = "The web page of Marea";
     bootstrap::main(
-        Program { name: "console", about, version: env!("CARGO_PKG_VERSION"), threads: Threads::PerCore },
+        Program {
+            name: "console",
+            about,
+            version: env!("CARGO_PKG_VERSION"),
+            threads: Threads::PerCore,
+        },
         console::run,
     )
 }

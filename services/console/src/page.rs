@@ -64,11 +64,13 @@ pub use manifests::{RevisionManifests, manifests};
 use maud::{Markup, html};
 pub use objects::{ObjectChoice, lists_pods};
 pub use overview::{
-    MAX_LEADING_ROWS, MAX_OPEN_CONTESTS, OpenContest, Overview, Part, PartError, ScalingSteps, TaskCoverage,
-    announce_overview, overview, overview_live,
+    MAX_LEADING_ROWS, MAX_OPEN_CONTESTS, OpenContest, Overview, Part, PartError, ScalingSteps,
+    TaskCoverage, announce_overview, overview, overview_live,
 };
 pub use reason::needs_attention;
-pub use releases::{BoardPage, ServiceDetails, announce_releases, releases, releases_live, service, service_live};
+pub use releases::{
+    BoardPage, ServiceDetails, announce_releases, releases, releases_live, service, service_live,
+};
 pub use result::{PreviewContent, ResultPreview};
 pub use revision_diff::{RevisionPair, revision_diff};
 pub use revisions::{HISTORY_PAGE_SIZE, MAX_REVISIONS, task_history};
@@ -89,7 +91,8 @@ use task_model::{Problem, State};
 pub use topology::Topology;
 pub use upload::{UploadForm, upload};
 pub use vote::{
-    BallotState, NEW_BALLOT, SentBallot, VoteForm, announce_ballot, collect_choices, sent, sent_live, unsent, vote,
+    BallotState, NEW_BALLOT, SentBallot, VoteForm, announce_ballot, collect_choices, sent,
+    sent_live, unsent, vote,
 };
 
 /// Says that the cluster is simulated, on pages that show its replicas.
@@ -160,7 +163,9 @@ fn render_problems(problems: &[Problem]) -> Markup {
 /// Formats units of the last decimal with separators: 1,234.50.
 fn format_decimal(units: i64, decimals: u8) -> String {
     let text = ::contests::decimal::format(units, decimals);
-    let Some((_, fraction)) = text.split_once('.') else { return format_number(units) };
+    let Some((_, fraction)) = text.split_once('.') else {
+        return format_number(units);
+    };
     let whole = format_number((units / ::contests::decimal::scale(decimals)).unsigned_abs());
     format!("{}{whole}.{fraction}", if units < 0 { "−" } else { "" })
 }

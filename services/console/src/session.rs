@@ -41,7 +41,10 @@ impl PageReader {
 impl FromRequestParts<ConsoleService> for PageReader {
     type Rejection = std::convert::Infallible;
 
-    async fn from_request_parts(parts: &mut Parts, service: &ConsoleService) -> Result<Self, Self::Rejection> {
+    async fn from_request_parts(
+        parts: &mut Parts,
+        service: &ConsoleService,
+    ) -> Result<Self, Self::Rejection> {
         Ok(Self {
             client: service.client.with_token(read_token(&parts.headers)),
             account: read_account(&parts.headers),
@@ -56,7 +59,8 @@ pub fn read_token(headers: &HeaderMap) -> Option<String> {
 
 /// Returns the name of the reader, if the request has a token. The name is only shown, so it needs no signature.
 pub fn read_account(headers: &HeaderMap) -> Option<String> {
-    let name = read_token(headers).map(|_| cookie_value(headers, ACCOUNT_COOKIE).unwrap_or_default())?;
+    let name =
+        read_token(headers).map(|_| cookie_value(headers, ACCOUNT_COOKIE).unwrap_or_default())?;
     Some(percent_decode_str(&name).decode_utf8_lossy().into_owned())
 }
 
@@ -71,24 +75,39 @@ pub fn account_cookie(account: Option<(&str, &TenantName)>, secure: bool) -> Hea
 
 /// Returns the value of a cookie.
 pub fn cookie_value(headers: &HeaderMap, wanted: &str) -> Option<String> {
-    let cookies = headers.get_all(header::COOKIE).into_iter().filter_map(|v| v.to_str().ok());
-    let mut pairs = cookies.flat_map(|v| v.split(';')).filter_map(|pair| pair.trim().split_once('='));
-    pairs.find(|(name, value)| *name == wanted && !value.is_empty()).map(|(_, value)| value.to_owned())
+    let cookies = headers
+        .get_all(header::COOKIE)
+        .into_iter()
+        .filter_map(|v| v.to_str().ok());
+    let mut pairs = cookies
+        .flat_map(|v| v.split(';'))
+        .filter_map(|pair| pair.trim().split_once('='));
+    pairs
+        .find(|(name, value)| *name == wanted && !value.is_empty())
+        .map(|(_, value)| value.to_owned())
 }
 
 /// Returns the cookie that stores a token, or deletes it for `None`. Scripts cannot read it. Browsers send it when a
 /// person follows a link from another site, but not with scripts' requests, POST forms and frames of that site. Returns
 /// `None` if the text cannot be a token.
 pub fn token_cookie(token: Option<&str>, secure: bool) -> Option<HeaderValue> {
-    let is_token = |token: &str| token.bytes().all(|b| b.is_ascii_alphanumeric() || b"_-.~".contains(&b));
-    token.is_none_or(is_token).then(|| format_cookie(COOKIE, token, secure))
+    let is_token = |token: &str| {
+        token
+            .bytes()
+            .all(|b| b.is_ascii_alphanumeric() || b"_-.~".contains(&b))
+    };
+    token
+        .is_none_or(is_token)
+        .then(|| format_cookie(COOKIE, token, secure))
 }
 
 fn format_cookie(name: &str, value: Option<&str>, secure: bool) -> HeaderValue {
     let seconds = if value.is_some() { COOKIE_SECONDS } else { 0 };
     let secure = if secure { "; Secure" } else { "" };
-    let text =
-        format!("{name}={}; HttpOnly; SameSite=Lax; Path=/; Max-Age={seconds}{secure}", value.unwrap_or_default());
+    let text = format!(
+        "{name}={}; HttpOnly; SameSite=Lax; Path=/; Max-Age={seconds}{secure}",
+        value.unwrap_or_default()
+    );
     HeaderValue::from_str(&text).expect("the callers escape the value")
 }
 
@@ -96,17 +115,28 @@ fn format_cookie(name: &str, value: Option<&str>, secure: bool) -> HeaderValue {
 pub async fn reject_foreign_forms(request: Request, next: Next) -> Response {
     if *request.method() == Method::POST && is_foreign(request.headers()) {
         let signed_in = read_account(request.headers());
-        let markup = page::failure(403, "This form was sent from another site.", &[], false, signed_in.as_deref());
+        let markup = page::failure(
+            403,
+            "This form was sent from another site.",
+            &[],
+            false,
+            signed_in.as_deref(),
+        );
         return (StatusCode::FORBIDDEN, markup).into_response();
     }
     next.run(request).await
 }
 
 fn is_foreign(headers: &HeaderMap) -> bool {
-    let text = |name| headers.get(name).map(|v: &HeaderValue| v.to_str().unwrap_or("not text"));
+    let text = |name| {
+        headers
+            .get(name)
+            .map(|v: &HeaderValue| v.to_str().unwrap_or("not text"))
+    };
     if let Some(site) = text(header::HeaderName::from_static("sec-fetch-site")) {
         return !matches!(site, "same-origin" | "none");
     }
-    let origin = text(header::ORIGIN).map(|o| o.split_once("://").map_or(o, |(_, authority)| authority));
+    let origin =
+        text(header::ORIGIN).map(|o| o.split_once("://").map_or(o, |(_, authority)| authority));
     origin.is_some_and(|origin| Some(origin) != text(header::HOST))
 }

@@ -28,7 +28,9 @@ pub fn render_local_time(time: Timestamp) -> Markup {
 
 /// Formats a time to the second, in UTC.
 pub fn format_exact(then: Timestamp) -> String {
-    then.to_zoned(TimeZone::UTC).strftime("%Y-%m-%d %H:%M:%S UTC").to_string()
+    then.to_zoned(TimeZone::UTC)
+        .strftime("%Y-%m-%d %H:%M:%S UTC")
+        .to_string()
 }
 
 /// Formats a duration in its largest unit.
@@ -48,7 +50,9 @@ fn format_length(duration: SignedDuration) -> String {
 pub fn format_period(period: Duration) -> String {
     const LARGER_UNITS: [(u64, &str); 3] = [(86_400, "day"), (3_600, "hour"), (60, "minute")];
     let seconds = period.as_secs();
-    let unit = LARGER_UNITS.into_iter().find(|(length, _)| seconds.is_multiple_of(*length));
+    let unit = LARGER_UNITS
+        .into_iter()
+        .find(|(length, _)| seconds.is_multiple_of(*length));
     let (length, unit) = unit.unwrap_or((1, "second"));
     match seconds / length {
         1 => format!("every {unit}"),

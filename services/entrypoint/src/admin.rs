@@ -18,7 +18,11 @@ use crate::EntrypointService;
 pub fn routes() -> OpenApiRouter<EntrypointService> {
     OpenApiRouter::new()
         .routes(routes!(tenants::list_tenants))
-        .routes(routes!(tenants::get_tenant, tenants::put_tenant, tenants::delete_tenant))
+        .routes(routes!(
+            tenants::get_tenant,
+            tenants::put_tenant,
+            tenants::delete_tenant
+        ))
         .routes(routes!(remains::list_remains))
         .routes(routes!(tenant_purge::purge_tenant))
         .routes(routes!(tenant_use::read_use))

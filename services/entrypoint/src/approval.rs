@@ -62,27 +62,49 @@ pub async fn approve_canary(
     caller.require_scope(Scope::Write)?;
 
     let records = &service.context.records;
-    let key = service.task_finder(&caller.tenant.name).find_to_change(&id).await?;
+    let key = service
+        .task_finder(&caller.tenant.name)
+        .find_to_change(&id)
+        .await?;
     let history = History::read(records, &key).await?;
 
-    let command =
-        history.command_in_force().await?.filter(|command| !history.existing_records(command.revision).outcome);
+    let command = history
+        .command_in_force()
+        .await?
+        .filter(|command| !history.existing_records(command.revision).outcome);
     let command = command.ok_or_else(|| no_canary("no revision is in progress"))?;
     let revision = command.revision;
     if query.revision.is_some_and(|wanted| wanted != revision) {
-        return Err(no_canary(&format!("the revision in progress is {revision}")));
+        return Err(no_canary(&format!(
+            "the revision in progress is {revision}"
+        )));
     }
 
     match records.read_note(&key, revision, TRIAL_NOTE).await? {
-        Some(NotedStep { step: TrialStep::Canary }) => {}
-        Some(NotedStep { step }) => return Err(no_canary(&format!("revision {revision} is {}", step.describe()))),
+        Some(NotedStep {
+            step: TrialStep::Canary,
+        }) => {}
+        Some(NotedStep { step }) => {
+            return Err(no_canary(&format!(
+                "revision {revision} is {}",
+                step.describe()
+            )));
+        }
         None => return Err(no_canary(&format!("revision {revision} has started none"))),
     }
 
-    records.put_note(&key, revision, APPROVAL_NOTE, &caller.actor).await?;
-    Ok(respond_accepted(Accepted::new(&command, task_model::State::ApplyingInCluster)))
+    records
+        .put_note(&key, revision, APPROVAL_NOTE, &caller.actor)
+        .await?;
+    Ok(respond_accepted(Accepted::new(
+        &command,
+        task_model::State::ApplyingInCluster,
+    )))
 }
 
 fn no_canary(cause: &str) -> HttpError {
-    HttpError::conflict("no-canary", format!("no canary waits for an approval: {cause}"))
+    HttpError::conflict(
+        "no-canary",
+        format!("no canary waits for an approval: {cause}"),
+    )
 }

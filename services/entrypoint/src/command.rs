@@ -30,7 +30,10 @@ pub struct Origin {
 impl Origin {
     /// Reads the origin from a request.
     pub fn new(caller: Caller, headers: &axum::http::HeaderMap) -> Self {
-        Self { caller, traceparent: trace::request_traceparent(headers) }
+        Self {
+            caller,
+            traceparent: trace::request_traceparent(headers),
+        }
     }
 
     /// Creates a command with the current time.
@@ -62,7 +65,13 @@ impl Origin {
 impl EntrypointService {
     /// Stores a command, with its Secrets encrypted. Returns `false` if another command has its number.
     pub async fn store_command(&self, command: &Command) -> Result<bool, HttpError> {
-        self.unpublished.guard(&self.context, command, Box::pin(self.write_command(command))).await
+        self.unpublished
+            .guard(
+                &self.context,
+                command,
+                Box::pin(self.write_command(command)),
+            )
+            .await
     }
 
     async fn write_command(&self, command: &Command) -> Result<bool, HttpError> {
@@ -70,34 +79,57 @@ impl EntrypointService {
         let is_stored = match &command.action {
             Action::Apply { sources } if records.encrypts_secrets() => {
                 let sources = process_files(sources.clone(), redact_files).await;
-                let hidden = Command { action: Action::Apply { sources }, ..command.clone() };
-                records.create_command_with_secrets(command, &hidden).await?
+                let hidden = Command {
+                    action: Action::Apply { sources },
+                    ..command.clone()
+                };
+                records
+                    .create_command_with_secrets(command, &hidden)
+                    .await?
             }
             _ => records.create_command(command).await?,
         };
 
         if is_stored {
-            state_log::log_fact("entrypoint", &command.to_fact(), command.traceparent.as_deref());
+            state_log::log_fact(
+                "entrypoint",
+                &command.to_fact(),
+                command.traceparent.as_deref(),
+            );
         }
         Ok(is_stored)
     }
 
     /// Publishes a stored command and waits for the broker to confirm it. Only then may the client receive 202.
     pub async fn publish_and_wait(&self, command: &Command) -> Result<Accepted, HttpError> {
-        self.unpublished.guard(&self.context, command, Box::pin(self.publish_command(command, None))).await
+        self.unpublished
+            .guard(
+                &self.context,
+                command,
+                Box::pin(self.publish_command(command, None)),
+            )
+            .await
     }
 
     /// Like [`Self::publish_and_wait`], for the request that has stored the first command of a task.
     pub async fn publish_new_task(&self, command: &Command) -> Result<Accepted, HttpError> {
         let publishing = Box::pin(self.publish_command(command, self.copy_for_message(command)));
-        self.unpublished.guard(&self.context, command, publishing).await
+        self.unpublished
+            .guard(&self.context, command, publishing)
+            .await
     }
 
     /// Returns a copy of a small command without Secrets, which saves `yaml-manager` two round trips to object storage.
     fn copy_for_message(&self, command: &Command) -> Option<String> {
-        let Action::Apply { sources } = &command.action else { return None };
+        let Action::Apply { sources } = &command.action else {
+            return None;
+        };
         let bytes: usize = sources.iter().map(|file| file.content.len()).sum();
-        if bytes > MAX_COPY_BYTES / 2 || sources.iter().any(|file| manifests::redact_source(file) != file.content) {
+        if bytes > MAX_COPY_BYTES / 2
+            || sources
+                .iter()
+                .any(|file| manifests::redact_source(file) != file.content)
+        {
             return None;
         }
 
@@ -105,7 +137,11 @@ impl EntrypointService {
         (copy.len() <= MAX_COPY_BYTES).then_some(copy)
     }
 
-    async fn publish_command(&self, command: &Command, copy: Option<String>) -> Result<Accepted, HttpError> {
+    async fn publish_command(
+        &self,
+        command: &Command,
+        copy: Option<String>,
+    ) -> Result<Accepted, HttpError> {
         let started = Instant::now();
         let mut fact = command.to_fact();
         fact.stamps.published = Some(Timestamp::now());
@@ -142,5 +178,6 @@ fn unknown_outcome(command: &Command) -> HttpError {
          Idempotency-Key, or check the task's status",
         command.task
     );
-    HttpError::new(StatusCode::SERVICE_UNAVAILABLE, "outcome-unknown", detail).with_task(command.task)
+    HttpError::new(StatusCode::SERVICE_UNAVAILABLE, "outcome-unknown", detail)
+        .with_task(command.task)
 }

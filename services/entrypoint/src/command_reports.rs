@@ -17,7 +17,9 @@ pub async fn report_regularly(records: &Records, shutdown: &CancellationToken) {
     // The previous process may have crashed before its report.
     records.note_new_command();
 
-    Periodic::every("command_reports", REPORT_INTERVAL).run(shutdown, || records.report_commands()).await;
+    Periodic::every("command_reports", REPORT_INTERVAL)
+        .run(shutdown, || records.report_commands())
+        .await;
 
     // If this fails, the hourly search finds the commands.
     let _ = tokio::time::timeout(LAST_REPORT_TIME, records.report_commands()).await;

@@ -59,7 +59,10 @@ pub async fn compare_files(
     State(service): State<EntrypointService>,
     caller: Caller,
     Path(id): Path<String>,
-    Query(ComparisonQuery { revision, namespace }): Query<ComparisonQuery>,
+    Query(ComparisonQuery {
+        revision,
+        namespace,
+    }): Query<ComparisonQuery>,
     request: Request,
 ) -> Result<Json<FileComparison>, HttpError> {
     caller.require_scope(Scope::Write)?;
@@ -68,7 +71,10 @@ pub async fn compare_files(
     let sent = read_files(request).await?;
     let (history, last) = service.read_recent_history(&key).await?;
     let Some(command) = history.command(revision).await? else {
-        return Err(HttpError::not_found(format!("revision {revision} not found; the latest is {}", last.revision)));
+        return Err(HttpError::not_found(format!(
+            "revision {revision} not found; the latest is {}",
+            last.revision
+        )));
     };
 
     let (source, _) = history.follow_reverts(command).await?;

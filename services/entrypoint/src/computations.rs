@@ -14,13 +14,13 @@ use bootstrap::{
     http::{Path, Query},
 };
 use computation::{
-    Computation, JobStart, check_worker_limit, has_split, is_computation, read_run_spec, write_manifests,
-    write_next_run,
+    Computation, JobStart, check_worker_limit, has_split, is_computation, read_run_spec,
+    write_manifests, write_next_run,
 };
 use task_history::{History, RecordReader};
 use task_model::{
-    Action, Command, Problem, Revision, SourceFile, TaskId, TaskKey, TaskName, TaskServer, Tenant, access::Scope,
-    api::Accepted, record::Ending,
+    Action, Command, Problem, Revision, SourceFile, TaskId, TaskKey, TaskName, TaskServer, Tenant,
+    access::Scope, api::Accepted, record::Ending,
 };
 
 use self::{
@@ -85,7 +85,12 @@ pub async fn run_computation(
     let files = match sent {
         SentComputation::Command(sent) => {
             secrets = sent.secrets.clone();
-            let place = Place { tenant, target: &options.target, last: None, is_dry_run: query.dry_run };
+            let place = Place {
+                tenant,
+                target: &options.target,
+                last: None,
+                is_dry_run: query.dry_run,
+            };
             Box::pin(service.write_command_run(*sent, place)).await?
         }
         SentComputation::Programs(computation) => {
@@ -94,16 +99,26 @@ pub async fn run_computation(
         }
     };
 
-    let task = NewTask { name: Some(name.clone()), files, options, idempotency_key, computation_hash, secrets };
+    let task = NewTask {
+        name: Some(name.clone()),
+        files,
+        options,
+        idempotency_key,
+        computation_hash,
+        secrets,
+    };
     let response = if query.dry_run {
         service.plan_task(&origin.caller, task).await
     } else {
-        service.store_task(&origin, task).await.map(respond_accepted)
+        service
+            .store_task(&origin, task)
+            .await
+            .map(respond_accepted)
     };
     match response {
-        Err(error) if error.code() == "name-taken" => {
-            Err(service.explain_taken_name(error, &origin.caller, &name).await)
-        }
+        Err(error) if error.code() == "name-taken" => Err(service
+            .explain_taken_name(error, &origin.caller, &name)
+            .await),
         response => response,
     }
 }
@@ -143,7 +158,10 @@ pub async fn rerun_computation(
 ) -> Result<Response, HttpError> {
     caller.require_scope(Scope::Write)?;
     let mut options = query.revision_options(&service.targets)?;
-    let key = service.task_finder(&caller.tenant.name).find_to_change(&id).await?;
+    let key = service
+        .task_finder(&caller.tenant.name)
+        .find_to_change(&id)
+        .await?;
 
     let headers = request.headers().clone();
     let origin = Origin::new(caller, &headers);
@@ -157,29 +175,55 @@ pub async fn rerun_computation(
     let mut secrets = None;
     let sources = match sent {
         SentComputation::Command(sent) => {
-            secrets = sent.secrets.clone().or_else(|| sent.run.options.secret.is_empty().then(Default::default));
+            secrets = sent
+                .secrets
+                .clone()
+                .or_else(|| sent.run.options.secret.is_empty().then(Default::default));
             // The number of Deployments changes with the sizes of workers.
             options.confirm_prune = true;
-            let target = resolve_target(&history, &command, options.clone()).await?.target;
-            let place = Place { tenant, target: &target, last: Some((&key, &last)), is_dry_run: query.dry_run };
+            let target = resolve_target(&history, &command, options.clone())
+                .await?
+                .target;
+            let place = Place {
+                tenant,
+                target: &target,
+                last: Some((&key, &last)),
+                is_dry_run: query.dry_run,
+            };
             Box::pin(service.write_command_run(*sent, place)).await?
         }
         SentComputation::Programs(computation) => {
             let computation = service.choose_servers(*computation, &last);
-            let after_workers = service.has_completed_splitter(&key, &history, &computation.name).await?;
+            let after_workers = service
+                .has_completed_splitter(&key, &history, &computation.name)
+                .await?;
             // Used only if something has changed since the last run. Must then differ from the texts of all earlier
             // runs, because Marea never repeats a Job.
-            let start = JobStart { text: Some(TaskId::new().suffix()), after_workers };
-            accept_files(write_next_run(&computation, &last, start), &computation, tenant)?
+            let start = JobStart {
+                text: Some(TaskId::new().suffix()),
+                after_workers,
+            };
+            accept_files(
+                write_next_run(&computation, &last, start),
+                &computation,
+                tenant,
+            )?
         }
     };
 
     let action = Action::Apply { sources };
-    let next = NextCommand { computation_hash, secrets, ..NextCommand::new(action, options, &headers)? };
+    let next = NextCommand {
+        computation_hash,
+        secrets,
+        ..NextCommand::new(action, options, &headers)?
+    };
     if query.dry_run {
         return service.plan_command(&origin.caller, &key, next).await;
     }
-    service.add_command(&origin, &key, next).await.map(respond_accepted)
+    service
+        .add_command(&origin, &key, next)
+        .await
+        .map(respond_accepted)
 }
 
 /// Returns the manifests of a computation if the tenant may run it.
@@ -189,13 +233,17 @@ fn accept_files(
     tenant: &Tenant,
 ) -> Result<Vec<SourceFile>, HttpError> {
     let limit_problem = check_worker_limit(computation.workers, tenant.max_replicas);
-    let Some(problem) = limit_problem else { return written.map_err(invalid_computation) };
+    let Some(problem) = limit_problem else {
+        return written.map_err(invalid_computation);
+    };
     let problems = std::iter::once(problem).chain(written.err().into_iter().flatten());
     Err(invalid_computation(problems.collect()))
 }
 
 fn invalid_computation(problems: Vec<Problem>) -> HttpError {
-    let first = problems.first().map(|problem| format!("`{}`: {}", problem.field, problem.message));
+    let first = problems
+        .first()
+        .map(|problem| format!("`{}`: {}", problem.field, problem.message));
     HttpError::bad_request("invalid-json", first.unwrap_or_default()).with_problems(problems)
 }
 
@@ -203,14 +251,27 @@ impl EntrypointService {
     /// Chooses the servers of a computation that names none, from those of this installation. The manifests contain the
     /// choice, so a revert uses the same servers.
     fn choose_servers(&self, computation: Computation, last: &[SourceFile]) -> Computation {
-        let offered = TaskServer::ALL.into_iter().filter(|server| self.context.platform.offers(*server));
+        let offered = TaskServer::ALL
+            .into_iter()
+            .filter(|server| self.context.platform.offers(*server));
         computation.choose_needs(offered, last)
     }
 
     /// Returns the error about a taken name with the route that runs a computation again. The original error names the
     /// route for manifests.
-    async fn explain_taken_name(&self, error: HttpError, caller: &Caller, name: &TaskName) -> HttpError {
-        let Ok(key) = self.task_finder(&caller.tenant.name).find(name.as_str()).await else { return error };
+    async fn explain_taken_name(
+        &self,
+        error: HttpError,
+        caller: &Caller,
+        name: &TaskName,
+    ) -> HttpError {
+        let Ok(key) = self
+            .task_finder(&caller.tenant.name)
+            .find(name.as_str())
+            .await
+        else {
+            return error;
+        };
         // The name may have been claimed by a request that has not stored its task.
         if self.read_history(&key).await.is_err() {
             return error;
@@ -222,7 +283,9 @@ impl EntrypointService {
              the task first"
         );
         let problem = Problem::error("name_taken", detail.clone()).at("name");
-        HttpError::conflict("name-taken", detail).with_problems(vec![problem]).with_task(id)
+        HttpError::conflict("name-taken", detail)
+            .with_problems(vec![problem])
+            .with_task(id)
     }
 
     /// Returns true if a splitter of the task has completed. The queue of its pieces exists then.
@@ -235,7 +298,9 @@ impl EntrypointService {
         let mut outcomes = RecordReader::for_outcomes(history);
         for (revision, _) in history.existing_records_below(Revision::MAX) {
             let outcome = outcomes.read(revision).await?;
-            if outcome.is_some_and(|outcome| outcome.live.is_some() || has_split(name, &outcome.objects)) {
+            if outcome
+                .is_some_and(|outcome| outcome.live.is_some() || has_split(name, &outcome.objects))
+            {
                 return Ok(true);
             }
         }
@@ -259,7 +324,9 @@ async fn read_last_run(
     let id = last.task;
     if last.name != *sent.name() {
         let message = format!("expected `{}`, the name of the task", last.name);
-        return Err(invalid_computation(vec![Problem::error("invalid_name", message).at("name")]));
+        return Err(invalid_computation(vec![
+            Problem::error("invalid_name", message).at("name"),
+        ]));
     }
 
     let (source, revisions) = history.follow_reverts(last).await?;
@@ -271,24 +338,46 @@ async fn read_last_run(
     let is_command = matches!(sent, SentComputation::Command(..));
     let runs_command = read_run_spec(&files).is_some();
     let runs_programs = is_computation(name, &files);
-    if !is_deleted && !(if is_command { runs_command } else { runs_programs }) {
-        let what = if runs_command || runs_programs { "a computation of the other form" } else { "no computation" };
-        let detail = format!("the task `{name}` runs {what}; choose another name, or delete the task first");
+    if !is_deleted
+        && !(if is_command {
+            runs_command
+        } else {
+            runs_programs
+        })
+    {
+        let what = if runs_command || runs_programs {
+            "a computation of the other form"
+        } else {
+            "no computation"
+        };
+        let detail =
+            format!("the task `{name}` runs {what}; choose another name, or delete the task first");
         return Err(HttpError::conflict("name-taken", detail).with_task(id));
     }
 
-    Ok(if is_command || has_matching_result(history, revisions).await? { files } else { vec![] })
+    Ok(
+        if is_command || has_matching_result(history, revisions).await? {
+            files
+        } else {
+            vec![]
+        },
+    )
 }
 
 /// Returns true if the stored result belongs to the manifests of the last command, or will belong to them when the
 /// computation is done. After a failure or a return to earlier manifests, it may belong to others. `revisions` lead from
 /// the last command to the one that contains the manifests.
-async fn has_matching_result(history: &History<'_>, revisions: Vec<Revision>) -> Result<bool, HttpError> {
+async fn has_matching_result(
+    history: &History<'_>,
+    revisions: Vec<Revision>,
+) -> Result<bool, HttpError> {
     // New credentials are a revert to the revision just before, which keeps the manifests.
     if revisions.windows(2).any(|pair| pair[0] != pair[1] + 1) {
         return Ok(false);
     }
 
     let outcomes = history.outcomes(revisions).await?;
-    Ok(outcomes.iter().all(|outcome| matches!(outcome.ending, Ending::Applied | Ending::Superseded)))
+    Ok(outcomes
+        .iter()
+        .all(|outcome| matches!(outcome.ending, Ending::Applied | Ending::Superseded)))
 }

@@ -48,12 +48,21 @@ pub async fn delete_task(
 ) -> Result<Response, HttpError> {
     caller.require_scope(Scope::Write)?;
 
-    let key = service.task_finder(&caller.tenant.name).find_to_change(&id).await?;
-    let options = Options { keep_objects: query.keep_objects, ..Options::default() };
+    let key = service
+        .task_finder(&caller.tenant.name)
+        .find_to_change(&id)
+        .await?;
+    let options = Options {
+        keep_objects: query.keep_objects,
+        ..Options::default()
+    };
     let next = NextCommand::new(Action::Delete, options, &headers)?;
 
     if query.dry_run {
         return service.plan_command(&caller, &key, next).await;
     }
-    service.add_command(&Origin::new(caller, &headers), &key, next).await.map(respond_accepted)
+    service
+        .add_command(&Origin::new(caller, &headers), &key, next)
+        .await
+        .map(respond_accepted)
 }

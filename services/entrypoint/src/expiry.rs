@@ -25,18 +25,33 @@ const ACTOR: &str = "expiry";
 
 impl EntrypointService {
     /// Sets the time at which the task of a new command expires. Only new files change it.
-    pub async fn set_lifetime(&self, command: &mut Command, last: Option<&Options>) -> Result<(), HttpError> {
-        let has_new_files = matches!(command.action, Action::Apply { .. }) && !command.options.has_earlier_files();
+    pub async fn set_lifetime(
+        &self,
+        command: &mut Command,
+        last: Option<&Options>,
+    ) -> Result<(), HttpError> {
+        let has_new_files =
+            matches!(command.action, Action::Apply { .. }) && !command.options.has_earlier_files();
         if !has_new_files {
             command.options.delete_at = last.and_then(|last| last.delete_at);
             return Ok(());
         }
 
-        let Some(seconds) = command.options.delete_after_seconds else { return Ok(()) };
+        let Some(seconds) = command.options.delete_after_seconds else {
+            return Ok(());
+        };
         let time = Timestamp::from_second(command.created.as_second() + 1 + i64::from(seconds));
         let time = time.expect("the longest lifetime is a year");
         command.options.delete_at = Some(time);
-        Ok(self.context.records.add_expiry(&Expiry { time, task: command.key(), revision: command.revision }).await?)
+        Ok(self
+            .context
+            .records
+            .add_expiry(&Expiry {
+                time,
+                task: command.key(),
+                revision: command.revision,
+            })
+            .await?)
     }
 
     /// Deletes expired tasks until `shutdown`, in one replica at a time.
@@ -64,7 +79,8 @@ impl EntrypointService {
             outage?;
 
             let Some(next) = next else { return Ok(()) };
-            let left = Duration::try_from(Timestamp::now().duration_until(next)).unwrap_or_default();
+            let left =
+                Duration::try_from(Timestamp::now().duration_until(next)).unwrap_or_default();
             if left > SEARCH_PAUSE {
                 return Ok(());
             }
@@ -76,7 +92,11 @@ impl EntrypointService {
         let records = &self.context.records;
         let now = Timestamp::now();
 
-        match History::read(records, &expiry.task).await?.last_command().await? {
+        match History::read(records, &expiry.task)
+            .await?
+            .last_command()
+            .await?
+        {
             Some(last) if last.revision >= expiry.revision => {
                 let has_expired = last.options.delete_at.is_some_and(|time| time <= now);
                 if has_expired && !self.delete_for_server(&last, ACTOR).await? {
@@ -93,14 +113,24 @@ impl EntrypointService {
     /// Deletes a task in the name of `actor`. Returns false if another command has arrived after `last`. Publishes a
     /// stored deletion again.
     pub async fn delete_for_server(&self, last: &Command, actor: &str) -> Result<bool, HttpError> {
-        let tenant = Arc::new(Tenant { name: last.tenant.clone(), ..Tenant::local() });
+        let tenant = Arc::new(Tenant {
+            name: last.tenant.clone(),
+            ..Tenant::local()
+        });
         let origin = Origin {
-            caller: Caller { tenant, scopes: [].into(), actor: actor.to_owned() },
+            caller: Caller {
+                tenant,
+                scopes: [].into(),
+                actor: actor.to_owned(),
+            },
             traceparent: bootstrap::trace::begin_trace(),
         };
         let deletion = NextCommand {
             action: Action::Delete,
-            options: Options { keep_objects: last.options.keep_objects, ..Options::default() },
+            options: Options {
+                keep_objects: last.options.keep_objects,
+                ..Options::default()
+            },
             if_match: Some(last.revision),
             idempotency_key: None,
             computation_hash: None,

@@ -45,7 +45,9 @@ pub async fn read_follow(
     caller.require_scope(Scope::Read)?;
     let key = service.task_finder(&caller.tenant.name).find(&id).await?;
     let status = service.context.records.read_follow(&key).await?;
-    status.map(Json).ok_or_else(|| HttpError::not_found("the task follows no repository"))
+    status
+        .map(Json)
+        .ok_or_else(|| HttpError::not_found("the task follows no repository"))
 }
 
 /// List the tasks that follow a repository
@@ -61,11 +63,18 @@ pub async fn list_follows(
     Query(NoParameters {}): Query<NoParameters>,
 ) -> Result<Json<Vec<FollowedTask>>, HttpError> {
     caller.require_scope(Scope::Read)?;
-    let follows = service.context.records.list_follows(&caller.tenant.name).await?;
+    let follows = service
+        .context
+        .records
+        .list_follows(&caller.tenant.name)
+        .await?;
 
     let now = Timestamp::now();
-    let tasks =
-        follows.into_iter().map(|(task, status)| FollowedTask { task, stalled: status.describe_stall(now), status });
+    let tasks = follows.into_iter().map(|(task, status)| FollowedTask {
+        task,
+        stalled: status.describe_stall(now),
+        status,
+    });
     Ok(Json(tasks.collect()))
 }
 
@@ -96,20 +105,35 @@ pub async fn report_follow(
     caller.require_scope(Scope::Write)?;
     check_report(&report)?;
     let context = &service.context;
-    let key = service.task_finder(&caller.tenant.name).find_to_change(&id).await?;
+    let key = service
+        .task_finder(&caller.tenant.name)
+        .find_to_change(&id)
+        .await?;
     let (_, last) = service.read_recent_history(&key).await?;
     if last.action == Action::Delete {
-        return Err(HttpError::conflict("rolled-back", "the task is deleted or being deleted"));
+        return Err(HttpError::conflict(
+            "rolled-back",
+            "the task is deleted or being deleted",
+        ));
     }
 
-    let (earlier, has_receivers) =
-        tokio::try_join!(context.records.read_follow(&key), context.records.has_receivers(Some(&key.tenant)))?;
+    let (earlier, has_receivers) = tokio::try_join!(
+        context.records.read_follow(&key),
+        context.records.has_receivers(Some(&key.tenant))
+    )?;
     let mut status = FollowStatus::after_report(earlier.as_ref(), report, Timestamp::now());
     let commit = status.report.blame_commit();
 
     if status.report.refused && !commit.is_empty() && commit != status.refused_commit {
         if has_receivers {
-            publish(context, &NotificationStep::Distribute { event: describe_refusal(&last, &status) }, None).await?;
+            publish(
+                context,
+                &NotificationStep::Distribute {
+                    event: describe_refusal(&last, &status),
+                },
+                None,
+            )
+            .await?;
         }
         status.refused_commit = commit.to_owned();
     }
@@ -119,21 +143,39 @@ pub async fn report_follow(
     if has_receivers {
         let is_stalled = |one: &FollowStatus| one.describe_stall(status.checked).is_some();
         let has_changed = is_stalled(&status) != earlier.as_ref().is_some_and(is_stalled);
-        let step = NotificationStep::WatchFollower { tenant: key.tenant, task: key.id, checked: status.checked };
+        let step = NotificationStep::WatchFollower {
+            tenant: key.tenant,
+            task: key.id,
+            checked: status.checked,
+        };
         publish(context, &step, (!has_changed).then_some(Delay::M1)).await?;
     }
     Ok(StatusCode::NO_CONTENT)
 }
 
-async fn publish(context: &Context, step: &NotificationStep, delay: Option<Delay>) -> Result<(), HttpError> {
+async fn publish(
+    context: &Context,
+    step: &NotificationStep,
+    delay: Option<Delay>,
+) -> Result<(), HttpError> {
     publish_step(&*context.bus, step, delay)
         .await
         .map_err(|error| HttpError::unavailable(format!("{error}; try again")))
 }
 
 fn check_report(report: &FollowReport) -> Result<(), HttpError> {
-    let FollowReport { repository, branch, path, apps, commit, changed_by, author, problem, refused: _, every_seconds } =
-        report;
+    let FollowReport {
+        repository,
+        branch,
+        path,
+        apps,
+        commit,
+        changed_by,
+        author,
+        problem,
+        refused: _,
+        every_seconds,
+    } = report;
     if *every_seconds > MAX_FOLLOW_PAUSE_SECONDS {
         return Err(HttpError::bad_request(
             "invalid-json",
@@ -141,24 +183,43 @@ fn check_report(report: &FollowReport) -> Result<(), HttpError> {
         ));
     }
 
-    let is_short =
-        [repository, branch, path, apps, author, problem].iter().all(|text| text.len() <= MAX_PROVENANCE_BYTES);
-    if is_short && [commit, changed_by].iter().all(|id| id.is_empty() || is_commit_id(id)) {
+    let is_short = [repository, branch, path, apps, author, problem]
+        .iter()
+        .all(|text| text.len() <= MAX_PROVENANCE_BYTES);
+    if is_short
+        && [commit, changed_by]
+            .iter()
+            .all(|id| id.is_empty() || is_commit_id(id))
+    {
         return Ok(());
     }
-    let detail = format!("expected texts of at most {MAX_PROVENANCE_BYTES} bytes, and the full id of a commit");
+    let detail = format!(
+        "expected texts of at most {MAX_PROVENANCE_BYTES} bytes, and the full id of a commit"
+    );
     Err(HttpError::bad_request("invalid-json", detail))
 }
 
 fn describe_refusal(last: &Command, status: &FollowStatus) -> Event {
-    let FollowReport { author, problem, .. } = &status.report;
+    let FollowReport {
+        author, problem, ..
+    } = &status.report;
     let commit = status.report.blame_commit();
     let data = EventData {
         name: last.name.to_string(),
         task: Some(last.task),
-        provenance: Provenance { commit: commit.to_owned(), author: author.clone(), ..Provenance::default() },
+        provenance: Provenance {
+            commit: commit.to_owned(),
+            author: author.clone(),
+            ..Provenance::default()
+        },
         problem: Some(problem.clone()),
         ..EventData::default()
     };
-    Event::new(EventType::CommitRefused, last.tenant.clone(), &format!("{}/{commit}", last.task), status.checked, data)
+    Event::new(
+        EventType::CommitRefused,
+        last.tenant.clone(),
+        &format!("{}/{commit}", last.task),
+        status.checked,
+        data,
+    )
 }

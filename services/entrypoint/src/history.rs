@@ -67,19 +67,32 @@ pub async fn list_history(
     caller.require_scope(Scope::Read)?;
     let limit = query.limit.unwrap_or(DEFAULT_LIMIT);
     if !(1..=MAX_LIMIT).contains(&limit) {
-        return Err(HttpError::invalid_parameter("limit", format!("expected 1 to {MAX_LIMIT}")));
+        return Err(HttpError::invalid_parameter(
+            "limit",
+            format!("expected 1 to {MAX_LIMIT}"),
+        ));
     }
 
     let context = &service.context;
     let key = service.task_finder(&caller.tenant.name).find(&id).await?;
     let history = History::read(&context.records, &key).await?;
-    let last = history.last_revision().ok_or_else(|| FindError::missing(&id))?;
+    let last = history
+        .last_revision()
+        .ok_or_else(|| FindError::missing(&id))?;
 
-    let count = history.existing_records_below(Revision::MAX).filter(|(_, existing)| existing.command).count();
-    let status =
-        read_status(context, &key, |status| status.desired_revision >= last && status.revisions.len() >= count).await?;
+    let count = history
+        .existing_records_below(Revision::MAX)
+        .filter(|(_, existing)| existing.command)
+        .count();
+    let status = read_status(context, &key, |status| {
+        status.desired_revision >= last && status.revisions.len() >= count
+    })
+    .await?;
     let status = status.ok_or_else(|| FindError::missing(&id))?;
-    let below = status.revisions.iter().filter(|known| query.before.is_none_or(|before| known.revision < before));
+    let below = status
+        .revisions
+        .iter()
+        .filter(|known| query.before.is_none_or(|before| known.revision < before));
     let listed: Vec<_> = below.take(limit).collect();
 
     let images = read_images(&history, &status, &listed).await?;
@@ -88,24 +101,37 @@ pub async fn list_history(
     for revision in listed {
         let actor = match &revision.actor {
             Some(actor) => actor.clone(),
-            None => history.command(revision.revision).await?.map(|command| command.actor).unwrap_or_default(),
+            None => history
+                .command(revision.revision)
+                .await?
+                .map(|command| command.actor)
+                .unwrap_or_default(),
         };
         if !token_names.contains_key(&actor) {
-            token_names.insert(actor.clone(), context.records.read_token_note(&actor).await?);
+            token_names.insert(
+                actor.clone(),
+                context.records.read_token_note(&actor).await?,
+            );
         }
 
         let earlier = find_predecessor(&status, revision).and_then(|earlier| images.get(&earlier));
         let own = images.get(&revision.revision);
         revisions.push(HistoryEntry {
             revision: revision.revision,
-            time: revision.transitions.first().map_or(status.created, |first| first.time),
+            time: revision
+                .transitions
+                .first()
+                .map_or(status.created, |first| first.time),
             token_name: token_names.get(&actor).cloned().flatten(),
             actor,
             action: describe_action(revision),
             state: revision.state,
             reverted_to: status.find_automatic_revert(revision),
             live: status.live_revision == Some(revision.revision),
-            images: compare_images(earlier.map_or(&[], Vec::as_slice), own.map_or(&[], Vec::as_slice)),
+            images: compare_images(
+                earlier.map_or(&[], Vec::as_slice),
+                own.map_or(&[], Vec::as_slice),
+            ),
             provenance: status.find_provenance(revision),
         });
     }
@@ -124,7 +150,9 @@ pub async fn read_status(
     match context.states.read_status(key).await {
         Ok(Some(status)) if is_recent(&status) => return Ok(Some(status)),
         Ok(_) => {}
-        Err(error) => tracing::debug!(task.id = %key.id, %error, "state not read; computing it from the records"),
+        Err(error) => {
+            tracing::debug!(task.id = %key.id, %error, "state not read; computing it from the records")
+        }
     }
     compute_status_from_records(context, key).await
 }
@@ -154,21 +182,35 @@ async fn read_images(
     wanted.dedup();
 
     let reads = stream::iter(wanted).map(|revision| async move {
-        Ok((revision, history.rendered(revision).await?.map(manifests::list_images).unwrap_or_default()))
+        Ok((
+            revision,
+            history
+                .rendered(revision)
+                .await?
+                .map(manifests::list_images)
+                .unwrap_or_default(),
+        ))
     });
     reads.buffer_unordered(CONCURRENT_READS).try_collect().await
 }
 
 /// Returns the revision whose objects this one has replaced.
 fn find_predecessor(status: &TaskStatus, revision: &RevisionStatus) -> Option<Revision> {
-    let mut earlier = status.revisions.iter().filter(|other| other.revision < revision.revision);
-    earlier.find(|other| other.has_objects() && !other.is_reverted()).map(|other| other.revision)
+    let mut earlier = status
+        .revisions
+        .iter()
+        .filter(|other| other.revision < revision.revision);
+    earlier
+        .find(|other| other.has_objects() && !other.is_reverted())
+        .map(|other| other.revision)
 }
 
 fn describe_action(revision: &RevisionStatus) -> String {
     match revision.command {
         CommandKind::Apply => "apply".to_owned(),
-        CommandKind::Revert => revision.describe_revert().unwrap_or_else(|| "revert".to_owned()),
+        CommandKind::Revert => revision
+            .describe_revert()
+            .unwrap_or_else(|| "revert".to_owned()),
         CommandKind::Delete => "delete".to_owned(),
     }
 }
@@ -176,7 +218,9 @@ fn describe_action(revision: &RevisionStatus) -> String {
 fn compare_images(earlier: &[ContainerImage], own: &[ContainerImage]) -> Vec<ImageChange> {
     let mut changes = Vec::new();
     for now in own {
-        let mut before = earlier.iter().filter(|other| other.object == now.object && other.container == now.container);
+        let mut before = earlier
+            .iter()
+            .filter(|other| other.object == now.object && other.container == now.container);
         // Objects in different namespaces can have the same name.
         if before.clone().all(|other| other.image != now.image) {
             changes.push(ImageChange {

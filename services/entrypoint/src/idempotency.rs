@@ -50,11 +50,25 @@ impl EntrypointService {
         task: TaskId,
         revision: Revision,
     ) -> Result<IdempotencyBinding, HttpError> {
-        match self.context.records.claim_idempotency_key(tenant, &hash_key(key), digest, task, revision).await? {
-            IdempotencyClaim::New => Ok(IdempotencyBinding { task, revision, is_repeated: false }),
-            IdempotencyClaim::Same { id, revision } => Ok(IdempotencyBinding { task: id, revision, is_repeated: true }),
+        match self
+            .context
+            .records
+            .claim_idempotency_key(tenant, &hash_key(key), digest, task, revision)
+            .await?
+        {
+            IdempotencyClaim::New => Ok(IdempotencyBinding {
+                task,
+                revision,
+                is_repeated: false,
+            }),
+            IdempotencyClaim::Same { id, revision } => Ok(IdempotencyBinding {
+                task: id,
+                revision,
+                is_repeated: true,
+            }),
             IdempotencyClaim::OtherRequest => {
-                let detail = "the Idempotency-Key was already used for another request; use a new one";
+                let detail =
+                    "the Idempotency-Key was already used for another request; use a new one";
                 Err(HttpError::unprocessable("idempotency-key-reused", detail))
             }
         }

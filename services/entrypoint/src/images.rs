@@ -67,37 +67,72 @@ pub async fn replace_images(
     Json(images): Json<Vec<ContainerImage>>,
 ) -> Result<Response, HttpError> {
     caller.require_scope(Scope::Write)?;
-    let mut options = Options { keep_claim_sizes: true, ..query.revision_options(&service.targets)? };
+    let mut options = Options {
+        keep_claim_sizes: true,
+        ..query.revision_options(&service.targets)?
+    };
     if options.delete_after_seconds.is_some() {
-        return Err(HttpError::invalid_parameter("delete_after", "only new files change the lifetime of a task"));
+        return Err(HttpError::invalid_parameter(
+            "delete_after",
+            "only new files change the lifetime of a task",
+        ));
     }
     if !options.namespace.is_empty() {
-        return Err(HttpError::invalid_parameter("namespace", "an earlier revision keeps its namespace"));
+        return Err(HttpError::invalid_parameter(
+            "namespace",
+            "an earlier revision keeps its namespace",
+        ));
     }
-    if images.len() > MAX_IMAGES || images.iter().any(|offered| offered.image.len() > MAX_IMAGE_BYTES) {
-        return Err(image_mismatch(format!("expected at most {MAX_IMAGES} images of {MAX_IMAGE_BYTES} bytes")));
+    if images.len() > MAX_IMAGES
+        || images
+            .iter()
+            .any(|offered| offered.image.len() > MAX_IMAGE_BYTES)
+    {
+        return Err(image_mismatch(format!(
+            "expected at most {MAX_IMAGES} images of {MAX_IMAGE_BYTES} bytes"
+        )));
     }
 
-    let key = service.task_finder(&caller.tenant.name).find_to_change(&id).await?;
+    let key = service
+        .task_finder(&caller.tenant.name)
+        .find_to_change(&id)
+        .await?;
 
     let (history, _) = service.read_recent_history(&key).await?;
     let newest = history.accepted_below(Revision::MAX).first().copied();
-    let base = query.revision.or(history.live_below(Revision::MAX).await?).or(newest);
+    let base = query
+        .revision
+        .or(history.live_below(Revision::MAX).await?)
+        .or(newest);
     let base = base.ok_or_else(no_such_revision)?;
     if !history.is_accepted(base).await? {
         return Err(no_such_revision());
     }
     service.check_key(&key, base).await?;
 
-    let (source, _) = history.follow_reverts(history.command(base).await?.ok_or_else(no_such_revision)?).await?;
+    let (source, _) = history
+        .follow_reverts(history.command(base).await?.ok_or_else(no_such_revision)?)
+        .await?;
     options.namespace.clone_from(&source.options.namespace);
-    let sources = process_files(take_files(source)?, move |files| manifests::replace_images(files, &images)).await;
-    let next = NextCommand::new(Action::Apply { sources: sources.map_err(image_mismatch)? }, options, &headers)?;
+    let sources = process_files(take_files(source)?, move |files| {
+        manifests::replace_images(files, &images)
+    })
+    .await;
+    let next = NextCommand::new(
+        Action::Apply {
+            sources: sources.map_err(image_mismatch)?,
+        },
+        options,
+        &headers,
+    )?;
 
     if query.dry_run {
         return service.plan_command(&caller, &key, next).await;
     }
-    service.add_command(&Origin::new(caller, &headers), &key, next).await.map(respond_accepted)
+    service
+        .add_command(&Origin::new(caller, &headers), &key, next)
+        .await
+        .map(respond_accepted)
 }
 
 fn image_mismatch(detail: String) -> HttpError {
@@ -105,5 +140,8 @@ fn image_mismatch(detail: String) -> HttpError {
 }
 
 fn no_such_revision() -> HttpError {
-    HttpError::unprocessable("no-such-revision", "the task has no such accepted revision; apply its files")
+    HttpError::unprocessable(
+        "no-such-revision",
+        "the task has no such accepted revision; apply its files",
+    )
 }

@@ -181,7 +181,11 @@ impl EntrypointService {
     }
 
     fn task_finder<'a>(&'a self, tenant: &'a TenantName) -> TaskFinder<'a> {
-        TaskFinder { records: &self.context.records, states: &*self.context.states, tenant }
+        TaskFinder {
+            records: &self.context.records,
+            states: &*self.context.states,
+            tenant,
+        }
     }
 }
 
@@ -197,7 +201,11 @@ impl Deref for EntrypointService {
 pub fn routes(context: &Context, config: &Config) -> OpenApiRouter {
     OpenApiRouter::new()
         .routes(routes!(submit::submit_task))
-        .routes(routes!(read::read_revision, replace::replace_task, delete::delete_task))
+        .routes(routes!(
+            read::read_revision,
+            replace::replace_task,
+            delete::delete_task
+        ))
         .routes(routes!(purge::purge_task))
         .routes(routes!(previous::find_previous))
         .routes(routes!(history::list_history))
@@ -231,21 +239,41 @@ pub fn routes(context: &Context, config: &Config) -> OpenApiRouter {
 }
 
 /// Serves requests, sweeps abandoned records, renews logins, deletes and purges, and notifies until `shutdown`.
-pub async fn run(context: Context, config: Config, shutdown: CancellationToken) -> anyhow::Result<()> {
+pub async fn run(
+    context: Context,
+    config: Config,
+    shutdown: CancellationToken,
+) -> anyhow::Result<()> {
     sessions::warn_about_settings(&context, &config);
 
     let sweeping = Box::pin(sweep::sweep_regularly(&context, &config, shutdown.clone()));
-    let renewing = Box::pin(sessions::renew_regularly(Sessions::new(&context, &config), shutdown.clone()));
+    let renewing = Box::pin(sessions::renew_regularly(
+        Sessions::new(&context, &config),
+        shutdown.clone(),
+    ));
     let service = EntrypointService::new(&context, &config);
     let expiring = Box::pin(service.expire_regularly(&shutdown));
     let purging = Box::pin(service.finish_deletions_regularly(&shutdown));
-    let reporting = Box::pin(command_reports::report_regularly(&context.records, &shutdown));
-    let notifying = Box::pin(notifications::consume_steps(&context, &config.notify_hosts, shutdown.clone()));
+    let reporting = Box::pin(command_reports::report_regularly(
+        &context.records,
+        &shutdown,
+    ));
+    let notifying = Box::pin(notifications::consume_steps(
+        &context,
+        &config.notify_hosts,
+        shutdown.clone(),
+    ));
 
     let serving = async {
-        let Some(address) = config.listen else { return anyhow::Ok(()) };
+        let Some(address) = config.listen else {
+            return anyhow::Ok(());
+        };
         let listener = listen(&context, address).await?;
-        let app = App { guard: context.guard.clone(), documented_routes: Some(PUBLIC_ROUTES), ..App::default() };
+        let app = App {
+            guard: context.guard.clone(),
+            documented_routes: Some(PUBLIC_ROUTES),
+            ..App::default()
+        };
         serve(
             listener,
             app.build(&context, routes(&context, &config)),

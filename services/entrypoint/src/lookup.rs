@@ -69,7 +69,14 @@ pub async fn read_capabilities(
     caller.require_scope(Scope::Write)?;
     let chart = service.find_chart_context(&caller, &name, query).await?;
 
-    read_answer(service.applier.post("/internal/capabilities", &chart).await?).await.map(Json)
+    read_answer(
+        service
+            .applier
+            .post("/internal/capabilities", &chart)
+            .await?,
+    )
+    .await
+    .map(Json)
 }
 
 /// Look up objects for a chart
@@ -98,15 +105,25 @@ pub async fn look_up(
     Body(request): Body<LookupRequest>,
 ) -> Result<Json<LookupAnswer>, HttpError> {
     caller.require_scope(Scope::Write)?;
-    let arguments = [&request.api_version, &request.kind, &request.namespace, &request.name];
+    let arguments = [
+        &request.api_version,
+        &request.kind,
+        &request.namespace,
+        &request.name,
+    ];
     if arguments.iter().any(|text| text.len() > MAX_ARGUMENT_BYTES) {
         let detail = format!("expected texts of at most {MAX_ARGUMENT_BYTES} bytes");
         return Err(HttpError::bad_request("invalid-json", detail));
     }
 
     let chart = service.find_chart_context(&caller, &name, query).await?;
-    let lookup = InternalLookup { chart, request, may_read_secrets: caller.scopes.contains(&Scope::Secrets) };
-    let answer: LookupAnswer = read_answer(service.applier.post("/internal/lookup", &lookup).await?).await?;
+    let lookup = InternalLookup {
+        chart,
+        request,
+        may_read_secrets: caller.scopes.contains(&Scope::Secrets),
+    };
+    let answer: LookupAnswer =
+        read_answer(service.applier.post("/internal/lookup", &lookup).await?).await?;
 
     if lookup.request.kind == "Secret" && !answer.objects.is_empty() {
         service.audit_read(&caller, &lookup).await?;
@@ -121,12 +138,30 @@ impl EntrypointService {
         name: &str,
         query: ChartQuery,
     ) -> Result<ChartContext, HttpError> {
-        let name: TaskName =
-            name.parse().map_err(|_| HttpError::invalid_parameter("id", "expected the name of a task"))?;
-        let target = parse_options(OnFailure::Keep, None, query.target.as_deref(), &self.targets)?.target;
-        let mut chart = ChartContext { tenant: (*caller.tenant).clone(), task: None, name, target };
+        let name: TaskName = name
+            .parse()
+            .map_err(|_| HttpError::invalid_parameter("id", "expected the name of a task"))?;
+        let target = parse_options(
+            OnFailure::Keep,
+            None,
+            query.target.as_deref(),
+            &self.targets,
+        )?
+        .target;
+        let mut chart = ChartContext {
+            tenant: (*caller.tenant).clone(),
+            task: None,
+            name,
+            target,
+        };
 
-        let Some(key) = self.task_finder(&caller.tenant.name).find_named(&chart.name).await? else { return Ok(chart) };
+        let Some(key) = self
+            .task_finder(&caller.tenant.name)
+            .find_named(&chart.name)
+            .await?
+        else {
+            return Ok(chart);
+        };
         let (history, last) = match self.read_recent_history(&key).await {
             Err(error) if error.status() == axum::http::StatusCode::NOT_FOUND => return Ok(chart),
             read => read?,
@@ -144,7 +179,10 @@ impl EntrypointService {
     async fn audit_read(&self, caller: &Caller, lookup: &InternalLookup) -> Result<(), HttpError> {
         let InternalLookup { chart, request, .. } = lookup;
         let subject = format!("{}/{}", request.namespace, request.name);
-        let read = format!("{} {} {} {} {subject}", caller.tenant.name, caller.actor, chart.name, chart.target);
+        let read = format!(
+            "{} {} {} {} {subject}",
+            caller.tenant.name, caller.actor, chart.name, chart.target
+        );
         {
             let mut audited = self.audited_reads.0.lock();
             audited.retain(|_, time| time.elapsed() < AUDIT_PAUSE);
@@ -153,7 +191,11 @@ impl EntrypointService {
             }
         }
 
-        let entry = caller.describe_change("secret.read", &subject, &format!("for the chart of task {}", chart.name));
+        let entry = caller.describe_change(
+            "secret.read",
+            &subject,
+            &format!("for the chart of task {}", chart.name),
+        );
         self.context.records.add_audit_entry(&entry).await?;
         self.audited_reads.0.lock().insert(read, Instant::now());
         Ok(())

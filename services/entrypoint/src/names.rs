@@ -14,7 +14,8 @@ use crate::EntrypointService;
 /// from the task's id.
 fn is_generated(name: &TaskName) -> bool {
     let digits = name.as_str().strip_prefix("task-");
-    digits.is_some_and(|d| d.len() == 12 && d.bytes().all(|b| matches!(b, b'0'..=b'9' | b'a'..=b'f')))
+    digits
+        .is_some_and(|d| d.len() == 12 && d.bytes().all(|b| matches!(b, b'0'..=b'9' | b'a'..=b'f')))
 }
 
 /// Use of a claimed name.
@@ -37,27 +38,57 @@ impl EntrypointService {
         requested: Option<TaskName>,
         id: TaskId,
     ) -> Result<TaskName, HttpError> {
-        let Some(name) = requested else { return Ok(TaskName::generated(id)) };
+        let Some(name) = requested else {
+            return Ok(TaskName::generated(id));
+        };
         check_not_reserved(&name)?;
 
         let records = &self.context.records;
-        let NameClaim::Taken(holder) = records.claim_name(tenant, &name, id).await? else { return Ok(name) };
+        let NameClaim::Taken(holder) = records.claim_name(tenant, &name, id).await? else {
+            return Ok(name);
+        };
 
-        let key = TaskKey { tenant: tenant.clone(), id: holder };
+        let key = TaskKey {
+            tenant: tenant.clone(),
+            id: holder,
+        };
         let claimed = match self.find_name_use(&key, &name).await? {
             NameUse::Task => return Err(name_taken(&name, holder)),
-            NameUse::DeletedTask => records.take_over_name(tenant, &name, holder, id).await? == NameClaim::Claimed,
+            NameUse::DeletedTask => {
+                records.take_over_name(tenant, &name, holder, id).await? == NameClaim::Claimed
+            }
             NameUse::Claim => false,
-            NameUse::AbandonedClaim(number) => records.take_over_claim(tenant, &name, number, id).await?,
+            NameUse::AbandonedClaim(number) => {
+                records.take_over_claim(tenant, &name, number, id).await?
+            }
         };
-        if claimed { Ok(name) } else { Err(name_being_claimed(&name)) }
+        if claimed {
+            Ok(name)
+        } else {
+            Err(name_being_claimed(&name))
+        }
     }
 
     /// Checks that a new task may have the name, without claiming it.
-    pub async fn check_task_name(&self, tenant: &TenantName, name: &TaskName) -> Result<(), HttpError> {
+    pub async fn check_task_name(
+        &self,
+        tenant: &TenantName,
+        name: &TaskName,
+    ) -> Result<(), HttpError> {
         check_not_reserved(name)?;
-        let Some(holder) = self.context.records.find_name_holder(tenant, name).await? else { return Ok(()) };
-        match self.find_name_use(&TaskKey { tenant: tenant.clone(), id: holder }, name).await? {
+        let Some(holder) = self.context.records.find_name_holder(tenant, name).await? else {
+            return Ok(());
+        };
+        match self
+            .find_name_use(
+                &TaskKey {
+                    tenant: tenant.clone(),
+                    id: holder,
+                },
+                name,
+            )
+            .await?
+        {
             NameUse::Task => Err(name_taken(name, holder)),
             NameUse::Claim => Err(name_being_claimed(name)),
             NameUse::DeletedTask | NameUse::AbandonedClaim(_) => Ok(()),
@@ -78,11 +109,18 @@ impl EntrypointService {
         let history = History::read(records, key).await?;
 
         if history.last_revision().is_some() {
-            return Ok(if history.is_deleted().await? { NameUse::DeletedTask } else { NameUse::Task });
+            return Ok(if history.is_deleted().await? {
+                NameUse::DeletedTask
+            } else {
+                NameUse::Task
+            });
         }
 
-        let abandoned = claimed.filter(|(_, at)| Timestamp::now().duration_since(*at) > CLAIM_TAKEOVER_AGE);
-        Ok(abandoned.map_or(NameUse::Claim, |(number, _)| NameUse::AbandonedClaim(number)))
+        let abandoned =
+            claimed.filter(|(_, at)| Timestamp::now().duration_since(*at) > CLAIM_TAKEOVER_AGE);
+        Ok(abandoned.map_or(NameUse::Claim, |(number, _)| {
+            NameUse::AbandonedClaim(number)
+        }))
     }
 }
 
@@ -102,7 +140,8 @@ fn name_taken(name: &TaskName, holder: TaskId) -> HttpError {
 }
 
 fn name_being_claimed(name: &TaskName) -> HttpError {
-    let detail = format!("the name `{name}` is being claimed by another request; try again in a minute");
+    let detail =
+        format!("the name `{name}` is being claimed by another request; try again in a minute");
     refuse_name("name_being_claimed", detail)
 }
 

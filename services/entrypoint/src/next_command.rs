@@ -11,7 +11,9 @@ use computation::SecretValues;
 use futures::{TryStreamExt as _, future::BoxFuture};
 use manifests::annotations::COMPUTATION;
 use task_history::{FindError, History, guess_last_revision, republish_commands};
-use task_model::{Action, Command, Options, Problem, Rendered, Revision, State, TaskKey, api::Accepted};
+use task_model::{
+    Action, Command, Options, Problem, Rendered, Revision, State, TaskKey, api::Accepted,
+};
 
 use crate::{
     EntrypointService,
@@ -63,12 +65,26 @@ impl NextCommand {
     fn hash_change(&self, key: &TaskKey) -> String {
         let matched = self.if_match.map(|n| n.to_string()).unwrap_or_default();
         if let Some(hash) = &self.computation_hash {
-            return hash_request(&format!("rerun {} {matched} {hash}", key.id), &self.options, &[]);
+            return hash_request(
+                &format!("rerun {} {matched} {hash}", key.id),
+                &self.options,
+                &[],
+            );
         }
         match &self.action {
-            Action::Apply { sources } => hash_request(&format!("replace {} {matched}", key.id), &self.options, sources),
-            Action::Revert { to } => hash_request(&format!("revert {} {to} {matched}", key.id), &self.options, &[]),
-            Action::Delete => hash_request(&format!("delete {} {matched}", key.id), &self.options, &[]),
+            Action::Apply { sources } => hash_request(
+                &format!("replace {} {matched}", key.id),
+                &self.options,
+                sources,
+            ),
+            Action::Revert { to } => hash_request(
+                &format!("revert {} {to} {matched}", key.id),
+                &self.options,
+                &[],
+            ),
+            Action::Delete => {
+                hash_request(&format!("delete {} {matched}", key.id), &self.options, &[])
+            }
         }
     }
 }
@@ -79,33 +95,52 @@ impl EntrypointService {
     /// An idempotency key is bound to the lowest revision number that its command can have. If another command gets
     /// that number first, this one takes a later number. Every command contains the hash of its key, so a repeated
     /// request searches for that hash, from the lowest number on, before it creates a command.
-    pub async fn add_command(&self, origin: &Origin, key: &TaskKey, next: NextCommand) -> Result<Accepted, HttpError> {
+    pub async fn add_command(
+        &self,
+        origin: &Origin,
+        key: &TaskKey,
+        next: NextCommand,
+    ) -> Result<Accepted, HttpError> {
         let (mut history, mut last) = Box::pin(self.read_history_for(key, &next)).await?;
         let lowest_revision = match &next.idempotency_key {
             Some(sent) => {
-                self.bind_idempotency_key(&key.tenant, sent, &next.hash_change(key), key.id, last.revision + 1)
-                    .await?
-                    .revision
+                self.bind_idempotency_key(
+                    &key.tenant,
+                    sent,
+                    &next.hash_change(key),
+                    key.id,
+                    last.revision + 1,
+                )
+                .await?
+                .revision
             }
             None => last.revision + 1,
         };
 
         for _ in 0..MAX_ATTEMPTS {
-            if let Some(stored) = self.find_stored_command(key, &next, lowest_revision..=last.revision).await? {
+            if let Some(stored) = self
+                .find_stored_command(key, &next, lowest_revision..=last.revision)
+                .await?
+            {
                 return self.publish_and_wait(&stored).await;
             }
 
-            if next.if_match.is_some_and(|expected| expected < last.revision) {
+            if next
+                .if_match
+                .is_some_and(|expected| expected < last.revision)
+            {
                 // The client cannot learn of a command whose message was lost, and would be refused until the next sweep.
                 let unprocessed = history.unprocessed_above(last.revision - 1);
                 if let Err(error) =
-                    republish_commands(&*self.context.bus, &self.context.records, key, &unprocessed).await
+                    republish_commands(&*self.context.bus, &self.context.records, key, &unprocessed)
+                        .await
                 {
                     tracing::warn!(task.id = %key.id, %error, "unprocessed command not published again");
                 }
             }
             check_conditions(&history, &next, &last).await?;
-            self.check_cost(&origin.caller, key, &history, &next).await?;
+            self.check_cost(&origin.caller, key, &history, &next)
+                .await?;
 
             if next.action == Action::Delete && last.action == Action::Delete {
                 return self.repeat_deletion(&history, &last).await;
@@ -113,15 +148,26 @@ impl EntrypointService {
 
             let action = next.action.clone();
             let options = resolve_target(&history, &last, next.options.clone()).await?;
-            let mut command = origin.new_command(key.id, last.name.clone(), last.revision + 1, action, options);
+            let mut command = origin.new_command(
+                key.id,
+                last.name.clone(),
+                last.revision + 1,
+                action,
+                options,
+            );
             if command.action != Action::Delete {
-                command.no_rotation_since = Some(Box::pin(history.find_last_possible_rotation(&last)).await);
+                command.no_rotation_since =
+                    Some(Box::pin(history.find_last_possible_rotation(&last)).await);
             }
-            let is_new = command.options.take_over && history.live_below(command.revision).await?.is_none();
-            command.options.upgrade =
-                last.options.upgrade || (is_new && Box::pin(self.is_moving_in(&origin.caller, &command)).await?);
+            let is_new =
+                command.options.take_over && history.live_below(command.revision).await?.is_none();
+            command.options.upgrade = last.options.upgrade
+                || (is_new && Box::pin(self.is_moving_in(&origin.caller, &command)).await?);
             self.set_lifetime(&mut command, Some(&last.options)).await?;
-            let command = Command { idempotency: next.idempotency_key.as_deref().map(hash_key), ..command };
+            let command = Command {
+                idempotency: next.idempotency_key.as_deref().map(hash_key),
+                ..command
+            };
 
             if let Some(values) = &next.secrets {
                 self.replace_secrets(key, values).await?;
@@ -133,17 +179,28 @@ impl EntrypointService {
             (history, last) = Box::pin(self.read_history_for(key, &next)).await?;
         }
 
-        Err(HttpError::conflict("contended", "other requests are changing the task; try again"))
+        Err(HttpError::conflict(
+            "contended",
+            "other requests are changing the task; try again",
+        ))
     }
 
     /// Returns the changes that the task's next command would make. Fails if [`EntrypointService::add_command`] would
     /// refuse it.
-    pub async fn plan_command(&self, caller: &Caller, key: &TaskKey, next: NextCommand) -> Result<Response, HttpError> {
+    pub async fn plan_command(
+        &self,
+        caller: &Caller,
+        key: &TaskKey,
+        next: NextCommand,
+    ) -> Result<Response, HttpError> {
         let (history, last) = Box::pin(self.read_history_for(key, &next)).await?;
         check_conditions(&history, &next, &last).await?;
         self.check_cost(caller, key, &history, &next).await?;
 
-        let options = Options { upgrade: last.options.upgrade, ..resolve_target(&history, &last, next.options).await? };
+        let options = Options {
+            upgrade: last.options.upgrade,
+            ..resolve_target(&history, &last, next.options).await?
+        };
         let deletes = next.action == Action::Delete;
         let (files, revision) = match next.action {
             Action::Apply { sources } => (sources, None),
@@ -151,7 +208,14 @@ impl EntrypointService {
             Action::Delete => (vec![], None),
         };
 
-        let subject = PlanSubject { task: Some(key.id), name: Some(last.name), files, options, revision, deletes };
+        let subject = PlanSubject {
+            task: Some(key.id),
+            name: Some(last.name),
+            files,
+            options,
+            revision,
+            deletes,
+        };
         self.request_plan(caller, subject).await
     }
 
@@ -166,16 +230,23 @@ impl EntrypointService {
         match &next.action {
             _ if next.computation_hash.is_some() => self.check_budget(&caller.tenant).await,
             Action::Apply { sources } => {
-                Box::pin(self.check_growth(&caller.tenant, key.id, history, sources, &next.options)).await
+                Box::pin(self.check_growth(&caller.tenant, key.id, history, sources, &next.options))
+                    .await
             }
             Action::Revert { .. } | Action::Delete => Ok(()),
         }
     }
 
     /// Returns the history of a task, and its last command.
-    pub async fn read_history<'a>(&'a self, key: &'a TaskKey) -> Result<(History<'a>, Command), HttpError> {
+    pub async fn read_history<'a>(
+        &'a self,
+        key: &'a TaskKey,
+    ) -> Result<(History<'a>, Command), HttpError> {
         let history = History::read(&self.context.records, key).await?;
-        let last = history.last_command().await?.ok_or_else(|| FindError::missing(&key.id.to_string()))?;
+        let last = history
+            .last_command()
+            .await?
+            .ok_or_else(|| FindError::missing(&key.id.to_string()))?;
         Ok((history, last))
     }
 
@@ -185,7 +256,11 @@ impl EntrypointService {
         key: &'a TaskKey,
         next: &NextCommand,
     ) -> Result<(History<'a>, Command), HttpError> {
-        if next.action == Action::Delete { self.read_history(key).await } else { self.read_recent_history(key).await }
+        if next.action == Action::Delete {
+            self.read_history(key).await
+        } else {
+            self.read_recent_history(key).await
+        }
     }
 
     /// Like [`Self::read_history`], but lists only the [recent records](History::read_recent). If the task's state shows
@@ -200,13 +275,18 @@ impl EntrypointService {
             };
 
             let records = &self.context.records;
-            let (history, guessed) =
-                tokio::join!(History::read_recent(records, key, guess + 1), records.read_command(key, guess));
+            let (history, guessed) = tokio::join!(
+                History::read_recent(records, key, guess + 1),
+                records.read_command(key, guess)
+            );
             let history = history?;
 
             let last = match guessed {
                 Ok(Some(command)) if history.last_revision() == Some(guess) => command,
-                _ => history.last_command().await?.ok_or_else(|| FindError::missing(&key.id.to_string()))?,
+                _ => history
+                    .last_command()
+                    .await?
+                    .ok_or_else(|| FindError::missing(&key.id.to_string()))?,
             };
             Ok((history, last))
         })
@@ -220,7 +300,9 @@ impl EntrypointService {
         next: &NextCommand,
         revisions: RangeInclusive<Revision>,
     ) -> Result<Option<Command>, HttpError> {
-        let Some(sent) = next.idempotency_key.as_deref().map(hash_key) else { return Ok(None) };
+        let Some(sent) = next.idempotency_key.as_deref().map(hash_key) else {
+            return Ok(None);
+        };
         let mut has_gap = false;
         for revision in revisions {
             let stored = self.context.records.read_command(key, revision).await?;
@@ -229,7 +311,11 @@ impl EntrypointService {
                 return Ok(Some(stored));
             }
         }
-        if has_gap { Err(explain_removed_request()) } else { Ok(None) }
+        if has_gap {
+            Err(explain_removed_request())
+        } else {
+            Ok(None)
+        }
     }
 
     /// Fails if the Secrets of a revision cannot be decrypted.
@@ -238,11 +324,18 @@ impl EntrypointService {
             return Ok(());
         }
         let problem = task_history::missing_key_problem(revision);
-        Err(HttpError::unprocessable("not-possible", problem.message.clone()).with_problems(vec![problem]))
+        Err(
+            HttpError::unprocessable("not-possible", problem.message.clone())
+                .with_problems(vec![problem]),
+        )
     }
 
     /// Publishes a deletion again, unless the task is already deleted. A repeated deletion is not stored.
-    async fn repeat_deletion(&self, history: &History<'_>, last: &Command) -> Result<Accepted, HttpError> {
+    async fn repeat_deletion(
+        &self,
+        history: &History<'_>,
+        last: &Command,
+    ) -> Result<Accepted, HttpError> {
         if history.is_deleted().await? {
             return Ok(Accepted::new(last, State::RolledBack));
         }
@@ -251,10 +344,21 @@ impl EntrypointService {
 }
 
 /// Checks that the task may get this command now.
-async fn check_conditions(history: &History<'_>, next: &NextCommand, last: &Command) -> Result<(), HttpError> {
+async fn check_conditions(
+    history: &History<'_>,
+    next: &NextCommand,
+    last: &Command,
+) -> Result<(), HttpError> {
     if next.if_match.is_some_and(|n| n != last.revision) {
-        let detail = format!("the latest revision is {}; check it before you replace it", last.revision);
-        return Err(HttpError::new(StatusCode::PRECONDITION_FAILED, "precondition-failed", detail));
+        let detail = format!(
+            "the latest revision is {}; check it before you replace it",
+            last.revision
+        );
+        return Err(HttpError::new(
+            StatusCode::PRECONDITION_FAILED,
+            "precondition-failed",
+            detail,
+        ));
     }
     match (&next.action, &last.action) {
         (Action::Delete, _) => check_deletion(history, &next.options, last).await,
@@ -264,22 +368,35 @@ async fn check_conditions(history: &History<'_>, next: &NextCommand, last: &Comm
         }
         (Action::Revert { to }, _) => {
             check_revert(history, *to).await?;
-            let Some(job) = &next.options.rerun else { return Ok(()) };
+            let Some(job) = &next.options.rerun else {
+                return Ok(());
+            };
             check_rerun(&history.rendered(*to).await?.unwrap_or_default(), job)
         }
         (Action::Apply { .. }, _) if next.options.rerun.is_some() => {
-            Err(HttpError::invalid_parameter("rerun", "new files and images cannot be combined with it"))
+            Err(HttpError::invalid_parameter(
+                "rerun",
+                "new files and images cannot be combined with it",
+            ))
         }
         (Action::Apply { .. }, _) => Ok(()),
     }
 }
 
 /// Checks that a deletion can keep the objects if it asks to, and that it agrees with one in progress.
-async fn check_deletion(history: &History<'_>, options: &Options, last: &Command) -> Result<(), HttpError> {
+async fn check_deletion(
+    history: &History<'_>,
+    options: &Options,
+    last: &Command,
+) -> Result<(), HttpError> {
     let refusal = match (last.action == Action::Delete, options.keep_objects) {
-        (true, keeps) if keeps == last.options.keep_objects || history.is_deleted().await? => return Ok(()),
+        (true, keeps) if keeps == last.options.keep_objects || history.is_deleted().await? => {
+            return Ok(());
+        }
         (true, true) => "the task is already being deleted with its objects",
-        (true, false) => "the task is already being deleted without its objects; repeat that with `keep_objects`",
+        (true, false) => {
+            "the task is already being deleted without its objects; repeat that with `keep_objects`"
+        }
         (false, true) if may_use_servers(history).await? => {
             "the objects need the task's queues, Redis or storage, which go with it; remove marea.dev/needs first"
         }
@@ -293,27 +410,45 @@ async fn may_use_servers(history: &History<'_>) -> Result<bool, HttpError> {
     let live = history.live_below(Revision::MAX).await?;
     let mut revisions = history.accepted_below(Revision::MAX);
     revisions.retain(|revision| Some(*revision) >= live);
-    Ok(history.reduce_rendered(revisions, |rendered| !rendered.needs.is_empty()).try_any(std::future::ready).await?)
+    Ok(history
+        .reduce_rendered(revisions, |rendered| !rendered.needs.is_empty())
+        .try_any(std::future::ready)
+        .await?)
 }
 
 /// Checks that a revision has the Job that is to run again.
 fn check_rerun(rendered: &Rendered, wanted: &str) -> Result<(), HttpError> {
     let manifests = || rendered.objects.iter().map(|object| &object.manifest);
     let jobs = manifests().filter(|manifest| manifest["kind"] == "Job");
-    let names: Vec<_> =
-        jobs.map(|job| format!("Job/{}", job["metadata"]["name"].as_str().unwrap_or_default())).collect();
+    let names: Vec<_> = jobs
+        .map(|job| {
+            format!(
+                "Job/{}",
+                job["metadata"]["name"].as_str().unwrap_or_default()
+            )
+        })
+        .collect();
 
-    let detail = if manifests().any(|manifest| manifest["metadata"]["annotations"][COMPUTATION].is_string()) {
+    let detail = if manifests()
+        .any(|manifest| manifest["metadata"]["annotations"][COMPUTATION].is_string())
+    {
         "the task is a computation; run its command again".to_owned()
     } else if names.iter().any(|name| name == wanted) {
         return Ok(());
-    } else if rendered.left_out.iter().any(|hook| hook.to_string() == wanted) {
+    } else if rendered
+        .left_out
+        .iter()
+        .any(|hook| hook.to_string() == wanted)
+    {
         "this revision leaves the hook out; give it the event pre-upgrade or post-upgrade, and apply the files"
             .to_owned()
     } else if names.is_empty() {
         "the revision has no Job".to_owned()
     } else {
-        format!("the revision has no such Job; expected one of: {}", names[..names.len().min(MAX_LISTED)].join(", "))
+        format!(
+            "the revision has no such Job; expected one of: {}",
+            names[..names.len().min(MAX_LISTED)].join(", ")
+        )
     };
     Err(HttpError::unprocessable("no-such-job", detail))
 }
@@ -321,7 +456,11 @@ fn check_rerun(rendered: &Rendered, wanted: &str) -> Result<(), HttpError> {
 /// Lists the last accepted revisions for an error message. Empty if there is none.
 fn list_accepted(history: &History<'_>) -> String {
     let accepted = history.accepted_below(Revision::MAX);
-    let mut listed: Vec<_> = accepted.iter().take(MAX_LISTED).map(ToString::to_string).collect();
+    let mut listed: Vec<_> = accepted
+        .iter()
+        .take(MAX_LISTED)
+        .map(ToString::to_string)
+        .collect();
     if accepted.len() > listed.len() {
         listed.push("…".to_owned());
     }
@@ -346,9 +485,13 @@ async fn check_revert(history: &History<'_>, to: Revision) -> Result<(), HttpErr
     let known = list_accepted(history);
     let message = match (existing.command, known.is_empty()) {
         (false, _) if to > 0 && history.last_revision() > Some(to) => {
-            format!("the setting `keep_revisions` has removed revision {to}; expected one of: {known}")
+            format!(
+                "the setting `keep_revisions` has removed revision {to}; expected one of: {known}"
+            )
         }
-        (false, true) => format!("revision {to} does not exist, and no revision has been accepted yet"),
+        (false, true) => {
+            format!("revision {to} does not exist, and no revision has been accepted yet")
+        }
         (false, false) => format!("revision {to} does not exist; expected one of: {known}"),
         (true, true) => format!("revision {to} was never accepted, and neither was any other"),
         (true, false) => format!("revision {to} was never accepted; expected one of: {known}"),

@@ -57,7 +57,10 @@ pub async fn consume_steps(context: &Context, hosts: &[HostPattern], shutdown: C
             sender: Sender::new(&context.records, hosts),
             task_turns: Default::default(),
         };
-        context.bus.consume(&NOTIFICATIONS, Arc::new(notifier), shutdown).await;
+        context
+            .bus
+            .consume(&NOTIFICATIONS, Arc::new(notifier), shutdown)
+            .await;
     }
 }
 
@@ -81,16 +84,30 @@ struct Notifier {
 impl Handler for Notifier {
     async fn handle(&self, delivery: Delivery) -> Result<(), HandlerError> {
         match delivery.message.decode_data().map_err(HandlerError::fail)? {
-            NotificationStep::Inspect { tenant, task, revision, fact } => {
-                self.announce_fact(&TaskKey { tenant, id: task }, revision, &fact).await
+            NotificationStep::Inspect {
+                tenant,
+                task,
+                revision,
+                fact,
+            } => {
+                self.announce_fact(&TaskKey { tenant, id: task }, revision, &fact)
+                    .await
             }
-            NotificationStep::WatchFollower { tenant, task, checked } => {
-                self.watch_follower(TaskKey { tenant, id: task }, checked).await
+            NotificationStep::WatchFollower {
+                tenant,
+                task,
+                checked,
+            } => {
+                self.watch_follower(TaskKey { tenant, id: task }, checked)
+                    .await
             }
             NotificationStep::Distribute { event } => self.distribute_event(&event).await,
-            NotificationStep::Deliver { event, receiver, failures, since } => {
-                self.deliver_event(event, receiver, failures, since).await
-            }
+            NotificationStep::Deliver {
+                event,
+                receiver,
+                failures,
+                since,
+            } => self.deliver_event(event, receiver, failures, since).await,
         }
     }
 
@@ -103,12 +120,19 @@ impl Notifier {
     /// Publishes one message for each receiver that wants the event.
     async fn distribute_event(&self, event: &Event) -> Result<(), HandlerError> {
         for receiver in self.context.records.list_receivers(&event.tenant).await? {
-            let is_wanted =
-                receiver.events.is_empty() || receiver.events.iter().any(|kind| kind == event.kind.as_str());
+            let is_wanted = receiver.events.is_empty()
+                || receiver
+                    .events
+                    .iter()
+                    .any(|kind| kind == event.kind.as_str());
             if is_wanted && receiver.created <= event.time + CLOCK_TOLERANCE {
                 let since = Timestamp::now();
-                let step =
-                    NotificationStep::Deliver { event: event.clone(), receiver: receiver.id, failures: 0, since };
+                let step = NotificationStep::Deliver {
+                    event: event.clone(),
+                    receiver: receiver.id,
+                    failures: 0,
+                    since,
+                };
                 publish_step(&*self.context.bus, &step, None).await?;
             }
         }
@@ -123,30 +147,44 @@ impl Notifier {
         since: Timestamp,
     ) -> Result<(), HandlerError> {
         let records = &self.context.records;
-        let Some(receiver) = records.read_receiver(&event.tenant, &id).await? else { return Ok(()) };
+        let Some(receiver) = records.read_receiver(&event.tenant, &id).await? else {
+            return Ok(());
+        };
 
         let age = Timestamp::now().duration_since(since);
         let is_late = failures > 0 || Timestamp::now().duration_since(event.time) > LATE_TIME;
-        let (last, delay, failures) = match self.sender.post_event(&receiver, &event, is_late).await? {
-            Some(DeliveryAttempt { problem: None, .. }) => return Ok(()),
-            Some(DeliveryAttempt { gone: true, .. }) => {
-                metrics::counter!("entrypoint_notifications_total", "outcome" => "dropped").increment(1);
-                return Ok(());
-            }
-            Some(failed) => (Some(failed), choose_delay(failures), failures + 1),
-            None if age < DELIVERY_TIME => (None, choose_busy_delay(age), failures),
-            None => (records.read_last_attempt(&event.tenant, &id).await?, choose_busy_delay(age), failures),
-        };
+        let (last, delay, failures) =
+            match self.sender.post_event(&receiver, &event, is_late).await? {
+                Some(DeliveryAttempt { problem: None, .. }) => return Ok(()),
+                Some(DeliveryAttempt { gone: true, .. }) => {
+                    metrics::counter!("entrypoint_notifications_total", "outcome" => "dropped")
+                        .increment(1);
+                    return Ok(());
+                }
+                Some(failed) => (Some(failed), choose_delay(failures), failures + 1),
+                None if age < DELIVERY_TIME => (None, choose_busy_delay(age), failures),
+                None => (
+                    records.read_last_attempt(&event.tenant, &id).await?,
+                    choose_busy_delay(age),
+                    failures,
+                ),
+            };
 
         if age >= DELIVERY_TIME
             && let Some(problem) = last.and_then(|last| last.problem)
         {
-            metrics::counter!("entrypoint_notifications_total", "outcome" => "dropped").increment(1);
+            metrics::counter!("entrypoint_notifications_total", "outcome" => "dropped")
+                .increment(1);
             tracing::warn!(tenant = %event.tenant, receiver = id, event.id, problem, "event dropped after a day");
             return Ok(());
         }
 
-        let step = NotificationStep::Deliver { event, receiver: id, failures, since };
+        let step = NotificationStep::Deliver {
+            event,
+            receiver: id,
+            failures,
+            since,
+        };
         Ok(publish_step(&*self.context.bus, &step, Some(delay)).await?)
     }
 }

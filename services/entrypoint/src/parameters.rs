@@ -188,8 +188,21 @@ pub struct ReadQuery {
 impl SubmitQuery {
     /// Returns the options of the revision.
     pub fn revision_options(&self, targets: &[String]) -> Result<Options, HttpError> {
-        let base = parse_options(self.on_failure, self.ready_deadline.as_deref(), self.target.as_deref(), targets)?;
-        let Self { commit, uncommitted, author, message, followed_path, fingerprint, .. } = self.clone();
+        let base = parse_options(
+            self.on_failure,
+            self.ready_deadline.as_deref(),
+            self.target.as_deref(),
+            targets,
+        )?;
+        let Self {
+            commit,
+            uncommitted,
+            author,
+            message,
+            followed_path,
+            fingerprint,
+            ..
+        } = self.clone();
         Ok(Options {
             delete_after_seconds: parse_lifetime(self.delete_after.as_deref())?,
             provenance: check_provenance(Provenance {
@@ -203,7 +216,11 @@ impl SubmitQuery {
                 resume: false,
             })?,
             namespace: check_namespace(&self.namespace)?,
-            stable_for_seconds: self.stable_for.as_deref().map(parse_stable_for).transpose()?,
+            stable_for_seconds: self
+                .stable_for
+                .as_deref()
+                .map(parse_stable_for)
+                .transpose()?,
             take_over: self.take_over,
             ..base
         })
@@ -213,9 +230,25 @@ impl SubmitQuery {
 impl ReplaceQuery {
     /// Returns the options of the revision.
     pub fn revision_options(&self, targets: &[String]) -> Result<Options, HttpError> {
-        let base = parse_options(self.on_failure, self.ready_deadline.as_deref(), self.target.as_deref(), targets)?;
-        let Self { prune_volumes, confirm_prune, rotate_credentials, restart, take_over, .. } = *self;
-        let stable_for_seconds = self.stable_for.as_deref().map(parse_stable_for).transpose()?;
+        let base = parse_options(
+            self.on_failure,
+            self.ready_deadline.as_deref(),
+            self.target.as_deref(),
+            targets,
+        )?;
+        let Self {
+            prune_volumes,
+            confirm_prune,
+            rotate_credentials,
+            restart,
+            take_over,
+            ..
+        } = *self;
+        let stable_for_seconds = self
+            .stable_for
+            .as_deref()
+            .map(parse_stable_for)
+            .transpose()?;
 
         if self.rerun.is_some() && self.revision.is_none() {
             return Err(HttpError::invalid_parameter(
@@ -224,19 +257,41 @@ impl ReplaceQuery {
             ));
         }
         if self.delete_after.is_some() && self.revision.is_some() {
-            return Err(HttpError::invalid_parameter("delete_after", "only new files change the lifetime of a task"));
+            return Err(HttpError::invalid_parameter(
+                "delete_after",
+                "only new files change the lifetime of a task",
+            ));
         }
         if self.repair && self.revision.is_none() {
-            return Err(HttpError::invalid_parameter("repair", "expected `?revision=` with the revision that runs"));
+            return Err(HttpError::invalid_parameter(
+                "repair",
+                "expected `?revision=` with the revision that runs",
+            ));
         }
         if self.resume && self.revision.is_none() {
-            return Err(HttpError::invalid_parameter("resume", "expected `?revision=` with the failed revision"));
+            return Err(HttpError::invalid_parameter(
+                "resume",
+                "expected `?revision=` with the failed revision",
+            ));
         }
         if !self.namespace.is_empty() && self.revision.is_some() {
-            return Err(HttpError::invalid_parameter("namespace", "an earlier revision keeps its namespace"));
+            return Err(HttpError::invalid_parameter(
+                "namespace",
+                "an earlier revision keeps its namespace",
+            ));
         }
 
-        let Self { rerun, commit, uncommitted, author, message, followed_path, fingerprint, repair, .. } = self.clone();
+        let Self {
+            rerun,
+            commit,
+            uncommitted,
+            author,
+            message,
+            followed_path,
+            fingerprint,
+            repair,
+            ..
+        } = self.clone();
         Ok(Options {
             delete_after_seconds: parse_lifetime(self.delete_after.as_deref())?,
             provenance: check_provenance(Provenance {
@@ -270,7 +325,10 @@ pub fn parse_options(
     target: Option<&str>,
     targets: &[String],
 ) -> Result<Options, HttpError> {
-    let mut options = Options { on_failure, ..Options::default() };
+    let mut options = Options {
+        on_failure,
+        ..Options::default()
+    };
     if let Some(text) = deadline {
         options.ready_deadline_seconds = parse_deadline(text)?;
     }
@@ -282,7 +340,10 @@ pub fn parse_options(
             } else {
                 format!("expected one of: {}", targets.join(", "))
             };
-            return Err(HttpError::invalid_parameter("target", format!("unknown cluster; {known}")));
+            return Err(HttpError::invalid_parameter(
+                "target",
+                format!("unknown cluster; {known}"),
+            ));
         }
         name.clone_into(&mut options.target);
     }
@@ -294,7 +355,8 @@ pub fn parse_options(
 pub fn parse_lifetime(text: Option<&str>) -> Result<Option<u32>, HttpError> {
     let Some(text) = text else { return Ok(None) };
     // `48` must not delete a task after 48 seconds.
-    let seconds = duration::require_unit(text).and_then(|text| parse_seconds(text, ONE_SECOND..=MAX_LIFETIME));
+    let seconds = duration::require_unit(text)
+        .and_then(|text| parse_seconds(text, ONE_SECOND..=MAX_LIFETIME));
     seconds.map(Some).ok_or_else(|| {
         HttpError::invalid_parameter(
             "delete_after",
@@ -305,22 +367,40 @@ pub fn parse_lifetime(text: Option<&str>) -> Result<Option<u32>, HttpError> {
 
 fn check_namespace(name: &str) -> Result<String, HttpError> {
     match manifests::names::check_label(name) {
-        Some(expected) if !name.is_empty() => Err(HttpError::invalid_parameter("namespace", expected)),
+        Some(expected) if !name.is_empty() => {
+            Err(HttpError::invalid_parameter("namespace", expected))
+        }
         _ => Ok(name.to_owned()),
     }
 }
 
 fn check_provenance(provenance: Provenance) -> Result<Provenance, HttpError> {
-    let Provenance { commit, author, message, followed_path, fingerprint, .. } = &provenance;
+    let Provenance {
+        commit,
+        author,
+        message,
+        followed_path,
+        fingerprint,
+        ..
+    } = &provenance;
     if !commit.is_empty() && !is_commit_id(commit) {
-        return Err(HttpError::invalid_parameter("commit", "expected the full id: 40 or 64 hexadecimal digits"));
+        return Err(HttpError::invalid_parameter(
+            "commit",
+            "expected the full id: 40 or 64 hexadecimal digits",
+        ));
     }
 
-    for (name, text) in
-        [("author", author), ("message", message), ("followed_path", followed_path), ("fingerprint", fingerprint)]
-    {
+    for (name, text) in [
+        ("author", author),
+        ("message", message),
+        ("followed_path", followed_path),
+        ("fingerprint", fingerprint),
+    ] {
         if text.len() > MAX_PROVENANCE_BYTES {
-            return Err(HttpError::invalid_parameter(name, format!("expected at most {MAX_PROVENANCE_BYTES} bytes")));
+            return Err(HttpError::invalid_parameter(
+                name,
+                format!("expected at most {MAX_PROVENANCE_BYTES} bytes"),
+            ));
         }
     }
     Ok(provenance)
@@ -328,42 +408,65 @@ fn check_provenance(provenance: Provenance) -> Result<Provenance, HttpError> {
 
 fn parse_deadline(text: &str) -> Result<u32, HttpError> {
     parse_seconds(text, ONE_SECOND..=MAX_READY_DEADLINE).ok_or_else(|| {
-        HttpError::invalid_parameter("ready_deadline", "expected a duration of 1s to 24h, for example 10m")
+        HttpError::invalid_parameter(
+            "ready_deadline",
+            "expected a duration of 1s to 24h, for example 10m",
+        )
     })
 }
 
 fn parse_stable_for(text: &str) -> Result<u32, HttpError> {
-    parse_seconds(text, SignedDuration::ZERO..=MAX_STABLE_FOR)
-        .ok_or_else(|| HttpError::invalid_parameter("stable_for", "expected a duration of 0s to 1h, for example 30s"))
+    parse_seconds(text, SignedDuration::ZERO..=MAX_STABLE_FOR).ok_or_else(|| {
+        HttpError::invalid_parameter(
+            "stable_for",
+            "expected a duration of 0s to 1h, for example 30s",
+        )
+    })
 }
 
 fn parse_seconds(text: &str, allowed: RangeInclusive<SignedDuration>) -> Option<u32> {
-    let duration =
-        SignedDuration::try_from(duration::parse(text)?).ok().filter(|duration| allowed.contains(duration))?;
+    let duration = SignedDuration::try_from(duration::parse(text)?)
+        .ok()
+        .filter(|duration| allowed.contains(duration))?;
     duration.as_secs().try_into().ok()
 }
 
 /// Returns the revision in `If-Match`; `None` if the header is missing or `*`.
 pub fn read_if_match(headers: &HeaderMap) -> Result<Option<Revision>, HttpError> {
-    let Some(value) = single_header(headers, header::IF_MATCH.as_str())? else { return Ok(None) };
+    let Some(value) = single_header(headers, header::IF_MATCH.as_str())? else {
+        return Ok(None);
+    };
     let text = value.to_str().unwrap_or_default().trim();
-    let number = text.strip_prefix('"').and_then(|t| t.strip_suffix('"')).unwrap_or(text);
+    let number = text
+        .strip_prefix('"')
+        .and_then(|t| t.strip_suffix('"'))
+        .unwrap_or(text);
     match (text, number.parse()) {
         ("*", _) => Ok(None),
         (_, Ok(revision)) if number.bytes().all(|b| b.is_ascii_digit()) => Ok(Some(revision)),
-        _ => Err(HttpError::invalid_parameter("if-match", "expected the number of the latest revision")),
+        _ => Err(HttpError::invalid_parameter(
+            "if-match",
+            "expected the number of the latest revision",
+        )),
     }
 }
 
 /// Returns the `Idempotency-Key`, if present.
 pub fn read_idempotency_key(headers: &HeaderMap) -> Result<Option<&str>, HttpError> {
-    let Some(value) = single_header(headers, "idempotency-key")? else { return Ok(None) };
+    let Some(value) = single_header(headers, "idempotency-key")? else {
+        return Ok(None);
+    };
     match value.to_str() {
         Ok(key) if is_idempotency_key(key) => Ok(Some(key)),
-        _ => Err(HttpError::invalid_parameter("idempotency-key", "expected 1 to 255 visible ASCII characters")),
+        _ => Err(HttpError::invalid_parameter(
+            "idempotency-key",
+            "expected 1 to 255 visible ASCII characters",
+        )),
     }
 }
 
 fn is_idempotency_key(key: &str) -> bool {
-    !key.is_empty() && key.len() <= limits::MAX_IDEMPOTENCY_KEY_BYTES && key.bytes().all(|b| b.is_ascii_graphic())
+    !key.is_empty()
+        && key.len() <= limits::MAX_IDEMPOTENCY_KEY_BYTES
+        && key.bytes().all(|b| b.is_ascii_graphic())
 }

@@ -3,7 +3,9 @@
 use axum::response::Response;
 use bootstrap::{Caller, HttpError, read_answer};
 use serde::{Deserialize, Serialize};
-use task_model::{Action, Command, Options, Problem, Revision, SourceFile, TaskId, TaskName, Tenant};
+use task_model::{
+    Action, Command, Options, Problem, Revision, SourceFile, TaskId, TaskName, Tenant,
+};
 use utoipa::ToSchema;
 
 use crate::EntrypointService;
@@ -44,7 +46,10 @@ struct PlannedOccasion {
 /// Result of a dry run.
 // The public document promises less about the changes than `task_model::api::DryRunResult`, which is sent.
 #[derive(ToSchema)]
-#[expect(dead_code, reason = "only the schema is used; cluster-applier's response is forwarded unchanged")]
+#[expect(
+    dead_code,
+    reason = "only the schema is used; cluster-applier's response is forwarded unchanged"
+)]
 pub struct DryRunResult {
     /// Errors and warnings.
     problems: Vec<Problem>,
@@ -54,14 +59,32 @@ pub struct DryRunResult {
 
 impl EntrypointService {
     /// Asks cluster-applier for a dry run.
-    pub async fn request_plan(&self, caller: &Caller, subject: PlanSubject) -> Result<Response, HttpError> {
-        self.applier.post("/internal/plan", &PlanRequest { tenant: &caller.tenant, subject }).await
+    pub async fn request_plan(
+        &self,
+        caller: &Caller,
+        subject: PlanSubject,
+    ) -> Result<Response, HttpError> {
+        self.applier
+            .post(
+                "/internal/plan",
+                &PlanRequest {
+                    tenant: &caller.tenant,
+                    subject,
+                },
+            )
+            .await
     }
 
     /// Returns true if a command of a task without a live revision takes over a workload, and so is an upgrade. Only the
     /// cluster shows that, and `yaml-manager` has to know it before it chooses the hooks.
-    pub async fn is_moving_in(&self, caller: &Caller, command: &Command) -> Result<bool, HttpError> {
-        let Action::Apply { sources } = &command.action else { return Ok(false) };
+    pub async fn is_moving_in(
+        &self,
+        caller: &Caller,
+        command: &Command,
+    ) -> Result<bool, HttpError> {
+        let Action::Apply { sources } = &command.action else {
+            return Ok(false);
+        };
         if !command.options.take_over {
             return Ok(false);
         }
@@ -74,6 +97,10 @@ impl EntrypointService {
             revision: None,
             deletes: false,
         };
-        Ok(read_answer::<PlannedOccasion>(self.request_plan(caller, subject).await?).await?.upgrade)
+        Ok(
+            read_answer::<PlannedOccasion>(self.request_plan(caller, subject).await?)
+                .await?
+                .upgrade,
+        )
     }
 }

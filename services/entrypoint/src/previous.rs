@@ -36,5 +36,7 @@ pub async fn find_previous(
     caller.require_scope(Scope::Read)?;
     let key = service.task_finder(&caller.tenant.name).find(&id).await?;
     let (history, _) = service.read_recent_history(&key).await?;
-    Ok(Json(PreviousRevision { revision: history.find_previous(manifests::have_same_objects).await? }))
+    Ok(Json(PreviousRevision {
+        revision: history.find_previous(manifests::have_same_objects).await?,
+    }))
 }

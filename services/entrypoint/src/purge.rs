@@ -40,18 +40,31 @@ pub async fn purge_task(
     Query(NoParameters {}): Query<NoParameters>,
 ) -> Result<StatusCode, HttpError> {
     caller.require_scope(Scope::Write)?;
-    let key = service.task_finder(&caller.tenant.name).find_to_change(&id).await?;
+    let key = service
+        .task_finder(&caller.tenant.name)
+        .find_to_change(&id)
+        .await?;
     let records = &service.context.records;
 
     // A repeated request finds only the marker.
     if !records.is_purged(key.id).await? {
         let history = History::read(records, &key).await?;
-        let last = history.last_command().await?.ok_or_else(|| FindError::missing(&id))?;
+        let last = history
+            .last_command()
+            .await?
+            .ok_or_else(|| FindError::missing(&id))?;
         if !history.is_deleted().await? {
-            return Err(HttpError::conflict("not-deleted", "the task is not deleted; delete it, and wait for the end"));
+            return Err(HttpError::conflict(
+                "not-deleted",
+                "the task is not deleted; delete it, and wait for the end",
+            ));
         }
         records
-            .add_audit_entry(&caller.describe_change("task.purged", &key.id.to_string(), last.name.as_str()))
+            .add_audit_entry(&caller.describe_change(
+                "task.purged",
+                &key.id.to_string(),
+                last.name.as_str(),
+            ))
             .await?;
     }
 
@@ -61,14 +74,26 @@ pub async fn purge_task(
 
 /// Purges those of the tasks that are deleted, or whose purge has begun. Returns the others.
 pub async fn purge_tasks(context: &Context, keys: Vec<TaskKey>) -> Result<Vec<TaskKey>, HttpError> {
-    let purges =
-        stream::iter(keys).map(|key| async move { Ok::<_, HttpError>((purge_one(context, &key).await?, key)) });
-    let results: Vec<_> = purges.buffer_unordered(CONCURRENT_PURGES).try_collect().await?;
-    let (purged, others): (Vec<_>, Vec<_>) = results.into_iter().partition(|(is_purged, _)| *is_purged);
+    let purges = stream::iter(keys)
+        .map(|key| async move { Ok::<_, HttpError>((purge_one(context, &key).await?, key)) });
+    let results: Vec<_> = purges
+        .buffer_unordered(CONCURRENT_PURGES)
+        .try_collect()
+        .await?;
+    let (purged, others): (Vec<_>, Vec<_>) =
+        results.into_iter().partition(|(is_purged, _)| *is_purged);
 
     if !purged.is_empty() {
-        let ids: Vec<String> = purged.into_iter().map(|(_, key)| key.id.to_string()).collect();
-        context.bus.delete_dead_letters(&|letter: &DeadLetter| ids.iter().any(|id| letter.body.contains(id))).await?;
+        let ids: Vec<String> = purged
+            .into_iter()
+            .map(|(_, key)| key.id.to_string())
+            .collect();
+        context
+            .bus
+            .delete_dead_letters(&|letter: &DeadLetter| {
+                ids.iter().any(|id| letter.body.contains(id))
+            })
+            .await?;
     }
     Ok(others.into_iter().map(|(_, key)| key).collect())
 }
@@ -98,23 +123,39 @@ async fn purge_one(context: &Context, key: &TaskKey) -> Result<bool, HttpError> 
 
 /// Returns the objects that a deleted task has left in its cluster, if any.
 pub async fn find_kept_objects(history: &History<'_>) -> Result<Option<KeptObjects>, blobs::Error> {
-    let Some(last) = history.last_revision() else { return Ok(None) };
-    let objects = history.outcome(last).await?.map(|outcome| outcome.kept).unwrap_or_default();
+    let Some(last) = history.last_revision() else {
+        return Ok(None);
+    };
+    let objects = history
+        .outcome(last)
+        .await?
+        .map(|outcome| outcome.kept)
+        .unwrap_or_default();
     if objects.is_empty() || !history.is_deleted().await? {
         return Ok(None);
     }
 
-    let Some(deletion) = history.command(last).await? else { return Ok(None) };
+    let Some(deletion) = history.command(last).await? else {
+        return Ok(None);
+    };
     let mut extra_kinds = Vec::new();
-    let mut used = Box::pin(history.reduce_rendered(history.accepted_below(Revision::MAX), |one| one.extra_kinds));
+    let mut used = Box::pin(
+        history.reduce_rendered(history.accepted_below(Revision::MAX), |one| one.extra_kinds),
+    );
     while let Some(kinds) = used.try_next().await? {
-        let new: Vec<_> = kinds.into_iter().filter(|kind| !extra_kinds.contains(kind)).collect();
+        let new: Vec<_> = kinds
+            .into_iter()
+            .filter(|kind| !extra_kinds.contains(kind))
+            .collect();
         extra_kinds.extend(new);
     }
 
     Ok(Some(KeptObjects {
         target: history.read_target(&deletion).await?,
-        run_as: history.newest_rendered(last).await?.and_then(|newest| newest.run_as),
+        run_as: history
+            .newest_rendered(last)
+            .await?
+            .and_then(|newest| newest.run_as),
         extra_kinds,
         is_handed_over: deletion.options.keep_objects,
         tenant: deletion.tenant,

@@ -55,19 +55,35 @@ pub async fn list_queue(
         }
         None => {
             // The tenant of `marea up` has no record.
-            let stored = service.context.records.list_tenants().await?.into_iter().map(|tenant| tenant.name);
+            let stored = service
+                .context
+                .records
+                .list_tenants()
+                .await?
+                .into_iter()
+                .map(|tenant| tenant.name);
             stored.chain([caller.tenant.name.clone()]).collect()
         }
     };
 
-    let queues = stream::iter(tenants).map(|name| service.read_queue(name)).buffered(CONCURRENT_TENANTS);
+    let queues = stream::iter(tenants)
+        .map(|name| service.read_queue(name))
+        .buffered(CONCURRENT_TENANTS);
     Ok(Json(queues.try_concat().await?))
 }
 
 impl EntrypointService {
     /// Returns a tenant's tasks with pods that run or wait.
-    pub(crate) async fn read_queue(&self, tenant: TenantName) -> Result<Vec<QueuedTask>, HttpError> {
+    pub(crate) async fn read_queue(
+        &self,
+        tenant: TenantName,
+    ) -> Result<Vec<QueuedTask>, HttpError> {
         let path = ["queue", tenant.as_str()];
-        bootstrap::read_answer(self.applier.call_storage(Method::GET, &path, &[], Bytes::new()).await?).await
+        bootstrap::read_answer(
+            self.applier
+                .call_storage(Method::GET, &path, &[], Bytes::new())
+                .await?,
+        )
+        .await
     }
 }

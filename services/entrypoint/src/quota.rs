@@ -75,13 +75,17 @@ impl TenantTasks {
     /// Returns true if other replicas cannot have stored enough tasks since the last list to reach the limit.
     fn is_far_below(&self, limit: usize, now: Instant) -> bool {
         let room = limit.saturating_sub(self.existing.len() + CONCURRENT_TASKS);
-        let time_to_fill = MIN_TASK_INTERVAL.saturating_mul(u32::try_from(room).unwrap_or(u32::MAX));
-        self.listed_at.is_some_and(|at| now.duration_since(at) < time_to_fill.min(MAX_LIST_AGE))
+        let time_to_fill =
+            MIN_TASK_INTERVAL.saturating_mul(u32::try_from(room).unwrap_or(u32::MAX));
+        self.listed_at
+            .is_some_and(|at| now.duration_since(at) < time_to_fill.min(MAX_LIST_AGE))
     }
 
     /// Lets the next list start early enough for the tasks of repeated requests.
     fn relist_repeated(&mut self) {
-        self.listed_to = self.listed_to.min(compute_lowest_task_id(REPEATED_TASK_AGE));
+        self.listed_to = self
+            .listed_to
+            .min(compute_lowest_task_id(REPEATED_TASK_AGE));
         if let Some(listed_to) = &self.listed_to {
             self.deleted = self.deleted.split_off(listed_to);
         }
@@ -102,7 +106,9 @@ impl TenantTasks {
 
         // Otherwise, another request has called `relist_repeated` since this list started.
         if self.listed_to >= after {
-            self.listed_to = self.listed_to.max(page.last().map(|task| task.id).min(settled));
+            self.listed_to = self
+                .listed_to
+                .max(page.last().map(|task| task.id).min(settled));
         }
     }
 
@@ -115,7 +121,10 @@ impl TenantTasks {
             return;
         };
 
-        for id in deletions.into_iter().filter(|id| self.existing.contains(id)) {
+        for id in deletions
+            .into_iter()
+            .filter(|id| self.existing.contains(id))
+        {
             self.doubtful.insert(id, now + DELETION_LAG);
         }
     }
@@ -137,7 +146,12 @@ impl KnownTasks {
     /// Adds a task that this process has stored. The next list may lack it, because the task of a repeated request has
     /// the id of the first request.
     pub fn add_stored(&self, key: &TaskKey) {
-        self.by_tenant.lock().entry(key.tenant.clone()).or_default().existing.insert(key.id);
+        self.by_tenant
+            .lock()
+            .entry(key.tenant.clone())
+            .or_default()
+            .existing
+            .insert(key.id);
     }
 
     /// Returns the task after which the next list has to start.
@@ -148,15 +162,28 @@ impl KnownTasks {
         if tasks.existing.is_empty() {
             tasks.deletions_read = Some(Timestamp::now());
         }
-        if tasks.relisted.is_none_or(|at| at.elapsed() >= RELIST_INTERVAL) {
+        if tasks
+            .relisted
+            .is_none_or(|at| at.elapsed() >= RELIST_INTERVAL)
+        {
             tasks.relist_repeated();
         }
 
         tasks.listed_to
     }
 
-    fn add_page(&self, tenant: &TenantName, after: Option<TaskId>, page: &[ListedTask], settled: Option<TaskId>) {
-        self.by_tenant.lock().entry(tenant.clone()).or_default().add_page(after, page, settled);
+    fn add_page(
+        &self,
+        tenant: &TenantName,
+        after: Option<TaskId>,
+        page: &[ListedTask],
+        settled: Option<TaskId>,
+    ) {
+        self.by_tenant
+            .lock()
+            .entry(tenant.clone())
+            .or_default()
+            .add_page(after, page, settled);
     }
 
     fn note_complete_list(&self, tenant: &TenantName, started: Instant) {
@@ -168,28 +195,47 @@ impl KnownTasks {
     }
 
     fn is_far_below(&self, tenant: &TenantName, limit: usize) -> bool {
-        self.by_tenant.lock().get(tenant).is_some_and(|tasks| tasks.is_far_below(limit, Instant::now()))
+        self.by_tenant
+            .lock()
+            .get(tenant)
+            .is_some_and(|tasks| tasks.is_far_below(limit, Instant::now()))
     }
 
     /// Returns the lock that a request holds while it lists a tenant's tasks for the limit.
     fn find_list_lock(&self, tenant: &TenantName) -> Arc<tokio::sync::Mutex<()>> {
-        self.by_tenant.lock().entry(tenant.clone()).or_default().listing.clone()
+        self.by_tenant
+            .lock()
+            .entry(tenant.clone())
+            .or_default()
+            .listing
+            .clone()
     }
 
     /// Returns true if a complete list has started since then.
     fn has_listed_since(&self, tenant: &TenantName, since: Instant) -> bool {
-        self.by_tenant.lock().get(tenant).is_some_and(|tasks| tasks.listed_at >= Some(since))
+        self.by_tenant
+            .lock()
+            .get(tenant)
+            .is_some_and(|tasks| tasks.listed_at >= Some(since))
     }
 
     /// Returns the number of tasks that may still exist.
     fn count_existing(&self, tenant: &TenantName) -> usize {
-        self.by_tenant.lock().get(tenant).map_or(0, |tasks| tasks.existing.len())
+        self.by_tenant
+            .lock()
+            .get(tenant)
+            .map_or(0, |tasks| tasks.existing.len())
     }
 
     /// Returns the tasks that may still exist, newest first.
     fn existing(&self, tenant: &TenantName) -> Vec<TaskId> {
-        let mut ids: Vec<_> =
-            self.with_tenant(tenant, |tasks| tasks.existing.union(&tasks.listed_as_deleted).copied().collect());
+        let mut ids: Vec<_> = self.with_tenant(tenant, |tasks| {
+            tasks
+                .existing
+                .union(&tasks.listed_as_deleted)
+                .copied()
+                .collect()
+        });
         ids.reverse();
         ids
     }
@@ -206,7 +252,11 @@ impl KnownTasks {
     /// Notes that a task had no deletion when a look-up began.
     fn end_doubt(&self, key: &TaskKey, looked_up: Instant) {
         self.with_tenant(&key.tenant, |tasks| {
-            if tasks.doubtful.get(&key.id).is_some_and(|from| *from <= looked_up) {
+            if tasks
+                .doubtful
+                .get(&key.id)
+                .is_some_and(|from| *from <= looked_up)
+            {
                 tasks.doubtful.remove(&key.id);
             }
         });
@@ -250,7 +300,10 @@ impl EntrypointService {
         });
 
         if certain < minimum {
-            certain += self.select_existing(tenant, &doubtful, minimum - certain).await?.len();
+            certain += self
+                .select_existing(tenant, &doubtful, minimum - certain)
+                .await?
+                .len();
         }
         Ok(certain >= minimum)
     }
@@ -258,8 +311,16 @@ impl EntrypointService {
     /// Finds out which of the known tasks may have been deleted since the last call.
     async fn read_deletions(&self, tenant: &TenantName) -> Result<(), HttpError> {
         let started = Timestamp::now();
-        let deletions = match self.known_tasks.with_tenant(tenant, |tasks| tasks.deletions_read) {
-            Some(read) => self.context.records.list_deletions(read - DELETION_LAG).await?,
+        let deletions = match self
+            .known_tasks
+            .with_tenant(tenant, |tasks| tasks.deletions_read)
+        {
+            Some(read) => {
+                self.context
+                    .records
+                    .list_deletions(read - DELETION_LAG)
+                    .await?
+            }
             None => None,
         };
 
@@ -277,19 +338,39 @@ impl EntrypointService {
     }
 
     /// Returns the names of the tenant's newest tasks that are not deleted, at most `limit`.
-    pub async fn list_task_names(&self, tenant: &TenantName, limit: usize) -> Result<Vec<String>, HttpError> {
+    pub async fn list_task_names(
+        &self,
+        tenant: &TenantName,
+        limit: usize,
+    ) -> Result<Vec<String>, HttpError> {
         self.list_new_tasks(tenant).await?;
-        let reads = self.find_existing_tasks(tenant, limit).await?.into_iter().take(limit).map(async |id| {
-            let key = TaskKey { tenant: tenant.clone(), id };
-            let last = History::read(&self.context.records, &key).await?.last_command().await?;
-            Ok(last.map_or_else(|| id.to_string(), |command| command.name.to_string()))
-        });
+        let reads = self
+            .find_existing_tasks(tenant, limit)
+            .await?
+            .into_iter()
+            .take(limit)
+            .map(async |id| {
+                let key = TaskKey {
+                    tenant: tenant.clone(),
+                    id,
+                };
+                let last = History::read(&self.context.records, &key)
+                    .await?
+                    .last_command()
+                    .await?;
+                Ok(last.map_or_else(|| id.to_string(), |command| command.name.to_string()))
+            });
         try_join_all(reads).await
     }
 
     /// Returns the listed tasks that are not deleted, and stops when it has found `enough`.
-    async fn find_existing_tasks(&self, tenant: &TenantName, enough: usize) -> Result<Vec<TaskId>, HttpError> {
-        self.select_existing(tenant, &self.known_tasks.existing(tenant), enough).await
+    async fn find_existing_tasks(
+        &self,
+        tenant: &TenantName,
+        enough: usize,
+    ) -> Result<Vec<TaskId>, HttpError> {
+        self.select_existing(tenant, &self.known_tasks.existing(tenant), enough)
+            .await
     }
 
     async fn select_existing(
@@ -300,9 +381,18 @@ impl EntrypointService {
     ) -> Result<Vec<TaskId>, HttpError> {
         let mut existing = vec![];
         for ids in candidates.chunks(CONCURRENT_READS) {
-            let reads = ids.iter().map(|id| self.is_task_deleted(TaskKey { tenant: tenant.clone(), id: *id }));
+            let reads = ids.iter().map(|id| {
+                self.is_task_deleted(TaskKey {
+                    tenant: tenant.clone(),
+                    id: *id,
+                })
+            });
             let states = ids.iter().zip(try_join_all(reads).await?);
-            existing.extend(states.filter(|(_, is_deleted)| !is_deleted).map(|(id, _)| *id));
+            existing.extend(
+                states
+                    .filter(|(_, is_deleted)| !is_deleted)
+                    .map(|(id, _)| *id),
+            );
             if existing.len() >= enough {
                 break;
             }
@@ -318,7 +408,11 @@ impl EntrypointService {
         let started = Instant::now();
 
         loop {
-            let page = self.context.records.list_task_entries(tenant, after, PAGE_SIZE).await?;
+            let page = self
+                .context
+                .records
+                .list_task_entries(tenant, after, PAGE_SIZE)
+                .await?;
             self.known_tasks.add_page(tenant, after, &page, settled);
             if page.len() < PAGE_SIZE {
                 self.known_tasks.note_complete_list(tenant, started);
@@ -336,7 +430,9 @@ impl EntrypointService {
         let is_deleted = match history.last_revision() {
             // The sweep deletes all records of a task that no service has processed.
             None => true,
-            Some(last) if history.existing_records(last).may_be_deletion(last) => history.is_deleted().await?,
+            Some(last) if history.existing_records(last).may_be_deletion(last) => {
+                history.is_deleted().await?
+            }
             Some(_) => {
                 self.known_tasks.end_doubt(&key, started);
                 false

@@ -17,12 +17,15 @@ use jiff::Timestamp;
 use serde::Serialize;
 use task_history::{FindError, History};
 use task_model::{
-    Action, Command, Problem, Revision, SourceFile, TaskId, TaskName, access::Scope, api::Form, fact::CommandKind,
-    record::RenderedObject,
+    Action, Command, Problem, Revision, SourceFile, TaskId, TaskName, access::Scope, api::Form,
+    fact::CommandKind, record::RenderedObject,
 };
 use utoipa::ToSchema;
 
-use crate::{EntrypointService, error_responses::AmbiguousId, parameters::ReadQuery, request_files::redact_files};
+use crate::{
+    EntrypointService, error_responses::AmbiguousId, parameters::ReadQuery,
+    request_files::redact_files,
+};
 
 /// A revision in one form. Values of Secrets are redacted.
 #[derive(Debug, Serialize, ToSchema)]
@@ -96,17 +99,25 @@ pub async fn read_revision(
 
     let key = service.task_finder(&caller.tenant.name).find(&id).await?;
     let history = History::read(&service.context.records, &key).await?;
-    let last = history.last_command().await?.ok_or_else(|| FindError::missing(&id))?;
+    let last = history
+        .last_command()
+        .await?
+        .ok_or_else(|| FindError::missing(&id))?;
     let command = match query.revision.filter(|revision| *revision != last.revision) {
-        Some(revision) => {
-            history.command(revision).await?.ok_or_else(|| revision_not_found(revision, last.revision))?
-        }
+        Some(revision) => history
+            .command(revision)
+            .await?
+            .ok_or_else(|| revision_not_found(revision, last.revision))?,
         None => last,
     };
 
     let content = read_content(&history, &command, query.form).await?;
     if wants_yaml(&headers) {
-        return Ok(([(header::CONTENT_TYPE, "application/yaml")], content.into_yaml()).into_response());
+        return Ok((
+            [(header::CONTENT_TYPE, "application/yaml")],
+            content.into_yaml(),
+        )
+            .into_response());
     }
 
     let kind = match command.action {
@@ -114,34 +125,73 @@ pub async fn read_revision(
         Action::Revert { .. } => CommandKind::Revert,
         Action::Delete => CommandKind::Delete,
     };
-    let Command { task: id, name, revision, created, actor, .. } = command;
-    Ok(Json(RevisionView { id, name, revision, command: kind, created, actor, content }).into_response())
+    let Command {
+        task: id,
+        name,
+        revision,
+        created,
+        actor,
+        ..
+    } = command;
+    Ok(Json(RevisionView {
+        id,
+        name,
+        revision,
+        command: kind,
+        created,
+        actor,
+        content,
+    })
+    .into_response())
 }
 
 fn revision_not_found(revision: Revision, last: Revision) -> HttpError {
-    HttpError::not_found(format!("revision {revision} not found; the latest is {last}"))
+    HttpError::not_found(format!(
+        "revision {revision} not found; the latest is {last}"
+    ))
 }
 
 fn wants_yaml(headers: &HeaderMap) -> bool {
-    let accept = headers.get(header::ACCEPT).and_then(|v| v.to_str().ok()).unwrap_or_default();
+    let accept = headers
+        .get(header::ACCEPT)
+        .and_then(|v| v.to_str().ok())
+        .unwrap_or_default();
     accept.contains("yaml") && !accept.contains("json")
 }
 
-async fn read_content(history: &History<'_>, command: &Command, form: Form) -> Result<Content, HttpError> {
+async fn read_content(
+    history: &History<'_>,
+    command: &Command,
+    form: Form,
+) -> Result<Content, HttpError> {
     let revision = command.revision;
     match form {
         Form::Source => {
             let (source, _) = history.follow_reverts(command.clone()).await?;
-            Ok(Content::Source { files: redact_files(take_files(source)?) })
+            Ok(Content::Source {
+                files: redact_files(take_files(source)?),
+            })
         }
         Form::Rendered => {
-            let rendered = history.rendered(revision).await?.ok_or_else(|| not_available(revision, "rendered"))?;
+            let rendered = history
+                .rendered(revision)
+                .await?
+                .ok_or_else(|| not_available(revision, "rendered"))?;
             let rendered = manifests::redact_rendered(rendered);
-            Ok(Content::Rendered { objects: rendered.objects, added: rendered.added })
+            Ok(Content::Rendered {
+                objects: rendered.objects,
+                added: rendered.added,
+            })
         }
         Form::Report => {
-            let report = history.report(revision).await?.ok_or_else(|| not_available(revision, "validated"))?;
-            Ok(Content::Report { problems: report.problems, rejected: report.rejected })
+            let report = history
+                .report(revision)
+                .await?
+                .ok_or_else(|| not_available(revision, "validated"))?;
+            Ok(Content::Report {
+                problems: report.problems,
+                rejected: report.rejected,
+            })
         }
     }
 }
@@ -156,16 +206,19 @@ pub fn take_files(command: Command) -> Result<Vec<SourceFile>, HttpError> {
 }
 
 fn not_available(revision: Revision, what: &str) -> HttpError {
-    HttpError::not_found(format!("revision {revision} has not been {what}; check the task's status"))
+    HttpError::not_found(format!(
+        "revision {revision} has not been {what}; check the task's status"
+    ))
 }
 
 impl Content {
     fn into_yaml(self) -> String {
         match self {
             Self::Source { files } => files.into_iter().map(format_document).collect(),
-            Self::Rendered { objects, .. } => {
-                objects.iter().map(|o| format!("---\n{}", manifests::to_yaml(&o.manifest))).collect()
-            }
+            Self::Rendered { objects, .. } => objects
+                .iter()
+                .map(|o| format!("---\n{}", manifests::to_yaml(&o.manifest)))
+                .collect(),
             report @ Self::Report { .. } => {
                 let value = serde_json::to_value(report).expect("a report has only string keys");
                 manifests::to_yaml(&value)
@@ -175,7 +228,19 @@ impl Content {
 }
 
 fn format_document(file: SourceFile) -> String {
-    let separator = if file.content.starts_with("---") { "" } else { "---\n" };
-    let end = if file.content.ends_with('\n') { "" } else { "\n" };
-    format!("# {}\n{separator}{}{end}", file.name.replace(['\n', '\r'], " "), file.content)
+    let separator = if file.content.starts_with("---") {
+        ""
+    } else {
+        "---\n"
+    };
+    let end = if file.content.ends_with('\n') {
+        ""
+    } else {
+        "\n"
+    };
+    format!(
+        "# {}\n{separator}{}{end}",
+        file.name.replace(['\n', '\r'], " "),
+        file.content
+    )
 }

@@ -56,28 +56,42 @@ pub async fn replace_task(
 ) -> Result<Response, HttpError> {
     caller.require_scope(Scope::Write)?;
     let options = query.revision_options(&service.targets)?;
-    let key = service.task_finder(&caller.tenant.name).find_to_change(&id).await?;
+    let key = service
+        .task_finder(&caller.tenant.name)
+        .find_to_change(&id)
+        .await?;
 
     let headers = request.headers().clone();
     let origin = Origin::new(caller, &headers);
     let action = match query.revision {
         Some(to) => read_revert(request, to).await?,
-        None => Action::Apply { sources: read_files(request).await? },
+        None => Action::Apply {
+            sources: read_files(request).await?,
+        },
     };
     let next = NextCommand::new(action, options, &headers)?;
 
     if query.dry_run {
         return service.plan_command(&origin.caller, &key, next).await;
     }
-    service.add_command(&origin, &key, next).await.map(respond_accepted)
+    service
+        .add_command(&origin, &key, next)
+        .await
+        .map(respond_accepted)
 }
 
 async fn read_revert(request: Request, to: Revision) -> Result<Action, HttpError> {
     if to == 0 {
-        return Err(HttpError::invalid_parameter("revision", "expected 1 or more"));
+        return Err(HttpError::invalid_parameter(
+            "revision",
+            "expected 1 or more",
+        ));
     }
     if read_body(request).await?.is_empty() {
         return Ok(Action::Revert { to });
     }
-    Err(HttpError::bad_request("unexpected-body", "expected no body with `?revision=`; remove one of them"))
+    Err(HttpError::bad_request(
+        "unexpected-body",
+        "expected no body with `?revision=`; remove one of them",
+    ))
 }

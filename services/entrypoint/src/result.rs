@@ -27,8 +27,9 @@ mod tests;
 /// Maximum size of a result. Larger ones would occupy the connections to cluster-applier for too long.
 const MAX_RESULT_BYTES: u64 = 1 << 30;
 /// Forbids scripts in results, because a browser treats them as pages of this server.
-pub const CONTENT_POLICY: HeaderValue =
-    HeaderValue::from_static("sandbox; default-src 'none'; img-src data:; style-src 'unsafe-inline'");
+pub const CONTENT_POLICY: HeaderValue = HeaderValue::from_static(
+    "sandbox; default-src 'none'; img-src data:; style-src 'unsafe-inline'",
+);
 
 /// Get the result of a computation
 ///
@@ -61,13 +62,17 @@ pub async fn read_result(
         return Ok(answer);
     }
 
-    let length =
-        answer.headers().get(header::CONTENT_LENGTH).and_then(|value| value.to_str().ok()?.parse::<u64>().ok());
+    let length = answer
+        .headers()
+        .get(header::CONTENT_LENGTH)
+        .and_then(|value| value.to_str().ok()?.parse::<u64>().ok());
     if length.is_some_and(|bytes| bytes > MAX_RESULT_BYTES) {
         return Err(result_too_large(key.id));
     }
 
-    answer.headers_mut().insert(header::CONTENT_SECURITY_POLICY, CONTENT_POLICY);
+    answer
+        .headers_mut()
+        .insert(header::CONTENT_SECURITY_POLICY, CONTENT_POLICY);
     Ok(answer.map(|body| limit_size(body, MAX_RESULT_BYTES as usize)))
 }
 

@@ -28,8 +28,13 @@ impl TryFrom<String> for KeptTime {
             return Ok(Self::default());
         }
         match duration::require_unit(&text).and_then(duration::parse) {
-            Some(time) if !time.is_zero() => Ok(Self { text, time: Some(time) }),
-            _ => Err("expected a time in days, hours, minutes or seconds, such as 30d; or nothing, to keep everything"),
+            Some(time) if !time.is_zero() => Ok(Self {
+                text,
+                time: Some(time),
+            }),
+            _ => Err(
+                "expected a time in days, hours, minutes or seconds, such as 30d; or nothing, to keep everything",
+            ),
         }
     }
 }
@@ -49,7 +54,11 @@ impl KeptTime {
 impl Config {
     /// Returns true if any setting removes data.
     pub(crate) fn limits_data(&self) -> bool {
-        let times = [&self.keep_deleted_tasks, &self.keep_usage, &self.keep_audit_log];
+        let times = [
+            &self.keep_deleted_tasks,
+            &self.keep_usage,
+            &self.keep_audit_log,
+        ];
         self.keep_revisions > 0 || times.iter().any(|kept| kept.time.is_some())
     }
 
@@ -63,7 +72,11 @@ impl Config {
 }
 
 /// Removes data that exceeds the retention limits, and finishes interrupted purges. Continues after a task that fails.
-pub async fn remove_old_data(context: &Context, config: &Config, report: &SweepReport) -> Result<(), HttpError> {
+pub async fn remove_old_data(
+    context: &Context,
+    config: &Config,
+    report: &SweepReport,
+) -> Result<(), HttpError> {
     let now = Timestamp::now();
     let mut result = Ok(());
 
@@ -71,12 +84,22 @@ pub async fn remove_old_data(context: &Context, config: &Config, report: &SweepR
         result = result.and(purge_tasks(context, keys.to_vec()).await.map(drop));
     }
     for key in &report.long_histories {
-        result = result.and(Box::pin(remove_old_revisions(context, key, config.keep_revisions as usize)).await);
+        result = result.and(
+            Box::pin(remove_old_revisions(
+                context,
+                key,
+                config.keep_revisions as usize,
+            ))
+            .await,
+        );
     }
 
     if let Some(cutoff) = config.keep_usage.find_cutoff(now) {
         // Budgets need the current month.
-        context.records.delete_usage_before(find_day(cutoff).min(find_day(now).first_of_month())).await?;
+        context
+            .records
+            .delete_usage_before(find_day(cutoff).min(find_day(now).first_of_month()))
+            .await?;
     }
     if let Some(cutoff) = config.keep_audit_log.find_cutoff(now) {
         context.records.delete_audit_entries_before(cutoff).await?;
@@ -88,17 +111,28 @@ pub async fn remove_old_data(context: &Context, config: &Config, report: &SweepR
 /// Number of tasks that share one search of the dead letters.
 const PURGES_PER_GROUP: usize = 100;
 
-async fn remove_old_revisions(context: &Context, key: &TaskKey, count: usize) -> Result<(), HttpError> {
+async fn remove_old_revisions(
+    context: &Context,
+    key: &TaskKey,
+    count: usize,
+) -> Result<(), HttpError> {
     let history = History::read(&context.records, key).await?;
-    let removable = history.select_removable(count, manifests::have_same_objects).await?;
+    let removable = history
+        .select_removable(count, manifests::have_same_objects)
+        .await?;
     // A new command may be a revert to one of them.
-    if removable.is_empty() || History::read(&context.records, key).await?.last_revision() != history.last_revision() {
+    if removable.is_empty()
+        || History::read(&context.records, key).await?.last_revision() != history.last_revision()
+    {
         return Ok(());
     }
 
     let revisions = Vec::from_iter(removable.iter().copied());
     // Before, because no later sweep would find them only in the state. Afterwards, because it may have been rebuilt.
     context.states.remove_revisions(key, &revisions).await?;
-    context.records.delete_revisions(key, |revision| removable.contains(&revision)).await?;
+    context
+        .records
+        .delete_revisions(key, |revision| removable.contains(&revision))
+        .await?;
     Ok(context.states.remove_revisions(key, &revisions).await?)
 }

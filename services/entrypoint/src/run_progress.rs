@@ -83,14 +83,26 @@ pub async fn stop_run(
 ) -> Result<Json<RunStatus>, HttpError> {
     caller.require_scope(Scope::Write)?;
 
-    let key = service.task_finder(&caller.tenant.name).find_to_change(&id).await?;
+    let key = service
+        .task_finder(&caller.tenant.name)
+        .find_to_change(&id)
+        .await?;
     let run = service.read_found_run(key).await?;
     let status = service.read_run_status(&run).await?;
 
     if !status.phase.has_ended() {
-        let path = ["stops", &run.key.id.to_string(), &run.spec.start.to_string()];
-        bootstrap::read_answer::<()>(service.applier.call_storage(Method::PUT, &path, &[], Bytes::new()).await?)
-            .await?;
+        let path = [
+            "stops",
+            &run.key.id.to_string(),
+            &run.spec.start.to_string(),
+        ];
+        bootstrap::read_answer::<()>(
+            service
+                .applier
+                .call_storage(Method::PUT, &path, &[], Bytes::new())
+                .await?,
+        )
+        .await?;
     }
 
     Ok(Json(status))
@@ -98,27 +110,54 @@ pub async fn stop_run(
 
 /// Returns how and why a task has failed, for a computation that could not say so itself.
 fn explain_failure(task: &TaskStatus) -> Option<(Phase, String)> {
-    if !matches!(task.state, task_model::State::Failed | task_model::State::Rejected) {
+    if !matches!(
+        task.state,
+        task_model::State::Failed | task_model::State::Rejected
+    ) {
         return None;
     }
 
-    let Some(problem) = task.revisions.first()?.problems.iter().find(|problem| problem.is_error()) else {
-        return Some((Phase::Failed, format!("the task is {}", task.state.as_str())));
+    let Some(problem) = task
+        .revisions
+        .first()?
+        .problems
+        .iter()
+        .find(|problem| problem.is_error())
+    else {
+        return Some((
+            Phase::Failed,
+            format!("the task is {}", task.state.as_str()),
+        ));
     };
 
-    let is_late = task.objects.iter().any(|status| status.reason == task_model::object::JOB_DEADLINE_EXCEEDED);
+    let is_late = task
+        .objects
+        .iter()
+        .any(|status| status.reason == task_model::object::JOB_DEADLINE_EXCEEDED);
     let reason = match problem.object.as_str() {
         object if is_late && !object.is_empty() => "the run has reached its time limit".to_owned(),
         "" => problem.message.clone(),
         object => format!("{object}: {}", problem.message),
     };
-    Some((if problem.code == RUN_STOPPED { Phase::Interrupted } else { Phase::Failed }, reason))
+    Some((
+        if problem.code == RUN_STOPPED {
+            Phase::Interrupted
+        } else {
+            Phase::Failed
+        },
+        reason,
+    ))
 }
 
 impl EntrypointService {
     /// Finds a task of a tenant whose latest revision runs a command.
-    pub(crate) async fn find_run_of(&self, tenant: &TenantName, id: &str) -> Result<FoundRun, HttpError> {
-        self.read_found_run(self.task_finder(tenant).find(id).await?).await
+    pub(crate) async fn find_run_of(
+        &self,
+        tenant: &TenantName,
+        id: &str,
+    ) -> Result<FoundRun, HttpError> {
+        self.read_found_run(self.task_finder(tenant).find(id).await?)
+            .await
     }
 
     pub(crate) async fn read_found_run(&self, key: TaskKey) -> Result<FoundRun, HttpError> {
@@ -126,8 +165,14 @@ impl EntrypointService {
         let revision = last.revision;
         let files = take_files(history.follow_reverts(last).await?.0)?;
         let detail = "the task is deleted, or runs no command over pieces";
-        let spec = read_run_spec(&files).ok_or_else(|| HttpError::new(StatusCode::NOT_FOUND, "no-pieces", detail))?;
-        Ok(FoundRun { key, spec, revision, is_repetition: is_repetition(&files) })
+        let spec = read_run_spec(&files)
+            .ok_or_else(|| HttpError::new(StatusCode::NOT_FOUND, "no-pieces", detail))?;
+        Ok(FoundRun {
+            key,
+            spec,
+            revision,
+            is_repetition: is_repetition(&files),
+        })
     }
 
     /// Returns the progress of the latest start.
@@ -138,7 +183,8 @@ impl EntrypointService {
         // For a moment after a new revision, the state is still that of the last one.
         let task = task.filter(|task| task.desired_revision >= found.revision);
 
-        let stored: Option<RunStatus> = bootstrap::read_answer(self.read_run(key, "progress", &[]).await?).await?;
+        let stored: Option<RunStatus> =
+            bootstrap::read_answer(self.read_run(key, "progress", &[]).await?).await?;
         let mut status = match stored {
             Some(stored) if stored.start == spec.start => stored,
             earlier => RunStatus {
@@ -159,16 +205,26 @@ impl EntrypointService {
         }
 
         let needs_workers = status.phase != Phase::Running || status.count_unfinished() > 0;
-        if !status.phase.has_ended() && needs_workers && Timestamp::now() > status.started() + USUAL_START_TIME {
+        if !status.phase.has_ended()
+            && needs_workers
+            && Timestamp::now() > status.started() + USUAL_START_TIME
+        {
             // Until the cluster has reported on this revision, the objects are those of the last one.
             let objects = task
                 .as_ref()
                 .filter(|task| task.health == task_model::Health::Progressing)
                 .map(|task| &task.objects[..]);
-            let has_workers = status.workers.last().is_some_and(|sample| sample.workers > 0);
+            let has_workers = status
+                .workers
+                .last()
+                .is_some_and(|sample| sample.workers > 0);
             let objects = objects.unwrap_or_default();
             let is_queued = objects.iter().any(|object| object.reason == QUEUED);
-            let queued = if is_queued { self.explain_place_in_queue(key).await } else { None };
+            let queued = if is_queued {
+                self.explain_place_in_queue(key).await
+            } else {
+                None
+            };
             status.waiting = spec.explain_waiting(objects, has_workers, queued.as_deref());
         }
 
@@ -178,7 +234,10 @@ impl EntrypointService {
     /// Returns what Kueue lets a task wait for; `None` also if that cannot be read.
     async fn explain_place_in_queue(&self, key: &TaskKey) -> Option<String> {
         match self.read_queue(key.tenant.clone()).await {
-            Ok(queue) => queue.iter().find(|task| task.id == key.id)?.describe_waiting(),
+            Ok(queue) => queue
+                .iter()
+                .find(|task| task.id == key.id)?
+                .describe_waiting(),
             Err(error) => {
                 tracing::debug!(task.id = %key.id, error = error.detail(), "place in the queue not read");
                 None

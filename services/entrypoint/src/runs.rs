@@ -103,8 +103,13 @@ pub async fn read_output(
     Path(id): Path<String>,
     Query(OutputQuery { from, to }): Query<OutputQuery>,
 ) -> Result<Response, HttpError> {
-    let query = [("from", from.map(|from| from.to_string())), ("to", to.map(|to| to.to_string()))];
-    service.read_run(&service.find_run(&caller, &id).await?, "output", &query).await
+    let query = [
+        ("from", from.map(|from| from.to_string())),
+        ("to", to.map(|to| to.to_string())),
+    ];
+    service
+        .read_run(&service.find_run(&caller, &id).await?, "output", &query)
+        .await
 }
 
 /// Get the files of a computation
@@ -124,7 +129,13 @@ pub async fn read_files(
     Path(id): Path<String>,
     Query(FilesQuery { path }): Query<FilesQuery>,
 ) -> Result<Response, HttpError> {
-    service.read_run(&service.find_run(&caller, &id).await?, "files", &[("path", path)]).await
+    service
+        .read_run(
+            &service.find_run(&caller, &id).await?,
+            "files",
+            &[("path", path)],
+        )
+        .await
 }
 
 /// Get the log of a computation
@@ -144,7 +155,13 @@ pub async fn read_log(
     Path(id): Path<String>,
     Query(LogQuery { piece }): Query<LogQuery>,
 ) -> Result<Response, HttpError> {
-    service.read_run(&service.find_run(&caller, &id).await?, "log", &[("piece", piece)]).await
+    service
+        .read_run(
+            &service.find_run(&caller, &id).await?,
+            "log",
+            &[("piece", piece)],
+        )
+        .await
 }
 
 /// Get the table of a computation
@@ -165,8 +182,13 @@ pub async fn read_table(
     Path(id): Path<String>,
     Query(TableQuery { format }): Query<TableQuery>,
 ) -> Result<Response, HttpError> {
-    let query = [("format", (format == Some(TableFormat::Jsonl)).then(|| "jsonl".to_owned()))];
-    service.read_run(&service.find_run(&caller, &id).await?, "table", &query).await
+    let query = [(
+        "format",
+        (format == Some(TableFormat::Jsonl)).then(|| "jsonl".to_owned()),
+    )];
+    service
+        .read_run(&service.find_run(&caller, &id).await?, "table", &query)
+        .await
 }
 
 /// Get the first pieces of a computation
@@ -186,8 +208,16 @@ pub async fn read_pieces(
     Path(id): Path<String>,
     Query(PiecesQuery { sort, descending }): Query<PiecesQuery>,
 ) -> Result<Response, HttpError> {
-    let query = [("sort", sort), ("descending", descending.map(|descending| descending.to_string()))];
-    service.read_run(&service.find_run(&caller, &id).await?, "pieces", &query).await
+    let query = [
+        ("sort", sort),
+        (
+            "descending",
+            descending.map(|descending| descending.to_string()),
+        ),
+    ];
+    service
+        .read_run(&service.find_run(&caller, &id).await?, "pieces", &query)
+        .await
 }
 
 /// Get the latest output of a piece
@@ -208,7 +238,9 @@ pub async fn read_tail(
     Query(TailQuery { piece }): Query<TailQuery>,
 ) -> Result<Response, HttpError> {
     let query = [("piece", Some(piece))];
-    service.read_run(&service.find_run(&caller, &id).await?, "tail", &query).await
+    service
+        .read_run(&service.find_run(&caller, &id).await?, "tail", &query)
+        .await
 }
 
 /// Get the records of a computation
@@ -229,7 +261,9 @@ pub async fn read_records(
     Path(id): Path<String>,
     Query(NoParameters {}): Query<NoParameters>,
 ) -> Result<Response, HttpError> {
-    service.read_run(&service.find_run(&caller, &id).await?, "records", &[]).await
+    service
+        .read_run(&service.find_run(&caller, &id).await?, "records", &[])
+        .await
 }
 
 impl EntrypointService {
@@ -246,9 +280,17 @@ impl EntrypointService {
         query: &[(&str, Option<String>)],
     ) -> Result<Response, HttpError> {
         let path = ["runs", &key.id.to_string(), part];
-        let query: Vec<_> = query.iter().filter_map(|(name, value)| Some((*name, value.as_deref()?))).collect();
-        let mut answer = self.applier.call_storage(Method::GET, &path, &query, Bytes::new()).await?;
-        answer.headers_mut().insert(header::CONTENT_SECURITY_POLICY, CONTENT_POLICY);
+        let query: Vec<_> = query
+            .iter()
+            .filter_map(|(name, value)| Some((*name, value.as_deref()?)))
+            .collect();
+        let mut answer = self
+            .applier
+            .call_storage(Method::GET, &path, &query, Bytes::new())
+            .await?;
+        answer
+            .headers_mut()
+            .insert(header::CONTENT_SECURITY_POLICY, CONTENT_POLICY);
         Ok(answer)
     }
 }

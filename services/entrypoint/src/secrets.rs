@@ -17,7 +17,12 @@ impl EntrypointService {
     ) -> Result<Option<Problem>, HttpError> {
         if let (None, Some(key), false) = (sent, task, run.options.secret.is_empty()) {
             let stored = self.context.records.read_secrets(key).await?;
-            if stored.is_some_and(|stored| run.options.secret.iter().all(|name| stored.names.contains(name))) {
+            if stored.is_some_and(|stored| {
+                run.options
+                    .secret
+                    .iter()
+                    .all(|name| stored.names.contains(name))
+            }) {
                 return Ok(None);
             }
         }
@@ -26,13 +31,22 @@ impl EntrypointService {
     }
 
     /// Replaces the secrets of a task. Only `cluster-applier` has their key.
-    pub(crate) async fn replace_secrets(&self, key: &TaskKey, values: &SecretValues) -> Result<(), HttpError> {
+    pub(crate) async fn replace_secrets(
+        &self,
+        key: &TaskKey,
+        values: &SecretValues,
+    ) -> Result<(), HttpError> {
         if values.0.is_empty() {
             return Ok(self.context.records.delete_secrets(key).await?);
         }
 
         let json = serde_json::to_vec(values).expect("the names are texts");
         let path = ["secrets", key.tenant.as_str(), &key.id.to_string()];
-        bootstrap::read_answer(self.applier.call_storage(Method::PUT, &path, &[], json.into()).await?).await
+        bootstrap::read_answer(
+            self.applier
+                .call_storage(Method::PUT, &path, &[], json.into())
+                .await?,
+        )
+        .await
     }
 }

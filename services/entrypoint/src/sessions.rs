@@ -30,7 +30,8 @@ use task_model::{
     TenantName,
     access::Token,
     api::{
-        BrowserLogin, CurrentSession, DeviceLogin, LoginProof, LoginProvider, RedirectRequest, Session, SessionRequest,
+        BrowserLogin, CurrentSession, DeviceLogin, LoginProof, LoginProvider, RedirectRequest,
+        Session, SessionRequest,
     },
 };
 use task_records::Login;
@@ -84,7 +85,9 @@ async fn read_provider(
     State(service): State<EntrypointService>,
     Query(NoParameters {}): Query<NoParameters>,
 ) -> Result<Json<LoginProvider>, HttpError> {
-    Ok(Json(LoginProvider { issuer: service.sessions()?.provider.issuer().to_owned() }))
+    Ok(Json(LoginProvider {
+        issuer: service.sessions()?.provider.issuer().to_owned(),
+    }))
 }
 
 /// Begin a login in a browser
@@ -98,7 +101,13 @@ async fn begin_in_browser(
     Query(NoParameters {}): Query<NoParameters>,
     Body(request): Body<RedirectRequest>,
 ) -> Result<Json<BrowserLogin>, HttpError> {
-    service.sessions()?.provider.connect().await?.begin_in_browser(request.redirect_uri).map(Json)
+    service
+        .sessions()?
+        .provider
+        .connect()
+        .await?
+        .begin_in_browser(request.redirect_uri)
+        .map(Json)
 }
 
 /// Begin a login on a device without a browser
@@ -110,7 +119,14 @@ async fn begin_on_device(
     State(service): State<EntrypointService>,
     Query(NoParameters {}): Query<NoParameters>,
 ) -> Result<Json<DeviceLogin>, HttpError> {
-    service.sessions()?.provider.connect().await?.begin_on_device().await.map(Json)
+    service
+        .sessions()?
+        .provider
+        .connect()
+        .await?
+        .begin_on_device()
+        .await
+        .map(Json)
 }
 
 /// Complete a login
@@ -135,13 +151,23 @@ async fn create_session(
     let connection = sessions.provider.connect().await?;
 
     let completion = match proof {
-        LoginProof::Browser { code, state, verifier, redirect_uri } => {
-            connection.complete_in_browser(code, &state, verifier, redirect_uri).await?
+        LoginProof::Browser {
+            code,
+            state,
+            verifier,
+            redirect_uri,
+        } => {
+            connection
+                .complete_in_browser(code, &state, verifier, redirect_uri)
+                .await?
         }
         LoginProof::Device(code) => connection.complete_on_device(&code).await?,
     };
 
-    Ok((StatusCode::CREATED, Json(sessions.open_session(completion, tenant, asked).await?)))
+    Ok((
+        StatusCode::CREATED,
+        Json(sessions.open_session(completion, tenant, asked).await?),
+    ))
 }
 
 /// Get the sender
@@ -156,10 +182,20 @@ async fn read_session(
     caller: Caller,
     Query(NoParameters {}): Query<NoParameters>,
 ) -> Result<Json<CurrentSession>, HttpError> {
-    let token_name = service.context.records.read_token_note(&caller.actor).await?;
+    let token_name = service
+        .context
+        .records
+        .read_token_note(&caller.actor)
+        .await?;
     let tenant = caller.tenant.name.clone();
     let namespace = caller.tenant.default_namespace().to_owned();
-    Ok(Json(CurrentSession { person: caller.actor, token_name, tenant, scopes: caller.scopes, namespace }))
+    Ok(Json(CurrentSession {
+        person: caller.actor,
+        token_name,
+        tenant,
+        scopes: caller.scopes,
+        namespace,
+    }))
 }
 
 /// Log out
@@ -174,8 +210,10 @@ async fn end_session(
     headers: HeaderMap,
     Query(NoParameters {}): Query<NoParameters>,
 ) -> Result<StatusCode, HttpError> {
-    let header =
-        headers.get(header::AUTHORIZATION).and_then(|value| value.to_str().ok()).ok_or(AccessError::Missing)?;
+    let header = headers
+        .get(header::AUTHORIZATION)
+        .and_then(|value| value.to_str().ok())
+        .ok_or(AccessError::Missing)?;
     // A token that has expired while the provider is down would become valid again.
     let token = service.context.access.verify_token(header).await?;
 
@@ -189,7 +227,9 @@ async fn end_session(
 impl EntrypointService {
     fn sessions(&self) -> Result<&Sessions, HttpError> {
         self.sessions.as_ref().ok_or_else(|| {
-            HttpError::not_found("this installation has no login provider; ask an administrator for a token")
+            HttpError::not_found(
+                "this installation has no login provider; ask an administrator for a token",
+            )
         })
     }
 }
@@ -201,15 +241,21 @@ impl Sessions {
             context: context.clone(),
             provider: Provider::new(config)?,
             rules: config.oidc_groups.clone(),
-            check_time: Duration::from_secs(config.oidc_check_seconds).clamp(MIN_CHECK_TIME, MAX_TIME),
-            length: Duration::from_secs(config.oidc_session_hours.max(1).saturating_mul(3_600)).min(MAX_TIME),
+            check_time: Duration::from_secs(config.oidc_check_seconds)
+                .clamp(MIN_CHECK_TIME, MAX_TIME),
+            length: Duration::from_secs(config.oidc_session_hours.max(1).saturating_mul(3_600))
+                .min(MAX_TIME),
         })
     }
 
     /// Stores a token and a login for a person whom the provider has confirmed after `confirmed`.
     async fn open_session(
         &self,
-        Completion { person, refresh, has_device_client }: Completion,
+        Completion {
+            person,
+            refresh,
+            has_device_client,
+        }: Completion,
         wanted: Option<TenantName>,
         confirmed: Timestamp,
     ) -> Result<Session, HttpError> {
@@ -227,21 +273,45 @@ impl Sessions {
         if tenants.is_empty()
             && let Some(name) = missing
         {
-            let reason = format!("your group belongs to tenant `{name}`, which does not exist; tell an administrator");
+            let reason = format!(
+                "your group belongs to tenant `{name}`, which does not exist; tell an administrator"
+            );
             return Err(refuse_login(reason));
         }
 
-        let Some(place) = tenants.iter().position(|name| wanted.as_ref().is_none_or(|wanted| wanted == name)) else {
-            return Err(refuse_login(rules::explain_refusal(&self.rules, &person, wanted.as_ref(), &tenants)));
+        let Some(place) = tenants
+            .iter()
+            .position(|name| wanted.as_ref().is_none_or(|wanted| wanted == name))
+        else {
+            return Err(refuse_login(rules::explain_refusal(
+                &self.rules,
+                &person,
+                wanted.as_ref(),
+                &tenants,
+            )));
         };
         let tenant = tenants.remove(place);
 
         let scopes = rules::collect_scopes(&self.rules, &person.membership, &tenant);
-        let ends = confirmed + if refresh.is_some() { self.length } else { self.check_time };
+        let ends = confirmed
+            + if refresh.is_some() {
+                self.length
+            } else {
+                self.check_time
+            };
         let expires = Some(ends.min(confirmed + self.check_time));
-        let (token, secret) = issue_token(tenant.clone(), scopes.iter().copied(), expires, String::new());
-        let token = Token { person: Some(person.name.clone()), ..token };
-        let sealed_refresh = refresh.map(|refresh| self.derive_keys(&token.id)[0].seal(refresh.into_bytes()));
+        let (token, secret) = issue_token(
+            tenant.clone(),
+            scopes.iter().copied(),
+            expires,
+            String::new(),
+        );
+        let token = Token {
+            person: Some(person.name.clone()),
+            ..token
+        };
+        let sealed_refresh =
+            refresh.map(|refresh| self.derive_keys(&token.id)[0].seal(refresh.into_bytes()));
 
         // The login comes first, because renewal deletes a token only with its login.
         let login = Login {
@@ -260,15 +330,28 @@ impl Sessions {
         tracing::info!(token = token.id, %tenant, actor = person.name, "person logged in");
 
         let token = secret.expose().to_owned();
-        Ok(Session { token, person: person.name, tenant, scopes, other_tenants: tenants, ends })
+        Ok(Session {
+            token,
+            person: person.name,
+            tenant,
+            scopes,
+            other_tenants: tenants,
+            ends,
+        })
     }
 
     /// Returns the keys that open the refresh token of a login. The first one seals it.
     fn derive_keys(&self, token: &str) -> Vec<SealingKey> {
         let admin = &self.context.platform.admin_token;
         // `marea up` has another internal token after each start.
-        let secret = if admin.is_empty() { &self.context.internal_token } else { admin };
+        let secret = if admin.is_empty() {
+            &self.context.internal_token
+        } else {
+            admin
+        };
         let entries = secret.list_entries().chain([secret.expose()]);
-        entries.map(|entry| SealingKey::derive(entry, &format!("login {token}"))).collect()
+        entries
+            .map(|entry| SealingKey::derive(entry, &format!("login {token}")))
+            .collect()
     }
 }

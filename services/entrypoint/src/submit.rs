@@ -8,7 +8,8 @@ use bootstrap::{Caller, HttpError, http::Query};
 use computation::SecretValues;
 use task_history::History;
 use task_model::{
-    Action, Command, Options, Revision, SourceFile, TaskId, TaskKey, TaskName, access::Scope, api::Accepted,
+    Action, Command, Options, Revision, SourceFile, TaskId, TaskKey, TaskName, access::Scope,
+    api::Accepted,
 };
 
 use crate::{
@@ -61,12 +62,22 @@ pub async fn submit_task(
 
     let origin = Origin::new(caller, request.headers());
     let files = read_files(request).await?;
-    let task = NewTask { name: query.name, files, options, idempotency_key, computation_hash: None, secrets: None };
+    let task = NewTask {
+        name: query.name,
+        files,
+        options,
+        idempotency_key,
+        computation_hash: None,
+        secrets: None,
+    };
 
     if query.dry_run {
         return service.plan_task(&origin.caller, task).await;
     }
-    service.store_task(&origin, task).await.map(respond_accepted)
+    service
+        .store_task(&origin, task)
+        .await
+        .map(respond_accepted)
 }
 
 /// A task to store.
@@ -102,16 +113,30 @@ impl EntrypointService {
         let tenant = &origin.caller.tenant;
         let mut id = TaskId::new();
         if let Some(key) = &task.idempotency_key {
-            let binding =
-                self.bind_idempotency_key(&tenant.name, key, &task.hash_submission(), id, FIRST_REVISION).await?;
+            let binding = self
+                .bind_idempotency_key(
+                    &tenant.name,
+                    key,
+                    &task.hash_submission(),
+                    id,
+                    FIRST_REVISION,
+                )
+                .await?;
             // A repeated request continues where the first one stopped, perhaps before it stored the command.
             id = binding.task;
             if binding.is_repeated {
                 if let Some(stored) = self.read_first_command(origin, id).await? {
                     return self.publish_and_wait(&stored).await;
                 }
-                let key = TaskKey { tenant: tenant.name.clone(), id };
-                if History::read(&self.context.records, &key).await?.is_removed(FIRST_REVISION).await? {
+                let key = TaskKey {
+                    tenant: tenant.name.clone(),
+                    id,
+                };
+                if History::read(&self.context.records, &key)
+                    .await?
+                    .is_removed(FIRST_REVISION)
+                    .await?
+                {
                     return Err(explain_removed_request());
                 }
                 // This task gets the older id of the first request, and would be missing in the list of new tasks that
@@ -121,8 +146,16 @@ impl EntrypointService {
         }
 
         self.check_quota(tenant).await?;
-        let action = Action::Apply { sources: task.files };
-        let mut command = origin.new_command(id, TaskName::generated(id), FIRST_REVISION, action, task.options);
+        let action = Action::Apply {
+            sources: task.files,
+        };
+        let mut command = origin.new_command(
+            id,
+            TaskName::generated(id),
+            FIRST_REVISION,
+            action,
+            task.options,
+        );
         command.options.upgrade = Box::pin(self.is_moving_in(&origin.caller, &command)).await?;
         command.name = self.claim_task_name(&tenant.name, task.name, id).await?;
         self.set_lifetime(&mut command, None).await?;
@@ -141,7 +174,9 @@ impl EntrypointService {
         // A concurrent request with the same key stored the command.
         match self.read_first_command(origin, id).await? {
             Some(stored) => self.publish_and_wait(&stored).await,
-            None => Err(HttpError::unavailable("the task could not be stored; try again")),
+            None => Err(HttpError::unavailable(
+                "the task could not be stored; try again",
+            )),
         }
     }
 
@@ -152,13 +187,39 @@ impl EntrypointService {
             self.check_task_name(&caller.tenant.name, name).await?;
         }
 
-        let NewTask { name, files, options, .. } = task;
-        self.request_plan(caller, PlanSubject { task: None, name, files, options, revision: None, deletes: false })
-            .await
+        let NewTask {
+            name,
+            files,
+            options,
+            ..
+        } = task;
+        self.request_plan(
+            caller,
+            PlanSubject {
+                task: None,
+                name,
+                files,
+                options,
+                revision: None,
+                deletes: false,
+            },
+        )
+        .await
     }
 
-    async fn read_first_command(&self, origin: &Origin, task: TaskId) -> Result<Option<Command>, HttpError> {
-        let key = TaskKey { tenant: origin.caller.tenant.name.clone(), id: task };
-        Ok(self.context.records.read_command(&key, FIRST_REVISION).await?)
+    async fn read_first_command(
+        &self,
+        origin: &Origin,
+        task: TaskId,
+    ) -> Result<Option<Command>, HttpError> {
+        let key = TaskKey {
+            tenant: origin.caller.tenant.name.clone(),
+            id: task,
+        };
+        Ok(self
+            .context
+            .records
+            .read_command(&key, FIRST_REVISION)
+            .await?)
     }
 }

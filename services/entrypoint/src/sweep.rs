@@ -17,13 +17,19 @@ const FIRST_LIMITING_SWEEP: Duration = Duration::from_secs(10);
 
 /// Sweeps at the configured interval until `shutdown`, in one replica at a time. Disabled if the interval is zero.
 pub async fn sweep_regularly(context: &Context, config: &Config, shutdown: CancellationToken) {
-    shutdown.run_until_cancelled(rewrap_task_keys(context)).await;
+    shutdown
+        .run_until_cancelled(rewrap_task_keys(context))
+        .await;
     let interval = Duration::from_secs(config.sweep_seconds);
     if interval.is_zero() {
         return;
     }
 
-    let first_pause = if config.limits_data() { interval.min(FIRST_LIMITING_SWEEP) } else { interval };
+    let first_pause = if config.limits_data() {
+        interval.min(FIRST_LIMITING_SWEEP)
+    } else {
+        interval
+    };
     let turn = Turn::new(context, ServiceLease::Sweep);
     Periodic::every("record_sweep", interval)
         .first_after(first_pause)
@@ -34,27 +40,52 @@ pub async fn sweep_regularly(context: &Context, config: &Config, shutdown: Cance
 /// Replaces the state of a task with the one that follows from its records.
 async fn recompute_state(context: &Context, key: &TaskKey) -> Result<(), String> {
     // Read before the removal: if this fails, the task stays in lists, and status-worker corrects its state later.
-    let facts = read_facts(&context.records, key).await.map_err(|error| error.to_string())?;
-    context.states.remove_task(key).await.map_err(|error| error.to_string())?;
-    context.states.add_facts(&facts).await.map(drop).map_err(|error| error.to_string())
+    let facts = read_facts(&context.records, key)
+        .await
+        .map_err(|error| error.to_string())?;
+    context
+        .states
+        .remove_task(key)
+        .await
+        .map_err(|error| error.to_string())?;
+    context
+        .states
+        .add_facts(&facts)
+        .await
+        .map(drop)
+        .map_err(|error| error.to_string())
 }
 
 /// Completes a rotation of the setting `secrets_key`, or reports its loss.
 async fn rewrap_task_keys(context: &Context) {
     match context.records.rewrap_task_keys().await {
         Ok(RewrapReport { unreadable: 0, .. }) if !context.records.encrypts_secrets() => {}
-        Ok(RewrapReport { unreadable, .. }) if !context.records.encrypts_secrets() => tracing::warn!(
-            unreadable,
-            "the setting `secrets_key` is lost; stored Secrets cannot be read, and new ones are not encrypted. Restore it, \
+        Ok(RewrapReport { unreadable, .. }) if !context.records.encrypts_secrets() => {
+            tracing::warn!(
+                unreadable,
+                "the setting `secrets_key` is lost; stored Secrets cannot be read, and new ones are not encrypted. Restore it, \
              or set a new one. For `marea up`, it is the file secrets.key in the data folder"
-        ),
-        Ok(RewrapReport { rewrapped, unreadable: 0 }) => {
+            )
+        }
+        Ok(RewrapReport {
+            rewrapped,
+            unreadable: 0,
+        }) => {
             tracing::info!(rewrapped, unreadable = 0, "keys of tasks checked")
         }
-        Ok(RewrapReport { rewrapped, unreadable }) => {
-            tracing::warn!(rewrapped, unreadable, "keys of tasks checked; `secrets_key` lacks an earlier entry")
+        Ok(RewrapReport {
+            rewrapped,
+            unreadable,
+        }) => {
+            tracing::warn!(
+                rewrapped,
+                unreadable,
+                "keys of tasks checked; `secrets_key` lacks an earlier entry"
+            )
         }
-        Err(error) => tracing::warn!(%error, "could not check the keys of tasks; the next sweep tries again"),
+        Err(error) => {
+            tracing::warn!(%error, "could not check the keys of tasks; the next sweep tries again")
+        }
     }
 }
 
@@ -64,7 +95,10 @@ async fn sweep_records(context: &Context, config: &Config) -> anyhow::Result<()>
     rewrap_task_keys(context).await;
 
     let now = Timestamp::now();
-    let report = context.records.sweep_with_limits(now, config.find_sweep_limits(now)).await?;
+    let report = context
+        .records
+        .sweep_with_limits(now, config.find_sweep_limits(now))
+        .await?;
     for key in &report.tasks {
         if let Err(error) = context.states.remove_task(key).await {
             tracing::warn!(task.id = %key.id, error = %error, "state of a swept task not deleted; status still shows it");
@@ -79,15 +113,25 @@ async fn sweep_records(context: &Context, config: &Config) -> anyhow::Result<()>
     }
 
     // These errors are not returned, because a failed sweep is repeated soon, and lists all records each time.
-    if let Err(error) = republish_lost(&*context.bus, &context.records, &report.lost_commands).await {
+    if let Err(error) = republish_lost(&*context.bus, &context.records, &report.lost_commands).await
+    {
         tracing::warn!(%error, "lost commands not published; the next sweep tries again");
     }
     if let Err(error) = Box::pin(remove_old_data(context, config, &report)).await {
-        tracing::warn!(error = error.detail(), "old data not removed; the next sweep tries again");
+        tracing::warn!(
+            error = error.detail(),
+            "old data not removed; the next sweep tries again"
+        );
     }
 
     let tasks = report.tasks.len();
     let commands = report.commands.len();
-    tracing::info!(tasks, commands, keys = report.idempotency_keys, names = report.names, "sweep ended");
+    tracing::info!(
+        tasks,
+        commands,
+        keys = report.idempotency_keys,
+        names = report.names,
+        "sweep ended"
+    );
     Ok(())
 }

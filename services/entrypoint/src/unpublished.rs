@@ -30,7 +30,12 @@ impl UnpublishedCommands {
         command: &Command,
         work: impl Future<Output = Result<T, E>>,
     ) -> Result<T, E> {
-        let mut guard = FollowGuard { commands: self, context, command, has_succeeded: false };
+        let mut guard = FollowGuard {
+            commands: self,
+            context,
+            command,
+            has_succeeded: false,
+        };
         let result = work.await;
 
         guard.has_succeeded = result.is_ok();
@@ -40,7 +45,10 @@ impl UnpublishedCommands {
 
     /// Publishes a command in the background as soon as it is stored, unless a service has processed it.
     fn follow(&self, context: &Context, key: TaskKey, revision: Revision) {
-        let (Ok(permit), Ok(runtime)) = (self.0.clone().try_acquire_owned(), Handle::try_current()) else { return };
+        let (Ok(permit), Ok(runtime)) = (self.0.clone().try_acquire_owned(), Handle::try_current())
+        else {
+            return;
+        };
         let context = context.clone();
 
         runtime.spawn(context.stopping.clone().run_until_cancelled_owned(async move {
@@ -69,19 +77,26 @@ struct FollowGuard<'a> {
 impl Drop for FollowGuard<'_> {
     fn drop(&mut self) {
         if !self.has_succeeded {
-            self.commands.follow(self.context, self.command.key(), self.command.revision);
+            self.commands
+                .follow(self.context, self.command.key(), self.command.revision);
         }
     }
 }
 
 /// Returns false if the command is not stored.
-async fn publish_if_stored(context: &Context, key: &TaskKey, revision: Revision) -> Result<bool, RepublishError> {
+async fn publish_if_stored(
+    context: &Context,
+    key: &TaskKey,
+    revision: Revision,
+) -> Result<bool, RepublishError> {
     // Clouds charge for a list, but not for a read of a missing object.
     if context.records.read_command(key, revision).await?.is_none() {
         return Ok(false);
     }
 
-    let unprocessed = History::read_recent(&context.records, key, revision).await?.unprocessed_above(revision - 1);
+    let unprocessed = History::read_recent(&context.records, key, revision)
+        .await?
+        .unprocessed_above(revision - 1);
     republish_commands(&*context.bus, &context.records, key, &unprocessed).await?;
     Ok(true)
 }

@@ -45,7 +45,10 @@ pub async fn announce_upload(
 ) -> Result<Response, HttpError> {
     caller.require_scope(Scope::Write)?;
     let path = ["uploads", caller.tenant.name.as_str()];
-    service.applier.call_storage(Method::POST, &path, &[], read_body(request).await?).await
+    service
+        .applier
+        .call_storage(Method::POST, &path, &[], read_body(request).await?)
+        .await
 }
 
 /// Send a part of an upload
@@ -75,10 +78,19 @@ pub async fn store_part(
     request: Request,
 ) -> Result<Response, HttpError> {
     caller.require_scope(Scope::Write)?;
-    if let Some((name, _)) = [("upload", &upload), ("part", &part)].into_iter().find(|(_, text)| !is_digest(text)) {
-        return Err(HttpError::invalid_parameter(name, "expected 64 hexadecimal digits in lower case"));
+    if let Some((name, _)) = [("upload", &upload), ("part", &part)]
+        .into_iter()
+        .find(|(_, text)| !is_digest(text))
+    {
+        return Err(HttpError::invalid_parameter(
+            name,
+            "expected 64 hexadecimal digits in lower case",
+        ));
     }
 
     let path = ["uploads", caller.tenant.name.as_str(), &upload, &part];
-    service.applier.call_storage(Method::PUT, &path, &[], read_body(request).await?).await
+    service
+        .applier
+        .call_storage(Method::PUT, &path, &[], read_body(request).await?)
+        .await
 }

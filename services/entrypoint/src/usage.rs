@@ -91,9 +91,17 @@ pub async fn read_usage(
     let to = query.to.unwrap_or_else(|| find_day(Timestamp::now()));
     let from = query.from.unwrap_or_else(|| to.first_of_month());
     match (to - from).get_days() {
-        ..0 => return Err(HttpError::invalid_parameter("from", format!("{from} is after the last day, {to}"))),
+        ..0 => {
+            return Err(HttpError::invalid_parameter(
+                "from",
+                format!("{from} is after the last day, {to}"),
+            ));
+        }
         MAX_DAYS.. => {
-            return Err(HttpError::invalid_parameter("from", format!("a report covers at most {MAX_DAYS} days")));
+            return Err(HttpError::invalid_parameter(
+                "from",
+                format!("a report covers at most {MAX_DAYS} days"),
+            ));
         }
         _ => {}
     }
@@ -109,15 +117,25 @@ pub async fn read_usage(
 
     Ok(match query.format.unwrap_or_default() {
         UsageFormat::Json => Json(report).into_response(),
-        UsageFormat::Csv => ([(header::CONTENT_TYPE, "text/csv; charset=utf-8")], format_csv(&report)).into_response(),
+        UsageFormat::Csv => (
+            [(header::CONTENT_TYPE, "text/csv; charset=utf-8")],
+            format_csv(&report),
+        )
+            .into_response(),
     })
 }
 
 fn parse_columns(text: &str) -> Result<Vec<UsageColumn>, HttpError> {
-    let named: Option<Vec<_>> = text.split(',').map(|name| UsageColumn::parse(name.trim())).collect();
+    let named: Option<Vec<_>> = text
+        .split(',')
+        .map(|name| UsageColumn::parse(name.trim()))
+        .collect();
     let expected = "expected some of `day`, `tenant`, `person` and `task`, separated by commas";
     let named = named.ok_or_else(|| HttpError::invalid_parameter("by", expected))?;
-    Ok(UsageColumn::ALL.into_iter().filter(|column| named.contains(column)).collect())
+    Ok(UsageColumn::ALL
+        .into_iter()
+        .filter(|column| named.contains(column))
+        .collect())
 }
 
 impl EntrypointService {
@@ -140,15 +158,31 @@ impl EntrypointService {
             })
             .await?;
 
-        let price = |row: UsageRow| UsageRow { cost: self.prices.compute_cost(&row), ..row };
+        let price = |row: UsageRow| UsageRow {
+            cost: self.prices.compute_cost(&row),
+            ..row
+        };
         let monthly_budget = match tenant {
-            Some(name) => self.context.access.find_tenant(name).await?.and_then(|tenant| tenant.monthly_budget),
+            Some(name) => self
+                .context
+                .access
+                .find_tenant(name)
+                .await?
+                .and_then(|tenant| tenant.monthly_budget),
             None => None,
         };
 
         let mut rows: Vec<_> = by_cells.into_values().map(price).collect();
         self.name_tokens(&mut rows).await?;
-        Ok(UsageReport { from, to, by, currency: self.currency.clone(), rows, total: price(total), monthly_budget })
+        Ok(UsageReport {
+            from,
+            to,
+            by,
+            currency: self.currency.clone(),
+            rows,
+            total: price(total),
+            monthly_budget,
+        })
     }
 
     /// Adds the names of the tokens that have sent tasks.
@@ -157,7 +191,10 @@ impl EntrypointService {
         for row in rows {
             let Some(person) = &row.person else { continue };
             if !names.contains_key(person) {
-                names.insert(person.clone(), self.context.records.read_token_note(person).await?);
+                names.insert(
+                    person.clone(),
+                    self.context.records.read_token_note(person).await?,
+                );
             }
             row.token_name.clone_from(&names[person]);
         }
@@ -167,7 +204,8 @@ impl EntrypointService {
     /// Returns a tenant's usage in this month.
     pub(crate) async fn report_month(&self, tenant: &TenantName) -> Result<UsageReport, HttpError> {
         let today = find_day(Timestamp::now());
-        self.report_usage(Some(tenant), today.first_of_month(), today, vec![]).await
+        self.report_usage(Some(tenant), today.first_of_month(), today, vec![])
+            .await
     }
 }
 
@@ -185,22 +223,64 @@ fn create_row(share: &Share, by: &[UsageColumn]) -> UsageRow {
 
 fn format_csv(report: &UsageReport) -> String {
     let has_tasks = report.by.contains(&UsageColumn::Task);
-    let amounts = ["cpu_hours", "gib_hours", "gpu_hours", "spot_cpu_hours", "spot_gib_hours", "spot_gpu_hours"];
-    let columns = report.by.iter().map(|column| column.as_str()).chain(has_tasks.then_some("task_id"));
+    let amounts = [
+        "cpu_hours",
+        "gib_hours",
+        "gpu_hours",
+        "spot_cpu_hours",
+        "spot_gib_hours",
+        "spot_gpu_hours",
+    ];
+    let columns = report
+        .by
+        .iter()
+        .map(|column| column.as_str())
+        .chain(has_tasks.then_some("task_id"));
     let has_persons = report.by.contains(&UsageColumn::Person);
-    let heading =
-        csv_line(columns.chain(amounts).chain(["cost", "currency"]).chain(has_persons.then_some("token_name")));
+    let heading = csv_line(
+        columns
+            .chain(amounts)
+            .chain(["cost", "currency"])
+            .chain(has_persons.then_some("token_name")),
+    );
 
     let lines = report.rows.iter().map(|row| {
-        let UsageRow { hours, spot_hours: spot, cost, .. } = row;
-        let texts = report.by.iter().map(|column| escape_formula(&row.format_cell(*column)).into_owned());
-        let numbers = [hours.cpu, hours.gib, hours.gpu, spot.cpu, spot.gib, spot.gpu].map(Some);
-        let numbers = numbers.into_iter().chain([*cost]).map(|n| n.map(|n| format!("{n:.6}")).unwrap_or_default());
-        let cells: Vec<_> = texts.chain(row.task_id.map(|id| id.to_string())).chain(numbers).collect();
+        let UsageRow {
+            hours,
+            spot_hours: spot,
+            cost,
+            ..
+        } = row;
+        let texts = report
+            .by
+            .iter()
+            .map(|column| escape_formula(&row.format_cell(*column)).into_owned());
+        let numbers = [
+            hours.cpu, hours.gib, hours.gpu, spot.cpu, spot.gib, spot.gpu,
+        ]
+        .map(Some);
+        let numbers = numbers
+            .into_iter()
+            .chain([*cost])
+            .map(|n| n.map(|n| format!("{n:.6}")).unwrap_or_default());
+        let cells: Vec<_> = texts
+            .chain(row.task_id.map(|id| id.to_string()))
+            .chain(numbers)
+            .collect();
         let currency = escape_formula(&report.currency);
-        let token_name = has_persons.then(|| escape_formula(row.token_name.as_deref().unwrap_or_default()));
-        csv_line(cells.iter().map(String::as_str).chain([&*currency]).chain(token_name.as_deref()))
+        let token_name =
+            has_persons.then(|| escape_formula(row.token_name.as_deref().unwrap_or_default()));
+        csv_line(
+            cells
+                .iter()
+                .map(String::as_str)
+                .chain([&*currency])
+                .chain(token_name.as_deref()),
+        )
     });
 
-    std::iter::once(heading).chain(lines).map(|line| line + "\n").collect()
+    std::iter::once(heading)
+        .chain(lines)
+        .map(|line| line + "\n")
+        .collect()
 }

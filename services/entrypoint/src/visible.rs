@@ -4,11 +4,16 @@ use bootstrap::{Access, Caller, HttpError};
 use task_model::{TenantName, access::Scope};
 
 /// Returns the tenant to show; `None` for all. Only an administrator sees other tenants.
-pub fn choose_tenant(caller: &Caller, wanted: Option<TenantName>) -> Result<Option<TenantName>, HttpError> {
+pub fn choose_tenant(
+    caller: &Caller,
+    wanted: Option<TenantName>,
+) -> Result<Option<TenantName>, HttpError> {
     match caller.require_scope(Scope::Admin) {
         Ok(()) => Ok(wanted),
         Err(refusal) if wanted.is_some_and(|name| name != caller.tenant.name) => Err(refusal),
-        Err(_) => caller.require_scope(Scope::Read).map(|()| Some(caller.tenant.name.clone())),
+        Err(_) => caller
+            .require_scope(Scope::Read)
+            .map(|()| Some(caller.tenant.name.clone())),
     }
 }
 

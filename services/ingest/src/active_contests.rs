@@ -157,7 +157,10 @@ impl ActiveContests {
             Err(ContestAbsence::Resting)
         } else if self.is_about_to_load(name) {
             Err(ContestAbsence::Loading)
-        } else if self.withdrawals.is_withdrawn(&self.catalog.last().find_edition(name).qualify(name)) {
+        } else if self
+            .withdrawals
+            .is_withdrawn(&self.catalog.last().find_edition(name).qualify(name))
+        {
             Err(ContestAbsence::Withdrawn)
         } else {
             Err(ContestAbsence::Missing)
@@ -170,13 +173,19 @@ impl ActiveContests {
 
     /// Returns a contest in force, unless it has been deleted.
     fn find_in_edition(&self, name: &str, catalog: &Catalog) -> Option<Arc<ActiveContest>> {
-        self.find_contest(name).filter(|contest| contest.edition == catalog.find_edition(name))
+        self.find_contest(name)
+            .filter(|contest| contest.edition == catalog.find_edition(name))
     }
 
     /// Returns the contests in force that have an audience, by name.
     pub fn list_public_contests(&self) -> Vec<Arc<ActiveContest>> {
-        let mut public: Vec<_> =
-            self.contests.load().values().filter(|c| c.definition.audience.is_some()).cloned().collect();
+        let mut public: Vec<_> = self
+            .contests
+            .load()
+            .values()
+            .filter(|c| c.definition.audience.is_some())
+            .cloned()
+            .collect();
         public.sort_by(|one, other| one.definition.name.cmp(&other.definition.name));
         public
     }
@@ -188,7 +197,11 @@ impl ActiveContests {
 
     /// Returns the errors if everything was read and no contest is in force, else nothing.
     pub fn list_blocking_problems(&self) -> BTreeMap<String, String> {
-        if self.is_loaded() && self.contests.load().is_empty() { self.list_problems() } else { BTreeMap::new() }
+        if self.is_loaded() && self.contests.load().is_empty() {
+            self.list_problems()
+        } else {
+            BTreeMap::new()
+        }
     }
 
     /// Fails until everything was read. After that, fails only while this process refuses all ballots:
@@ -199,13 +212,19 @@ impl ActiveContests {
     /// An outage of the store alone does not matter, because the last contests, gates and tokens stay in force.
     pub fn check_ready(&self) -> Result<(), String> {
         let problems = self.problems.lock();
-        let problem = problems.iter().next().map(|(file, problem)| format!("{file}: {problem}"));
+        let problem = problems
+            .iter()
+            .next()
+            .map(|(file, problem)| format!("{file}: {problem}"));
 
         if !self.is_loaded() || !self.gates.has_completed_attempt() {
             return Err(problem.unwrap_or_else(|| "the contests are still loading".to_owned()));
         }
         if self.are_gate_reads_overdue() {
-            return Err("refusing ballots until all gates are read again, because the process was paused".to_owned());
+            return Err(
+                "refusing ballots until all gates are read again, because the process was paused"
+                    .to_owned(),
+            );
         }
 
         match problem {
@@ -222,7 +241,10 @@ impl ActiveContests {
     /// Waits for the first full refresh with the store available.
     pub async fn wait_until_loaded(&self) {
         let mut loaded = self.loaded.subscribe();
-        loaded.wait_for(|loaded| *loaded).await.expect("the sender is a field of self");
+        loaded
+            .wait_for(|loaded| *loaded)
+            .await
+            .expect("the sender is a field of self");
     }
 
     /// Refreshes contests and gates, sends beats and stores counts until `shutdown`.
@@ -239,7 +261,12 @@ impl ActiveContests {
     async fn refresh_regularly(&self, shutdown: &CancellationToken) {
         let refreshes = Periodic::every("contests", REFRESH_INTERVAL).woken_by(&self.refresh_due);
         // A refresh reports its problems itself, and must not slow down for them.
-        refreshes.run(shutdown, || self.refresh_with_catalog(MAX_CATALOG_AGE).map(Ok::<_, Infallible>)).await;
+        refreshes
+            .run(shutdown, || {
+                self.refresh_with_catalog(MAX_CATALOG_AGE)
+                    .map(Ok::<_, Infallible>)
+            })
+            .await;
     }
 
     /// Reads changed files, stores their definitions and puts them in force. Marks contests without a file as
@@ -250,46 +277,73 @@ impl ActiveContests {
 
     async fn refresh_with_catalog(&self, max_age: Duration) {
         let mut folder = self.folder.lock().await;
-        let FolderContents { mut definitions, problems, unreadable, never_valid } = folder.read_definitions();
-        let mut problems = RefreshProblems { texts: problems, outage: None };
+        let FolderContents {
+            mut definitions,
+            problems,
+            unreadable,
+            never_valid,
+        } = folder.read_definitions();
+        let mut problems = RefreshProblems {
+            texts: problems,
+            outage: None,
+        };
 
         let is_catalog_current = self.follow_catalog(max_age, &mut problems).await;
         let catalog = &self.catalog.last();
         self.drop_deleted(catalog);
 
-        definitions.extend(self.read_stored_definitions(&mut folder, never_valid, catalog, &mut problems).await);
-        let mut definitions: Vec<OwnedDefinition> =
-            definitions.into_iter().map(|definition| (definition, None)).collect();
+        definitions.extend(
+            self.read_stored_definitions(&mut folder, never_valid, catalog, &mut problems)
+                .await,
+        );
+        let mut definitions: Vec<OwnedDefinition> = definitions
+            .into_iter()
+            .map(|definition| (definition, None))
+            .collect();
         if !is_catalog_current && !self.is_loaded() && problems.outage.is_some() {
             // Otherwise a file could replace a contest that this process has not read yet.
             definitions.clear();
         }
 
-        let resting = self.select_contests(&mut definitions, catalog, &mut problems).await;
+        let resting = self
+            .select_contests(&mut definitions, catalog, &mut problems)
+            .await;
         let unreadable = unreadable || !is_catalog_current;
 
         if let Err(error) = self.note_first_ballots().await {
             problems.outage.get_or_insert(error.to_string());
         }
 
-        let next = self.activate_contests(definitions, catalog, &mut problems).await;
+        let next = self
+            .activate_contests(definitions, catalog, &mut problems)
+            .await;
         self.replace_contests(next, resting, catalog);
         if let Err(error) = self.wake_changed_contests().await {
             problems.outage.get_or_insert(error.to_string());
         }
 
         let in_force: BTreeSet<String> = self.contests.load().keys().cloned().collect();
-        let present = PresentContests { in_force: &in_force, resting: &self.resting.list_names(), catalog };
+        let present = PresentContests {
+            in_force: &in_force,
+            resting: &self.resting.list_names(),
+            catalog,
+        };
         // A contest does not count as removed if the folder cannot be read, or if its definition cannot be read or
         // applied.
         let in_doubt = |name: &str| unreadable || problems.texts.contains_key(name);
-        if let Err(error) = self.withdrawals.update_marks(&self.records, present, in_doubt).await {
+        if let Err(error) = self
+            .withdrawals
+            .update_marks(&self.records, present, in_doubt)
+            .await
+        {
             problems.outage.get_or_insert(error.to_string());
         }
 
         self.report_problems(problems.texts);
-        self.outages.record_result("contests", problems.outage.as_deref());
-        self.loaded.send_modify(|is_loaded| *is_loaded |= problems.outage.is_none());
+        self.outages
+            .record_result("contests", problems.outage.as_deref());
+        self.loaded
+            .send_modify(|is_loaded| *is_loaded |= problems.outage.is_none());
     }
 
     /// Returns the definitions that apply to contests whose files were invalid from the start.
@@ -300,8 +354,8 @@ impl ActiveContests {
         catalog: &Catalog,
         problems: &mut RefreshProblems,
     ) -> Vec<Definition> {
-        let stored =
-            stream::iter(never_valid).map(async |name| (self.read_stored_definition(&name, catalog).await, name));
+        let stored = stream::iter(never_valid)
+            .map(async |name| (self.read_stored_definition(&name, catalog).await, name));
 
         let mut definitions: Vec<Definition> = Vec::new();
         for (stored, name) in stored.buffered(CONCURRENT_CALLS).collect::<Vec<_>>().await {
@@ -324,8 +378,12 @@ impl ActiveContests {
         catalog: &Catalog,
         problems: &mut RefreshProblems,
     ) -> ContestsByName {
-        let found = stream::iter(definitions)
-            .map(async |(definition, owner)| (self.activate_contest(&definition, owner, catalog).await, definition));
+        let found = stream::iter(definitions).map(async |(definition, owner)| {
+            (
+                self.activate_contest(&definition, owner, catalog).await,
+                definition,
+            )
+        });
         let mut found = std::pin::pin!(found.buffer_unordered(CONCURRENT_CALLS));
 
         let mut next = ContestsByName::new();
@@ -356,17 +414,29 @@ impl ActiveContests {
 
         let stored = self.read_stored_definition(name, catalog).await;
         let stored = stored
-            .inspect_err(|error| tracing::debug!(%error, contest = name, "stored definition not read"))
+            .inspect_err(
+                |error| tracing::debug!(%error, contest = name, "stored definition not read"),
+            )
             .ok()??;
 
         let activated = self.activate_contest(&stored, None, catalog).await;
-        activated.inspect_err(|error| tracing::debug!(%error, contest = name, "stored definition not applied")).ok()
+        activated
+            .inspect_err(
+                |error| tracing::debug!(%error, contest = name, "stored definition not applied"),
+            )
+            .ok()
     }
 
     /// Reads the definition that was stored last.
-    async fn read_stored_definition(&self, name: &str, catalog: &Catalog) -> Result<Option<Definition>, blobs::Error> {
+    async fn read_stored_definition(
+        &self,
+        name: &str,
+        catalog: &Catalog,
+    ) -> Result<Option<Definition>, blobs::Error> {
         let records = self.records.in_edition(catalog.find_edition(name));
-        let Some(revision) = records.read_current_revision(name).await? else { return Ok(None) };
+        let Some(revision) = records.read_current_revision(name).await? else {
+            return Ok(None);
+        };
         records.read_definition(name, revision).await
     }
 
@@ -386,13 +456,22 @@ impl ActiveContests {
             return Ok(contest.clone());
         }
 
-        self.check_settings(definition).map_err(ContestProblem::File)?;
-        let records = self.records.in_edition(catalog.find_edition(&definition.name));
+        self.check_settings(definition)
+            .map_err(ContestProblem::File)?;
+        let records = self
+            .records
+            .in_edition(catalog.find_edition(&definition.name));
         records.put_definition(definition).await?;
 
-        let known = in_force.map_or_else(|| records.create_first_gate(), |contest| contest.known_gate());
+        let known = in_force.map_or_else(
+            || records.create_first_gate(),
+            |contest| contest.known_gate(),
+        );
         let read_at = Timestamp::now();
-        let gate = records.read_gate_after(&definition.name, known.number).await?.unwrap_or(known);
+        let gate = records
+            .read_gate_after(&definition.name, known.number)
+            .await?
+            .unwrap_or(known);
         Ok(self.create_contest((definition.clone(), owner), gate, read_at))
     }
 
@@ -402,15 +481,35 @@ impl ActiveContests {
         if gate.gate.round == contest.round {
             return contest;
         }
-        self.create_contest((contest.definition.clone(), contest.owner.clone()), gate, contest.gate_read_at())
+        self.create_contest(
+            (contest.definition.clone(), contest.owner.clone()),
+            gate,
+            contest.gate_read_at(),
+        )
     }
 
-    fn create_contest(&self, owned: OwnedDefinition, gate: NumberedGate, read_at: Timestamp) -> Arc<ActiveContest> {
+    fn create_contest(
+        &self,
+        owned: OwnedDefinition,
+        gate: NumberedGate,
+        read_at: Timestamp,
+    ) -> Arc<ActiveContest> {
         let (definition, _) = &owned;
         let log_name = gate.gate.name_log(&definition.name);
-        let batch_numbers = self.batch_numbers.lock().entry(log_name).or_default().clone();
+        let batch_numbers = self
+            .batch_numbers
+            .lock()
+            .entry(log_name)
+            .or_default()
+            .clone();
         tracing::info!(contest = definition.name, revision = %definition.revision(), "contest loaded");
-        Arc::new(ActiveContest::new(owned, gate, read_at, &batch_numbers, self))
+        Arc::new(ActiveContest::new(
+            owned,
+            gate,
+            read_at,
+            &batch_numbers,
+            self,
+        ))
     }
 
     /// Fails if the contest needs a setting that this process lacks.
@@ -428,7 +527,12 @@ impl ActiveContests {
         }
     }
 
-    fn replace_contests(&self, next: ContestsByName, resting: BTreeMap<String, Rest>, catalog: &Catalog) {
+    fn replace_contests(
+        &self,
+        next: ContestsByName,
+        resting: BTreeMap<String, Rest>,
+        catalog: &Catalog,
+    ) {
         self.log_file_changes(&next, &resting, catalog);
 
         // A look-up must find a contest that changes sides on at least one of them.
@@ -444,18 +548,34 @@ impl ActiveContests {
         }
 
         let mut removed = self.removed.lock();
-        removed.extend(last.values().map(|contest| (contest.log_name(), contest.clone())));
+        removed.extend(
+            last.values()
+                .map(|contest| (contest.log_name(), contest.clone())),
+        );
         removed.retain(|log_name, old| {
             let name = &old.definition.name;
-            let has_ended = catalog.is_deleted(log_name) || catalog.find_rest(name).is_some() && self.is_idle(log_name);
-            !has_ended && now.get(name).is_none_or(|next| next.log_name() != *log_name)
+            let has_ended = catalog.is_deleted(log_name)
+                || catalog.find_rest(name).is_some() && self.is_idle(log_name);
+            !has_ended
+                && now
+                    .get(name)
+                    .is_none_or(|next| next.log_name() != *log_name)
         });
     }
 
     /// Logs the contests whose files are new, changed or gone. A request logs its own change.
-    fn log_file_changes(&self, next: &ContestsByName, resting: &BTreeMap<String, Rest>, catalog: &Catalog) {
-        let rests = resting.iter().filter(|(name, _)| !catalog.by_name.contains_key(*name));
-        let mut revisions: BTreeMap<_, _> = rests.map(|(name, rest)| (name.clone(), rest.revision)).collect();
+    fn log_file_changes(
+        &self,
+        next: &ContestsByName,
+        resting: &BTreeMap<String, Rest>,
+        catalog: &Catalog,
+    ) {
+        let rests = resting
+            .iter()
+            .filter(|(name, _)| !catalog.by_name.contains_key(*name));
+        let mut revisions: BTreeMap<_, _> = rests
+            .map(|(name, rest)| (name.clone(), rest.revision))
+            .collect();
         let mut known = self.file_revisions.lock();
 
         for (name, contest) in next.iter().filter(|(_, contest)| contest.owner.is_none()) {
@@ -469,8 +589,18 @@ impl ActiveContests {
         for (name, revision) in known.iter() {
             if !revisions.contains_key(name) {
                 let id = catalog.find_edition(name).qualify(name);
-                let logged = LoggedContest { id, name, owner: None, revision: revision.map(|known| known.to_string()) };
-                logged.log_state("ingest", ContestState::Withdrawn.as_str(), "file removed", None);
+                let logged = LoggedContest {
+                    id,
+                    name,
+                    owner: None,
+                    revision: revision.map(|known| known.to_string()),
+                };
+                logged.log_state(
+                    "ingest",
+                    ContestState::Withdrawn.as_str(),
+                    "file removed",
+                    None,
+                );
             }
         }
 

@@ -3,7 +3,9 @@
 use std::sync::Arc;
 
 use bootstrap::{Caller, HttpError, http::single_header};
-use contests::{Ballot, BallotFault, BallotId, ContestKind, api::CONTEST_CLOSED, gate::ContestState};
+use contests::{
+    Ballot, BallotFault, BallotId, ContestKind, api::CONTEST_CLOSED, gate::ContestState,
+};
 use http::{HeaderMap, HeaderValue, StatusCode, Uri, header};
 use task_model::{Problem, access::Scope};
 
@@ -54,7 +56,10 @@ impl Ingest {
         }
 
         let client = find_client(peer, headers, &self.0.trusted_proxies);
-        Ok(AdmittedCaller { contest: open, sender: Sender { tenant, client } })
+        Ok(AdmittedCaller {
+            contest: open,
+            sender: Sender { tenant, client },
+        })
     }
 
     /// Returns a contest that the caller may manage.
@@ -64,11 +69,18 @@ impl Ingest {
         caller: &Caller,
     ) -> Result<Arc<ActiveContest>, HttpError> {
         caller.require_organizer()?;
-        let contest = self.load_contest(name).await?.map_err(|absence| explain_absence(name, absence))?;
+        let contest = self
+            .load_contest(name)
+            .await?
+            .map_err(|absence| explain_absence(name, absence))?;
 
         // The caller may change its gate, and this process must then wake it.
         self.0.contests.keep_loaded(name);
-        if caller.may_manage(contest.owner.as_ref()) { Ok(contest) } else { Err(foreign_contest(name)) }
+        if caller.may_manage(contest.owner.as_ref()) {
+            Ok(contest)
+        } else {
+            Err(foreign_contest(name))
+        }
     }
 
     /// Returns a contest, or why it is not in force. Fails if it rests and cannot be loaded.
@@ -78,7 +90,9 @@ impl Ingest {
     ) -> Result<Result<Arc<ActiveContest>, ContestAbsence>, HttpError> {
         Box::pin(self.0.contests.wake_contest(name)).await;
         match self.0.contests.look_up(name) {
-            Err(ContestAbsence::Resting) => Err(HttpError::unavailable("blob storage does not answer; try again")),
+            Err(ContestAbsence::Resting) => Err(HttpError::unavailable(
+                "blob storage does not answer; try again",
+            )),
             found => Ok(found),
         }
     }
@@ -98,7 +112,9 @@ impl Ingest {
 
         match contest.current_state() {
             // This process was probably paused, and may not know yet that the contest was closed.
-            ContestState::Open if self.0.contests.are_gate_reads_overdue() => Err(Refusal::NotAccepted),
+            ContestState::Open if self.0.contests.are_gate_reads_overdue() => {
+                Err(Refusal::NotAccepted)
+            }
             ContestState::Open => Ok(contest),
             ContestState::Upcoming => {
                 let detail = format!("the contest `{name}` is not open yet");
@@ -112,11 +128,18 @@ impl Ingest {
 
     /// Returns a contest in force.
     fn require_contest(&self, name: &str) -> Result<Arc<ActiveContest>, HttpError> {
-        self.0.contests.look_up(name).map_err(|absence| explain_absence(name, absence))
+        self.0
+            .contests
+            .look_up(name)
+            .map_err(|absence| explain_absence(name, absence))
     }
 
     /// Returns the tenant of the caller's token, or an empty name without one.
-    async fn identify_tenant(&self, contest: &ActiveContest, headers: &HeaderMap) -> Result<Arc<str>, Refusal> {
+    async fn identify_tenant(
+        &self,
+        contest: &ActiveContest,
+        headers: &HeaderMap,
+    ) -> Result<Arc<str>, Refusal> {
         let header = single_header(headers, &header::AUTHORIZATION)?;
         if header.is_none() && !contest.definition.tokens {
             return Ok(Arc::default());
@@ -125,7 +148,11 @@ impl Ingest {
         let caller = self.authenticate(header).await?;
         caller.require_scope(Scope::Ballots)?;
         // A token passes the checks of voters and addresses, so it must not be that of a stranger.
-        if contest.owner.as_ref().is_some_and(|owner| *owner != caller.tenant.name) {
+        if contest
+            .owner
+            .as_ref()
+            .is_some_and(|owner| *owner != caller.tenant.name)
+        {
             return Err(foreign_contest(&contest.definition.name).into());
         }
 
@@ -145,7 +172,9 @@ impl Ingest {
         // An unreadable header must fail as an invalid token, not count as a missing one.
         let header = header.map(|value| value.to_str().unwrap_or("not text"));
         let access = &self.0.context.access;
-        Ok(Box::pin(access.authenticate(header)).await.map_err(HttpError::from)?)
+        Ok(Box::pin(access.authenticate(header))
+            .await
+            .map_err(HttpError::from)?)
     }
 
     /// Draws the missing values of a ballot.
@@ -156,7 +185,12 @@ impl Ingest {
         id: &BallotId<'_>,
         mut ballot: Ballot<'a>,
     ) -> Ballot<'a> {
-        contest.definition.draw_missing_fields(self.0.draw_key.expose().as_bytes(), tenant, id, &mut ballot);
+        contest.definition.draw_missing_fields(
+            self.0.draw_key.expose().as_bytes(),
+            tenant,
+            id,
+            &mut ballot,
+        );
         ballot
     }
 
@@ -170,7 +204,9 @@ impl Ingest {
 
     /// Counts the faults of a refused ballot.
     pub(crate) fn count_faults(&self, faults: &[BallotFault]) {
-        faults.iter().for_each(|fault| self.0.commit.meters.count_rejection(fault.code));
+        faults
+            .iter()
+            .for_each(|fault| self.0.commit.meters.count_rejection(fault.code));
     }
 }
 
@@ -182,13 +218,15 @@ pub(crate) fn explain_absence(name: &str, absence: ContestAbsence) -> HttpError 
             HttpError::new(StatusCode::SERVICE_UNAVAILABLE, "not-accepted", detail)
         }
         // Withdrawn contests are stored, so their names are valid and short.
-        ContestAbsence::Withdrawn => {
-            HttpError::not_found(format!("the contest `{name}` accepts no ballots, because {WITHDRAWAL_REASON}"))
-        }
+        ContestAbsence::Withdrawn => HttpError::not_found(format!(
+            "the contest `{name}` accepts no ballots, because {WITHDRAWAL_REASON}"
+        )),
         ContestAbsence::Resting => closed_contest(name),
         ContestAbsence::Missing => {
             let shown: String = name.chars().take(40).collect();
-            HttpError::not_found(format!("there is no contest `{shown}`; GET /contests lists all"))
+            HttpError::not_found(format!(
+                "there is no contest `{shown}`; GET /contests lists all"
+            ))
         }
     }
 }
@@ -203,5 +241,6 @@ fn foreign_contest(name: &str) -> HttpError {
 
 fn closed_contest(name: &str) -> HttpError {
     let detail = format!("the contest `{name}` is closed");
-    HttpError::conflict("contest-not-open", &detail).with_problems(vec![Problem::error(CONTEST_CLOSED, detail)])
+    HttpError::conflict("contest-not-open", &detail)
+        .with_problems(vec![Problem::error(CONTEST_CLOSED, detail)])
 }

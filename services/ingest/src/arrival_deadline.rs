@@ -22,7 +22,10 @@ pub struct ArrivalDeadline {
 impl ArrivalDeadline {
     /// Starts the first window.
     pub fn start() -> Self {
-        Self { deadline: Instant::now() + WINDOW_TIME, received: 0 }
+        Self {
+            deadline: Instant::now() + WINDOW_TIME,
+            received: 0,
+        }
     }
 
     /// Returns the time by which enough bytes, or the end, must have arrived.

@@ -56,7 +56,11 @@ impl CastResult {
         if self.unknown > 0 || (self.unpublished > 0 && self.accepted > 0) {
             return BatchOutcome::Unknown;
         }
-        if self.unpublished > 0 { BatchOutcome::NotAccepted } else { BatchOutcome::Confirmed }
+        if self.unpublished > 0 {
+            BatchOutcome::NotAccepted
+        } else {
+            BatchOutcome::Confirmed
+        }
     }
 
     /// Adds ballots whose batch has this result.
@@ -73,19 +77,33 @@ impl CastResult {
     pub fn add_rejection(&mut self, position: u32, faults: Vec<BallotFault>) {
         self.rejections += 1;
         let room = MAX_REPORTED_PROBLEMS.saturating_sub(self.rejected.len());
-        self.rejected.extend(Rejected::from_faults(position, faults).take(room));
+        self.rejected
+            .extend(Rejected::from_faults(position, faults).take(room));
     }
 }
 
 impl From<CastResult> for PartialResult {
-    fn from(CastResult { ids, accepted, rejected, .. }: CastResult) -> Self {
-        Self { ids, accepted, rejected }
+    fn from(
+        CastResult {
+            ids,
+            accepted,
+            rejected,
+            ..
+        }: CastResult,
+    ) -> Self {
+        Self {
+            ids,
+            accepted,
+            rejected,
+        }
     }
 }
 
 /// Generates an id with 74 random bits, so that nobody can guess it and cast another ballot under it first.
 fn generate_request_id() -> Uuid {
-    let now = std::time::SystemTime::now().duration_since(std::time::UNIX_EPOCH).unwrap_or_default();
+    let now = std::time::SystemTime::now()
+        .duration_since(std::time::UNIX_EPOCH)
+        .unwrap_or_default();
     let millis = u64::try_from(now.as_millis()).unwrap_or_default();
     Builder::from_unix_timestamp_millis(millis, &rand::random()).into_uuid()
 }
@@ -107,8 +125,11 @@ impl Ingest {
     ) -> Result<UnconfirmedBallot, Refusal> {
         let request = generate_request_id();
         let client_id = ballot.id.as_deref().map(str::to_owned);
-        let ballot = if contest.definition.has_drawn_fields() && Ruling::of_tenant(tenant).is_none() {
-            let id = client_id.as_deref().map_or(BallotId::Request(request), BallotId::Client);
+        let ballot = if contest.definition.has_drawn_fields() && Ruling::of_tenant(tenant).is_none()
+        {
+            let id = client_id
+                .as_deref()
+                .map_or(BallotId::Request(request), BallotId::Client);
             self.draw_missing_fields(contest, tenant, &id, ballot)
         } else {
             ballot
@@ -122,8 +143,13 @@ impl Ingest {
         let lane = &contest.lanes[contest.definition.lane_index(&ballot.values)];
         // JSON may contain any amount of white space, which needs no room in the batch.
         let room = received.min(SEGMENT_BYTES) + ADDED_BYTES;
-        let ticket = lane.add_ballots(room, 1, |out| batch::append_single_ballot(out, tenant, request, &ballot));
-        Ok(UnconfirmedBallot { id, ticket: ticket.ok_or(Refusal::NotAccepted)? })
+        let ticket = lane.add_ballots(room, 1, |out| {
+            batch::append_single_ballot(out, tenant, request, &ballot)
+        });
+        Ok(UnconfirmedBallot {
+            id,
+            ticket: ticket.ok_or(Refusal::NotAccepted)?,
+        })
     }
 }
 
@@ -164,7 +190,17 @@ impl BallotCollector {
         let (unconfirmed, result, last, has_generated_ids) = Default::default();
         let ingest = ingest.clone();
         let request = generate_request_id();
-        Self { ingest, contest, sender, request, segments, unconfirmed, result, last, has_generated_ids }
+        Self {
+            ingest,
+            contest,
+            sender,
+            request,
+            segments,
+            unconfirmed,
+            result,
+            last,
+            has_generated_ids,
+        }
     }
 
     /// Continues with another revision of the contest. All segments must be flushed.
@@ -183,8 +219,11 @@ impl BallotCollector {
         let contest = self.contest.clone();
         let client_id = ballot.id.as_deref().map(str::to_owned);
         let ballot = if contest.definition.has_drawn_fields() {
-            let id = client_id.as_deref().map_or(BallotId::Indexed(self.request, position), BallotId::Client);
-            self.ingest.draw_missing_fields(&contest, &self.sender.tenant, &id, ballot)
+            let id = client_id
+                .as_deref()
+                .map_or(BallotId::Indexed(self.request, position), BallotId::Client);
+            self.ingest
+                .draw_missing_fields(&contest, &self.sender.tenant, &id, ballot)
         } else {
             ballot
         };
@@ -216,7 +255,10 @@ impl BallotCollector {
         }
 
         if is_generated || !self.has_generated_ids {
-            self.last = Some(LastBallot { client_id, position });
+            self.last = Some(LastBallot {
+                client_id,
+                position,
+            });
         }
         self.has_generated_ids |= is_generated;
     }
@@ -235,7 +277,8 @@ impl BallotCollector {
         }
 
         let room = segment.byte_count() + SEGMENT_HEAD_BYTES + tenant.len();
-        let ticket = self.contest.lanes[lane].add_ballots(room, ballots, |out| segment.finish(out, tenant, request));
+        let ticket = self.contest.lanes[lane]
+            .add_ballots(room, ballots, |out| segment.finish(out, tenant, request));
         let Some(ticket) = ticket else {
             self.result.add_outcome(BatchOutcome::NotAccepted, ballots);
             return;
@@ -267,7 +310,11 @@ impl BallotCollector {
             self.wait_for_oldest_batch().await;
         }
 
-        if let Some(LastBallot { client_id, position }) = self.last.take() {
+        if let Some(LastBallot {
+            client_id,
+            position,
+        }) = self.last.take()
+        {
             let last = self.ballot_id(client_id.as_deref(), position);
             self.result.ids = self.result.ids.map(|ids| IdRange { last, ..ids });
         }
@@ -276,7 +323,9 @@ impl BallotCollector {
     }
 
     async fn wait_for_oldest_batch(&mut self) {
-        let Some(AwaitedBatch { ticket, ballots }) = self.unconfirmed.pop_front() else { return };
+        let Some(AwaitedBatch { ticket, ballots }) = self.unconfirmed.pop_front() else {
+            return;
+        };
         self.result.add_outcome(ticket.wait().await, ballots);
     }
 }

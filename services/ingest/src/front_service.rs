@@ -40,17 +40,28 @@ impl FrontService {
     /// Creates the service for `ingest` and a router.
     pub fn new(ingest: Ingest, router: Router) -> Self {
         let grpc = GrpcService::new(&ingest);
-        Self { ingest, grpc, router, offer: Offer::Everything }
+        Self {
+            ingest,
+            grpc,
+            router,
+            offer: Offer::Everything,
+        }
     }
 
     /// Creates a service that answers nothing but the pages of this router.
     pub fn for_public_pages(ingest: Ingest, router: Router) -> Self {
-        Self { offer: Offer::PublicPages, ..Self::new(ingest, router) }
+        Self {
+            offer: Offer::PublicPages,
+            ..Self::new(ingest, router)
+        }
     }
 
     /// Creates a service that only takes ballots, and limits their senders by the address of the connection.
     pub fn for_direct_ballots(ingest: Ingest) -> Self {
-        Self { offer: Offer::DirectBallots, ..Self::new(ingest, Router::new().fallback(refuse_other_request)) }
+        Self {
+            offer: Offer::DirectBallots,
+            ..Self::new(ingest, Router::new().fallback(refuse_other_request))
+        }
     }
 }
 
@@ -72,10 +83,14 @@ impl Service<Request<Incoming>> for FrontService {
                     let ingest = self.ingest.clone();
                     let (head, body) = request.into_parts();
                     let head = Box::new(head);
-                    return Box::pin(async move { Ok(ingest.cast_over_http(target, peer, head, body).await) });
+                    return Box::pin(async move {
+                        Ok(ingest.cast_over_http(target, peer, head, body).await)
+                    });
                 }
                 Method::OPTIONS => {
-                    if let Some(response) = answer_preflight(&self.ingest.0.context.guard, request.headers()) {
+                    if let Some(response) =
+                        answer_preflight(&self.ingest.0.context.guard, request.headers())
+                    {
                         return Box::pin(async move { Ok(response) });
                     }
                 }
@@ -95,5 +110,7 @@ impl Service<Request<Incoming>> for FrontService {
 
 /// Answers a request to the address for direct ballots that is not a ballot.
 async fn refuse_other_request() -> HttpError {
-    HttpError::not_found("this address only takes ballots, such as POST /votes; use Marea's main address")
+    HttpError::not_found(
+        "this address only takes ballots, such as POST /votes; use Marea's main address",
+    )
 }

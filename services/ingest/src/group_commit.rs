@@ -76,7 +76,16 @@ impl GroupCommit {
         let stop = CancellationToken::new();
         let producer = Uuid::now_v7();
         let (backpressure, meters, circuit_breaker) = Default::default();
-        Self { bus, producer, settings, backpressure, meters, circuit_breaker, tasks, stop }
+        Self {
+            bus,
+            producer,
+            settings,
+            backpressure,
+            meters,
+            circuit_breaker,
+            tasks,
+            stop,
+        }
     }
 
     /// Ends all lanes once they are empty, and waits for that.

@@ -25,7 +25,9 @@ const MAX_MESSAGE_BYTES: usize = 1 << 20;
 
 /// Returns true for gRPC requests.
 pub fn is_grpc(headers: &HeaderMap) -> bool {
-    headers.get(header::CONTENT_TYPE).is_some_and(|kind| kind.as_bytes().starts_with(b"application/grpc"))
+    headers
+        .get(header::CONTENT_TYPE)
+        .is_some_and(|kind| kind.as_bytes().starts_with(b"application/grpc"))
 }
 
 /// Ballots, reflection and health over gRPC. Cheap to clone.
@@ -40,12 +42,23 @@ impl GrpcService {
     pub fn new(ingest: &Ingest) -> Self {
         let server = IngestServer::new(ingest.clone()).max_decoding_message_size(MAX_MESSAGE_BYTES);
         // Many tools still use the older name of the protocol.
-        let reflection = configure_reflection().build_v1().expect("the descriptions are generated");
-        let older_reflection = configure_reflection().build_v1alpha().expect("the descriptions are generated");
+        let reflection = configure_reflection()
+            .build_v1()
+            .expect("the descriptions are generated");
+        let older_reflection = configure_reflection()
+            .build_v1alpha()
+            .expect("the descriptions are generated");
 
-        let routes = Routes::new(server).add_service(reflection).add_service(older_reflection);
-        let routes = routes.add_service(health::create_server(ingest)).into_axum_router();
-        Self { ingest: ingest.clone(), routes }
+        let routes = Routes::new(server)
+            .add_service(reflection)
+            .add_service(older_reflection);
+        let routes = routes
+            .add_service(health::create_server(ingest))
+            .into_axum_router();
+        Self {
+            ingest: ingest.clone(),
+            routes,
+        }
     }
 
     /// Answers and counts a request. The messages of a stream are counted one by one with their replies.
@@ -55,12 +68,21 @@ impl GrpcService {
         let response = self.check_and_route(method, request).await;
 
         // The status is in the headers if the whole call failed, else in the trailers.
-        let failed = response.headers().get("grpc-status").map(|status| Code::from_bytes(status.as_bytes()));
+        let failed = response
+            .headers()
+            .get("grpc-status")
+            .map(|status| Code::from_bytes(status.as_bytes()));
         match method {
-            Some(GrpcMethod::Cast) => ingest.0.requests.count_message(GrpcMethod::Cast, failed.unwrap_or(Code::Ok)),
+            Some(GrpcMethod::Cast) => ingest
+                .0
+                .requests
+                .count_message(GrpcMethod::Cast, failed.unwrap_or(Code::Ok)),
             Some(GrpcMethod::CastStream) => {
                 if let Some(code) = failed {
-                    ingest.0.requests.count_message(GrpcMethod::CastStream, code);
+                    ingest
+                        .0
+                        .requests
+                        .count_message(GrpcMethod::CastStream, code);
                 }
             }
             None => {}
@@ -69,7 +91,11 @@ impl GrpcService {
         response
     }
 
-    async fn check_and_route(self, method: Option<GrpcMethod>, request: Request<Incoming>) -> Response {
+    async fn check_and_route(
+        self,
+        method: Option<GrpcMethod>,
+        request: Request<Incoming>,
+    ) -> Response {
         if let Err(refused) = self.ingest.check_origin(request.headers(), request.uri()) {
             return to_status(refused.into()).into_http();
         }
@@ -86,7 +112,11 @@ impl GrpcService {
         let backpressure = &self.ingest.0.commit.backpressure;
         let request = request.map(|body| Body::new(LimitedBody::new(body, backpressure)));
         // Continues in `cast`, with the decoded message.
-        let mut response = self.routes.oneshot(request).await.unwrap_or_else(|never| match never {});
+        let mut response = self
+            .routes
+            .oneshot(request)
+            .await
+            .unwrap_or_else(|never| match never {});
 
         // tonic reports an invalid message as an internal error, but the client caused it.
         if let Some(status) = response.headers_mut().get_mut("grpc-status")

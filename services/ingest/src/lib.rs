@@ -37,7 +37,11 @@ pub use http::{audience_routes, routes};
 pub use service::Ingest;
 
 /// Serves until `shutdown`, then waits until the last ballots are confirmed.
-pub async fn run(context: CoreContext, config: Config, shutdown: CancellationToken) -> anyhow::Result<()> {
+pub async fn run(
+    context: CoreContext,
+    config: Config,
+    shutdown: CancellationToken,
+) -> anyhow::Result<()> {
     let ingest = Ingest::new(&context, &config);
     let requests_ended = CancellationToken::new();
 
@@ -49,16 +53,28 @@ pub async fn run(context: CoreContext, config: Config, shutdown: CancellationTok
 
         // Listens at once, so that `/readyz` can report a store that is down.
         let listener = listen(&context, address).await?;
-        let limits = Limits { max_age: context.platform.max_connection_age(), ..limits };
-        Server { limits }.serve_service(listener, front, shutdown.clone()).await;
+        let limits = Limits {
+            max_age: context.platform.max_connection_age(),
+            ..limits
+        };
+        Server { limits }
+            .serve_service(listener, front, shutdown.clone())
+            .await;
         Ok(())
     };
 
     let serving = async {
         let _ended = requests_ended.drop_guard_ref();
         let front = FrontService::new(ingest.clone(), app(&context, routes(&ingest)));
-        let limits = Limits { connections: config.connections.div_ceil(2), ..config.limits() };
-        let direct = serve(config.direct_listen, FrontService::for_direct_ballots(ingest.clone()), limits);
+        let limits = Limits {
+            connections: config.connections.div_ceil(2),
+            ..config.limits()
+        };
+        let direct = serve(
+            config.direct_listen,
+            FrontService::for_direct_ballots(ingest.clone()),
+            limits,
+        );
         tokio::try_join!(serve(config.listen, front, config.limits()), direct).map(drop)
     };
 

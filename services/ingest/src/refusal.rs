@@ -9,7 +9,10 @@ use http::StatusCode;
 
 /// Formats a problem for gRPC statuses, which have no room for a list.
 pub(crate) fn format_for_status(fault: &Rejected) -> String {
-    format!("`{}` of ballot {}: {}", fault.field, fault.position, fault.message)
+    format!(
+        "`{}` of ballot {}: {}",
+        fault.field, fault.position, fault.message
+    )
 }
 
 /// Returns true if the only fault of some ballots is that their address has reached its limit.
@@ -29,7 +32,10 @@ pub struct IdRange {
 impl IdRange {
     /// Returns the range of a single ballot.
     pub fn one(id: String) -> Self {
-        Self { first: id.clone(), last: id }
+        Self {
+            first: id.clone(),
+            last: id,
+        }
     }
 }
 
@@ -70,7 +76,9 @@ impl From<BodyError> for Refusal {
         let detail = error.to_string();
         match error {
             BodyError::Json(_) => HttpError::bad_request("invalid-json", detail).into(),
-            BodyError::TooMany { .. } => HttpError::new(StatusCode::PAYLOAD_TOO_LARGE, "too-large", detail).into(),
+            BodyError::TooMany { .. } => {
+                HttpError::new(StatusCode::PAYLOAD_TOO_LARGE, "too-large", detail).into()
+            }
         }
     }
 }

@@ -19,7 +19,9 @@ pub enum GrpcMethod {
 impl GrpcMethod {
     /// Returns the method that a path names.
     pub fn from_path(path: &str) -> Option<Self> {
-        [Self::Cast, Self::CastStream].into_iter().find(|method| method.path() == path)
+        [Self::Cast, Self::CastStream]
+            .into_iter()
+            .find(|method| method.path() == path)
     }
 
     const fn path(self) -> &'static str {

@@ -53,19 +53,32 @@ impl Ingest {
     /// service is not ready until [`Ingest::maintain`] has created the queues and read the contests.
     pub async fn start(context: &CoreContext, config: &Config) -> Self {
         let ingest = Self::new(context, config);
-        let preparation = async { tokio::join!(ingest.0.contests.refresh_contests(), ingest.create_queues()) };
+        let preparation =
+            async { tokio::join!(ingest.0.contests.refresh_contests(), ingest.create_queues()) };
         // On timeout the start continues.
         let _ = tokio::time::timeout(PREPARE_TIMEOUT, preparation).await;
         ingest
     }
 
     pub(crate) fn new(context: &CoreContext, config: &Config) -> Self {
-        let Config { votes_queues, other_queues, slots, batches_in_flight, .. } = *config;
+        let Config {
+            votes_queues,
+            other_queues,
+            slots,
+            batches_in_flight,
+            ..
+        } = *config;
         let in_flight = context.bus.limit_unconfirmed(batches_in_flight);
-        let settings = BatchSettings { in_flight, votes_queues, other_queues, slots };
+        let settings = BatchSettings {
+            in_flight,
+            votes_queues,
+            other_queues,
+            slots,
+        };
         let commit = Arc::new(GroupCommit::new(context.bus.clone(), settings));
 
-        let folder = Some(PathBuf::from(&config.contests)).filter(|path| !path.as_os_str().is_empty());
+        let folder =
+            Some(PathBuf::from(&config.contests)).filter(|path| !path.as_os_str().is_empty());
         let contests = ActiveContests::new(
             context.contest_records(),
             commit.clone(),
@@ -94,7 +107,10 @@ impl Ingest {
     /// Returns the error of each contest file if they leave no contest in force, so that the service is not ready.
     pub fn list_blocking_problems(&self) -> Vec<String> {
         let problems = self.0.contests.list_blocking_problems();
-        problems.iter().map(|(file, problem)| format!("{file}: {problem}")).collect()
+        problems
+            .iter()
+            .map(|(file, problem)| format!("{file}: {problem}"))
+            .collect()
     }
 
     /// Makes addresses for phones follow that of `marea up --share`.
@@ -104,7 +120,11 @@ impl Ingest {
 
     /// Returns the address at which phones reach Marea, if it is known.
     pub(crate) fn find_public_url(&self) -> Option<String> {
-        let shared = self.0.shared_address.get().map(|address| address.borrow().url.clone());
+        let shared = self
+            .0
+            .shared_address
+            .get()
+            .map(|address| address.borrow().url.clone());
         shared.or_else(|| self.0.context.platform.find_public_url().map(str::to_owned))
     }
 
@@ -119,8 +139,13 @@ impl Ingest {
 
     /// Adds contests, queues and confirms to the readiness checks.
     fn add_readiness_checks(&self) {
-        let ServiceParts { context: CoreContext { readiness, .. }, commit, contests, queues_exist, .. } =
-            self.0.as_ref();
+        let ServiceParts {
+            context: CoreContext { readiness, .. },
+            commit,
+            contests,
+            queues_exist,
+            ..
+        } = self.0.as_ref();
 
         // Each check holds only the part that it needs. Holding the whole service would form a reference cycle, because
         // the service holds the checks.
@@ -136,7 +161,13 @@ impl Ingest {
         let queues_exist = queues_exist.clone();
         readiness.add_check("queues", move || {
             let exist = queues_exist.load(Ordering::Relaxed);
-            async move { if exist { Ok(()) } else { Err("the ballot queues do not exist yet".to_owned()) } }
+            async move {
+                if exist {
+                    Ok(())
+                } else {
+                    Err("the ballot queues do not exist yet".to_owned())
+                }
+            }
         });
 
         let commit = commit.clone();
@@ -146,7 +177,10 @@ impl Ingest {
                 if overdue == 0 {
                     Ok(())
                 } else {
-                    Err(format!("{} not confirmed in time", format_phrase(overdue, "batch was", "batches were")))
+                    Err(format!(
+                        "{} not confirmed in time",
+                        format_phrase(overdue, "batch was", "batches were")
+                    ))
                 }
             }
         });
@@ -162,7 +196,11 @@ impl Ingest {
         };
 
         let tolerate_outages = async {
-            if shutdown.run_until_cancelled(self.0.contests.wait_until_loaded()).await.is_some() {
+            if shutdown
+                .run_until_cancelled(self.0.contests.wait_until_loaded())
+                .await
+                .is_some()
+            {
                 // The store is needed only for the start, not for each vote.
                 self.0.context.readiness.tolerate("records");
             }
@@ -179,7 +217,9 @@ impl Ingest {
 
     /// Keeps storing the numbers of accepted ballots between [`Self::maintain`] and the end of the last request.
     pub async fn store_counts_until(&self, requests_ended: &CancellationToken) {
-        requests_ended.run_until_cancelled(self.0.contests.store_counts_regularly()).await;
+        requests_ended
+            .run_until_cancelled(self.0.contests.store_counts_regularly())
+            .await;
     }
 
     /// Waits until all batches are confirmed, stores their counts, and announces that no more will follow. Call after

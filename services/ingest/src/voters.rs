@@ -40,9 +40,15 @@ pub(crate) struct Sender {
 /// Returns the address by which a client is limited. A trusted proxy names it last in `X-Forwarded-For`; the client may
 /// have written the earlier entries. An IPv6 address stands for its /64, within which a client can choose any.
 pub(crate) fn find_client(peer: Peer, headers: &HeaderMap, proxies: &[IpNet]) -> IpAddr {
-    let mut client = peer.0.map_or(Ipv4Addr::UNSPECIFIED.into(), |address| address.to_canonical());
+    let mut client = peer.0.map_or(Ipv4Addr::UNSPECIFIED.into(), |address| {
+        address.to_canonical()
+    });
     if proxies.iter().any(|network| network.contains(&client)) {
-        let last = headers.get_all(FORWARDED_FOR).iter().next_back().and_then(|value| value.to_str().ok());
+        let last = headers
+            .get_all(FORWARDED_FOR)
+            .iter()
+            .next_back()
+            .and_then(|value| value.to_str().ok());
         let named = last.and_then(|value| value.rsplit(',').next()?.trim().parse::<IpAddr>().ok());
         client = named.map_or(client, |named| named.to_canonical());
     }
@@ -58,12 +64,18 @@ pub(crate) struct RateLimit<K: Clone + Eq + Hash>(Option<DefaultKeyedRateLimiter
 
 impl<K: Clone + Eq + Hash> RateLimit<K> {
     pub(crate) fn new(per_minute: Option<u32>) -> Self {
-        Self(per_minute.and_then(NonZeroU32::new).map(|limit| DefaultKeyedRateLimiter::keyed(Quota::per_minute(limit))))
+        Self(
+            per_minute
+                .and_then(NonZeroU32::new)
+                .map(|limit| DefaultKeyedRateLimiter::keyed(Quota::per_minute(limit))),
+        )
     }
 
     /// Uses up one time. Returns false if none is left.
     pub(crate) fn admit(&self, key: &K) -> bool {
-        self.0.as_ref().is_none_or(|limiter| limiter.check_key(key).is_ok())
+        self.0
+            .as_ref()
+            .is_none_or(|limiter| limiter.check_key(key).is_ok())
     }
 
     /// Frees the memory of keys that have their whole allowance again.
@@ -77,6 +89,12 @@ impl<K: Clone + Eq + Hash> RateLimit<K> {
 
 /// Returns how many ballots without a token one device or code may send per minute.
 pub(crate) fn find_voter_limit(definition: &Definition) -> Option<u32> {
-    let counting = definition.voters.max_ballots.or(definition.voters.corrections.then_some(1));
-    definition.address_limit().and(counting).map(|counting| counting + VOTER_REPEATS)
+    let counting = definition
+        .voters
+        .max_ballots
+        .or(definition.voters.corrections.then_some(1));
+    definition
+        .address_limit()
+        .and(counting)
+        .map(|counting| counting + VOTER_REPEATS)
 }

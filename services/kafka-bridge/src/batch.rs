@@ -8,7 +8,9 @@ use std::{
 };
 
 use client::CastAnswer;
-use contests::api::{CONTEST_CLOSED, MAX_ARRAY_BALLOTS, MAX_REPORTED_PROBLEMS, RATE_LIMITED, Rejected};
+use contests::api::{
+    CONTEST_CLOSED, MAX_ARRAY_BALLOTS, MAX_REPORTED_PROBLEMS, RATE_LIMITED, Rejected,
+};
 
 use crate::{record::KafkaRecord, route::TopicRoute};
 
@@ -40,7 +42,12 @@ pub enum WaitReason {
 
 impl WaitReason {
     /// All reasons.
-    pub const ALL: [Self; 4] = [Self::Unavailable, Self::Upcoming, Self::Closed, Self::Refused];
+    pub const ALL: [Self; 4] = [
+        Self::Unavailable,
+        Self::Upcoming,
+        Self::Closed,
+        Self::Refused,
+    ];
 
     /// Returns the value of the label `reason`.
     pub fn as_str(self) -> &'static str {
@@ -128,20 +135,41 @@ impl Default for Batch {
 impl Batch {
     /// Returns a batch that tests a route. Its ballot has the fixed fields, but never counts, because its id is invalid.
     pub fn create_probe(route: &TopicRoute) -> Self {
-        let record = KafkaRecord { partition: 0, offset: 0, timestamp: 0, value: br#"{"id": {}}"# };
+        let record = KafkaRecord {
+            partition: 0,
+            offset: 0,
+            timestamp: 0,
+            value: br#"{"id": {}}"#,
+        };
         let mut batch = Self::default();
-        batch.add_record(&record, &TopicRoute { ignored_keys: vec![], ..route.clone() });
+        batch.add_record(
+            &record,
+            &TopicRoute {
+                ignored_keys: vec![],
+                ..route.clone()
+            },
+        );
         batch
     }
 
     /// Adds a record as a ballot, or as a bad record.
     pub fn add_record(&mut self, record: &KafkaRecord<'_>, route: &TopicRoute) {
-        let KafkaRecord { partition, offset, .. } = *record;
+        let KafkaRecord {
+            partition, offset, ..
+        } = *record;
         let start = self.json.len();
 
         match record.write_ballot(route, &mut self.json) {
-            Ok(()) => self.pending.push_back(PendingBallot { partition, offset, json: start..self.json.len() }),
-            Err(reason) => self.bad_records.push(BadRecord { partition, offset, reason }),
+            Ok(()) => self.pending.push_back(PendingBallot {
+                partition,
+                offset,
+                json: start..self.json.len(),
+            }),
+            Err(reason) => self.bad_records.push(BadRecord {
+                partition,
+                offset,
+                reason,
+            }),
         }
     }
 
@@ -157,7 +185,11 @@ impl Batch {
 
     /// Returns the body of the next request, if one should be sent now.
     pub fn write_request(&mut self) -> Option<Vec<u8>> {
-        let (max_ballots, max_requests) = if self.is_probing { (1, 1) } else { (self.request_limit, MAX_REQUESTS) };
+        let (max_ballots, max_requests) = if self.is_probing {
+            (1, 1)
+        } else {
+            (self.request_limit, MAX_REQUESTS)
+        };
         if self.pending.is_empty() || self.sent.len() >= max_requests {
             return None;
         }
@@ -199,12 +231,17 @@ impl Batch {
             {
                 self.settle_ballots(&mut ballots, 0, &refusal.rejected, route)
             }
-            Err(error) => Err(WaitCause { reason: classify_error(&error), detail: error.to_string() }),
+            Err(error) => Err(WaitCause {
+                reason: classify_error(&error),
+                detail: error.to_string(),
+            }),
         };
 
         if !ballots.is_empty() {
             self.pending.extend(ballots);
-            self.pending.make_contiguous().sort_by_key(|ballot| ballot.json.start);
+            self.pending
+                .make_contiguous()
+                .sort_by_key(|ballot| ballot.json.start);
         }
         self.is_probing = result.is_err();
         result
@@ -220,21 +257,39 @@ impl Batch {
     ) -> Result<(), WaitCause> {
         let mut faults_by_position = BTreeMap::<usize, Vec<&Rejected>>::new();
         for fault in faults {
-            faults_by_position.entry(fault.position as usize).or_default().push(fault);
+            faults_by_position
+                .entry(fault.position as usize)
+                .or_default()
+                .push(fault);
         }
 
         // Every record has such a fault, so skipping them would empty the topic.
-        if let Some(faults) = faults_by_position.values().find(|faults| is_fault_of_route(faults[0], route)) {
-            let detail = format!("a fixed field in the setting `topics` does not fit: {}", faults[0].fault());
-            return Err(WaitCause { reason: WaitReason::Refused, detail });
+        if let Some(faults) = faults_by_position
+            .values()
+            .find(|faults| is_fault_of_route(faults[0], route))
+        {
+            let detail = format!(
+                "a fixed field in the setting `topics` does not fit: {}",
+                faults[0].fault()
+            );
+            return Err(WaitCause {
+                reason: WaitReason::Refused,
+                detail,
+            });
         }
 
         // An answer lists only the first faults. The ballots after them are sent again, in smaller requests.
         let mut covered = ballots.len();
         if accepted + faults_by_position.len() < ballots.len() {
             let Some((last, _)) = faults_by_position.last_key_value() else {
-                let detail = format!("the server accepted {accepted} of {} ballots, and gave no reason", ballots.len());
-                return Err(WaitCause { reason: WaitReason::Unavailable, detail });
+                let detail = format!(
+                    "the server accepted {accepted} of {} ballots, and gave no reason",
+                    ballots.len()
+                );
+                return Err(WaitCause {
+                    reason: WaitReason::Unavailable,
+                    detail,
+                });
             };
             covered = last + 1;
             self.request_limit = covered.min(MAX_ARRAY_BALLOTS);
@@ -248,12 +303,23 @@ impl Batch {
                 None if position >= covered => ballots.push(ballot),
                 None => self.accepted += 1,
                 Some(faults) if faults[0].code == RATE_LIMITED => {
-                    result = Err(WaitCause { reason: WaitReason::Refused, detail: faults[0].message.clone() });
+                    result = Err(WaitCause {
+                        reason: WaitReason::Refused,
+                        detail: faults[0].message.clone(),
+                    });
                     ballots.push(ballot);
                 }
                 Some(faults) => {
-                    let reason = faults.iter().map(|fault| fault.fault()).collect::<Vec<_>>().join("; ");
-                    self.bad_records.push(BadRecord { partition: ballot.partition, offset: ballot.offset, reason });
+                    let reason = faults
+                        .iter()
+                        .map(|fault| fault.fault())
+                        .collect::<Vec<_>>()
+                        .join("; ");
+                    self.bad_records.push(BadRecord {
+                        partition: ballot.partition,
+                        offset: ballot.offset,
+                        reason,
+                    });
                 }
             }
         }
@@ -279,11 +345,19 @@ impl Batch {
             }
         }
 
-        let is_before_limit = |bad: &mut BadRecord| limits.get(&bad.partition).is_none_or(|limit| bad.offset < *limit);
+        let is_before_limit = |bad: &mut BadRecord| {
+            limits
+                .get(&bad.partition)
+                .is_none_or(|limit| bad.offset < *limit)
+        };
         let mut bad_records: Vec<_> = self.bad_records.extract_if(.., is_before_limit).collect();
         bad_records.sort_by_key(|record| (record.partition, record.offset));
 
-        BatchProgress { accepted: mem::take(&mut self.accepted), bad_records, limits }
+        BatchProgress {
+            accepted: mem::take(&mut self.accepted),
+            bad_records,
+            limits,
+        }
     }
 }
 
@@ -292,7 +366,10 @@ impl Batch {
 fn is_fault_of_route(first: &Rejected, route: &TopicRoute) -> bool {
     match first.code.as_str() {
         "duplicate_field" => false,
-        "unknown_field" => route.fixed_fields.iter().any(|(field, _)| *field == first.field),
+        "unknown_field" => route
+            .fixed_fields
+            .iter()
+            .any(|(field, _)| *field == first.field),
         _ => route.is_fixed(&first.field),
     }
 }
@@ -300,8 +377,16 @@ fn is_fault_of_route(first: &Rejected, route: &TopicRoute) -> bool {
 fn classify_error(error: &client::Error) -> WaitReason {
     match error {
         client::Error::Refused(refusal) if error.has_code("contest-not-open") => {
-            let is_closed = refusal.body.errors.iter().any(|problem| problem.code == CONTEST_CLOSED);
-            if is_closed { WaitReason::Closed } else { WaitReason::Upcoming }
+            let is_closed = refusal
+                .body
+                .errors
+                .iter()
+                .any(|problem| problem.code == CONTEST_CLOSED);
+            if is_closed {
+                WaitReason::Closed
+            } else {
+                WaitReason::Upcoming
+            }
         }
         _ if error.is_temporary() => WaitReason::Unavailable,
         _ => WaitReason::Refused,

@@ -74,7 +74,11 @@ const DEFAULT_OPTIONS: [(&str, &str); 10] = [
 ];
 
 /// Options that name a file.
-const FILE_OPTIONS: [&str; 3] = ["ssl.ca.location", "ssl.certificate.location", "ssl.key.location"];
+const FILE_OPTIONS: [&str; 3] = [
+    "ssl.ca.location",
+    "ssl.certificate.location",
+    "ssl.key.location",
+];
 
 fn find_missing_settings(config: &Config, _: &Platform, missing: &mut MissingSettings) {
     if config.kafka_brokers.is_empty() {
@@ -84,7 +88,11 @@ fn find_missing_settings(config: &Config, _: &Platform, missing: &mut MissingSet
         missing.add("topics", "is required", "votes=bands");
     }
     if !config.kafka_user.is_empty() && config.kafka_password.is_empty() {
-        missing.add("kafka_password", "is required with `kafka_user`", "PASSWORD");
+        missing.add(
+            "kafka_password",
+            "is required with `kafka_user`",
+            "PASSWORD",
+        );
     }
     if config.kafka_user.is_empty() && !config.kafka_password.is_empty() {
         missing.add("kafka_user", "is required with `kafka_password`", "marea");
@@ -99,19 +107,26 @@ impl Config {
     pub fn list_routes(&self) -> Result<Vec<TopicRoute>, ConnectError> {
         let invalid = |reason| ConnectError::Setting(format!("the setting `topics`: {reason}"));
         if self.topics.len() > MAX_TOPICS {
-            return Err(invalid(format!("expected at most {MAX_TOPICS} topics; start another bridge for the others")));
+            return Err(invalid(format!(
+                "expected at most {MAX_TOPICS} topics; start another bridge for the others"
+            )));
         }
 
         let mut routes: Vec<TopicRoute> = vec![];
         for entry in &self.topics {
             let Some((topic, target)) = entry.split_once('=') else {
-                return Err(invalid(format!("`{entry}` names no contest; expected TOPIC=CONTEST")));
+                return Err(invalid(format!(
+                    "`{entry}` names no contest; expected TOPIC=CONTEST"
+                )));
             };
 
             let route = TopicRoute::parse(topic, target, &self.ignore_keys).map_err(invalid)?;
             if routes.iter().any(|earlier| earlier.topic == route.topic) {
                 let advice = "for a second contest, start a bridge with another `kafka_group`";
-                return Err(invalid(format!("`{}` is listed twice; {advice}", route.topic)));
+                return Err(invalid(format!(
+                    "`{}` is listed twice; {advice}",
+                    route.topic
+                )));
             }
             routes.push(route);
         }
@@ -125,7 +140,10 @@ impl Config {
     pub fn list_client_options(&self) -> Result<BTreeMap<String, String>, ConnectError> {
         let brokers = self.kafka_brokers.join(",");
         let mut options = BTreeMap::from(DEFAULT_OPTIONS);
-        options.extend([("bootstrap.servers", brokers.as_str()), ("group.id", &self.kafka_group)]);
+        options.extend([
+            ("bootstrap.servers", brokers.as_str()),
+            ("group.id", &self.kafka_group),
+        ]);
 
         if !self.kafka_user.is_empty() {
             options.extend([
@@ -133,15 +151,21 @@ impl Config {
                 ("sasl.mechanism", "SCRAM-SHA-512"),
                 ("sasl.username", &self.kafka_user),
                 // A Secret that was made from a file often ends with a line break.
-                ("sasl.password", self.kafka_password.expose().trim_end_matches(['\r', '\n'])),
+                (
+                    "sasl.password",
+                    self.kafka_password.expose().trim_end_matches(['\r', '\n']),
+                ),
             ]);
         }
 
-        let invalid = |reason| ConnectError::Setting(format!("the setting `kafka_options`: {reason}"));
+        let invalid =
+            |reason| ConnectError::Setting(format!("the setting `kafka_options`: {reason}"));
         for (name, value) in &self.kafka_options {
             let name = resolve_alias(name);
             if let Some((_, fixed)) = FIXED_OPTIONS.iter().find(|(fixed, _)| *fixed == name) {
-                let reason = format!("remove `{name}`; it is always `{fixed}`, so that each record counts once");
+                let reason = format!(
+                    "remove `{name}`; it is always `{fixed}`, so that each record counts once"
+                );
                 return Err(invalid(reason));
             }
             // OpenSSL's own message names neither the file nor the cause.
@@ -149,13 +173,19 @@ impl Config {
                 && value.expose() != "probe"
                 && let Err(error) = std::fs::File::open(value.expose())
             {
-                return Err(invalid(format!("cannot read {} for `{name}`: {error}", value.expose())));
+                return Err(invalid(format!(
+                    "cannot read {} for `{name}`: {error}",
+                    value.expose()
+                )));
             }
             options.insert(name, value.expose());
         }
 
         options.extend(FIXED_OPTIONS);
-        Ok(options.into_iter().map(|(name, value)| (name.to_owned(), value.to_owned())).collect())
+        Ok(options
+            .into_iter()
+            .map(|(name, value)| (name.to_owned(), value.to_owned()))
+            .collect())
     }
 }
 

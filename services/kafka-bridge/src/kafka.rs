@@ -17,7 +17,9 @@ use client::Client;
 use tokio::{net::TcpListener, task::JoinSet};
 use tokio_util::sync::CancellationToken;
 
-use self::{log_throttle::LogThrottle, monitor::Monitor, reader::TopicReader, reports::TopicReports};
+use self::{
+    log_throttle::LogThrottle, monitor::Monitor, reader::TopicReader, reports::TopicReports,
+};
 use crate::Config;
 
 /// Time for the last batches and for leaving the group. If Kafka or Marea is down, the next owner repeats them.
@@ -27,7 +29,11 @@ const STOP_TIMEOUT: Duration = Duration::from_secs(10);
 ///
 /// # Errors
 /// If a setting is invalid, or the address is in use.
-pub async fn run(process: ProcessContext, config: Config, shutdown: CancellationToken) -> anyhow::Result<()> {
+pub async fn run(
+    process: ProcessContext,
+    config: Config,
+    shutdown: CancellationToken,
+) -> anyhow::Result<()> {
     let routes = config.list_routes()?;
     let options = config.list_client_options()?;
     let marea = create_client(&config)?;
@@ -42,26 +48,50 @@ pub async fn run(process: ProcessContext, config: Config, shutdown: Cancellation
     for route in routes {
         let reports = Arc::new(TopicReports::new(&route));
         all_reports.push(reports.clone());
-        let (options, marea, monitor, shutdown) = (options.clone(), marea.clone(), monitor.clone(), shutdown.clone());
-        let reader =
-            TopicReader { route, options, marea, monitor, reports, shutdown, throttle: LogThrottle::default() };
+        let (options, marea, monitor, shutdown) = (
+            options.clone(),
+            marea.clone(),
+            monitor.clone(),
+            shutdown.clone(),
+        );
+        let reader = TopicReader {
+            route,
+            options,
+            marea,
+            monitor,
+            reports,
+            shutdown,
+            throttle: LogThrottle::default(),
+        };
         threads.spawn_blocking(move || reader.run());
     }
 
     let (watched, stop) = (monitor.clone(), shutdown.clone());
     threads.spawn_blocking(move || watched.run(&stop));
     monitor.add_checks(&process.readiness);
-    process.readiness.add_details("waiting", move || all_reports.iter().filter_map(|r| r.describe_wait()).collect());
+    process.readiness.add_details("waiting", move || {
+        all_reports
+            .iter()
+            .filter_map(|r| r.describe_wait())
+            .collect()
+    });
 
-    let router = Router::new().route("/lag", get(monitor::report_lag)).with_state(monitor);
+    let router = Router::new()
+        .route("/lag", get(monitor::report_lag))
+        .with_state(monitor);
     let app = bootstrap::app_without_servers(&process, router);
     tokio::select! {
         () = bootstrap::serve(listener, app, process.platform.max_connection_age(), shutdown.clone()) => {}
         Some(Err(error)) = threads.join_next() => return Err(error).context("a thread has failed"),
     }
 
-    if tokio::time::timeout(STOP_TIMEOUT, threads.join_all()).await.is_err() {
-        tracing::warn!("stopping although Kafka or Marea has not answered; the next start repeats uncommitted records");
+    if tokio::time::timeout(STOP_TIMEOUT, threads.join_all())
+        .await
+        .is_err()
+    {
+        tracing::warn!(
+            "stopping although Kafka or Marea has not answered; the next start repeats uncommitted records"
+        );
     }
     Ok(())
 }
@@ -72,7 +102,11 @@ fn create_client(config: &Config) -> Result<Client, ConnectError> {
     let token = (!token.is_empty()).then(|| token.to_owned());
 
     Client::new(&config.server, token).map_err(|error| {
-        let setting = if matches!(error, client::Error::Token) { "token" } else { "server" };
+        let setting = if matches!(error, client::Error::Token) {
+            "token"
+        } else {
+            "server"
+        };
         ConnectError::Setting(format!("the setting `{setting}`: {error}"))
     })
 }

@@ -18,7 +18,9 @@ impl TopicId {
 
     /// Returns true if a committed text names an earlier topic of the same name. Kafka's tools commit no text.
     fn differs_from_stamp(self, stamp: &str) -> bool {
-        let stamped = stamp.strip_prefix(STAMP_PREFIX).and_then(|id| u128::from_str_radix(id, 16).ok());
+        let stamped = stamp
+            .strip_prefix(STAMP_PREFIX)
+            .and_then(|id| u128::from_str_radix(id, 16).ok());
         stamped.is_some_and(|stamped| stamped != 0 && stamped != self.0)
     }
 }
@@ -51,12 +53,18 @@ impl PartitionOffsets {
     /// Returns the start. If the committed offset cannot belong to this topic, all of the topic is unread.
     pub fn find_start(&self, topic: TopicId) -> PartitionStart {
         let unread_from = match self.committed {
-            Some(committed) if committed <= self.end && !topic.differs_from_stamp(&self.stamp) => committed,
+            Some(committed) if committed <= self.end && !topic.differs_from_stamp(&self.stamp) => {
+                committed
+            }
             _ => 0,
         };
 
         let offset = unread_from.max(self.first);
         let lag = u64::try_from(self.end - offset).unwrap_or(0);
-        PartitionStart { offset, deleted: offset.abs_diff(unread_from), lag }
+        PartitionStart {
+            offset,
+            deleted: offset.abs_diff(unread_from),
+            lag,
+        }
     }
 }

@@ -39,7 +39,9 @@ impl KafkaRecord<'_> {
         let seed = xxh3_64_with_seed(topic.as_bytes(), self.timestamp.cast_unsigned());
         let hash = xxh3_64_with_seed(self.value, seed).to_be_bytes();
         let mut encoded = [0; 11];
-        BASE64_URL_SAFE_NO_PAD.encode_slice(hash, &mut encoded).expect("8 bytes take 11 characters");
+        BASE64_URL_SAFE_NO_PAD
+            .encode_slice(hash, &mut encoded)
+            .expect("8 bytes take 11 characters");
 
         for number in [self.partition.into(), self.offset] {
             write_json(&number, out);
@@ -91,16 +93,24 @@ fn write_json(value: &impl Serialize, out: &mut Vec<u8>) {
 /// Returns the text of a value that begins like a JSON object.
 fn find_object(value: &[u8]) -> Result<&str, String> {
     if value.len() > MAX_RECORD_BYTES {
-        return Err(format!("expected at most {MAX_RECORD_BYTES} bytes, found {}", value.len()));
+        return Err(format!(
+            "expected at most {MAX_RECORD_BYTES} bytes, found {}",
+            value.len()
+        ));
     }
 
     let json = match value {
         // Confluent's serializer for JSON Schema begins with a zero and the id of the schema.
         [0, _, _, _, _, json @ ..] if json.starts_with(b"{") => json,
-        [0, ..] => return Err("expected a JSON object, found binary data such as Avro or Protobuf".to_owned()),
+        [0, ..] => {
+            return Err(
+                "expected a JSON object, found binary data such as Avro or Protobuf".to_owned(),
+            );
+        }
         _ => value.strip_prefix(BYTE_ORDER_MARK).unwrap_or(value),
     };
-    let json = str::from_utf8(json).map_err(|error| format!("expected UTF-8 (byte {})", error.valid_up_to() + 1))?;
+    let json = str::from_utf8(json)
+        .map_err(|error| format!("expected UTF-8 (byte {})", error.valid_up_to() + 1))?;
 
     // For other values than objects, the parser's message would quote them.
     match json.trim_ascii_start().bytes().next() {

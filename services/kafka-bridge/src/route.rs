@@ -30,40 +30,65 @@ impl TopicRoute {
         let (topic, target) = (topic.trim(), target.trim());
         let is_allowed = |c: char| c.is_ascii_alphanumeric() || "._-".contains(c);
         if !(1..=MAX_TOPIC_LENGTH).contains(&topic.len()) || !topic.chars().all(is_allowed) {
-            return Err(format!("`{topic}` is not a topic; expected letters, digits, `.`, `_` and `-`"));
+            return Err(format!(
+                "`{topic}` is not a topic; expected letters, digits, `.`, `_` and `-`"
+            ));
         }
 
         let (contest, query) = target.split_once('?').unwrap_or((target, ""));
         if !is_contest_name(contest) {
-            return Err(format!("`{contest}` is not the name of a contest; expected {topic}=CONTEST?FIELD=VALUE"));
+            return Err(format!(
+                "`{contest}` is not the name of a contest; expected {topic}=CONTEST?FIELD=VALUE"
+            ));
         }
 
         let mut fixed_fields: Vec<(String, String)> = vec![];
         for (field, value) in form_urlencoded::parse(query.as_bytes()).into_owned() {
             if field.is_empty() || value.is_empty() {
-                return Err(format!("a fixed field of `{topic}` lacks its name or value; expected FIELD=VALUE"));
+                return Err(format!(
+                    "a fixed field of `{topic}` lacks its name or value; expected FIELD=VALUE"
+                ));
             }
-            if COMMON_FIELDS.iter().any(|common| is_same_key(common, &field)) {
-                return Err(format!("`{field}` cannot be fixed, because it must differ between ballots"));
+            if COMMON_FIELDS
+                .iter()
+                .any(|common| is_same_key(common, &field))
+            {
+                return Err(format!(
+                    "`{field}` cannot be fixed, because it must differ between ballots"
+                ));
             }
-            if fixed_fields.iter().any(|(earlier, _)| is_same_key(earlier, &field)) {
+            if fixed_fields
+                .iter()
+                .any(|(earlier, _)| is_same_key(earlier, &field))
+            {
                 return Err(format!("`{topic}` fixes `{field}` twice"));
             }
             fixed_fields.push((field, value));
         }
 
         let ignored_keys = ignored_keys.to_vec();
-        Ok(Self { topic: topic.to_owned(), contest: contest.to_owned(), fixed_fields, ignored_keys })
+        Ok(Self {
+            topic: topic.to_owned(),
+            contest: contest.to_owned(),
+            fixed_fields,
+            ignored_keys,
+        })
     }
 
     /// Returns true if the topic decides the value of this field.
     pub fn is_fixed(&self, key: &str) -> bool {
-        self.fixed_fields.iter().any(|(field, _)| is_same_key(field, key))
+        self.fixed_fields
+            .iter()
+            .any(|(field, _)| is_same_key(field, key))
     }
 
     /// Returns true if a record's value for this key is not cast.
     pub fn drops_key(&self, key: &str) -> bool {
-        self.is_fixed(key) || self.ignored_keys.iter().any(|ignored| is_same_key(ignored, key))
+        self.is_fixed(key)
+            || self
+                .ignored_keys
+                .iter()
+                .any(|ignored| is_same_key(ignored, key))
     }
 }
 

@@ -12,13 +12,15 @@ use cli_base::options::GlobalOptions;
 use cli_contests::options::{BallotOptions, CastOptions, ContestCommand};
 #[cfg(feature = "full")]
 use cli_platform::options::{
-    ApplyOptions, ApproveOptions, AuditLogOptions, CheckOptions, DeadLetterCommand, DiffOptions, FollowOptions,
-    GetOptions, HistoryOptions, NotifyCommand, PromoteOptions, RerunOptions, RestartOptions, RevertOptions,
-    RotateOptions, ScalingCommand, SystemOptions, TenantCommand, TokenCommand, VersionsOptions,
+    ApplyOptions, ApproveOptions, AuditLogOptions, CheckOptions, DeadLetterCommand, DiffOptions,
+    FollowOptions, GetOptions, HistoryOptions, NotifyCommand, PromoteOptions, RerunOptions,
+    RestartOptions, RevertOptions, RotateOptions, ScalingCommand, SystemOptions, TenantCommand,
+    TokenCommand, VersionsOptions,
 };
 use cli_runs::options::{
-    CleanOptions, ComputationOptions, DeleteOptions, ExplainOptions, ListOptions, LoginOptions, LogsOptions,
-    QueueOptions, ResultOptions, StatusOptions, StopOptions, UsageOptions, WaitForOptions,
+    CleanOptions, ComputationOptions, DeleteOptions, ExplainOptions, ListOptions, LoginOptions,
+    LogsOptions, QueueOptions, ResultOptions, StatusOptions, StopOptions, UsageOptions,
+    WaitForOptions,
 };
 #[cfg(feature = "full")]
 use cli_up::options::{FractalOptions, UpOptions};
@@ -205,7 +207,9 @@ pub enum Command {
 
 /// Builds the parser; the help of each command ends with examples.
 pub fn build_parser() -> clap::Command {
-    let command = Cli::command().after_help(examples::examples_for("")).mut_subcommands(add_examples);
+    let command = Cli::command()
+        .after_help(examples::examples_for(""))
+        .mut_subcommands(add_examples);
     #[cfg(feature = "full")]
     let command = command.mut_subcommands(add_settings);
     #[cfg(not(feature = "full"))]
@@ -222,20 +226,30 @@ fn add_examples(command: clap::Command) -> clap::Command {
     if name == "run" {
         return arrange_run_help(command);
     }
-    let groups = examples::SUBCOMMAND_EXAMPLES.iter().filter(|(group, _)| *group == name);
+    let groups = examples::SUBCOMMAND_EXAMPLES
+        .iter()
+        .filter(|(group, _)| *group == name);
     let command = command.after_help(examples::examples_for(&name));
-    groups.flat_map(|(_, examples)| *examples).fold(command, |group, (name, text)| {
-        group.mut_subcommand(name, |sub| sub.after_help(format!("Examples:\n{text}")))
-    })
+    groups
+        .flat_map(|(_, examples)| *examples)
+        .fold(command, |group, (name, text)| {
+            group.mut_subcommand(name, |sub| sub.after_help(format!("Examples:\n{text}")))
+        })
 }
 
 /// Moves the section of the help that has this option behind the others.
 fn move_section_to_end(command: clap::Command, id: &str) -> clap::Command {
-    let heading = command.get_arguments().find(|option| option.get_id() == id).and_then(clap::Arg::get_help_heading);
-    let section = command.get_arguments().filter(|option| option.get_help_heading() == heading);
+    let heading = command
+        .get_arguments()
+        .find(|option| option.get_id() == id)
+        .and_then(clap::Arg::get_help_heading);
+    let section = command
+        .get_arguments()
+        .filter(|option| option.get_help_heading() == heading);
     let ids: Vec<clap::Id> = section.map(|option| option.get_id().clone()).collect();
     // Sections follow the order of their options, and `mut_arg` appends the option that it changes.
-    ids.iter().fold(command, |command, id| command.mut_arg(id, |option| option))
+    ids.iter()
+        .fold(command, |command, id| command.mut_arg(id, |option| option))
 }
 
 /// Puts the examples of `run` first, and lets `-h` fit on one screen.
@@ -244,15 +258,21 @@ fn arrange_run_help(command: clap::Command) -> clap::Command {
         let common = cli_runs::options::COMMON_RUN_OPTIONS;
         let position = common.iter().position(|id| option.get_id() == id);
         let order = position.unwrap_or(common.len() + option.get_display_order());
-        option.hide_short_help(position.is_none()).display_order(order)
+        option
+            .hide_short_help(position.is_none())
+            .display_order(order)
     };
     ["detach", "work"]
         .into_iter()
         .fold(command, move_section_to_end)
         .mut_args(hide_rare)
-        .help_template("{about-with-newline}\n{before-help}{usage-heading} {usage}\n\n{all-args}{after-help}")
+        .help_template(
+            "{about-with-newline}\n{before-help}{usage-heading} {usage}\n\n{all-args}{after-help}",
+        )
         .before_help(examples::examples_for("run"))
-        .after_help("--help has all options: retries, time limits, rates, GPUs, chunks and clusters.")
+        .after_help(
+            "--help has all options: retries, time limits, rates, GPUs, chunks and clusters.",
+        )
         .after_long_help(examples::MORE_RUN)
 }
 

@@ -5,10 +5,12 @@ use cli_base::{CommandResult, connect::create_client, options::GlobalOptions, ui
 use cli_contests::{cast, contest, vote};
 #[cfg(feature = "full")]
 use cli_platform::{
-    apply, audit_log, check, dead_letter, diff, doctor, follow, get, history, notify, promote, release, revert, rotate,
-    scaling, system, tenant, token, versions,
+    apply, audit_log, check, dead_letter, diff, doctor, follow, get, history, notify, promote,
+    release, revert, rotate, scaling, system, tenant, token, versions,
 };
-use cli_runs::{clean, delete, explain, list, login, logs, queue, result, run, runs, status, stop, usage, wait};
+use cli_runs::{
+    clean, delete, explain, list, login, logs, queue, result, run, runs, status, stop, usage, wait,
+};
 #[cfg(feature = "full")]
 use contests::ContestKind;
 
@@ -38,17 +40,25 @@ pub async fn run(command: Command, global: &GlobalOptions, ui: &mut Ui) -> Comma
         #[cfg(feature = "full")]
         Command::Revert(options) => revert::run(&create_client(global)?, options, ui).await,
         #[cfg(feature = "full")]
-        Command::Restart(options) => release::restart_task(&create_client(global)?, options, ui).await,
+        Command::Restart(options) => {
+            release::restart_task(&create_client(global)?, options, ui).await
+        }
         #[cfg(feature = "full")]
         Command::Rerun(options) => release::rerun_job(&create_client(global)?, options, ui).await,
         #[cfg(feature = "full")]
-        Command::Approve(options) => release::approve_canary(&create_client(global)?, &options, ui).await,
+        Command::Approve(options) => {
+            release::approve_canary(&create_client(global)?, &options, ui).await
+        }
         #[cfg(feature = "full")]
-        Command::Promote(options) => promote::promote_images(&create_client(global)?, options, ui).await,
+        Command::Promote(options) => {
+            promote::promote_images(&create_client(global)?, options, ui).await
+        }
         #[cfg(feature = "full")]
         Command::History(options) => history::run(&create_client(global)?, &options, ui).await,
         #[cfg(feature = "full")]
-        Command::Follow(options) => Box::pin(follow::run(&create_client(global)?, &options, ui)).await,
+        Command::Follow(options) => {
+            Box::pin(follow::run(&create_client(global)?, &options, ui)).await
+        }
         #[cfg(feature = "full")]
         Command::Notify(command) => notify::run(&create_client(global)?, command, ui).await,
         Command::Logs(options) => logs::run(&options, global, ui).await,
@@ -65,9 +75,13 @@ pub async fn run(command: Command, global: &GlobalOptions, ui: &mut Ui) -> Comma
         #[cfg(feature = "full")]
         Command::Contest(command) => contest::run(command, global, ui).await,
         #[cfg(feature = "full")]
-        Command::Vote(options) => vote::run(&create_client(global)?, ContestKind::Votes, &options, ui).await,
+        Command::Vote(options) => {
+            vote::run(&create_client(global)?, ContestKind::Votes, &options, ui).await
+        }
         #[cfg(feature = "full")]
-        Command::Score(options) => vote::run(&create_client(global)?, ContestKind::Scores, &options, ui).await,
+        Command::Score(options) => {
+            vote::run(&create_client(global)?, ContestKind::Scores, &options, ui).await
+        }
         #[cfg(feature = "full")]
         Command::Cast(options) => cast::run(&create_client(global)?, &options, ui).await,
         #[cfg(feature = "full")]
@@ -75,7 +89,9 @@ pub async fn run(command: Command, global: &GlobalOptions, ui: &mut Ui) -> Comma
         #[cfg(feature = "full")]
         Command::Versions(options) => versions::run(&create_client(global)?, options, ui).await,
         #[cfg(feature = "full")]
-        Command::DeadLetter(command) => dead_letter::run(&create_client(global)?, command, ui).await,
+        Command::DeadLetter(command) => {
+            dead_letter::run(&create_client(global)?, command, ui).await
+        }
         #[cfg(feature = "full")]
         Command::Tenant(command) => tenant::run(&create_client(global)?, command, ui).await,
         #[cfg(feature = "full")]

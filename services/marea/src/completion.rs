@@ -40,10 +40,23 @@ pub fn run(shell: Shell, ui: &mut Ui) -> CommandResult {
     // Complete `marea`, whichever path it was called by.
     generate(shell, &mut parser, "marea", &mut script);
     let script = String::from_utf8_lossy(&script);
-    let commands: Vec<&str> = parser.get_subcommands().filter(|sub| takes_task(sub)).map(Command::get_name).collect();
+    let commands: Vec<&str> = parser
+        .get_subcommands()
+        .filter(|sub| takes_task(sub))
+        .map(Command::get_name)
+        .collect();
     let script = match shell {
-        Shell::Bash => format!("{script}{}", BASH_FUNCTION.replace("COMMANDS", &commands.join("|"))),
-        Shell::Fish => format!("{script}{}", commands.iter().map(|name| complete_in_fish(name)).collect::<String>()),
+        Shell::Bash => format!(
+            "{script}{}",
+            BASH_FUNCTION.replace("COMMANDS", &commands.join("|"))
+        ),
+        Shell::Fish => format!(
+            "{script}{}",
+            commands
+                .iter()
+                .map(|name| complete_in_fish(name))
+                .collect::<String>()
+        ),
         Shell::Zsh => complete_in_zsh(&script),
         _ => script.into_owned(),
     };
@@ -51,22 +64,34 @@ pub fn run(shell: Shell, ui: &mut Ui) -> CommandResult {
 }
 
 fn takes_task(command: &Command) -> bool {
-    command.get_positionals().map(Arg::get_id).any(|id| id == "task" || id == "tasks")
+    command
+        .get_positionals()
+        .map(Arg::get_id)
+        .any(|id| id == "task" || id == "tasks")
 }
 
 fn complete_in_fish(command: &str) -> String {
-    format!("complete -c marea -n \"__fish_marea_using_subcommand {command}\" -f -a \"(marea LIST_TASKS)\"\n")
+    format!(
+        "complete -c marea -n \"__fish_marea_using_subcommand {command}\" -f -a \"(marea LIST_TASKS)\"\n"
+    )
 }
 
 /// Replaces the default completion of arguments that name a task.
 fn complete_in_zsh(script: &str) -> String {
     let names_task = |argument: &str| {
-        let (name, _) = argument.trim_start_matches(['\'', '*', ':']).split_once(' ').unwrap_or_default();
+        let (name, _) = argument
+            .trim_start_matches(['\'', '*', ':'])
+            .split_once(' ')
+            .unwrap_or_default();
         name == "task" || name == "tasks"
     };
-    let lines = script.lines().map(|line| match line.strip_suffix(":_default' \\") {
-        Some(argument) if names_task(argument) => format!("{argument}:_marea_tasks' \\\n"),
-        _ => format!("{line}\n"),
-    });
-    lines.collect::<String>().replacen(ZSH_START, &format!("{ZSH_START}{ZSH_FUNCTION}"), 1)
+    let lines = script
+        .lines()
+        .map(|line| match line.strip_suffix(":_default' \\") {
+            Some(argument) if names_task(argument) => format!("{argument}:_marea_tasks' \\\n"),
+            _ => format!("{line}\n"),
+        });
+    lines
+        .collect::<String>()
+        .replacen(ZSH_START, &format!("{ZSH_START}{ZSH_FUNCTION}"), 1)
 }

@@ -17,7 +17,9 @@ fn build_commands() -> Command {
 }
 
 fn visible_subcommands(command: &Command) -> impl Iterator<Item = &Command> {
-    command.get_subcommands().filter(|sub| sub.get_name() != "help" && !sub.is_hide_set())
+    command
+        .get_subcommands()
+        .filter(|sub| sub.get_name() != "help" && !sub.is_hide_set())
 }
 
 #[test]
@@ -30,12 +32,25 @@ fn every_option_keeps_working() {
 fn collect_names(command: &Command, path: &str, names: &mut BTreeSet<String>) {
     let shown = if path.is_empty() { "-" } else { path };
     for arg in command.get_arguments().filter(|arg| !arg.is_positional()) {
-        let long = arg.get_long_and_visible_aliases().unwrap_or_default().join(" --");
-        let short = arg.get_short().map(|short| format!("-{short}")).unwrap_or_default();
-        let value = if arg.get_action().takes_values() { "value" } else { "flag" };
+        let long = arg
+            .get_long_and_visible_aliases()
+            .unwrap_or_default()
+            .join(" --");
+        let short = arg
+            .get_short()
+            .map(|short| format!("-{short}"))
+            .unwrap_or_default();
+        let value = if arg.get_action().takes_values() {
+            "value"
+        } else {
+            "flag"
+        };
         names.insert(format!("{shown} --{long} {short} {value}"));
     }
-    for sub in command.get_subcommands().filter(|sub| sub.get_name() != "help") {
+    for sub in command
+        .get_subcommands()
+        .filter(|sub| sub.get_name() != "help")
+    {
         let path = format!("{path} {}", sub.get_name()).trim_start().to_owned();
         names.insert(path.clone());
         collect_names(sub, &path, names);
@@ -49,7 +64,14 @@ fn the_manual_lists_every_command() {
         "# Command line\n\nGenerated from the code by a test of `services/marea` (`BLESS=1`); do not edit.\n\n\
          `marea help COMMAND` prints the same in a terminal.\n\n## `marea`\n\n"
             .to_owned();
-    let _ = writeln!(page, "{}", command.get_about().map(StyledStr::to_string).unwrap_or_default());
+    let _ = writeln!(
+        page,
+        "{}",
+        command
+            .get_about()
+            .map(StyledStr::to_string)
+            .unwrap_or_default()
+    );
     write_notes(&command, &mut page);
     let (global, _) = option_tables(&command);
     let _ = write!(page, "\nEvery command takes these options:\n\n{global}");
@@ -61,7 +83,11 @@ fn the_manual_lists_every_command() {
 fn write_commands(command: &Command, path: &str, page: &mut String) {
     for sub in visible_subcommands(command) {
         let path = format!("{path} {}", sub.get_name());
-        let about = sub.get_long_about().or(sub.get_about()).map(StyledStr::to_string).unwrap_or_default();
+        let about = sub
+            .get_long_about()
+            .or(sub.get_about())
+            .map(StyledStr::to_string)
+            .unwrap_or_default();
         let usage = sub.clone().render_usage().to_string();
         let usage = usage.trim_start_matches("Usage: ");
         let _ = write!(page, "\n## `{path}`\n\n{about}\n\n```text\n{usage}\n```\n");
@@ -84,11 +110,14 @@ fn write_notes(command: &Command, page: &mut String) {
 /// Writes what the programs of all services have in common. The page of settings lists their options.
 fn write_services(page: &mut String) {
     let folders = fs::read_dir(testkit::workspace().join("services")).expect("services");
-    let programs =
-        folders.map(|folder| folder.expect("services")).filter(|folder| folder.path().join("src/main.rs").exists());
+    let programs = folders
+        .map(|folder| folder.expect("services"))
+        .filter(|folder| folder.path().join("src/main.rs").exists());
     let names = programs.map(|folder| folder.file_name().to_string_lossy().into_owned());
-    let names: BTreeSet<String> =
-        names.filter(|name| name != "marea" && name != "runner").map(|name| format!("`{name}`")).collect();
+    let names: BTreeSet<String> = names
+        .filter(|name| name != "marea" && name != "runner")
+        .map(|name| format!("`{name}`"))
+        .collect();
     let names = names.into_iter().collect::<Vec<_>>().join(", ");
     let notes = bootstrap::HELP_NOTES;
     let _ = write!(
@@ -101,23 +130,44 @@ fn write_services(page: &mut String) {
 /// Returns two tables: the options that every command takes, and the command's own.
 fn option_tables(command: &Command) -> (String, String) {
     let visible = command.get_arguments().filter(|arg| !arg.is_hide_set());
-    let (global, own): (Vec<_>, Vec<_>) =
-        visible.partition(|arg| arg.is_global_set() || ["help", "version"].contains(&arg.get_id().as_str()));
+    let (global, own): (Vec<_>, Vec<_>) = visible.partition(|arg| {
+        arg.is_global_set() || ["help", "version"].contains(&arg.get_id().as_str())
+    });
     (option_table(&global), option_table(&own))
 }
 
 fn option_table(args: &[&Arg]) -> String {
-    let rows: String =
-        args.iter().map(|arg| format!("| `{}` | {} |\n", option_name(arg), explain_option(arg))).collect();
-    if rows.is_empty() { rows } else { format!("| Option | Meaning |\n|---|---|\n{rows}") }
+    let rows: String = args
+        .iter()
+        .map(|arg| format!("| `{}` | {} |\n", option_name(arg), explain_option(arg)))
+        .collect();
+    if rows.is_empty() {
+        rows
+    } else {
+        format!("| Option | Meaning |\n|---|---|\n{rows}")
+    }
 }
 
 fn option_name(arg: &Arg) -> String {
-    let values = arg.get_value_names().unwrap_or_default().iter().map(ToString::to_string).collect::<Vec<_>>();
+    let values = arg
+        .get_value_names()
+        .unwrap_or_default()
+        .iter()
+        .map(ToString::to_string)
+        .collect::<Vec<_>>();
     // A bar would end the cell, even in code.
-    let value = if arg.get_action().takes_values() { values.join(" ").replace('|', "\\|") } else { String::new() };
-    let Some(long) = arg.get_long() else { return value };
-    let short = arg.get_short().map(|short| format!("-{short}, ")).unwrap_or_default();
+    let value = if arg.get_action().takes_values() {
+        values.join(" ").replace('|', "\\|")
+    } else {
+        String::new()
+    };
+    let Some(long) = arg.get_long() else {
+        return value;
+    };
+    let short = arg
+        .get_short()
+        .map(|short| format!("-{short}, "))
+        .unwrap_or_default();
     format!("{short}--{long} {value}").trim_end().to_owned()
 }
 
@@ -126,11 +176,21 @@ fn explain_option(arg: &Arg) -> String {
     if !arg.get_action().takes_values() {
         return text;
     }
-    let values = if arg.is_hide_possible_values_set() { vec![] } else { arg.get_possible_values() };
-    let values = values.iter().filter(|value| !value.is_hide_set()).map(|value| {
-        let help = value.get_help().map(|help| format!(" ({})", cell(&help.to_string()))).unwrap_or_default();
-        format!("`{}`{help}", value.get_name())
-    });
+    let values = if arg.is_hide_possible_values_set() {
+        vec![]
+    } else {
+        arg.get_possible_values()
+    };
+    let values = values
+        .iter()
+        .filter(|value| !value.is_hide_set())
+        .map(|value| {
+            let help = value
+                .get_help()
+                .map(|help| format!(" ({})", cell(&help.to_string())))
+                .unwrap_or_default();
+            format!("`{}`{help}", value.get_name())
+        });
     let values = values.collect::<Vec<_>>().join(", ");
     if !values.is_empty() {
         let _ = write!(text, "<br>Values: {values}");
@@ -149,6 +209,11 @@ fn default_value(arg: &Arg) -> Option<String> {
     if arg.get_id() == "server" {
         return Some(DEFAULT_SERVER.to_owned());
     }
-    let defaults = arg.get_default_values().iter().filter_map(|value| value.to_str()).collect::<Vec<_>>().join(",");
+    let defaults = arg
+        .get_default_values()
+        .iter()
+        .filter_map(|value| value.to_str())
+        .collect::<Vec<_>>()
+        .join(",");
     (!defaults.is_empty() && !arg.is_hide_default_value_set()).then_some(defaults)
 }

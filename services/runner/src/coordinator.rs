@@ -36,7 +36,8 @@ use crate::{
 };
 
 /// Pause between two searches for new reports. It grows from the first to the second, so that a short run ends soon.
-const POLL_INTERVALS: (Duration, Duration) = (Duration::from_millis(25), Duration::from_millis(200));
+const POLL_INTERVALS: (Duration, Duration) =
+    (Duration::from_millis(25), Duration::from_millis(200));
 /// Time between two updates of the stored status and of the filed records.
 const SAVE_INTERVAL: Duration = Duration::from_secs(1);
 /// Time between two lines in the log.
@@ -52,21 +53,33 @@ pub async fn run(task: Task) -> Result<ExitCode> {
         () = terminated => Ok(None),
     };
     lease.release().await;
-    let Some(status) = ended? else { return Ok(ExitCode::FAILURE) };
+    let Some(status) = ended? else {
+        return Ok(ExitCode::FAILURE);
+    };
     println!("{}; {}", status.describe_counts(), status.describe_usage());
-    status.failures.iter().for_each(|failure| println!("failed: {}: {}", failure.label, failure.reason));
-    status.error.iter().for_each(|error| eprintln!("error: {error}"));
+    status
+        .failures
+        .iter()
+        .for_each(|failure| println!("failed: {}: {}", failure.label, failure.reason));
+    status
+        .error
+        .iter()
+        .for_each(|error| eprintln!("error: {error}"));
     Ok(ExitCode::SUCCESS)
 }
 
 /// Leads the start while no other coordinator does. After a lapse of the lease, it continues from the stored state.
 async fn lead_alone(task: &Task, broker: &impl Broker, lease: &Lease) -> Result<RunStatus> {
     loop {
-        let Some(end) = lease.acquire().await? else { bail!("a later coordinator has taken over") };
+        let Some(end) = lease.acquire().await? else {
+            bail!("a later coordinator has taken over")
+        };
         let lead = async {
             match task.store.read_status().await? {
                 Some(status) if status.start > task.spec.start => Ok(status),
-                Some(status) if status.start == task.spec.start && status.phase.has_ended() => Ok(status),
+                Some(status) if status.start == task.spec.start && status.phase.has_ended() => {
+                    Ok(status)
+                }
                 earlier => Coordinator::new(task, broker, earlier).lead().await,
             }
         };
@@ -98,7 +111,11 @@ struct Coordinator<'t, B: Broker> {
 impl<'t, B: Broker> Coordinator<'t, B> {
     fn new(task: &'t Task, broker: &'t B, earlier: Option<RunStatus>) -> Self {
         let run = &task.spec.run;
-        let mut tracker = Tracker::new(run.name.as_str(), run.describe(None).show_command(), task.spec.start);
+        let mut tracker = Tracker::new(
+            run.name.as_str(),
+            run.describe(None).show_command(),
+            task.spec.start,
+        );
         tracker.status.earlier = earlier.as_ref().and_then(RunStatus::to_earlier);
         let own = earlier.filter(|earlier| earlier.start == task.spec.start);
         tracker.status.workers = own.map(|own| own.workers).unwrap_or_default();
@@ -121,7 +138,8 @@ impl<'t, B: Broker> Coordinator<'t, B> {
     }
 
     async fn pause(&self) {
-        tokio::time::sleep((self.began.elapsed() / 50).clamp(POLL_INTERVALS.0, POLL_INTERVALS.1)).await;
+        tokio::time::sleep((self.began.elapsed() / 50).clamp(POLL_INTERVALS.0, POLL_INTERVALS.1))
+            .await;
     }
 
     async fn lead(mut self) -> Result<RunStatus> {
@@ -150,14 +168,19 @@ impl<'t, B: Broker> Coordinator<'t, B> {
         self.tracker.status.phase = Phase::Running;
         self.dispatcher.begin();
         loop {
-            backlog.file_records(self.collect_records().await?, &mut self.tracker).await?;
+            backlog
+                .file_records(self.collect_records().await?, &mut self.tracker)
+                .await?;
             self.check_limits();
             let is_over = self.has_ended() || self.tracker.status.count_unfinished() == 0;
             if is_over || self.saved.elapsed() > SAVE_INTERVAL {
                 backlog.save().await?;
                 // The report of `--join` stays until the state has its record.
                 if !is_over {
-                    self.task.store.delete_reports(std::mem::take(&mut self.read_reports)).await?;
+                    self.task
+                        .store
+                        .delete_reports(std::mem::take(&mut self.read_reports))
+                        .await?;
                 }
                 self.save_status().await?;
             }
@@ -167,17 +190,34 @@ impl<'t, B: Broker> Coordinator<'t, B> {
                 continue;
             }
             let held: HashSet<Step> = self.router.returns.list_held().collect();
-            let published = backlog.list_handed_out().filter(|step| !held.contains(step));
-            if self.dispatcher.needs_refill(self.router.count_used_sizes(), published).await? {
+            let published = backlog
+                .list_handed_out()
+                .filter(|step| !held.contains(step));
+            if self
+                .dispatcher
+                .needs_refill(self.router.count_used_sizes(), published)
+                .await?
+            {
                 backlog.hand_out_again();
                 self.router.returns.forget_held();
             }
-            let mut groups: Vec<_> =
-                self.release_returns().await?.iter().flat_map(|steps| backlog.find_unfinished(steps)).collect();
+            let mut groups: Vec<_> = self
+                .release_returns()
+                .await?
+                .iter()
+                .flat_map(|steps| backlog.find_unfinished(steps))
+                .collect();
             loop {
-                let messages = groups.into_iter().map(|pieces| Message::for_pieces(state.start, pieces));
+                let messages = groups
+                    .into_iter()
+                    .map(|pieces| Message::for_pieces(state.start, pieces));
                 self.dispatcher.publish(self.router.route(messages)).await;
-                let Some(next) = backlog.hand_out_next(self.dispatcher.is_connected()).await? else { break };
+                let Some(next) = backlog
+                    .hand_out_next(self.dispatcher.is_connected())
+                    .await?
+                else {
+                    break;
+                };
                 groups = next;
             }
             self.dispatcher.ask_for_workers().await;
@@ -188,13 +228,23 @@ impl<'t, B: Broker> Coordinator<'t, B> {
     /// Returns the steps of each returned message that may be published again.
     async fn release_returns(&mut self) -> Result<Vec<Vec<Step>>> {
         let released = self.router.returns.release(&self.router.deaths);
-        let (late, early): (Vec<_>, Vec<_>) =
-            released.into_iter().partition(|message| message.since.elapsed() > HOLD_TIME);
+        let (late, early): (Vec<_>, Vec<_>) = released
+            .into_iter()
+            .partition(|message| message.since.elapsed() > HOLD_TIME);
         for (messages, age) in [(&late, Some(HOLD_TIME)), (&early, None)] {
-            let steps: Vec<Step> = messages.iter().flat_map(|message| message.steps.iter().copied()).collect();
-            self.dispatcher.recheck_held(&steps, age.filter(|_| !steps.is_empty())).await?;
+            let steps: Vec<Step> = messages
+                .iter()
+                .flat_map(|message| message.steps.iter().copied())
+                .collect();
+            self.dispatcher
+                .recheck_held(&steps, age.filter(|_| !steps.is_empty()))
+                .await?;
         }
-        Ok(late.into_iter().chain(early).map(|message| message.steps).collect())
+        Ok(late
+            .into_iter()
+            .chain(early)
+            .map(|message| message.steps)
+            .collect())
     }
 
     fn check_limits(&mut self) {
@@ -202,15 +252,32 @@ impl<'t, B: Broker> Coordinator<'t, B> {
         let status = &mut self.tracker.status;
         if status.stored_bytes > spec.max_bytes {
             let limit = format_bytes(spec.max_bytes);
-            let advice = "delete computations, or ask an administrator to raise `max_storage_bytes`";
-            status.end(Phase::Failed, format!("the outputs exceed the {limit} that the tenant has left; {advice}"));
+            let advice =
+                "delete computations, or ask an administrator to raise `max_storage_bytes`";
+            status.end(
+                Phase::Failed,
+                format!("the outputs exceed the {limit} that the tenant has left; {advice}"),
+            );
         } else if spec.run.options.fail_fast && status.failed > 0 && status.count_unfinished() > 0 {
             self.tracker.fail_fast();
-        } else if status.count_unfinished() > 0 && status.done == 0 && self.router.has_only_deaths() {
-            let limit = spec.run.options.memory.as_ref().and(spec.find_memory(spec.count_sizes() - 1));
-            let worker = limit.map_or("their workers".to_owned(), |limit| format!("workers with {limit}"));
-            let reason = format!("the first {MAX_EARLY_DEATHS} pieces all died on {worker}, probably out of memory");
-            status.end(Phase::Failed, format!("{reason}, so the run was stopped; raise --memory"));
+        } else if status.count_unfinished() > 0 && status.done == 0 && self.router.has_only_deaths()
+        {
+            let limit = spec
+                .run
+                .options
+                .memory
+                .as_ref()
+                .and(spec.find_memory(spec.count_sizes() - 1));
+            let worker = limit.map_or("their workers".to_owned(), |limit| {
+                format!("workers with {limit}")
+            });
+            let reason = format!(
+                "the first {MAX_EARLY_DEATHS} pieces all died on {worker}, probably out of memory"
+            );
+            status.end(
+                Phase::Failed,
+                format!("{reason}, so the run was stopped; raise --memory"),
+            );
         } else if status.count_unfinished() > 0
             && self.tracker.has_only_failures(&spec.run.options)
             && spec.run.describe(None).work.shares_processes()
@@ -221,15 +288,22 @@ impl<'t, B: Broker> Coordinator<'t, B> {
 
     /// Decides the outcome of the pieces, and has their outputs joined.
     async fn finish(&mut self, mut state: RunState) -> Result<RunState> {
-        let data = self.task.store.open_data(Some(RunState { joined: None, ..state.clone() }));
+        let data = self.task.store.open_data(Some(RunState {
+            joined: None,
+            ..state.clone()
+        }));
         let has_join = self.task.spec.run.options.join.is_some();
         let mut tracker = self.tracker.clone();
-        self.tracker = spawn_blocking(move || tracker.end_pieces(&data, has_join).map(|()| tracker)).await??;
+        self.tracker =
+            spawn_blocking(move || tracker.end_pieces(&data, has_join).map(|()| tracker)).await??;
         if !self.has_ended() && state.joined.is_none() {
             self.read_reports.clear();
             let stamp = self.tracker.stamp_join(state.join_stamp);
-            state.joined =
-                self.run_command(Step::Join).await?.map(|record| Record { stamp, edition: state.edition, ..record });
+            state.joined = self.run_command(Step::Join).await?.map(|record| Record {
+                stamp,
+                edition: state.edition,
+                ..record
+            });
         }
         if let Some(record) = state.joined.as_ref().filter(|_| !self.has_ended()) {
             self.tracker.add_join(record);
@@ -248,18 +322,30 @@ impl<'t, B: Broker> Coordinator<'t, B> {
     async fn run_command(&mut self, step: Step) -> Result<Option<Record>> {
         self.dispatcher.begin();
         loop {
-            let found = self.collect_records().await?.into_iter().find(|(other, _)| *other == step);
+            let found = self
+                .collect_records()
+                .await?
+                .into_iter()
+                .find(|(other, _)| *other == step);
             if found.is_some() || self.has_ended() {
                 return Ok(found.map(|(_, record)| record));
             }
             let is_held = self.router.returns.list_held().any(|held| held == step);
             let published = Some(step).filter(|_| !is_held).into_iter();
-            let is_refill = self.dispatcher.needs_refill(self.router.count_used_sizes(), published).await?;
+            let is_refill = self
+                .dispatcher
+                .needs_refill(self.router.count_used_sizes(), published)
+                .await?;
             if is_refill {
                 self.router.returns.forget_held();
             }
             if is_refill || self.release_returns().await?.contains(&vec![step]) {
-                self.dispatcher.publish(self.router.route([Message::for_command(self.task.spec.start, step)])).await;
+                self.dispatcher
+                    .publish(
+                        self.router
+                            .route([Message::for_command(self.task.spec.start, step)]),
+                    )
+                    .await;
             }
             self.dispatcher.ask_for_workers().await;
             if self.saved.elapsed() > SAVE_INTERVAL {
@@ -277,9 +363,15 @@ impl<'t, B: Broker> Coordinator<'t, B> {
             if report.start == self.task.spec.start {
                 self.dispatcher.note_progress();
                 records.extend(report.records);
-                report.returned.into_iter().for_each(|steps| self.router.returns.add(steps));
+                report
+                    .returned
+                    .into_iter()
+                    .for_each(|steps| self.router.returns.add(steps));
                 self.is_discredited |= report.discredits;
-                report.fatal.into_iter().for_each(|reason| self.tracker.status.end(Phase::Failed, reason));
+                report
+                    .fatal
+                    .into_iter()
+                    .for_each(|reason| self.tracker.status.end(Phase::Failed, reason));
             }
         }
         for (step, record) in &records {
@@ -292,16 +384,32 @@ impl<'t, B: Broker> Coordinator<'t, B> {
 
     /// Stores the status of a run in progress. Its end is stored last, when everything else is.
     async fn save_status(&mut self) -> Result<()> {
-        let is_stopped = async { anyhow::Ok(self.task.store.is_stop_requested(self.task.spec.start).await?) };
-        let ((workers, running), is_stopped) = tokio::try_join!(self.dispatcher.read_workers(), is_stopped)?;
+        let is_stopped = async {
+            anyhow::Ok(
+                self.task
+                    .store
+                    .is_stop_requested(self.task.spec.start)
+                    .await?,
+            )
+        };
+        let ((workers, running), is_stopped) =
+            tokio::try_join!(self.dispatcher.read_workers(), is_stopped)?;
         // When all pieces have ended, only `--join` is left to stop.
-        if is_stopped && (self.tracker.status.phase != Phase::Running || self.tracker.status.count_unfinished() > 0) {
+        if is_stopped
+            && (self.tracker.status.phase != Phase::Running
+                || self.tracker.status.count_unfinished() > 0)
+        {
             self.tracker.stop();
         }
         self.tracker.set_running(running);
         let status = self.tracker.update(workers);
         if self.logged.elapsed() > LOG_INTERVAL {
-            println!("{}: {}, {}", status.phase.as_str(), status.describe_counts(), format_count(workers, "worker"));
+            println!(
+                "{}: {}, {}",
+                status.phase.as_str(),
+                status.describe_counts(),
+                format_count(workers, "worker")
+            );
             self.logged = Instant::now();
         }
         if !status.phase.has_ended() {

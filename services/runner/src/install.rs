@@ -27,7 +27,11 @@ pub fn install(needs_uv: bool) -> Result<()> {
     if needs_uv && Path::new(UV).exists() {
         copy_file(Path::new(UV), &folder.join("uv"), 0o555)?;
     }
-    copy_file(Path::new(CERTIFICATES), &folder.join("certificates.pem"), 0o444)
+    copy_file(
+        Path::new(CERTIFICATES),
+        &folder.join("certificates.pem"),
+        0o444,
+    )
 }
 
 /// Starts this program again with its own certificates, unless it has them. Only unsafe code could set the variable.
@@ -37,22 +41,32 @@ pub fn use_own_certificates() -> Result<()> {
     }
     let mut command = Command::new(env::current_exe()?);
     command.args(env::args_os().skip(1));
-    command.env(IMAGE_CERTIFICATE_VARIABLE, env::var_os(CERTIFICATE_VARIABLE).unwrap_or_default());
-    command.env(CERTIFICATE_VARIABLE, Path::new(PROGRAM_FOLDER).join("certificates.pem"));
+    command.env(
+        IMAGE_CERTIFICATE_VARIABLE,
+        env::var_os(CERTIFICATE_VARIABLE).unwrap_or_default(),
+    );
+    command.env(
+        CERTIFICATE_VARIABLE,
+        Path::new(PROGRAM_FOLDER).join("certificates.pem"),
+    );
     Err(command.exec()).context("cannot start the runner again")
 }
 
 /// Returns the changes that give a command the certificates of its image.
 pub fn restore_certificates() -> [(OsString, Option<OsString>); 2] {
     let own = env::var_os(IMAGE_CERTIFICATE_VARIABLE).filter(|path| !path.is_empty());
-    [(CERTIFICATE_VARIABLE.into(), own), (IMAGE_CERTIFICATE_VARIABLE.into(), None)]
+    [
+        (CERTIFICATE_VARIABLE.into(), own),
+        (IMAGE_CERTIFICATE_VARIABLE.into(), None),
+    ]
 }
 
 fn copy_file(from: &Path, to: &Path, mode: u32) -> Result<()> {
     // An init container runs again after a restart of its node.
     let new = to.with_extension("new");
     let _ = fs::remove_file(&new);
-    let copied = fs::copy(from, &new).and_then(|_| fs::set_permissions(&new, fs::Permissions::from_mode(mode)));
+    let copied = fs::copy(from, &new)
+        .and_then(|_| fs::set_permissions(&new, fs::Permissions::from_mode(mode)));
     copied
         .and_then(|()| fs::rename(&new, to))
         .with_context(|| format!("cannot copy {} to {}", from.display(), to.display()))

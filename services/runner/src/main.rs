@@ -27,7 +27,11 @@ fn main() -> ExitCode {
     }
     run().unwrap_or_else(|error| {
         eprintln!("error: {error:#}");
-        if error.chain().filter_map(|cause| cause.downcast_ref()).any(is_storage_full) {
+        if error
+            .chain()
+            .filter_map(|cause| cause.downcast_ref())
+            .any(is_storage_full)
+        {
             // Nothing can be stored, so this is the only way to report it.
             let _ = std::fs::write(TERMINATION_LOG, STORAGE_FULL_MARK);
         }
@@ -37,7 +41,10 @@ fn main() -> ExitCode {
 
 /// Runs a role to its end. Does not wait for blocking work that it has given up.
 fn run_role(role: impl AsyncFnOnce(Task) -> Result<ExitCode>) -> Result<ExitCode> {
-    let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(1).enable_all().build()?;
+    let runtime = tokio::runtime::Builder::new_multi_thread()
+        .worker_threads(1)
+        .enable_all()
+        .build()?;
     let ended = runtime.block_on(async { Box::pin(role(Task::from_environment()?)).await });
     runtime.shutdown_background();
     ended
@@ -45,13 +52,20 @@ fn run_role(role: impl AsyncFnOnce(Task) -> Result<ExitCode>) -> Result<ExitCode
 
 fn run() -> Result<ExitCode> {
     match std::env::args().nth(1).as_deref() {
-        Some("install") => install::install(std::env::args().nth(2).is_some()).map(|()| ExitCode::SUCCESS),
+        Some("install") => {
+            install::install(std::env::args().nth(2).is_some()).map(|()| ExitCode::SUCCESS)
+        }
         Some("work") => install::use_own_certificates().and_then(|()| run_role(worker::run)),
         Some("coordinate") => run_role(coordinator::run),
         Some("--version") => {
-            println!("runner {}", document::version::add_commit(env!("CARGO_PKG_VERSION")));
+            println!(
+                "runner {}",
+                document::version::add_commit(env!("CARGO_PKG_VERSION"))
+            );
             Ok(ExitCode::SUCCESS)
         }
-        _ => bail!("expected `install`, `work` or `coordinate`; Marea starts this program in the pods of `marea run`"),
+        _ => bail!(
+            "expected `install`, `work` or `coordinate`; Marea starts this program in the pods of `marea run`"
+        ),
     }
 }

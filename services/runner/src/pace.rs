@@ -35,13 +35,22 @@ const STOP_INTERVAL: Duration = Duration::from_millis(100);
 
 async fn connect(task: &Task) -> Result<Queue> {
     let queue = task.open().await?;
-    queue.declare(TURN_QUEUE, "classic", Some(("x-max-length", 1))).await?;
+    queue
+        .declare(TURN_QUEUE, "classic", Some(("x-max-length", 1)))
+        .await?;
     Ok(queue)
 }
 
 /// Publishes turns until it is dropped, if the run has a rate.
 pub async fn issue_turns(task: &Task) -> Infallible {
-    let Some(rate) = task.spec.run.options.rate.as_ref().and_then(pieces::Parsed::value) else {
+    let Some(rate) = task
+        .spec
+        .run
+        .options
+        .rate
+        .as_ref()
+        .and_then(pieces::Parsed::value)
+    else {
         return std::future::pending().await;
     };
     let mut ticks = tokio::time::interval(rate.interval);
@@ -53,7 +62,11 @@ pub async fn issue_turns(task: &Task) -> Infallible {
             let options = BasicPublishOptions::default();
             let properties = BasicProperties::default();
             limit_time(async {
-                queue.channel.basic_publish("".into(), TURN_QUEUE.into(), options, &[], properties).await?.await
+                queue
+                    .channel
+                    .basic_publish("".into(), TURN_QUEUE.into(), options, &[], properties)
+                    .await?
+                    .await
             })
             .await?;
         }
@@ -76,7 +89,12 @@ pub struct QueuePacer {
 
 impl QueuePacer {
     pub fn new(task: &Task) -> Self {
-        Self { task: task.clone(), runtime: Handle::current(), queue: Arc::default(), request: Mutex::default() }
+        Self {
+            task: task.clone(),
+            runtime: Handle::current(),
+            queue: Arc::default(),
+            request: Mutex::default(),
+        }
     }
 
     fn request_turn(&self) -> JoinHandle<()> {
@@ -98,7 +116,10 @@ async fn await_turn(task: &Task, connection: &mut Option<Queue>) -> Result<()> {
         None => connect(task).await?,
     };
     let mut consumer = queue.subscribe(TURN_QUEUE, 1).await?;
-    let turn = consumer.next().await.context("the consumer was cancelled")??;
+    let turn = consumer
+        .next()
+        .await
+        .context("the consumer was cancelled")??;
     queue.cancel(&consumer).await?;
     return_messages(consumer).await?;
     limit_time(turn.ack(BasicAckOptions::default())).await?;

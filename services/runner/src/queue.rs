@@ -8,8 +8,9 @@ use futures::StreamExt as _;
 use lapin::{
     BasicProperties, Channel, Connection, Consumer,
     options::{
-        BasicCancelOptions, BasicConsumeOptions, BasicGetOptions, BasicNackOptions, BasicPublishOptions,
-        BasicQosOptions, ConfirmSelectOptions, QueueBindOptions, QueueDeclareOptions, QueuePurgeOptions,
+        BasicCancelOptions, BasicConsumeOptions, BasicGetOptions, BasicNackOptions,
+        BasicPublishOptions, BasicQosOptions, ConfirmSelectOptions, QueueBindOptions,
+        QueueDeclareOptions, QueuePurgeOptions,
     },
     types::{AMQPValue, FieldTable},
 };
@@ -42,36 +43,71 @@ pub struct Message {
 
 impl Message {
     pub fn for_pieces(start: Start, pieces: Vec<ListedPiece>) -> Self {
-        Self { start, step: Step::Piece(pieces[0].index), pieces }
+        Self {
+            start,
+            step: Step::Piece(pieces[0].index),
+            pieces,
+        }
     }
 
     pub fn for_command(start: Start, step: Step) -> Self {
-        Self { start, step, pieces: vec![] }
+        Self {
+            start,
+            step,
+            pieces: vec![],
+        }
     }
 
     pub fn list_steps(&self) -> impl Iterator<Item = Step> {
-        [self.step].into_iter().chain(self.pieces.iter().skip(1).map(|listed| Step::Piece(listed.index)))
+        [self.step].into_iter().chain(
+            self.pieces
+                .iter()
+                .skip(1)
+                .map(|listed| Step::Piece(listed.index)),
+        )
     }
 
     /// Begins with the positional form of one piece, which is the most frequent message. Anything more follows as a list.
     pub fn encode(&self) -> Vec<u8> {
         let (id, piece, rest) = match &self.pieces[..] {
             [] => (PieceId::JOIN, Piece::NONE, vec![]),
-            [ListedPiece { id, piece, input: None, .. }] => (*id, piece, vec![]),
+            [
+                ListedPiece {
+                    id,
+                    piece,
+                    input: None,
+                    ..
+                },
+            ] => (*id, piece, vec![]),
             pieces => (PieceId::JOIN, Piece::NONE, encode_object(pieces)),
         };
-        [postcard::to_stdvec(&(self.start, self.step, id, piece)).expect("a Vec takes all that is written"), rest]
-            .concat()
+        [
+            postcard::to_stdvec(&(self.start, self.step, id, piece))
+                .expect("a Vec takes all that is written"),
+            rest,
+        ]
+        .concat()
     }
 
     pub fn decode(bytes: &[u8]) -> Option<Self> {
         let ((start, step, id, piece), rest) = postcard::take_from_bytes(bytes).ok()?;
         let pieces = match (step, rest) {
-            (Step::Piece(index), []) => vec![ListedPiece { index, id, piece, input: None }],
-            (Step::Piece(_), rest) => Some(decode_object::<Vec<_>>(rest).ok()?).filter(|pieces| !pieces.is_empty())?,
+            (Step::Piece(index), []) => vec![ListedPiece {
+                index,
+                id,
+                piece,
+                input: None,
+            }],
+            (Step::Piece(_), rest) => {
+                Some(decode_object::<Vec<_>>(rest).ok()?).filter(|pieces| !pieces.is_empty())?
+            }
             (Step::Packages | Step::Split | Step::Join, _) => vec![],
         };
-        Some(Self { start, step, pieces })
+        Some(Self {
+            start,
+            step,
+            pieces,
+        })
     }
 }
 
@@ -111,7 +147,9 @@ pub struct Queue {
 
 /// Fails if a request takes too long.
 pub async fn limit_time<T>(request: impl Future<Output = lapin::Result<T>>) -> Result<T> {
-    Ok(tokio::time::timeout(REQUEST_TIMEOUT, request).await.map_err(|_| anyhow!("RabbitMQ does not answer"))??)
+    Ok(tokio::time::timeout(REQUEST_TIMEOUT, request)
+        .await
+        .map_err(|_| anyhow!("RabbitMQ does not answer"))??)
 }
 
 impl Broker for Task {
@@ -119,10 +157,19 @@ impl Broker for Task {
 
     /// Connects under the name of the pod.
     async fn open(&self) -> Result<Queue> {
-        let opening = amqp::open_connection(&self.amqp_url, &self.pod, self.amqp_certificates.clone());
+        let opening =
+            amqp::open_connection(&self.amqp_url, &self.pod, self.amqp_certificates.clone());
         let connection = opening.await.map_err(|why| anyhow!(why))?;
-        let queue = Queue { channel: limit_time(connection.create_channel()).await?, _connection: connection };
-        limit_time(queue.channel.confirm_select(ConfirmSelectOptions::default())).await?;
+        let queue = Queue {
+            channel: limit_time(connection.create_channel()).await?,
+            _connection: connection,
+        };
+        limit_time(
+            queue
+                .channel
+                .confirm_select(ConfirmSelectOptions::default()),
+        )
+        .await?;
         Ok(queue)
     }
 }
@@ -133,50 +180,86 @@ impl StepQueue for Queue {
     }
 
     async fn count_waiting(&self, size: u8) -> Result<u32> {
-        self.declare(&name_work_queue(size), "quorum", Some(("x-delivery-limit", DELIVERY_LIMIT))).await
+        self.declare(
+            &name_work_queue(size),
+            "quorum",
+            Some(("x-delivery-limit", DELIVERY_LIMIT)),
+        )
+        .await
     }
 
     async fn purge(&self, size: u8) -> Result<()> {
         self.count_waiting(size).await?;
-        limit_time(self.channel.queue_purge(name_work_queue(size).into(), QueuePurgeOptions::default())).await.map(drop)
+        limit_time(
+            self.channel
+                .queue_purge(name_work_queue(size).into(), QueuePurgeOptions::default()),
+        )
+        .await
+        .map(drop)
     }
 
     async fn publish(&self, size: u8, messages: &[Message]) -> Result<()> {
         if size > 0 {
             self.count_waiting(size).await?;
         }
-        self.publish_bodies(&name_work_queue(size), messages.iter().map(Message::encode)).await
+        self.publish_bodies(&name_work_queue(size), messages.iter().map(Message::encode))
+            .await
     }
 
     async fn set_demand(&self, size: u8, workers: u32) -> Result<()> {
         let name = name_demand_queue(size);
         let before = self.declare(&name, "classic", None).await?;
         for _ in workers..before {
-            limit_time(self.channel.basic_get(name.as_str().into(), BasicGetOptions { no_ack: true })).await?;
+            limit_time(
+                self.channel
+                    .basic_get(name.as_str().into(), BasicGetOptions { no_ack: true }),
+            )
+            .await?;
         }
-        self.publish_bodies(&name, (before..workers).map(|_| vec![])).await
+        self.publish_bodies(&name, (before..workers).map(|_| vec![]))
+            .await
     }
 }
 
 impl Queue {
     /// Creates a queue of a type unless it exists, and returns its length.
-    pub async fn declare(&self, name: &str, kind: &str, setting: Option<(&str, i32)>) -> Result<u32> {
+    pub async fn declare(
+        &self,
+        name: &str,
+        kind: &str,
+        setting: Option<(&str, i32)>,
+    ) -> Result<u32> {
         let mut arguments = FieldTable::default();
         arguments.insert("x-queue-type".into(), AMQPValue::LongString(kind.into()));
         if let Some((key, value)) = setting {
             arguments.insert(key.into(), AMQPValue::LongInt(value));
         }
-        let options = QueueDeclareOptions { durable: true, ..QueueDeclareOptions::default() };
-        Ok(limit_time(self.channel.queue_declare(name.into(), options, arguments)).await?.message_count())
+        let options = QueueDeclareOptions {
+            durable: true,
+            ..QueueDeclareOptions::default()
+        };
+        Ok(
+            limit_time(self.channel.queue_declare(name.into(), options, arguments))
+                .await?
+                .message_count(),
+        )
     }
 
-    async fn publish_bodies(&self, queue: &str, bodies: impl Iterator<Item = Vec<u8>>) -> Result<()> {
+    async fn publish_bodies(
+        &self,
+        queue: &str,
+        bodies: impl Iterator<Item = Vec<u8>>,
+    ) -> Result<()> {
         let publish_all = async {
             let mut confirms = vec![];
             for body in bodies {
                 let properties = BasicProperties::default().with_delivery_mode(PERSISTENT);
                 let options = BasicPublishOptions::default();
-                confirms.push(self.channel.basic_publish("".into(), queue.into(), options, &body, properties).await?);
+                confirms.push(
+                    self.channel
+                        .basic_publish("".into(), queue.into(), options, &body, properties)
+                        .await?,
+                );
             }
             futures::future::try_join_all(confirms).await.map(drop)
         };
@@ -192,10 +275,22 @@ impl Queue {
         let arguments = FieldTable::default();
         match is_idle {
             true => {
-                limit_time(self.channel.queue_bind(queue, exchange, pod.into(), QueueBindOptions::default(), arguments))
-                    .await
+                limit_time(self.channel.queue_bind(
+                    queue,
+                    exchange,
+                    pod.into(),
+                    QueueBindOptions::default(),
+                    arguments,
+                ))
+                .await
             }
-            false => limit_time(self.channel.queue_unbind(queue, exchange, pod.into(), arguments)).await,
+            false => {
+                limit_time(
+                    self.channel
+                        .queue_unbind(queue, exchange, pod.into(), arguments),
+                )
+                .await
+            }
         }
     }
 
@@ -204,12 +299,20 @@ impl Queue {
         limit_time(self.channel.basic_qos(prefetch, BasicQosOptions::default())).await?;
         let options = BasicConsumeOptions::default();
         let arguments = FieldTable::default();
-        limit_time(self.channel.basic_consume(queue.into(), "".into(), options, arguments)).await
+        limit_time(
+            self.channel
+                .basic_consume(queue.into(), "".into(), options, arguments),
+        )
+        .await
     }
 
     /// Ends the deliveries to a consumer. Its stream ends after the messages that it has received.
     pub async fn cancel(&self, consumer: &Consumer) -> Result<()> {
-        limit_time(self.channel.basic_cancel(consumer.tag(), BasicCancelOptions::default())).await
+        limit_time(
+            self.channel
+                .basic_cancel(consumer.tag(), BasicCancelOptions::default()),
+        )
+        .await
     }
 }
 
@@ -217,7 +320,12 @@ impl Queue {
 pub async fn return_messages(mut consumer: Consumer) -> Result<()> {
     limit_time(async {
         while let Some(delivery) = consumer.next().await {
-            delivery?.nack(BasicNackOptions { requeue: true, multiple: false }).await?;
+            delivery?
+                .nack(BasicNackOptions {
+                    requeue: true,
+                    multiple: false,
+                })
+                .await?;
         }
         Ok(())
     })

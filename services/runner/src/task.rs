@@ -48,10 +48,14 @@ impl Task {
             builder = builder.with_endpoint(endpoint);
         }
         let bucket = StoreFolder::open_s3(builder, ClientOptions::new(), "", STORAGE_RETRY_TIME)?;
-        let folder = |name| read_variable(name).map(|prefix| bucket.join(prefix.trim_end_matches('/')));
+        let folder =
+            |name| read_variable(name).map(|prefix| bucket.join(prefix.trim_end_matches('/')));
         let store = RunStore::new(&folder("STORAGE_PREFIX")?);
         let uploads = UploadStore::new(folder("STORAGE_UPLOADS")?.without_listing());
-        let earlier = spec.earlier_task.map(|_| folder("STORAGE_FROM")).transpose()?;
+        let earlier = spec
+            .earlier_task
+            .map(|_| folder("STORAGE_FROM"))
+            .transpose()?;
         let earlier = earlier.map(|folder| RunStore::open(folder.without_listing()));
         let amqp_certificates = Certificates {
             authorities: env::var("RABBITMQ_TLS_CA").ok(),
@@ -60,8 +64,20 @@ impl Task {
         };
         let pod = read_variable("HOSTNAME")?;
         let amqp_url = read_variable("AMQP_URL")?;
-        let size = env::var(SIZE_VARIABLE).ok().and_then(|size| size.parse().ok()).unwrap_or_default();
-        Ok(Self { spec, pod, size, amqp_url, amqp_certificates, store, uploads, earlier })
+        let size = env::var(SIZE_VARIABLE)
+            .ok()
+            .and_then(|size| size.parse().ok())
+            .unwrap_or_default();
+        Ok(Self {
+            spec,
+            pod,
+            size,
+            amqp_url,
+            amqp_certificates,
+            store,
+            uploads,
+            earlier,
+        })
     }
 
     /// Returns what the computation does.
@@ -71,29 +87,52 @@ impl Task {
 
     /// Returns a variable that the user has given to the commands. Never one of the runner's own.
     pub fn read_user_variable(&self, name: &str) -> Option<String> {
-        match self.spec.run.options.secret.iter().any(|secret| secret == name) {
+        match self
+            .spec
+            .run
+            .options
+            .secret
+            .iter()
+            .any(|secret| secret == name)
+        {
             true => env::var(format!("{SECRET_PREFIX}{name}")).ok(),
-            false => self.spec.run.options.set.iter().find(|(set, _)| set == name).map(|(_, value)| value.clone()),
+            false => self
+                .spec
+                .run
+                .options
+                .set
+                .iter()
+                .find(|(set, _)| set == name)
+                .map(|(_, value)| value.clone()),
         }
     }
 
     /// Opens a bucket of the user, with the user's key.
     pub fn open_bucket(&self, address: &BucketAddress) -> pieces::Result<Bucket> {
         let run = &self.spec.run;
-        let defaults =
-            [(ENDPOINT_VARIABLES[1], &run.options.s3_endpoint), (REGION_VARIABLES[1], &run.options.s3_region)];
-        let read_default = |name: &str| defaults.iter().find(|(known, _)| *known == name)?.1.clone();
-        Bucket::open(address, |name| self.read_user_variable(name).or_else(|| read_default(name)))
+        let defaults = [
+            (ENDPOINT_VARIABLES[1], &run.options.s3_endpoint),
+            (REGION_VARIABLES[1], &run.options.s3_region),
+        ];
+        let read_default =
+            |name: &str| defaults.iter().find(|(known, _)| *known == name)?.1.clone();
+        Bucket::open(address, |name| {
+            self.read_user_variable(name).or_else(|| read_default(name))
+        })
     }
 
     /// Returns the number under which the versions of the packages are stored, if the computation has any.
     pub fn identify_packages(&self, upload: &FileUpload) -> Option<u64> {
-        upload.find_requirements().map(|file| hash_value(&(&file.parts, &self.spec.run.image)))
+        upload
+            .find_requirements()
+            .map(|file| hash_value(&(&file.parts, &self.spec.run.image)))
     }
 
     /// Reads the list of the computation's files.
     pub async fn read_upload(&self) -> Result<FileUpload, UploadError> {
-        self.uploads.read_list(self.spec.run.options.upload.as_deref().unwrap_or_default()).await
+        self.uploads
+            .read_list(self.spec.run.options.upload.as_deref().unwrap_or_default())
+            .await
     }
 }
 

@@ -67,7 +67,12 @@ pub async fn run(task: Task) -> Result<ExitCode> {
     });
     let mut signal = stopped.clone();
     let prepare = async {
-        let marks = Marks::open(&task, computation::RUNNER_FOLDER.as_ref(), TERMINATION_LOG.as_ref()).await?;
+        let marks = Marks::open(
+            &task,
+            computation::RUNNER_FOLDER.as_ref(),
+            TERMINATION_LOG.as_ref(),
+        )
+        .await?;
         anyhow::Ok((marks, Arc::new(Workspace::create(&task).await?)))
     };
     let (marks, workspace) = tokio::select! {
@@ -77,7 +82,15 @@ pub async fn run(task: Task) -> Result<ExitCode> {
     let (outbox, held) = Outbox::new(&task);
     tokio::spawn(enforce_memory(Arc::clone(&workspace)));
     let mut signs = SignSender::new(&task, held, &workspace);
-    let mut worker = Worker { task: &task, workspace, marks, outbox, stopped, message_time: None, is_idle: false };
+    let mut worker = Worker {
+        task: &task,
+        workspace,
+        marks,
+        outbox,
+        stopped,
+        message_time: None,
+        is_idle: false,
+    };
     tokio::select! {
         worked = Box::pin(worker.work()) => worked?,
         never = Box::pin(signs.send_regularly()) => match never {},
@@ -95,8 +108,13 @@ async fn enforce_memory(workspace: Arc<Workspace>) {
 }
 
 fn choose_finish_time() -> Duration {
-    let is_queued = std::env::var_os(computation::QUEUE_VARIABLE).is_some_and(|queue| !queue.is_empty());
-    if is_queued { FINISH_TIME } else { Duration::ZERO }
+    let is_queued =
+        std::env::var_os(computation::QUEUE_VARIABLE).is_some_and(|queue| !queue.is_empty());
+    if is_queued {
+        FINISH_TIME
+    } else {
+        Duration::ZERO
+    }
 }
 
 /// Returns the number of messages that a worker should hold, from its recent time per message.
@@ -161,7 +179,11 @@ impl Worker<'_> {
                 Ok(None) => self.store_results().await?,
                 Err(error) => return Ok(Err(error)),
             }
-            let is_due = self.outbox.is_due(subscription.as_ref().map_or(1, |subscription| subscription.prefetch));
+            let is_due = self.outbox.is_due(
+                subscription
+                    .as_ref()
+                    .map_or(1, |subscription| subscription.prefetch),
+            );
             if let Some(old) = subscription.take_if(|old| self.can_outgrow(old))
                 && let Err(error) = old.end(queue).await
             {
@@ -177,7 +199,8 @@ impl Worker<'_> {
     /// Returns true if a consumer is too small, and can end now: all its messages wait for their acknowledgement, so none
     /// is on its way. Such a message would return to the queue, and the coordinator would hold it back for seconds.
     fn can_outgrow(&self, subscription: &Subscription) -> bool {
-        choose_prefetch(self.message_time) > 2 * subscription.prefetch && self.outbox.is_full(subscription.prefetch)
+        choose_prefetch(self.message_time) > 2 * subscription.prefetch
+            && self.outbox.is_full(subscription.prefetch)
     }
 
     async fn call_workspace<T: Send + 'static>(&self, call: fn(&Workspace) -> T) -> Result<T> {
@@ -199,19 +222,30 @@ impl Worker<'_> {
 
     /// Fails the last piece if its process has printed more than its answer.
     fn revoke_last_result(&mut self) -> Result<()> {
-        Ok(self.workspace.take_fault().map_or(Ok(()), |reason| self.outbox.revoke_last(reason))?)
+        Ok(self
+            .workspace
+            .take_fault()
+            .map_or(Ok(()), |reason| self.outbox.revoke_last(reason))?)
     }
 
     /// Returns the next message; `None` at SIGTERM, and if results wait while there is none.
-    async fn receive(&mut self, queue: &Queue, subscription: &mut Option<Subscription>) -> Result<Option<Delivery>> {
+    async fn receive(
+        &mut self,
+        queue: &Queue,
+        subscription: &mut Option<Subscription>,
+    ) -> Result<Option<Delivery>> {
         let prefetch = choose_prefetch(self.message_time);
-        if let Some(old) = subscription.take_if(|old| self.outbox.is_empty() && 2 * prefetch <= old.prefetch) {
+        if let Some(old) =
+            subscription.take_if(|old| self.outbox.is_empty() && 2 * prefetch <= old.prefetch)
+        {
             old.end(queue).await?;
         }
         let subscription = match subscription {
             Some(subscription) => subscription,
             None => {
-                let consumer = queue.subscribe(&computation::name_work_queue(self.task.size), prefetch).await?;
+                let consumer = queue
+                    .subscribe(&computation::name_work_queue(self.task.size), prefetch)
+                    .await?;
                 subscription.insert(Subscription { consumer, prefetch })
             }
         };
@@ -251,7 +285,11 @@ impl Worker<'_> {
         let message = match Message::decode(&delivery.data) {
             Some(message) if message.start == start => message,
             Some(message) if message.start > start => {
-                let _ = limit_time(delivery.nack(BasicNackOptions { requeue: true, multiple: false })).await;
+                let _ = limit_time(delivery.nack(BasicNackOptions {
+                    requeue: true,
+                    multiple: false,
+                }))
+                .await;
                 sleep(RETRY_PAUSE).await;
                 return Ok(());
             }
@@ -269,7 +307,10 @@ impl Worker<'_> {
         self.outbox.hold(message.list_steps());
         if self.run_message(message, queue, subscription).await? {
             let time = began.elapsed();
-            self.message_time = Some(self.message_time.map_or(time, |before| (before * 3 + time) / 4));
+            self.message_time = Some(
+                self.message_time
+                    .map_or(time, |before| (before * 3 + time) / 4),
+            );
             self.outbox.acknowledge_later(delivery.acker);
         }
         Ok(())
@@ -287,29 +328,47 @@ impl Worker<'_> {
             if self.task.spec.run.options.count_simultaneous_pieces() > 1 || pieces.is_empty() {
                 vec![pieces]
             } else {
-                pieces.into_iter().rev().map(|listed| vec![listed]).collect()
+                pieces
+                    .into_iter()
+                    .rev()
+                    .map(|listed| vec![listed])
+                    .collect()
             };
         while let Some(pieces) = pending.pop() {
-            let step = pieces.first().map_or(step, |listed| Step::Piece(listed.index));
+            let step = pieces
+                .first()
+                .map_or(step, |listed| Step::Piece(listed.index));
             let count = pieces.len();
             let mut open = Arc::new(pieces);
             loop {
                 self.marks.set(step, count)?;
-                match self.run_step(step, Arc::clone(&open), queue, subscription).await? {
+                match self
+                    .run_step(step, Arc::clone(&open), queue, subscription)
+                    .await?
+                {
                     Outcome::Stopped => return Ok(false),
                     Outcome::Halved(half) => {
                         let mut pieces = std::mem::take(Arc::make_mut(&mut open));
                         pending.extend([pieces.split_off(half), pieces]);
                     }
-                    Outcome::Ended(records) if count > 0 && self.task.spec.run.options.call.is_some() => {
+                    Outcome::Ended(records)
+                        if count > 0 && self.task.spec.run.options.call.is_some() =>
+                    {
                         // Each call has outputs of its own, and the others may still run.
                         for record in records {
-                            let at = open.iter().position(|listed| listed.id == record.id).context("unknown piece")?;
+                            let at = open
+                                .iter()
+                                .position(|listed| listed.id == record.id)
+                                .context("unknown piece")?;
                             let listed = Arc::make_mut(&mut open).remove(at);
-                            self.add_results(Step::Piece(listed.index), &[listed], vec![record]).await?;
+                            self.add_results(Step::Piece(listed.index), &[listed], vec![record])
+                                .await?;
                         }
                     }
-                    Outcome::Ended(records) => self.add_results(step, &std::mem::take(&mut open), records).await?,
+                    Outcome::Ended(records) => {
+                        self.add_results(step, &std::mem::take(&mut open), records)
+                            .await?
+                    }
                 }
                 if !(pending.is_empty() && open.is_empty()) && self.outbox.is_due(u16::MAX) {
                     self.store_results().await?;
@@ -323,30 +382,67 @@ impl Worker<'_> {
     }
 
     /// Takes the records of one command or call, unless it has to run on a larger worker.
-    async fn add_results(&mut self, step: Step, pieces: &[ListedPiece], records: Vec<Record>) -> Result<()> {
+    async fn add_results(
+        &mut self,
+        step: Step,
+        pieces: &[ListedPiece],
+        records: Vec<Record>,
+    ) -> Result<()> {
         if self.needs_larger_worker(&records) {
             let mark = self.marks.describe(step, pieces.len());
-            self.task.store.write_death(Death { mark, cause: DeathCause::Memory }).await?;
+            self.task
+                .store
+                .write_death(Death {
+                    mark,
+                    cause: DeathCause::Memory,
+                })
+                .await?;
             self.outbox.give_back(vec![step]);
             return Ok(());
         }
         let Task { spec, size, .. } = self.task;
         let worker_memory = spec.find_memory(*size).filter(|_| *size > 0);
         let identify = |(at, record): (usize, Record)| {
-            let record = Record { start: spec.start, worker_memory: worker_memory.map(str::to_owned), ..record };
+            let record = Record {
+                start: spec.start,
+                worker_memory: worker_memory.map(str::to_owned),
+                ..record
+            };
             match pieces.get(at) {
-                Some(listed) => (Step::Piece(listed.index), Record { id: listed.id, ..record }),
-                None => (step, Record { id: PieceId::JOIN, ..record }),
+                Some(listed) => (
+                    Step::Piece(listed.index),
+                    Record {
+                        id: listed.id,
+                        ..record
+                    },
+                ),
+                None => (
+                    step,
+                    Record {
+                        id: PieceId::JOIN,
+                        ..record
+                    },
+                ),
             }
         };
-        self.outbox.add(records.into_iter().enumerate().map(identify).collect(), &self.workspace).await
+        self.outbox
+            .add(
+                records.into_iter().enumerate().map(identify).collect(),
+                &self.workspace,
+            )
+            .await
     }
 
     /// Returns true if a step has exceeded this worker's memory, and a larger one has a higher limit.
     fn needs_larger_worker(&self, records: &[Record]) -> bool {
         let Task { spec, size, .. } = self.task;
-        matches!(records, [Record { ending: Ending::OutOfMemory(_), .. }])
-            && spec.run.options.memory.is_some()
+        matches!(
+            records,
+            [Record {
+                ending: Ending::OutOfMemory(_),
+                ..
+            }]
+        ) && spec.run.options.memory.is_some()
             && size + 1 < spec.count_sizes()
     }
 
@@ -399,14 +495,21 @@ impl Worker<'_> {
 
     /// Fails the run because no piece can run, and waits until Marea stops this pod.
     async fn give_up(&mut self, error: anyhow::Error) -> Result<()> {
-        let Some(reason) = workspace::explain_fatal(&error) else { return Err(error) };
+        let Some(reason) = workspace::explain_fatal(&error) else {
+            return Err(error);
+        };
         eprintln!("error: {reason}");
         let discredits = matches!(error.downcast_ref(), Some(pieces::Error::ShiftedAnswers(_)));
         // Such results could complete the run before this report arrives.
         if !discredits {
             self.outbox.flush().await?;
         }
-        let report = Report { start: self.task.spec.start, fatal: Some(reason), discredits, ..Report::default() };
+        let report = Report {
+            start: self.task.spec.start,
+            fatal: Some(reason),
+            discredits,
+            ..Report::default()
+        };
         self.task.store.write_report(&report).await?;
         self.stopped.wait_for(|is_stopped| *is_stopped).await?;
         Ok(())
@@ -419,7 +522,8 @@ mod tests {
 
     #[test]
     fn a_worker_holds_many_short_pieces_and_one_long_or_unknown_piece() {
-        let times = [None, Some(0), Some(10), Some(400), Some(3_600_000)].map(|time| time.map(Duration::from_millis));
+        let times = [None, Some(0), Some(10), Some(400), Some(3_600_000)]
+            .map(|time| time.map(Duration::from_millis));
         assert_eq!(times.map(choose_prefetch), [1, MAX_PREFETCH, 50, 1, 1]);
     }
 }

@@ -62,10 +62,14 @@ async fn add_queued_facts(mut queued: mpsc::Receiver<QueuedFact>, states: Arc<dy
     while queued.recv_many(&mut batch, MAX_BATCH_SIZE).await > 0 {
         #[expect(clippy::cast_precision_loss, reason = "a batch is small")]
         metrics::histogram!("status_worker_batch_size").record(batch.len() as f64);
-        let (mut facts, origins): (Vec<_>, Vec<_>) =
-            batch.drain(..).map(|queued| (queued.fact, (queued.traceparent, queued.result))).unzip();
+        let (mut facts, origins): (Vec<_>, Vec<_>) = batch
+            .drain(..)
+            .map(|queued| (queued.fact, (queued.traceparent, queued.result)))
+            .unzip();
         let now = Timestamp::now();
-        facts.iter_mut().for_each(|fact| fact.stamps.stored = Some(now));
+        facts
+            .iter_mut()
+            .for_each(|fact| fact.stamps.stored = Some(now));
         let result = states.add_facts(&facts).await;
 
         for (index, (traceparent, sender)) in origins.into_iter().enumerate() {
@@ -82,10 +86,17 @@ impl FactHandler {
     async fn add_fact(&self, fact: Fact, traceparent: Option<&str>) -> Result<(), HandlerError> {
         let (sender, result) = oneshot::channel();
         self.queue
-            .send(QueuedFact { fact, traceparent: traceparent.map(str::to_owned), result: sender })
+            .send(QueuedFact {
+                fact,
+                traceparent: traceparent.map(str::to_owned),
+                result: sender,
+            })
             .await
             .map_err(|_| HandlerError::retry("the process is stopping"))?;
-        result.await.map_err(|_| HandlerError::retry("the process is stopping"))?.map_err(HandlerError::retry)
+        result
+            .await
+            .map_err(|_| HandlerError::retry("the process is stopping"))?
+            .map_err(HandlerError::retry)
     }
 
     /// Returns true if a fact is about a purged task or a removed revision. Only checks facts that are so old that the
@@ -95,7 +106,10 @@ impl FactHandler {
             return false;
         }
 
-        let key = TaskKey { tenant: fact.tenant.clone(), id: fact.task };
+        let key = TaskKey {
+            tenant: fact.tenant.clone(),
+            id: fact.task,
+        };
         let is_removed = match History::read(&self.records, &key).await {
             Ok(history) if history.existing_records(fact.revision).command => Ok(false),
             Ok(history) => history.is_removed(fact.revision).await,
@@ -108,9 +122,20 @@ impl FactHandler {
     }
 
     /// Has `entrypoint` look for events. A failure only postpones this fact, so that it pauses no consumer of facts.
-    async fn request_inspection(&self, tenant: &TenantName, step: &NotificationStep) -> Result<(), HandlerError> {
-        if self.subscribed.contains(tenant).await.map_err(HandlerError::postpone)? {
-            publish_step(&*self.bus, step, None).await.map_err(HandlerError::postpone)?;
+    async fn request_inspection(
+        &self,
+        tenant: &TenantName,
+        step: &NotificationStep,
+    ) -> Result<(), HandlerError> {
+        if self
+            .subscribed
+            .contains(tenant)
+            .await
+            .map_err(HandlerError::postpone)?
+        {
+            publish_step(&*self.bus, step, None)
+                .await
+                .map_err(HandlerError::postpone)?;
         }
         Ok(())
     }
@@ -119,14 +144,16 @@ impl FactHandler {
 /// Returns the first step of a notification, if the fact can lead to an event.
 fn create_inspection(fact: &Fact) -> Option<NotificationStep> {
     use FactBody::{Applied, Failed, Progress, Rejected, Reverted};
-    matches!(fact.body, Applied { .. } | Failed { .. } | Rejected { .. } | Reverted { .. } | Progress { .. }).then(
-        || NotificationStep::Inspect {
-            tenant: fact.tenant.clone(),
-            task: fact.task,
-            revision: fact.revision,
-            fact: fact.body.type_name().to_owned(),
-        },
+    matches!(
+        fact.body,
+        Applied { .. } | Failed { .. } | Rejected { .. } | Reverted { .. } | Progress { .. }
     )
+    .then(|| NotificationStep::Inspect {
+        tenant: fact.tenant.clone(),
+        task: fact.task,
+        revision: fact.revision,
+        fact: fact.body.type_name().to_owned(),
+    })
 }
 
 #[async_trait]

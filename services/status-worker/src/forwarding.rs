@@ -50,7 +50,17 @@ pub async fn explain_health(
 ) -> Result<Response, HttpError> {
     caller.require_scope(Scope::Read)?;
     let key = service.find_existing_task(&caller, &id).await?;
-    service.applier.post("/internal/why", &ExplanationRequest { tenant: &key.tenant, task: key.id, healthy }).await
+    service
+        .applier
+        .post(
+            "/internal/why",
+            &ExplanationRequest {
+                tenant: &key.tenant,
+                task: key.id,
+                healthy,
+            },
+        )
+        .await
 }
 
 /// Get the logs of a task's pods
@@ -84,8 +94,14 @@ pub async fn read_logs(
     let mut pairs = query.to_pairs()?;
 
     let key = service.find_existing_task(&caller, &id).await?;
-    pairs.extend([("tenant", key.tenant.to_string()), ("task", key.id.to_string())]);
-    let pairs: Vec<_> = pairs.iter().map(|(name, value)| (*name, value.as_str())).collect();
+    pairs.extend([
+        ("tenant", key.tenant.to_string()),
+        ("task", key.id.to_string()),
+    ]);
+    let pairs: Vec<_> = pairs
+        .iter()
+        .map(|(name, value)| (*name, value.as_str()))
+        .collect();
 
     let answer = service.applier.get_logs(&pairs, query.follow).await?;
     if !query.follow {
@@ -103,6 +119,9 @@ pub async fn read_logs(
 impl StatusService {
     async fn find_existing_task(&self, caller: &Caller, id: &str) -> Result<TaskKey, HttpError> {
         let key = self.find_task(&caller.tenant.name, id).await?;
-        self.read_status(&key).await?.map(|_| key).ok_or_else(|| FindError::missing(id).into())
+        self.read_status(&key)
+            .await?
+            .map(|_| key)
+            .ok_or_else(|| FindError::missing(id).into())
     }
 }

@@ -60,7 +60,13 @@ impl StatusService {
     async fn find_task(&self, tenant: &TenantName, text: &str) -> Result<TaskKey, FindError> {
         let records = &self.context.records;
         let states = &*self.context.states;
-        TaskFinder { records, states, tenant }.find(text).await
+        TaskFinder {
+            records,
+            states,
+            tenant,
+        }
+        .find(text)
+        .await
     }
 }
 
@@ -83,21 +89,35 @@ pub fn routes(context: &Context, config: &Config) -> OpenApiRouter {
 }
 
 /// Consumes facts and serves requests until `shutdown`, then drains.
-pub async fn run(context: Context, config: Config, shutdown: CancellationToken) -> anyhow::Result<()> {
-    let new_commands = (config.refold_seconds > 0).then(Arc::<stalled_commands::NewCommands>::default);
-    let (fact_handler, adding_facts) = fact_handler::create_fact_handler(&context, new_commands.clone());
+pub async fn run(
+    context: Context,
+    config: Config,
+    shutdown: CancellationToken,
+) -> anyhow::Result<()> {
+    let new_commands =
+        (config.refold_seconds > 0).then(Arc::<stalled_commands::NewCommands>::default);
+    let (fact_handler, adding_facts) =
+        fact_handler::create_fact_handler(&context, new_commands.clone());
     let republishing = async {
         if let Some(commands) = &new_commands {
             commands.republish_regularly(&context, &shutdown).await;
         }
     };
-    let consuming = context.bus.consume(&STATUS_WORKER, Arc::new(fact_handler), shutdown.clone());
+    let consuming = context
+        .bus
+        .consume(&STATUS_WORKER, Arc::new(fact_handler), shutdown.clone());
 
     let interval = Duration::from_secs(config.refold_seconds);
-    let restoring = lost_states::restore_regularly(StatusService::new(&context, &config), interval, shutdown.clone());
+    let restoring = lost_states::restore_regularly(
+        StatusService::new(&context, &config),
+        interval,
+        shutdown.clone(),
+    );
 
     let serving = async {
-        let Some(address) = config.listen else { return anyhow::Ok(()) };
+        let Some(address) = config.listen else {
+            return anyhow::Ok(());
+        };
         let listener = listen(&context, address).await?;
         serve(
             listener,

@@ -43,10 +43,17 @@ pub async fn list_tasks(
     let limit = query.page_size()?;
 
     let page = match query.search_text()? {
-        None => service.read_page(tenant, query.state, query.cursor, limit).await?,
+        None => {
+            service
+                .read_page(tenant, query.state, query.cursor, limit)
+                .await?
+        }
         Some(name) => service.search_by_name(tenant, &name, &query, limit).await?,
     };
-    Ok(Json(TaskPage { tasks: page.tasks, next: page.next.map(|id| id.to_string()) }))
+    Ok(Json(TaskPage {
+        tasks: page.tasks,
+        next: page.next.map(|id| id.to_string()),
+    }))
 }
 
 impl StatusService {
@@ -58,16 +65,30 @@ impl StatusService {
         before: Option<TaskId>,
         limit: usize,
     ) -> Result<TaskStatusPage, HttpError> {
-        let page = self.context.states.list_tasks(tenant, state, before, limit).await?;
+        let page = self
+            .context
+            .states
+            .list_tasks(tenant, state, before, limit)
+            .await?;
         let now = Timestamp::now();
         let checks = stream::iter(page.tasks).map(|task| async move {
-            if is_abandoned(&task, now) { self.rebuild_if_outdated(task).await } else { Some(task) }
+            if is_abandoned(&task, now) {
+                self.rebuild_if_outdated(task).await
+            } else {
+                Some(task)
+            }
         });
 
         let current: Vec<_> = checks.buffered(CONCURRENT_REBUILDS).collect().await;
-        let tasks =
-            current.into_iter().flatten().filter(|task| state.is_none_or(|wanted| task.state == wanted)).collect();
-        Ok(TaskStatusPage { tasks, next: page.next })
+        let tasks = current
+            .into_iter()
+            .flatten()
+            .filter(|task| state.is_none_or(|wanted| task.state == wanted))
+            .collect();
+        Ok(TaskStatusPage {
+            tasks,
+            next: page.next,
+        })
     }
 
     /// Returns a page of tasks whose names contain `part`.
@@ -78,10 +99,19 @@ impl StatusService {
         query: &TaskListQuery,
         limit: usize,
     ) -> Result<TaskStatusPage, HttpError> {
-        let mut found = TaskStatusPage { tasks: Vec::new(), next: query.cursor };
+        let mut found = TaskStatusPage {
+            tasks: Vec::new(),
+            next: query.cursor,
+        };
         for _ in 0..MAX_SEARCH_READS {
-            let page = self.read_page(tenant, query.state, found.next, SEARCH_READ_SIZE).await?;
-            for task in page.tasks.into_iter().filter(|task| task.name.as_str().contains(part)) {
+            let page = self
+                .read_page(tenant, query.state, found.next, SEARCH_READ_SIZE)
+                .await?;
+            for task in page
+                .tasks
+                .into_iter()
+                .filter(|task| task.name.as_str().contains(part))
+            {
                 // The response is full, and there is another match. The next response continues after the last task of
                 // this one.
                 if found.tasks.len() == limit {
@@ -103,7 +133,13 @@ impl StatusService {
 
 /// Returns true if the last command has waited for so long that entrypoint's sweep may have deleted its record.
 fn is_abandoned(task: &TaskStatus, now: Timestamp) -> bool {
-    let is_waiting = matches!(task.state, task_model::State::Pending | task_model::State::RollingBack);
-    let last_step = task.revisions.first().and_then(|revision| revision.transitions.last());
+    let is_waiting = matches!(
+        task.state,
+        task_model::State::Pending | task_model::State::RollingBack
+    );
+    let last_step = task
+        .revisions
+        .first()
+        .and_then(|revision| revision.transitions.last());
     is_waiting && last_step.is_some_and(|step| now.duration_since(step.time) > ABANDONED_AFTER)
 }

@@ -16,9 +16,15 @@ impl StatusService {
             return status;
         }
 
-        let key = TaskKey { tenant: status.tenant.clone(), id: status.id };
+        let key = TaskKey {
+            tenant: status.tenant.clone(),
+            id: status.id,
+        };
         match tokio::time::timeout(TIMEOUT, self.context.records.read_log_excerpts(&key)).await {
-            Ok(Ok(stored)) => Arc::new(TaskStatus { logs: stored.select(&status), ..TaskStatus::clone(&status) }),
+            Ok(Ok(stored)) => Arc::new(TaskStatus {
+                logs: stored.select(&status),
+                ..TaskStatus::clone(&status)
+            }),
             Ok(Err(error)) => {
                 tracing::debug!(task.id = %key.id, %error, "could not read log excerpts");
                 status

@@ -25,7 +25,11 @@ const RECENT_AGE: SignedDuration = SignedDuration::from_hours(24);
 
 /// Restores lost states immediately and then every `interval`, until `shutdown`, in one replica at a time. Does nothing
 /// if `interval` is zero.
-pub async fn restore_regularly(service: StatusService, interval: Duration, shutdown: CancellationToken) {
+pub async fn restore_regularly(
+    service: StatusService,
+    interval: Duration,
+    shutdown: CancellationToken,
+) {
     if interval.is_zero() {
         return;
     }
@@ -33,7 +37,9 @@ pub async fn restore_regularly(service: StatusService, interval: Duration, shutd
     let search = tokio::sync::Mutex::new(StateSearch::new(&service));
     let turn = Turn::new(&service.context, ServiceLease::LostStates);
     Periodic::every("lost_states", interval)
-        .run_in_turn(turn, &shutdown, || async { search.lock().await.run_if_needed(&service).await })
+        .run_in_turn(turn, &shutdown, || async {
+            search.lock().await.run_if_needed(&service).await
+        })
         .await;
 }
 
@@ -46,7 +52,10 @@ struct StateSearch {
 
 impl StateSearch {
     fn new(service: &StatusService) -> Self {
-        Self { commands: service.context.watch_changes(COMMAND_CHANGES), checked: None }
+        Self {
+            commands: service.context.watch_changes(COMMAND_CHANGES),
+            checked: None,
+        }
     }
 
     async fn run_if_needed(&mut self, service: &StatusService) -> Result<(), HttpError> {
@@ -66,9 +75,16 @@ impl StateSearch {
     /// Returns true if the same servers have a final state for each task of the last search.
     async fn is_settled(&self, service: &StatusService) -> Result<bool, HttpError> {
         let context = &service.context;
-        let Some(checked) = &self.checked else { return Ok(false) };
+        let Some(checked) = &self.checked else {
+            return Ok(false);
+        };
         for key in checked {
-            if !context.states.read_status(key).await?.is_some_and(|status| status.state.is_final()) {
+            if !context
+                .states
+                .read_status(key)
+                .await?
+                .is_some_and(|status| status.state.is_final())
+            {
                 return Ok(false);
             }
         }
@@ -87,7 +103,9 @@ async fn restore_lost_states(service: &StatusService) -> Result<Vec<TaskKey>, Ht
     let compared_incarnation = context.records.read_compared_incarnation().await?;
     let may_lack_writes = compared_incarnation.as_ref() != Some(&current_incarnation);
     if may_lack_writes && compared_incarnation.is_some() {
-        tracing::warn!("the state store may have lost recent data; comparing every task with its records");
+        tracing::warn!(
+            "the state store may have lost recent data; comparing every task with its records"
+        );
     }
 
     let mut checked = vec![];
@@ -96,11 +114,16 @@ async fn restore_lost_states(service: &StatusService) -> Result<Vec<TaskKey>, Ht
         checked.extend(restore_tasks(service, &tenant, may_lack_writes, &mut lost_commands).await?);
     }
     if may_lack_writes {
-        context.records.put_compared_incarnation(&current_incarnation).await?;
+        context
+            .records
+            .put_compared_incarnation(&current_incarnation)
+            .await?;
     }
 
     let republished = republish_lost(&*context.bus, &context.records, &lost_commands).await;
-    republished.map_err(|error| HttpError::unavailable(format!("could not publish lost commands: {error}")))?;
+    republished.map_err(|error| {
+        HttpError::unavailable(format!("could not publish lost commands: {error}"))
+    })?;
     Ok(checked)
 }
 
@@ -125,9 +148,13 @@ async fn restore_tasks(
         let page = records.list_tasks(tenant, after, PAGE_SIZE).await?;
         if may_lack_writes {
             let keys: Vec<_> = page.iter().map(|id| task_key(tenant, *id)).collect();
-            let rebuilds = stream::iter(keys)
-                .map(|key| async move { skip_invalid(&key, service.rebuild_status(&key).await).map(drop) });
-            rebuilds.buffer_unordered(CONCURRENT_REBUILDS).try_collect::<()>().await?;
+            let rebuilds = stream::iter(keys).map(|key| async move {
+                skip_invalid(&key, service.rebuild_status(&key).await).map(drop)
+            });
+            rebuilds
+                .buffer_unordered(CONCURRENT_REBUILDS)
+                .try_collect::<()>()
+                .await?;
         }
 
         for id in &page {
@@ -159,9 +186,19 @@ async fn restore_tasks(
 
 /// Restores the state of a tenant's oldest task. Returns the task if its state was not lost. Skips tasks with invalid
 /// records, which never get a state and would cause a search of all tasks each time.
-async fn restore_oldest_task(service: &StatusService, tenant: &TenantName) -> Result<Option<TaskKey>, HttpError> {
+async fn restore_oldest_task(
+    service: &StatusService,
+    tenant: &TenantName,
+) -> Result<Option<TaskKey>, HttpError> {
     let mut after = None;
-    while let Some(id) = service.context.records.list_tasks(tenant, after, 1).await?.first().copied() {
+    while let Some(id) = service
+        .context
+        .records
+        .list_tasks(tenant, after, 1)
+        .await?
+        .first()
+        .copied()
+    {
         let key = task_key(tenant, id);
         if service.context.states.read_status(&key).await?.is_some() {
             return Ok(Some(key));
@@ -176,7 +213,10 @@ async fn restore_oldest_task(service: &StatusService, tenant: &TenantName) -> Re
 }
 
 /// Treats a task with an invalid record as missing, so that the others are restored.
-fn skip_invalid<T>(key: &TaskKey, result: Result<Option<T>, HttpError>) -> Result<Option<T>, HttpError> {
+fn skip_invalid<T>(
+    key: &TaskKey,
+    result: Result<Option<T>, HttpError>,
+) -> Result<Option<T>, HttpError> {
     match result {
         Err(error) if error.status() == StatusCode::INTERNAL_SERVER_ERROR => {
             tracing::error!(task.id = %key.id, "a record of this task is invalid; its state is not restored");
@@ -187,7 +227,10 @@ fn skip_invalid<T>(key: &TaskKey, result: Result<Option<T>, HttpError>) -> Resul
 }
 
 fn task_key(tenant: &TenantName, id: TaskId) -> TaskKey {
-    TaskKey { tenant: tenant.clone(), id }
+    TaskKey {
+        tenant: tenant.clone(),
+        id,
+    }
 }
 
 #[cfg(test)]

@@ -42,17 +42,22 @@ impl StatusQuery {
     /// Returns the version that the client knows.
     pub fn parse_known_version(&self) -> Result<Option<u64>, HttpError> {
         match self.after {
-            Some(version) if version > MAX_VERSION => Err(HttpError::invalid_parameter("after", "expected a version")),
+            Some(version) if version > MAX_VERSION => {
+                Err(HttpError::invalid_parameter("after", "expected a version"))
+            }
             after => Ok(after),
         }
     }
 
     /// Returns the time to wait for a change.
     pub fn parse_wait(&self) -> Result<Option<Duration>, HttpError> {
-        let Some(text) = &self.wait else { return Ok(None) };
+        let Some(text) = &self.wait else {
+            return Ok(None);
+        };
         let wait = document::duration::parse(text).filter(|wait| *wait <= MAX_WAIT);
-        wait.map(Some)
-            .ok_or_else(|| HttpError::invalid_parameter("wait", "expected a duration up to 60s, for example 20s"))
+        wait.map(Some).ok_or_else(|| {
+            HttpError::invalid_parameter("wait", "expected a duration up to 60s, for example 20s")
+        })
     }
 }
 
@@ -82,7 +87,10 @@ enum TaskState {}
 impl PartialSchema for TaskState {
     fn schema() -> RefOr<Schema> {
         let states = State::TASK_STATES.map(State::as_str);
-        ObjectBuilder::new().schema_type(Type::String).enum_values(Some(states)).into()
+        ObjectBuilder::new()
+            .schema_type(Type::String)
+            .enum_values(Some(states))
+            .into()
     }
 }
 
@@ -90,10 +98,14 @@ impl ToSchema for TaskState {}
 
 fn parse_task_state<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<State>, D::Error> {
     let text = String::deserialize(deserializer)?;
-    let found = State::TASK_STATES.into_iter().find(|state| state.as_str() == text);
+    let found = State::TASK_STATES
+        .into_iter()
+        .find(|state| state.as_str() == text);
     if found.is_none() {
         let all = State::TASK_STATES.map(State::as_str).join(", ");
-        return Err(D::Error::custom(format!("not a state of a task; expected one of {all}")));
+        return Err(D::Error::custom(format!(
+            "not a state of a task; expected one of {all}"
+        )));
     }
     Ok(found)
 }
@@ -101,9 +113,12 @@ fn parse_task_state<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option
 impl TaskListQuery {
     /// Returns the text to search for in names; `None` for all names.
     pub fn search_text(&self) -> Result<Option<String>, HttpError> {
-        let Some(name) = self.name.as_deref() else { return Ok(None) };
+        let Some(name) = self.name.as_deref() else {
+            return Ok(None);
+        };
         if name.chars().count() > MAX_NAME_CHARACTERS {
-            let expected = format!("expected up to {MAX_NAME_CHARACTERS} characters, part of a name");
+            let expected =
+                format!("expected up to {MAX_NAME_CHARACTERS} characters, part of a name");
             return Err(HttpError::invalid_parameter("name", expected));
         }
 
@@ -157,13 +172,26 @@ impl LogQuery {
             return Err(HttpError::invalid_parameter("tail", "expected 1 to 100000"));
         }
         if self.object.as_ref().is_some_and(|o| !is_object(o)) {
-            return Err(HttpError::invalid_parameter("object", "expected Kind/name, for example Job/splitter"));
+            return Err(HttpError::invalid_parameter(
+                "object",
+                "expected Kind/name, for example Job/splitter",
+            ));
         }
-        if self.container.as_ref().is_some_and(|c| !is_name(c, 63, "-")) {
-            return Err(HttpError::invalid_parameter("container", "expected the name of a container"));
+        if self
+            .container
+            .as_ref()
+            .is_some_and(|c| !is_name(c, 63, "-"))
+        {
+            return Err(HttpError::invalid_parameter(
+                "container",
+                "expected the name of a container",
+            ));
         }
 
-        let mut pairs = vec![("follow", self.follow.to_string()), ("tail", tail.to_string())];
+        let mut pairs = vec![
+            ("follow", self.follow.to_string()),
+            ("tail", tail.to_string()),
+        ];
         if let Some(object) = &self.object {
             pairs.push(("object", object.clone()));
         }
@@ -175,7 +203,9 @@ impl LogQuery {
 }
 
 fn is_object(text: &str) -> bool {
-    let Some((kind, name)) = text.split_once('/') else { return false };
+    let Some((kind, name)) = text.split_once('/') else {
+        return false;
+    };
     let is_kind = !kind.is_empty() && kind.bytes().all(|b| b.is_ascii_alphabetic());
     text.len() <= 300 && is_kind && is_name(name, 253, "-.")
 }
@@ -183,7 +213,9 @@ fn is_object(text: &str) -> bool {
 fn is_name(text: &str, max: usize, others: &str) -> bool {
     !text.is_empty()
         && text.len() <= max
-        && text.chars().all(|c| c.is_ascii_lowercase() || c.is_ascii_digit() || others.contains(c))
+        && text
+            .chars()
+            .all(|c| c.is_ascii_lowercase() || c.is_ascii_digit() || others.contains(c))
 }
 
 /// Returns the version after which a stream was interrupted.

@@ -31,7 +31,10 @@ impl RebuildTimes {
     /// Returns true if the task was not rebuilt recently, and remembers that it is rebuilt now.
     fn begin_rebuild(&self, key: &TaskKey) -> bool {
         let mut times = self.0.lock();
-        if times.get(key).is_some_and(|at| at.elapsed() < REBUILD_INTERVAL) {
+        if times
+            .get(key)
+            .is_some_and(|at| at.elapsed() < REBUILD_INTERVAL)
+        {
             return false;
         }
 
@@ -48,7 +51,9 @@ impl StatusService {
     /// not exist.
     pub async fn read_status(&self, key: &TaskKey) -> Result<Option<Arc<TaskStatus>>, HttpError> {
         match self.context.states.read_status(key).await? {
-            Some(status) if !self.begin_rebuild_if_outdated(key, status.state, status.updated) => Ok(Some(status)),
+            Some(status) if !self.begin_rebuild_if_outdated(key, status.state, status.updated) => {
+                Ok(Some(status))
+            }
             _ => self.rebuild_status(key).await,
         }
     }
@@ -56,15 +61,23 @@ impl StatusService {
     /// Returns the same as [`StatusService::read_status`], encoded as JSON.
     pub async fn read_status_json(&self, key: &TaskKey) -> Result<Option<StatusJson>, HttpError> {
         match self.context.states.read_status_json(key).await? {
-            Some(status) if !self.begin_rebuild_if_outdated(key, status.state, status.updated) => Ok(Some(status)),
-            _ => Ok(self.rebuild_status(key).await?.map(|status| StatusJson::encode(&status))),
+            Some(status) if !self.begin_rebuild_if_outdated(key, status.state, status.updated) => {
+                Ok(Some(status))
+            }
+            _ => Ok(self
+                .rebuild_status(key)
+                .await?
+                .map(|status| StatusJson::encode(&status))),
         }
     }
 
     /// Rebuilds a status from the state store if it is outdated and was not rebuilt recently. Returns the status
     /// unchanged if the records cannot be read, and `None` if the task does not exist.
     pub async fn rebuild_if_outdated(&self, status: Arc<TaskStatus>) -> Option<Arc<TaskStatus>> {
-        let key = TaskKey { tenant: status.tenant.clone(), id: status.id };
+        let key = TaskKey {
+            tenant: status.tenant.clone(),
+            id: status.id,
+        };
         if !self.begin_rebuild_if_outdated(&key, status.state, status.updated) {
             return Some(status);
         }
@@ -77,13 +90,18 @@ impl StatusService {
     }
 
     /// Rebuilds a task's status and its entries in lists from its records.
-    pub async fn rebuild_status(&self, key: &TaskKey) -> Result<Option<Arc<TaskStatus>>, HttpError> {
+    pub async fn rebuild_status(
+        &self,
+        key: &TaskKey,
+    ) -> Result<Option<Arc<TaskStatus>>, HttpError> {
         let states = &self.context.states;
         let mut facts = self.restore_facts(key).await?;
         let mut status = states.read_status(key).await?;
 
         if let Some(stored) = &status
-            && facts.last().is_none_or(|last| last.revision < stored.desired_revision)
+            && facts
+                .last()
+                .is_none_or(|last| last.revision < stored.desired_revision)
             && !self.has_record(key, stored.desired_revision).await?
         {
             // The store has the state of a command whose record is gone. entrypoint deletes commands that no service
@@ -99,7 +117,12 @@ impl StatusService {
         if status.is_some() {
             return Ok(status);
         }
-        Ok(status::compute_status(&facts).map(|computed| Arc::new(TaskStatus { version: 0, ..computed })))
+        Ok(status::compute_status(&facts).map(|computed| {
+            Arc::new(TaskStatus {
+                version: 0,
+                ..computed
+            })
+        }))
     }
 
     /// Adds the facts that follow from a task's records to the state store, and returns them in the order of their
@@ -122,7 +145,10 @@ impl StatusService {
 
     /// Returns true if the records contain this command or a later one.
     async fn has_record(&self, key: &TaskKey, revision: Revision) -> Result<bool, HttpError> {
-        Ok(History::read(&self.context.records, key).await?.last_revision() >= Some(revision))
+        Ok(History::read(&self.context.records, key)
+            .await?
+            .last_revision()
+            >= Some(revision))
     }
 }
 

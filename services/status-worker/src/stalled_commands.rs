@@ -55,7 +55,10 @@ impl NewCommands {
         let mut commands = self.commands.lock();
         match fact.body {
             // A command that was published again has no stamp, so this happens once.
-            _ if fact.body.begins_command() && fact.stamps.published.is_some() && commands.len() < MAX_WATCHED => {
+            _ if fact.body.begins_command()
+                && fact.stamps.published.is_some()
+                && commands.len() < MAX_WATCHED =>
+            {
                 let command = NewCommand {
                     revision: fact.revision,
                     time: fact.time,
@@ -64,10 +67,15 @@ impl NewCommands {
                 };
                 commands.insert(fact.key(), command);
             }
-            FactBody::Submitted { .. } | FactBody::RollbackRequested { .. } | FactBody::Validated { .. } => {}
+            FactBody::Submitted { .. }
+            | FactBody::RollbackRequested { .. }
+            | FactBody::Validated { .. } => {}
             _ => {
                 let key = fact.key();
-                if commands.get(&key).is_some_and(|command| command.revision <= fact.revision) {
+                if commands
+                    .get(&key)
+                    .is_some_and(|command| command.revision <= fact.revision)
+                {
                     commands.remove(&key);
                 }
             }
@@ -80,11 +88,18 @@ impl NewCommands {
 
     /// Checks the commands at intervals, until `shutdown`.
     pub async fn republish_regularly(&self, context: &Context, shutdown: &CancellationToken) {
-        Periodic::every("stalled_commands", CHECK_PAUSE).run(shutdown, || self.republish_stalled(context)).await;
+        Periodic::every("stalled_commands", CHECK_PAUSE)
+            .run(shutdown, || self.republish_stalled(context))
+            .await;
     }
 
     async fn republish_stalled(&self, context: &Context) -> anyhow::Result<()> {
-        if self.commands.lock().values().all(|command| command.seen.elapsed() < MAX_WAIT) {
+        if self
+            .commands
+            .lock()
+            .values()
+            .all(|command| command.seen.elapsed() < MAX_WAIT)
+        {
             return Ok(());
         }
         if has_backlog(context).await? {
@@ -116,7 +131,10 @@ impl NewCommands {
 
     /// Removes and returns the commands that no consumer seems to be handling. The queues must be empty.
     fn take_overdue(&self) -> Vec<(TaskKey, NewCommand)> {
-        let is_idle = self.busy_at.lock().is_none_or(|at| at.elapsed() >= MAX_WAIT);
+        let is_idle = self
+            .busy_at
+            .lock()
+            .is_none_or(|at| at.elapsed() >= MAX_WAIT);
 
         let mut commands = self.commands.lock();
         let overdue = commands.extract_if(|_, command| {
@@ -144,8 +162,14 @@ async fn has_backlog(context: &Context) -> anyhow::Result<bool> {
 }
 
 /// Returns true if no replica has stored a fact about the command's progress.
-async fn is_untouched(context: &Context, key: &TaskKey, command: &NewCommand) -> anyhow::Result<bool> {
-    let Some(status) = context.states.read_recent_status(key).await? else { return Ok(false) };
+async fn is_untouched(
+    context: &Context,
+    key: &TaskKey,
+    command: &NewCommand,
+) -> anyhow::Result<bool> {
+    let Some(status) = context.states.read_recent_status(key).await? else {
+        return Ok(false);
+    };
     let is_waiting = match status.state {
         State::Pending => true,
         State::RollingBack => status.updated <= command.time,

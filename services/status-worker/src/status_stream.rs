@@ -36,13 +36,26 @@ pub fn stream_changes(
 ) -> Response {
     let sent = status.version;
     let next = Some(status).filter(|s| known != Some(s.version));
-    let position = StreamPosition { service, key, next, sent, token };
+    let position = StreamPosition {
+        service,
+        key,
+        next,
+        sent,
+        token,
+    };
 
     stream_events(position, |mut position| async move {
         let status = position.wait_for_next().await?;
         let status = position.service.add_log_excerpts(status).await;
-        let event = Event::default().event("status").id(status.version.to_string());
-        Some((event.json_data(&*status).expect("a status has string keys only"), position))
+        let event = Event::default()
+            .event("status")
+            .id(status.version.to_string());
+        Some((
+            event
+                .json_data(&*status)
+                .expect("a status has string keys only"),
+            position,
+        ))
     })
 }
 
@@ -67,7 +80,11 @@ impl StreamPosition {
                     return None;
                 }
             };
-            if let Err(error) = context.access.recheck_token(self.token.as_ref(), Scope::Read).await {
+            if let Err(error) = context
+                .access
+                .recheck_token(self.token.as_ref(), Scope::Read)
+                .await
+            {
                 tracing::debug!(task.id = %self.key.id, %error, "status stream ended: token not confirmed");
                 return None;
             }

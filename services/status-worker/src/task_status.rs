@@ -63,17 +63,25 @@ pub async fn get_status(
     let is_stream = accepts(&headers, "text/event-stream");
 
     if wait.is_none() && !is_stream {
-        let status = service.read_status_json(&key).await?.ok_or_else(|| FindError::missing(&id))?;
+        let status = service
+            .read_status_json(&key)
+            .await?
+            .ok_or_else(|| FindError::missing(&id))?;
         if !status.may_have_logs {
             return Ok(create_response(&headers, status));
         }
     }
 
-    let mut status = service.read_status(&key).await?.ok_or_else(|| FindError::missing(&id))?;
+    let mut status = service
+        .read_status(&key)
+        .await?
+        .ok_or_else(|| FindError::missing(&id))?;
     if is_stream {
         let known = after.or_else(|| read_last_event_id(&headers));
         let token = headers.get(header::AUTHORIZATION).cloned();
-        return Ok(status_stream::stream_changes(service, key, status, known, token));
+        return Ok(status_stream::stream_changes(
+            service, key, status, known, token,
+        ));
     }
 
     if let Some(wait) = wait {
@@ -97,7 +105,10 @@ fn create_response(request_headers: &HeaderMap, status: StatusJson) -> Response 
     let headers = response.headers_mut();
     headers.insert(header::ETAG, tag);
     if code == StatusCode::OK {
-        headers.insert(header::CONTENT_TYPE, HeaderValue::from_static("application/json"));
+        headers.insert(
+            header::CONTENT_TYPE,
+            HeaderValue::from_static("application/json"),
+        );
         headers.insert(header::CACHE_CONTROL, HeaderValue::from_static("no-cache"));
     }
     response
@@ -106,7 +117,11 @@ fn create_response(request_headers: &HeaderMap, status: StatusJson) -> Response 
 /// Returns the `ETag`. Includes the time of the last fact, because versions start again after a loss of the state
 /// store.
 fn create_tag(status: &StatusJson) -> HeaderValue {
-    let tag = format!("\"{}-{:x}\"", status.version, status.updated.as_millisecond());
+    let tag = format!(
+        "\"{}-{:x}\"",
+        status.version,
+        status.updated.as_millisecond()
+    );
     HeaderValue::try_from(tag).expect("digits and quotes")
 }
 

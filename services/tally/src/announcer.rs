@@ -54,19 +54,31 @@ impl EndAnnouncer {
     pub(crate) fn note_end(&self, contest: &str, log_name: &str, end: ContestEnd) {
         let mut ends = self.ends.lock();
         if ends.get(log_name).is_none_or(|known| known.end != end) {
-            ends.insert(log_name.to_owned(), NotedEnd { contest: contest.to_owned(), end, is_handled: false });
+            ends.insert(
+                log_name.to_owned(),
+                NotedEnd {
+                    contest: contest.to_owned(),
+                    end,
+                    is_handled: false,
+                },
+            );
             self.has_news.notify_one();
         }
     }
 
     /// Returns true if the end of a round is noted, but not announced yet.
     pub(crate) fn is_pending(&self, log_name: &str) -> bool {
-        self.ends.lock().get(log_name).is_some_and(|noted| !noted.is_handled)
+        self.ends
+            .lock()
+            .get(log_name)
+            .is_some_and(|noted| !noted.is_handled)
     }
 
     /// Frees the memory of the rounds that `keep` does not select.
     pub(crate) fn retain_rounds(&self, keep: &dyn Fn(&str) -> bool) {
-        self.ends.lock().retain(|log_name, noted| !noted.is_handled || keep(log_name));
+        self.ends
+            .lock()
+            .retain(|log_name, noted| !noted.is_handled || keep(log_name));
     }
 
     /// Announces the noted ends. Never returns.
@@ -82,7 +94,12 @@ impl EndAnnouncer {
                 if let Err(error) = self.announce_end(&contest, &log_name, end).await {
                     tracing::warn!(%error, contest, "end of a contest not announced; trying again");
                     has_failed = true;
-                } else if let Some(noted) = self.ends.lock().get_mut(&log_name).filter(|noted| noted.end == end) {
+                } else if let Some(noted) = self
+                    .ends
+                    .lock()
+                    .get_mut(&log_name)
+                    .filter(|noted| noted.end == end)
+                {
                     noted.is_handled = true;
                 }
             }
@@ -95,9 +112,16 @@ impl EndAnnouncer {
     }
 
     /// Skips earlier rounds, because clearing the votes of an open contest also makes one final.
-    async fn announce_end(&self, contest: &String, log_name: &str, end: ContestEnd) -> anyhow::Result<()> {
+    async fn announce_end(
+        &self,
+        contest: &String,
+        log_name: &str,
+        end: ContestEnd,
+    ) -> anyhow::Result<()> {
         let current = self.definitions.read_current(contest).await?;
-        let Some(current) = current.filter(|current| current.log_name() == log_name) else { return Ok(()) };
+        let Some(current) = current.filter(|current| current.log_name() == log_name) else {
+            return Ok(());
+        };
         self.notify_owners(contest, log_name, end).await?;
 
         // The end of a resting contest was logged before it came to rest.
@@ -108,7 +132,12 @@ impl EndAnnouncer {
         Ok(())
     }
 
-    async fn notify_owners(&self, contest: &String, log_name: &str, end: ContestEnd) -> anyhow::Result<()> {
+    async fn notify_owners(
+        &self,
+        contest: &String,
+        log_name: &str,
+        end: ContestEnd,
+    ) -> anyhow::Result<()> {
         let tenants = self.find_subscribed_owners(contest).await?;
         if tenants.is_empty() {
             return Ok(());
@@ -119,12 +148,24 @@ impl EndAnnouncer {
         if known.is_none_or(|known| is_further_end(known, end)) {
             // Receivers get only events since their creation, which keeps old contests away from new ones.
             let now = Timestamp::now();
-            let time = if now.duration_since(end.closed) < MAX_CLOSING_TIME { now } else { end.closed };
+            let time = if now.duration_since(end.closed) < MAX_CLOSING_TIME {
+                now
+            } else {
+                end.closed
+            };
             for tenant in tenants {
-                let data = EventData { name: contest.clone(), ..EventData::default() };
+                let data = EventData {
+                    name: contest.clone(),
+                    ..EventData::default()
+                };
                 let cause = format!("{log_name}/{}", end.batches);
                 let event = Event::new(EventType::ContestEnded, tenant, &cause, time, data);
-                publish_step(&*self.context.bus, &NotificationStep::Distribute { event }, None).await?;
+                publish_step(
+                    &*self.context.bus,
+                    &NotificationStep::Distribute { event },
+                    None,
+                )
+                .await?;
             }
         }
 
@@ -136,7 +177,13 @@ impl EndAnnouncer {
 
     /// Returns the organizer's tenant, or for a contest from a file those of administrators, if they have receivers.
     async fn find_subscribed_owners(&self, name: &String) -> Result<Vec<TenantName>, blobs::Error> {
-        let owners = match self.definitions.read_owners(&[name]).await?.by_name.get(name) {
+        let owners = match self
+            .definitions
+            .read_owners(&[name])
+            .await?
+            .by_name
+            .get(name)
+        {
             Some(organized) if organized.is_orphaned => vec![],
             Some(organized) => vec![organized.tenant.clone()],
             None => vec![Tenant::local().name, bootstrap::name_platform_tenant()],

@@ -134,7 +134,8 @@ impl Auditor {
         contest: &str,
         asked: Option<Instant>,
     ) -> Result<Arc<TimedAudit>, StoreError> {
-        self.update_audit(contest, asked, None, AuditReuse::Never).await
+        self.update_audit(contest, asked, None, AuditReuse::Never)
+            .await
     }
 
     /// Like [`Self::audit_since`], but may confirm the last audit. A `listing` from after `asked` saves a request.
@@ -148,17 +149,32 @@ impl Auditor {
         let earliest = asked.unwrap_or_else(Instant::now);
         let audits = self.contest_audits(contest);
         let mut accepted = audits.accepted.lock().await;
-        if let Some(latest) = audits.latest.borrow().as_ref().filter(|latest| latest.asked >= earliest) {
+        if let Some(latest) = audits
+            .latest
+            .borrow()
+            .as_ref()
+            .filter(|latest| latest.asked >= earliest)
+        {
             return Ok(latest.clone());
         }
 
-        let audited = self.run_audit(contest, asked, listing, reuse, &mut accepted).await;
+        let audited = self
+            .run_audit(contest, asked, listing, reuse, &mut accepted)
+            .await;
         let is_settled = audited.as_ref().is_ok_and(|audited| audited.audit.settled);
-        metrics::gauge!("tally_settled", "contest" => contest.to_owned()).set(if is_settled { 1.0 } else { 0.0 });
+        metrics::gauge!("tally_settled", "contest" => contest.to_owned()).set(if is_settled {
+            1.0
+        } else {
+            0.0
+        });
 
         let audited = Arc::new(audited?);
         let earlier = audits.latest.send_replace(Some(audited.clone()));
-        report_loss(contest, &audited.audit, earlier.map_or(0, |earlier| earlier.audit.count_unaccepted_loss()));
+        report_loss(
+            contest,
+            &audited.audit,
+            earlier.map_or(0, |earlier| earlier.audit.count_unaccepted_loss()),
+        );
         Ok(audited)
     }
 
@@ -172,7 +188,11 @@ impl Auditor {
     ) -> Result<TimedAudit, StoreError> {
         let began = Instant::now();
         match listing {
-            Some(listing) => self.records.follow_listed(contest, listing, accepted).await?,
+            Some(listing) => {
+                self.records
+                    .follow_listed(contest, listing, accepted)
+                    .await?
+            }
             None => self.records.follow_accepted(contest, accepted).await?,
         }
 
@@ -180,33 +200,57 @@ impl Auditor {
             && last.has_settled_with(accepted)
             && self.can_reuse(contest, &last, reuse).await?
         {
-            return Ok(TimedAudit { confirmed: Instant::now(), unstored_counts: vec![], ..TimedAudit::clone(&last) });
+            return Ok(TimedAudit {
+                confirmed: Instant::now(),
+                unstored_counts: vec![],
+                ..TimedAudit::clone(&last)
+            });
         }
 
         let counted = Instant::now();
-        let evidence = self.find_evidence(contest, asked.unwrap_or(counted), Timestamp::now()).await;
+        let evidence = self
+            .find_evidence(contest, asked.unwrap_or(counted), Timestamp::now())
+            .await;
         let is_fresh = asked.is_none() && !matches!(evidence, Evidence::FinalWithBatches(_));
         let mut audited = self.audit_ledger(contest, evidence, accepted).await?;
 
         if audited.is_proven && !is_fresh && audited.audit.count_unaccepted_loss() > 0 {
             // The counts may include ballots that were accepted after this evidence.
             let proof = self.prover.prove_completeness(contest, counted).await;
-            audited = self.audit_ledger(contest, proof.map_or(Evidence::None, Evidence::Proof), accepted).await?;
+            audited = self
+                .audit_ledger(
+                    contest,
+                    proof.map_or(Evidence::None, Evidence::Proof),
+                    accepted,
+                )
+                .await?;
         }
 
         if audited.audit.count_unaccepted_loss() > 0 {
             *self.contest_audits(contest).final_ledger.lock() = None;
         }
 
-        if audited.is_proven && audited.audit.in_flight.at_least == 0 && audited.audit.lost < accepted.accepted_loss {
+        if audited.is_proven
+            && audited.audit.in_flight.at_least == 0
+            && audited.audit.lost < accepted.accepted_loss
+        {
             // Ballots have come back. The consent must not cover a later loss of the same size.
             self.records.accept_loss(contest, 0).await?;
         }
 
-        Ok(TimedAudit { asked: asked.unwrap_or(began), began, ..audited })
+        Ok(TimedAudit {
+            asked: asked.unwrap_or(began),
+            began,
+            ..audited
+        })
     }
 
-    async fn can_reuse(&self, contest: &str, last: &TimedAudit, reuse: AuditReuse) -> Result<bool, StoreError> {
+    async fn can_reuse(
+        &self,
+        contest: &str,
+        last: &TimedAudit,
+        reuse: AuditReuse,
+    ) -> Result<bool, StoreError> {
         let processes = &self.prover.processes;
         if reuse == AuditReuse::Never {
             return Ok(false);
@@ -255,10 +299,19 @@ impl Auditor {
             now: at,
             complete: is_proven,
             counts: &compare_counts(&*self.ballots, contest, &counts, &ledger).await?,
-            earlier_loss: audits.latest.borrow().as_ref().map_or(0, |latest| latest.audit.lost),
+            earlier_loss: audits
+                .latest
+                .borrow()
+                .as_ref()
+                .map_or(0, |latest| latest.audit.lost),
             accepted_loss: accepted.accepted_loss,
         };
-        let audit = Audit::from_summaries(strip_round(contest), &ledger.producers, ledger.totals, context);
+        let audit = Audit::from_summaries(
+            strip_round(contest),
+            &ledger.producers,
+            ledger.totals,
+            context,
+        );
 
         let unstored_counts = list_unstored_counts(&counts, &ledger, now);
         let ended = Instant::now();
@@ -285,25 +338,36 @@ impl Auditor {
 
         // A contest that is final and still closed needs no new proof.
         if let Ok(Some(CurrentContest { definition, gate })) = current
-            && let Some(close) = ContestClose::find(&self.definitions, &definition, &gate, now).await
+            && let Some(close) =
+                ContestClose::find(&self.definitions, &definition, &gate, now).await
             && let Some(batches) = self.find_final_batches(contest, close)
         {
             return Evidence::FinalWithBatches(batches);
         }
-        self.prover.prove_completeness(contest, asked).await.map_or(Evidence::None, Evidence::Proof)
+        self.prover
+            .prove_completeness(contest, asked)
+            .await
+            .map_or(Evidence::None, Evidence::Proof)
     }
 
     /// Returns the number of batches with which the contest became final after this close, if it did.
     pub(crate) fn find_final_batches(&self, contest: &str, close: ContestClose) -> Option<u64> {
         let last = *self.contest_audits(contest).final_ledger.lock();
-        last.filter(|ledger| ledger.close == close).map(|ledger| ledger.batches)
+        last.filter(|ledger| ledger.close == close)
+            .map(|ledger| ledger.batches)
     }
 
     /// Returns true if the contest is closed and was found to be final.
     pub(crate) async fn is_known_final(&self, definition: &Definition, gate: &Gate) -> bool {
         let log_name = gate.name_log(&definition.name);
         let Some(audits) = self.by_contest.lock().get(&log_name).cloned() else {
-            let rest = self.definitions.catalog.log.last().find_rest(&definition.name).copied();
+            let rest = self
+                .definitions
+                .catalog
+                .log
+                .last()
+                .find_rest(&definition.name)
+                .copied();
             let closed = gate.closed_since(&definition.open, Timestamp::now());
             return closed.is_some() && rest.is_some_and(|rest| rest.closed >= closed);
         };
@@ -323,7 +387,13 @@ impl Auditor {
             return;
         }
 
-        let rest = self.definitions.catalog.log.last().find_rest(strip_round(contest)).copied();
+        let rest = self
+            .definitions
+            .catalog
+            .log
+            .last()
+            .find_rest(strip_round(contest))
+            .copied();
         if let Some(rest) = rest
             && rest.closed == Some(close.at)
             && close.redefined <= Some(rest.since)
@@ -334,7 +404,11 @@ impl Auditor {
 
     /// Frees the memory of the rounds that `keep` does not select, and ends their alerts.
     pub(crate) fn retain_rounds(&self, keep: &dyn Fn(&str) -> bool) {
-        for (contest, _) in self.by_contest.lock().extract_if(|contest, _| !keep(contest)) {
+        for (contest, _) in self
+            .by_contest
+            .lock()
+            .extract_if(|contest, _| !keep(contest))
+        {
             metrics::gauge!("tally_lost_ballots", "contest" => contest.clone()).set(0.0);
             metrics::gauge!("tally_settled", "contest" => contest).set(1.0);
         }
@@ -359,12 +433,18 @@ impl Auditor {
     pub(crate) fn forget_final_contests(&self) {
         for audits in self.by_contest.lock().values() {
             *audits.final_ledger.lock() = None;
-            audits.latest.send_modify(|latest| *latest = latest.take().filter(|latest| !latest.audit.settled));
+            audits.latest.send_modify(|latest| {
+                *latest = latest.take().filter(|latest| !latest.audit.settled)
+            });
         }
     }
 
     fn contest_audits(&self, contest: &str) -> Arc<ContestAudits> {
-        self.by_contest.lock().entry(contest.to_owned()).or_default().clone()
+        self.by_contest
+            .lock()
+            .entry(contest.to_owned())
+            .or_default()
+            .clone()
     }
 
     /// Returns a contest's last audit, at most some seconds old, and starts the next one if due. The next one is due
@@ -380,15 +460,24 @@ impl Auditor {
         let audits = self.contest_audits(contest);
         let is_busy = audits.pace.lock().observe(batches, Instant::now());
 
-        let is_calm =
-            !closing && audits.latest.borrow().as_ref().is_some_and(|latest| latest.is_calm(batches, is_busy));
+        let is_calm = !closing
+            && audits
+                .latest
+                .borrow()
+                .as_ref()
+                .is_some_and(|latest| latest.is_calm(batches, is_busy));
         if !is_calm {
-            let reuse = if closing { AuditReuse::Never } else { AuditReuse::IfSameLedger };
+            let reuse = if closing {
+                AuditReuse::Never
+            } else {
+                AuditReuse::IfSameLedger
+            };
             self.start_audit_if_due(contest, &audits, reuse);
         }
 
         let mut latest = audits.latest.subscribe();
-        let first = tokio::time::timeout(FIRST_AUDIT_TIMEOUT, latest.wait_for(Option::is_some)).await;
+        let first =
+            tokio::time::timeout(FIRST_AUDIT_TIMEOUT, latest.wait_for(Option::is_some)).await;
         let latest = first.ok()?.ok()?.clone()?;
 
         // Adds the time until the next audit ends: the pause before it, and its duration, which is about that of the
@@ -398,8 +487,16 @@ impl Auditor {
     }
 
     /// Starts an audit in the background, if one is due.
-    fn start_audit_if_due(self: &Arc<Self>, contest: &str, audits: &Arc<ContestAudits>, reuse: AuditReuse) {
-        let is_due = audits.next_due.lock().is_none_or(|due| Instant::now() >= due);
+    fn start_audit_if_due(
+        self: &Arc<Self>,
+        contest: &str,
+        audits: &Arc<ContestAudits>,
+        reuse: AuditReuse,
+    ) {
+        let is_due = audits
+            .next_due
+            .lock()
+            .is_none_or(|due| Instant::now() >= due);
         if !is_due || audits.is_refreshing.swap(true, Ordering::Relaxed) {
             return;
         }
@@ -413,7 +510,8 @@ impl Auditor {
             if let Err(error) = auditor.update_audit(&contest, None, None, reuse).await {
                 tracing::warn!(%error, contest, "audit failed; standings are shown as not settled");
             }
-            *audits.next_due.lock() = Some(Instant::now() + AUDIT_PAUSE.max(began.elapsed() * PAUSE_FACTOR));
+            *audits.next_due.lock() =
+                Some(Instant::now() + AUDIT_PAUSE.max(began.elapsed() * PAUSE_FACTOR));
             audits.is_refreshing.store(false, Ordering::Relaxed);
         });
     }
@@ -427,6 +525,11 @@ fn report_loss(contest: &str, audit: &Audit, earlier: u64) {
 
     if lost > 0 && lost != earlier {
         let accepted = audit.accepted;
-        tracing::error!(contest, lost, accepted, "accepted ballots are lost; the standings cannot become final");
+        tracing::error!(
+            contest,
+            lost,
+            accepted,
+            "accepted ballots are lost; the standings cannot become final"
+        );
     }
 }

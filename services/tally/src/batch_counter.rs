@@ -24,8 +24,9 @@ use tokio::time::Instant;
 
 use self::checked_batch::CheckedBatch;
 use crate::{
-    StoreError, Stores, counter_cache::CounterCache, counting_deadline, definitions::DefinitionCache,
-    erasure::RoundEraser, key_limits::KeyLimits, ledger_contests::LedgerContestCache,
+    StoreError, Stores, counter_cache::CounterCache, counting_deadline,
+    definitions::DefinitionCache, erasure::RoundEraser, key_limits::KeyLimits,
+    ledger_contests::LedgerContestCache,
 };
 
 /// A delivered batch.
@@ -99,7 +100,10 @@ impl BatchCounter {
         })
     }
 
-    async fn run_steps(&self, delivered: &[DeliveredBatch]) -> Result<Vec<Result<(), CountError>>, RoundError> {
+    async fn run_steps(
+        &self,
+        delivered: &[DeliveredBatch],
+    ) -> Result<Vec<Result<(), CountError>>, RoundError> {
         let replacements = self.stores.ballots.count_replacements();
         let logged = self.log_ballots(delivered).await?;
         let entries: Vec<LedgerEntry> = logged.iter().flatten().cloned().collect();
@@ -134,17 +138,37 @@ impl BatchCounter {
     }
 
     /// Writes supplements to the ledger and the counters. Returns the number of those that were new.
-    pub(crate) async fn count_supplements(&self, entries: &[LedgerEntry]) -> Result<u64, StoreError> {
-        let Some(first) = entries.first() else { return Ok(0) };
+    pub(crate) async fn count_supplements(
+        &self,
+        entries: &[LedgerEntry],
+    ) -> Result<u64, StoreError> {
+        let Some(first) = entries.first() else {
+            return Ok(0);
+        };
         let until = counting_deadline(self.settle_time);
         let stored = self.write_entries(entries).await?;
         let new = stored.iter().filter(|stored| stored.is_new).count();
         let results = self.update_counters(stored, until).await?;
 
         if self.definitions.catalog.is_deleted(&first.contest) {
-            let generation = self.ledger_contests.find_contest(&first.contest).await?.generation;
-            let slots = Vec::from_iter(entries.iter().map(|entry| entry.slot).collect::<BTreeSet<_>>());
-            self.eraser.erase_if_deleted(&LedgerContest { name: first.contest.clone(), generation, slots }).await?;
+            let generation = self
+                .ledger_contests
+                .find_contest(&first.contest)
+                .await?
+                .generation;
+            let slots = Vec::from_iter(
+                entries
+                    .iter()
+                    .map(|entry| entry.slot)
+                    .collect::<BTreeSet<_>>(),
+            );
+            self.eraser
+                .erase_if_deleted(&LedgerContest {
+                    name: first.contest.clone(),
+                    generation,
+                    slots,
+                })
+                .await?;
             return Err(StoreError::Interrupted(CountError::Deleted.to_string()));
         }
 
@@ -158,7 +182,10 @@ impl BatchCounter {
     async fn erase_deleted(&self, delivered: &[DeliveredBatch]) -> Result<(), StoreError> {
         let catalog = self.definitions.catalog.log.last();
         let mut slots = BTreeMap::<String, BTreeSet<u16>>::new();
-        for header in delivered.iter().filter_map(|source| Batch::decode_header(&source.body).ok()) {
+        for header in delivered
+            .iter()
+            .filter_map(|source| Batch::decode_header(&source.body).ok())
+        {
             if catalog.is_deleted(&header.contest) {
                 slots.entry(header.contest).or_default().insert(header.slot);
             }
@@ -166,13 +193,22 @@ impl BatchCounter {
 
         for (name, slots) in slots {
             let generation = self.ledger_contests.find_contest(&name).await?.generation;
-            self.eraser.erase_if_deleted(&LedgerContest { name, generation, slots: Vec::from_iter(slots) }).await?;
+            self.eraser
+                .erase_if_deleted(&LedgerContest {
+                    name,
+                    generation,
+                    slots: Vec::from_iter(slots),
+                })
+                .await?;
         }
         Ok(())
     }
 
     /// Logs the ballots and publishes invalid ones to the dead letters. Returns the ledger entries to write.
-    pub async fn log_ballots(&self, delivered: &[DeliveredBatch]) -> Result<Vec<EntryResult>, RoundError> {
+    pub async fn log_ballots(
+        &self,
+        delivered: &[DeliveredBatch],
+    ) -> Result<Vec<EntryResult>, RoundError> {
         let catalog = &self.definitions.catalog;
         catalog.log.read_once().await?;
 
@@ -192,7 +228,13 @@ impl BatchCounter {
 
         let verdicts = self.log_valid_ballots(&checked).await?;
         // Only after the log has answered, because a failed round is repeated and would publish them each time.
-        try_join_all(checked.iter().flatten().map(|batch| self.publish_dead_ballots(batch))).await?;
+        try_join_all(
+            checked
+                .iter()
+                .flatten()
+                .map(|batch| self.publish_dead_ballots(batch)),
+        )
+        .await?;
         self.create_entries(checked, verdicts).await
     }
 
@@ -203,9 +245,21 @@ impl BatchCounter {
         batches: &[Result<CheckedBatch<'_>, CountError>],
     ) -> Result<Vec<Vec<BallotVerdict>>, RoundError> {
         let mut incoming = Vec::with_capacity(batches.len());
-        for CheckedBatch { source, batch, definition, dead, .. } in batches.iter().flatten() {
+        for CheckedBatch {
+            source,
+            batch,
+            definition,
+            dead,
+            ..
+        } in batches.iter().flatten()
+        {
             if let Some(definition) = definition {
-                incoming.push(IncomingBatch { batch, body: source.body.clone(), dead, definition });
+                incoming.push(IncomingBatch {
+                    batch,
+                    body: source.body.clone(),
+                    dead,
+                    definition,
+                });
             }
         }
 
@@ -230,8 +284,16 @@ impl BatchCounter {
             let position = entries.len();
             entries.push(match checked {
                 Err(malformed) => Err(malformed),
-                Ok(CheckedBatch { batch, definition: None, .. }) => Ok(LedgerEntry::all_dead(&batch)),
-                Ok(CheckedBatch { batch, definition: Some(definition), .. }) => {
+                Ok(CheckedBatch {
+                    batch,
+                    definition: None,
+                    ..
+                }) => Ok(LedgerEntry::all_dead(&batch)),
+                Ok(CheckedBatch {
+                    batch,
+                    definition: Some(definition),
+                    ..
+                }) => {
                     let verdicts = verdicts.next().unwrap_or_default();
                     match LedgerEntry::from_verdicts(&definition, &batch, &verdicts) {
                         Ok(mut entry) => {
@@ -251,14 +313,18 @@ impl BatchCounter {
         // Last, because a ruling may concern a ballot of any other batch.
         let began = Instant::now();
         for (position, entry, rulings) in ruled {
-            entries[position] = Box::pin(self.complete_entry(entry, &rulings, &entries, began)).await;
+            entries[position] =
+                Box::pin(self.complete_entry(entry, &rulings, &entries, began)).await;
         }
 
         Ok(entries)
     }
 
     /// Stores entries in the ledger. Returns existing ones as they were first stored.
-    pub async fn write_entries(&self, entries: &[LedgerEntry]) -> Result<Vec<StoredEntry>, StoreError> {
+    pub async fn write_entries(
+        &self,
+        entries: &[LedgerEntry],
+    ) -> Result<Vec<StoredEntry>, StoreError> {
         if entries.is_empty() {
             return Ok(vec![]);
         }
@@ -266,7 +332,9 @@ impl BatchCounter {
         let stored = self.stores.ballots.write_entries(entries).await?;
         // Discards the cached list of slots if it lacks one of these. Otherwise, standings would miss the counts in a
         // new slot for up to a second.
-        let used_slots = entries.iter().map(|entry| (entry.contest.as_str(), entry.slot));
+        let used_slots = entries
+            .iter()
+            .map(|entry| (entry.contest.as_str(), entry.slot));
         self.ledger_contests.discard_if_slot_missing(used_slots);
 
         for new in stored.iter().filter(|stored| stored.is_new) {
@@ -289,7 +357,11 @@ impl BatchCounter {
         let mut results = vec![Ok(()); stored.len()];
         let mut by_generation = BTreeMap::<u32, PendingEntries>::new();
         for (position, stored) in stored.into_iter().enumerate() {
-            let generation = self.ledger_contests.find_contest(&stored.entry.contest).await?.generation;
+            let generation = self
+                .ledger_contests
+                .find_contest(&stored.entry.contest)
+                .await?
+                .generation;
             // Skips durable entries: the counters contain them, but may have forgotten their batch ids, and would count
             // them again.
             if stored.durable_generation < generation {
@@ -300,16 +372,22 @@ impl BatchCounter {
         }
 
         for (generation, PendingEntries { positions, entries }) in by_generation {
-            let outcomes = self.stores.counters.apply_entries(generation, &entries, until).await?;
+            let outcomes = self
+                .stores
+                .counters
+                .apply_entries(generation, &entries, until)
+                .await?;
             for ((position, entry), outcome) in positions.into_iter().zip(&entries).zip(outcomes) {
                 match outcome {
                     EntryOutcome::Applied => record_lag(entry),
                     EntryOutcome::AlreadyApplied(_) => {}
                     EntryOutcome::TooLate if Timestamp::now() < until => {
-                        results[position] = Err(CountError::Retry(StoreError::ClocksDiffer.to_string()));
+                        results[position] =
+                            Err(CountError::Retry(StoreError::ClocksDiffer.to_string()));
                     }
                     EntryOutcome::TooLate => {
-                        results[position] = Err(CountError::Retry("counting the batch took too long".into()));
+                        results[position] =
+                            Err(CountError::Retry("counting the batch took too long".into()));
                     }
                 }
             }
@@ -336,7 +414,10 @@ pub fn record_finished(counted: u64, others: u64) {
 fn record_verdicts(entry: &LedgerEntry) {
     let ballots_by_outcome = [
         ("counted", entry.counted),
-        ("duplicate", entry.duplicate.saturating_sub(entry.conflicting)),
+        (
+            "duplicate",
+            entry.duplicate.saturating_sub(entry.conflicting),
+        ),
         ("conflicting", entry.conflicting),
         ("over_limit", entry.over_limit),
         ("dead", entry.dead),
@@ -359,5 +440,6 @@ pub fn record_lag(entry: &LedgerEntry) {
     }
     let lag = Timestamp::now().duration_since(entry.time);
     let lag = Duration::try_from(lag).unwrap_or_default();
-    metrics::histogram!("tally_lag_seconds", "contest" => strip_round(&entry.contest).to_owned()).record(lag);
+    metrics::histogram!("tally_lag_seconds", "contest" => strip_round(&entry.contest).to_owned())
+        .record(lag);
 }

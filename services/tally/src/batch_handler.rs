@@ -120,7 +120,11 @@ async fn run_rounds(counter: BatchCounter, mut arriving: mpsc::Receiver<WaitingB
 /// Returns the size of the next round in bytes. Rounds are halved while the stores are too slow, down to single
 /// batches.
 fn next_round_size(bytes: usize, in_time: bool) -> usize {
-    if in_time { (bytes * 2).min(MAX_ROUND_BYTES) } else { (bytes / 2).max(1) }
+    if in_time {
+        (bytes * 2).min(MAX_ROUND_BYTES)
+    } else {
+        (bytes / 2).max(1)
+    }
 }
 
 /// Batches that are in no round yet, oldest first.
@@ -132,7 +136,12 @@ impl WaitingBatches {
     fn is_urgent(&self, max_bytes: usize) -> bool {
         self.0.len() >= MAX_HELD_BATCHES
             || self.0.iter().any(|batch| batch.is_repeated)
-            || self.0.iter().map(|batch| batch.delivered.body.len()).sum::<usize>() >= max_bytes
+            || self
+                .0
+                .iter()
+                .map(|batch| batch.delivered.body.len())
+                .sum::<usize>()
+                >= max_bytes
     }
 
     /// Takes the batches of a round. Skips those whose handler timed out, because they are delivered again.
@@ -167,8 +176,13 @@ async fn run_round(counter: BatchCounter, waiting: Vec<WaitingBatch>) -> bool {
         byte_permits.push(batch.byte_permits);
     }
 
-    if let Ok(results) = AssertUnwindSafe(counter.count_batches(&delivered)).catch_unwind().await {
-        let in_time = !results.iter().any(|result| matches!(result, Err(CountError::Retry(_))));
+    if let Ok(results) = AssertUnwindSafe(counter.count_batches(&delivered))
+        .catch_unwind()
+        .await
+    {
+        let in_time = !results
+            .iter()
+            .any(|result| matches!(result, Err(CountError::Retry(_))));
         for (result, reply) in results.into_iter().zip(replies) {
             // The handler may have timed out. The batch is delivered again then.
             let _ = reply.send(result);
@@ -178,7 +192,10 @@ async fn run_round(counter: BatchCounter, waiting: Vec<WaitingBatch>) -> bool {
 
     // After a panic, runs each batch alone, so that only the faulty one fails.
     for (batch, reply) in delivered.into_iter().zip(replies) {
-        if let Ok(mut results) = AssertUnwindSafe(counter.count_batches(&[batch])).catch_unwind().await {
+        if let Ok(mut results) = AssertUnwindSafe(counter.count_batches(&[batch]))
+            .catch_unwind()
+            .await
+        {
             let _ = reply.send(results.pop().unwrap_or(Ok(())));
         }
     }
@@ -193,10 +210,21 @@ impl Handler for BatchHandler {
         let byte_permits = self.free_bytes.clone().acquire_many_owned(bytes).await.ok();
 
         let (reply, answer) = oneshot::channel();
-        let delivered = DeliveredBatch { group: self.group, body };
+        let delivered = DeliveredBatch {
+            group: self.group,
+            body,
+        };
         let is_repeated = delivery.maybe_repeated;
-        let waiting = WaitingBatch { delivered, reply, byte_permits, is_repeated };
-        self.queue.send(waiting).await.map_err(|_| HandlerError::retry("the process stops"))?;
+        let waiting = WaitingBatch {
+            delivered,
+            reply,
+            byte_permits,
+            is_repeated,
+        };
+        self.queue
+            .send(waiting)
+            .await
+            .map_err(|_| HandlerError::retry("the process stops"))?;
 
         // If counting panicked, `reply` was dropped. The handler panics too, so that the message becomes a dead letter
         // after a few attempts, with this text as the reason.
@@ -209,7 +237,9 @@ impl Handler for BatchHandler {
             // In these two cases, the batch is not handled yet, so it stays in flight.
             Err(failure @ CountError::Retry(_)) => return Err(HandlerError::retry(failure)),
             Err(CountError::UnreadableContest(reason)) => {
-                return Err(HandlerError::postpone(format!("contest unreadable: {reason}")));
+                return Err(HandlerError::postpone(format!(
+                    "contest unreadable: {reason}"
+                )));
             }
             Err(failure @ CountError::Fail(_)) => Err(HandlerError::fail(failure)),
         };

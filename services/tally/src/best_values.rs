@@ -34,10 +34,15 @@ impl LedgerSearch {
     ) -> Result<&BestValueSearch, ballots::Error> {
         let planned = counts.plan_search();
         if !self.search.has_same_goal(&planned) {
-            *self = Self { search: planned, ..Self::default() };
+            *self = Self {
+                search: planned,
+                ..Self::default()
+            };
         }
 
-        if !self.search.is_needless() && self.read_further(ballots, contest).await? < counts.totals.batches {
+        if !self.search.is_needless()
+            && self.read_further(ballots, contest).await? < counts.totals.batches
+        {
             self.after = None;
             self.passed = 0;
             self.doublings = MAX_DOUBLINGS.min(self.doublings + 1);
@@ -48,8 +53,13 @@ impl LedgerSearch {
     }
 
     /// Reads the entries after `after`, and returns the number of all that it has seen.
-    async fn read_further(&mut self, ballots: &dyn BallotLog, contest: &str) -> Result<u64, ballots::Error> {
-        let recent = (Timestamp::now().as_second() - (LATE_SECONDS << self.doublings)).unsigned_abs();
+    async fn read_further(
+        &mut self,
+        ballots: &dyn BallotLog,
+        contest: &str,
+    ) -> Result<u64, ballots::Error> {
+        let recent =
+            (Timestamp::now().as_second() - (LATE_SECONDS << self.doublings)).unsigned_abs();
         let mut seen = self.passed;
         let mut entries = ballots.stream_entries(contest, self.after);
 
@@ -57,7 +67,12 @@ impl LedgerSearch {
             self.search.add_entry(&stored.entry);
             seen += 1;
             // By the id and not by the entry's time, because the ids of requeued dead letters are random.
-            if stored.entry.batch.get_timestamp().is_some_and(|time| time.to_unix().0 < recent) {
+            if stored
+                .entry
+                .batch
+                .get_timestamp()
+                .is_some_and(|time| time.to_unix().0 < recent)
+            {
                 self.after = Some(stored.entry.batch);
                 self.passed = seen;
             }

@@ -48,7 +48,9 @@ impl ContestCatalog {
 
     /// Returns a catalog that is as recent as following keeps it.
     pub(crate) async fn read_recent(&self) -> Result<Arc<Catalog>, blobs::Error> {
-        self.log.read_recent(FOLLOW_INTERVAL + FOLLOW_INTERVAL / 10).await
+        self.log
+            .read_recent(FOLLOW_INTERVAL + FOLLOW_INTERVAL / 10)
+            .await
     }
 
     /// Returns the version of a contest's records in such a catalog.
@@ -58,7 +60,8 @@ impl ContestCatalog {
 
     /// Reads the catalog regularly, until `shutdown`.
     pub(crate) async fn follow_changes(&self, shutdown: &CancellationToken) {
-        let reads = Periodic::every("contest_catalog", FOLLOW_INTERVAL).retry_within(FOLLOW_INTERVAL);
+        let reads =
+            Periodic::every("contest_catalog", FOLLOW_INTERVAL).retry_within(FOLLOW_INTERVAL);
         reads.run(shutdown, || self.refresh()).await;
     }
 
@@ -82,9 +85,15 @@ impl ContestCatalog {
     /// Notes a request for a contest, or a batch. Takes log names, too.
     pub(crate) fn note_use(&self, contest: &str) {
         let name = strip_round(contest);
-        self.last_uses.lock().insert(name.to_owned(), Instant::now());
+        self.last_uses
+            .lock()
+            .insert(name.to_owned(), Instant::now());
         if self.log.last().find_rest(name).is_some()
-            && self.used.lock().insert(name.to_owned(), Instant::now()).is_none()
+            && self
+                .used
+                .lock()
+                .insert(name.to_owned(), Instant::now())
+                .is_none()
         {
             self.needs_sweep.store(true, Ordering::Relaxed);
             self.needs_history.notify_one();
@@ -100,7 +109,11 @@ impl ContestCatalog {
     pub(crate) fn find_unused_rest(&self, log_name: &str) -> Option<Rest> {
         let name = strip_round(log_name);
         let rest = self.log.last().find_rest(name).copied()?;
-        if self.used.lock().contains_key(name) { None } else { Some(rest) }
+        if self.used.lock().contains_key(name) {
+            None
+        } else {
+            Some(rest)
+        }
     }
 
     /// Returns true if this process audits a round, and keeps it in memory.

@@ -77,8 +77,14 @@ impl CatchUp {
     }
 
     /// Checks a round that nobody may be watching, unless it has the same definition and batches as the last time.
-    pub(crate) async fn check_if_changed(self: &Arc<Self>, log_name: &str, batches: u64) -> Result<(), StoreError> {
-        let Some(contest) = self.counter.definitions.read_round(log_name).await? else { return Ok(()) };
+    pub(crate) async fn check_if_changed(
+        self: &Arc<Self>,
+        log_name: &str,
+        batches: u64,
+    ) -> Result<(), StoreError> {
+        let Some(contest) = self.counter.definitions.read_round(log_name).await? else {
+            return Ok(());
+        };
         let state = (contest.definition.revision(), batches);
         if self.checked.lock().get(log_name) == Some(&state) {
             return Ok(());
@@ -94,22 +100,35 @@ impl CatchUp {
 
     /// Returns true if this process is completing a round, or waits for another one that does.
     pub(crate) fn is_running(&self, log_name: &str) -> bool {
-        self.running.lock().get(log_name).is_some_and(|ended| !ended.is_cancelled())
+        self.running
+            .lock()
+            .get(log_name)
+            .is_some_and(|ended| !ended.is_cancelled())
     }
 
     /// Returns true if any revision of a contest lacks one of its tallies, or has another limit per voter.
     pub(crate) async fn may_have_gaps(&self, contest: &CurrentContest) -> Result<bool, StoreError> {
         let revisions = self.read_revisions(contest).await?;
-        Ok(revisions.iter().any(|earlier| contest.definition.counts_differently_from(earlier)))
+        Ok(revisions
+            .iter()
+            .any(|earlier| contest.definition.counts_differently_from(earlier)))
     }
 
-    async fn read_revisions(&self, contest: &CurrentContest) -> Result<Vec<Arc<Definition>>, StoreError> {
+    async fn read_revisions(
+        &self,
+        contest: &CurrentContest,
+    ) -> Result<Vec<Arc<Definition>>, StoreError> {
         let definitions = &self.counter.definitions;
-        let changes = definitions.read_changes(&contest.definition.name, contest.gate.edition).await?;
+        let changes = definitions
+            .read_changes(&contest.definition.name, contest.gate.edition)
+            .await?;
 
         let mut revisions = Vec::new();
         for revision in &changes.revisions {
-            match definitions.read_definition(&contest.log_name(), *revision).await {
+            match definitions
+                .read_definition(&contest.log_name(), *revision)
+                .await
+            {
                 // A newer version may have stored it. If it has ballots, reading their coverage fails.
                 Err(blobs::Error::Corrupt { .. }) => {}
                 read => {
@@ -122,7 +141,11 @@ impl CatchUp {
         Ok(revisions)
     }
 
-    async fn read_coverage(&self, contest: &CurrentContest, sum: &CountsSum) -> Result<Arc<Coverage>, StoreError> {
+    async fn read_coverage(
+        &self,
+        contest: &CurrentContest,
+        sum: &CountsSum,
+    ) -> Result<Arc<Coverage>, StoreError> {
         let CurrentContest { definition, gate } = contest;
         let revision = definition.revision();
         let state = gate.state_at(&definition.open, Timestamp::now());
@@ -139,35 +162,66 @@ impl CatchUp {
         // An upgrade alone must not change the result of a closed round.
         if sum.counts.count_unsurveyed() > 0
             && self.may_have_gaps(contest).await?
-            && (!is_closed || definitions.read_changes(&definition.name, gate.edition).await?.allows_recount)
+            && (!is_closed
+                || definitions
+                    .read_changes(&definition.name, gate.edition)
+                    .await?
+                    .allows_recount)
         {
             let revisions = self.read_revisions(contest).await?;
-            coverage.await_survey(definition, &Vec::from_iter(revisions.iter().map(Arc::as_ref)), &sum.counts);
+            coverage.await_survey(
+                definition,
+                &Vec::from_iter(revisions.iter().map(Arc::as_ref)),
+                &sum.counts,
+            );
         }
 
         let coverage = Arc::new(coverage);
-        *sum.coverage.lock() = Some(KnownCoverage { revision, is_closed, coverage: coverage.clone() });
+        *sum.coverage.lock() = Some(KnownCoverage {
+            revision,
+            is_closed,
+            coverage: coverage.clone(),
+        });
         Ok(coverage)
     }
 
     /// Completes a round, even a closed one of an earlier version. The work continues if the caller stops waiting.
-    pub(crate) async fn complete_round(self: &Arc<Self>, contest: &CurrentContest) -> Result<(), StoreError> {
+    pub(crate) async fn complete_round(
+        self: &Arc<Self>,
+        contest: &CurrentContest,
+    ) -> Result<(), StoreError> {
         if !self.may_have_gaps(contest).await? {
             return Ok(());
         }
 
-        CatchUpPass::begin(&self.counter, contest).await?.survey_if_needed().await?;
+        CatchUpPass::begin(&self.counter, contest)
+            .await?
+            .survey_if_needed()
+            .await?;
         sleep(MAX_COUNTER_AGE).await;
-        timeout(REBUILD_TIMEOUT, self.start(contest.log_name()).cancelled()).await.map_err(|_| {
-            StoreError::Interrupted("earlier ballots are still being counted; the standings show the progress".into())
-        })
+        timeout(REBUILD_TIMEOUT, self.start(contest.log_name()).cancelled())
+            .await
+            .map_err(|_| {
+                StoreError::Interrupted(
+                    "earlier ballots are still being counted; the standings show the progress"
+                        .into(),
+                )
+            })
     }
 
     /// Waits a moment for a round whose late tallies lack only strikes, because organizers look at once. Returns true if
     /// it is complete.
-    pub(crate) async fn wait_for_strikes(self: &Arc<Self>, log_name: &str, coverage: &Coverage) -> bool {
-        let has_only_strikes = !coverage.untraced.is_empty() && coverage.missing.is_empty() && !coverage.awaits_survey;
-        has_only_strikes && timeout(STRIKE_TIMEOUT, self.start(log_name.to_owned()).cancelled()).await.is_ok()
+    pub(crate) async fn wait_for_strikes(
+        self: &Arc<Self>,
+        log_name: &str,
+        coverage: &Coverage,
+    ) -> bool {
+        let has_only_strikes =
+            !coverage.untraced.is_empty() && coverage.missing.is_empty() && !coverage.awaits_survey;
+        has_only_strikes
+            && timeout(STRIKE_TIMEOUT, self.start(log_name.to_owned()).cancelled())
+                .await
+                .is_ok()
     }
 
     /// Starts the task for a round unless it runs. Returns a token that is cancelled at its end.
@@ -179,7 +233,9 @@ impl CatchUp {
             let (catch_up, task_ended) = (self.clone(), ended.clone());
             tokio::spawn(async move {
                 let _also_after_a_panic = task_ended.clone().drop_guard();
-                task_ended.run_until_cancelled(Box::pin(catch_up.repeat_until_complete(&log_name))).await;
+                task_ended
+                    .run_until_cancelled(Box::pin(catch_up.repeat_until_complete(&log_name)))
+                    .await;
             });
             ended
         });
@@ -213,16 +269,25 @@ impl CatchUp {
 
     /// Returns the number of entries that it has written; `None` if the round lacks nothing.
     async fn run_pass(&self, log_name: &str) -> anyhow::Result<Option<u64>> {
-        let Some(contest) = self.counter.definitions.read_round(log_name).await? else { return Ok(None) };
+        let Some(contest) = self.counter.definitions.read_round(log_name).await? else {
+            return Ok(None);
+        };
         let sum = self.counter.counter_cache.read_counts(log_name).await?;
         let coverage = self.read_coverage(&contest, &sum).await?;
         if coverage.is_complete() {
             return Ok(None);
         }
 
-        let written = CatchUpPass::begin(&self.counter, &contest).await?.run(&coverage).await?;
+        let written = CatchUpPass::begin(&self.counter, &contest)
+            .await?
+            .run(&coverage)
+            .await?;
         if written > 0 {
-            tracing::info!(contest = log_name, entries = written, "earlier ballots counted for later tallies");
+            tracing::info!(
+                contest = log_name,
+                entries = written,
+                "earlier ballots counted for later tallies"
+            );
         }
         Ok(Some(written))
     }

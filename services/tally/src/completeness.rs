@@ -74,7 +74,10 @@ pub(crate) struct DeliveryProof {
 impl DeliveryProof {
     /// Returns the time of the oldest gate data that any ingest uses because it cannot read newer data.
     pub(crate) fn stale_gates(&self) -> Option<Timestamp> {
-        self.reports.values().filter_map(|report| report.stale_gates).min()
+        self.reports
+            .values()
+            .filter_map(|report| report.stale_gates)
+            .min()
     }
 }
 
@@ -112,7 +115,11 @@ impl CompletenessProver {
     }
 
     /// Proves that the ledger has all ballots of the contest accepted before `asked`.
-    pub(crate) async fn prove_completeness(&self, contest: &str, mut asked: Instant) -> Option<Arc<DeliveryProof>> {
+    pub(crate) async fn prove_completeness(
+        &self,
+        contest: &str,
+        mut asked: Instant,
+    ) -> Option<Arc<DeliveryProof>> {
         let deadline = Instant::now() + PROOF_TIMEOUT;
         loop {
             if let Some(proof) = self.share_delivery_proof(asked).await
@@ -148,7 +155,10 @@ impl CompletenessProver {
             Ok(Err(_)) | Err(_) => None,
         };
 
-        *last = Some(DeliveryAttempt { began, proof: proof.clone() });
+        *last = Some(DeliveryAttempt {
+            began,
+            proof: proof.clone(),
+        });
         proof
     }
 
@@ -163,7 +173,9 @@ impl CompletenessProver {
         let reports = match find_ballot_queues(&*self.bus, &self.in_flight).await? {
             BallotQueues::Empty => self.processes.wait_for_reports(&before).await?,
             BallotQueues::MayHaveBatches(queues) => {
-                self.surplus_consumers.check_consumers(&*self.bus, &queues, before.len()).await?;
+                self.surplus_consumers
+                    .check_consumers(&*self.bus, &queues, before.len())
+                    .await?;
                 self.marker_sender.pass_markers(&queues, &before).await?
             }
         };
@@ -173,7 +185,12 @@ impl CompletenessProver {
 
     /// Proves fact 4: waits until each process has counted the delivered batches of the contest. Returns `false` if
     /// that takes too long, or if a process stopped.
-    async fn wait_until_counted(&self, contest: &str, delivered: &DeliveryProof, deadline: Instant) -> bool {
+    async fn wait_until_counted(
+        &self,
+        contest: &str,
+        delivered: &DeliveryProof,
+        deadline: Instant,
+    ) -> bool {
         let mut busy: Vec<&InFlightReport> = delivered.reports.values().collect();
         busy.retain(|then| !has_counted_all(then, contest, then.check));
 
@@ -203,5 +220,8 @@ impl CompletenessProver {
 
 /// Returns true if a process has counted the batches of the contest that it had at this check.
 fn has_counted_all(report: &InFlightReport, contest: &str, check: u64) -> bool {
-    report.busy_since.get(contest).is_none_or(|busy_since| *busy_since > check)
+    report
+        .busy_since
+        .get(contest)
+        .is_none_or(|busy_since| *busy_since > check)
 }

@@ -29,7 +29,8 @@ impl ContestClose {
     /// Returns true if all processes that accept ballots have read the current definition. A changed file reaches them
     /// one by one.
     pub(crate) fn is_known_to_all(&self, now: Timestamp) -> bool {
-        self.redefined.is_none_or(|since| now.duration_since(since) >= self.update_time)
+        self.redefined
+            .is_none_or(|since| now.duration_since(since) >= self.update_time)
     }
 
     /// Returns how the contest was closed. `None` if it is open, or if the store does not answer.
@@ -42,18 +43,34 @@ impl ContestClose {
         let closed = gate.closed_since(&definition.open, now)?;
         let contest = &definition.name;
         let changes = definitions.read_changes(contest, gate.edition).await;
-        let changes =
-            changes.inspect_err(|error| tracing::debug!(%error, contest, "could not read a contest's changes"));
-        let ContestChanges { redefined, commanded, .. } = *changes.ok()?;
+        let changes = changes.inspect_err(
+            |error| tracing::debug!(%error, contest, "could not read a contest's changes"),
+        );
+        let ContestChanges {
+            redefined,
+            commanded,
+            ..
+        } = *changes.ok()?;
 
         // `closed` may be the time given in a command. If the store was slow, the command was stored only later, at
         // `commanded`, and no other process could know of it before.
         let at = commanded.map_or(closed, |commanded| closed.max(commanded));
 
         let owners = definitions.read_owners(&[contest]).await;
-        let owners = owners.inspect_err(|error| tracing::debug!(%error, contest, "could not read a contest's owner"));
+        let owners = owners.inspect_err(
+            |error| tracing::debug!(%error, contest, "could not read a contest's owner"),
+        );
         let is_organized = owners.ok()?.by_name.contains_key(contest);
-        let update_time = if is_organized { API_UPDATE_TIME } else { FILE_UPDATE_TIME };
-        Some(Self { at, redefined, commanded, update_time })
+        let update_time = if is_organized {
+            API_UPDATE_TIME
+        } else {
+            FILE_UPDATE_TIME
+        };
+        Some(Self {
+            at,
+            redefined,
+            commanded,
+            update_time,
+        })
     }
 }

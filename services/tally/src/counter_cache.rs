@@ -68,22 +68,36 @@ impl CountsSum {
     pub(crate) fn rank(&self, definition: &Arc<Definition>) -> Arc<SharedRankings> {
         let mut rankings = self.rankings.lock();
         rankings.take_if(|known| known.definition().revision() != definition.revision());
-        rankings.get_or_insert_with(|| Arc::new(Rankings::new(definition.clone(), self.counts.clone()))).clone()
+        rankings
+            .get_or_insert_with(|| Arc::new(Rankings::new(definition.clone(), self.counts.clone())))
+            .clone()
     }
 }
 
 impl CounterCache {
     pub(crate) fn new(stores: &Stores, ledger_contests: &Arc<LedgerContestCache>) -> Self {
-        Self { stores: stores.clone(), ledger_contests: ledger_contests.clone(), by_contest: Mutex::default() }
+        Self {
+            stores: stores.clone(),
+            ledger_contests: ledger_contests.clone(),
+            by_contest: Mutex::default(),
+        }
     }
 
     /// Returns the sum of a contest's counters, at most 25 ms old.
     pub(crate) async fn read_counts(&self, contest: &str) -> Result<CountsSum, StoreError> {
-        let counters = self.by_contest.lock().entry(contest.to_owned()).or_default().clone();
+        let counters = self
+            .by_contest
+            .lock()
+            .entry(contest.to_owned())
+            .or_default()
+            .clone();
 
         // One caller reads the counters while the others wait.
         let mut counters = counters.lock().await;
-        if counters.checked.is_none_or(|at| at.elapsed() >= MAX_COUNTER_AGE) {
+        if counters
+            .checked
+            .is_none_or(|at| at.elapsed() >= MAX_COUNTER_AGE)
+        {
             self.refresh_counters(contest, &mut counters).await?;
         }
         Ok(counters.sum.clone())
@@ -94,26 +108,52 @@ impl CounterCache {
         self.by_contest.lock().retain(|contest, _| keep(contest));
     }
 
-    async fn refresh_counters(&self, contest: &str, counters: &mut ContestCounters) -> Result<(), StoreError> {
+    async fn refresh_counters(
+        &self,
+        contest: &str,
+        counters: &mut ContestCounters,
+    ) -> Result<(), StoreError> {
         let known = self.ledger_contests.find_contest_or_last(contest).await?;
         // Slots disappear if the ledger is replaced.
-        if known.generation != counters.generation || counters.slots.keys().any(|slot| !known.slots.contains(slot)) {
-            *counters = ContestCounters { generation: known.generation, ..ContestCounters::default() };
+        if known.generation != counters.generation
+            || counters
+                .slots
+                .keys()
+                .any(|slot| !known.slots.contains(slot))
+        {
+            *counters = ContestCounters {
+                generation: known.generation,
+                ..ContestCounters::default()
+            };
         }
 
-        let batches = known.slots.iter().map(|slot| read_batch_count(&*self.stores.counters, &known, *slot));
+        let batches = known
+            .slots
+            .iter()
+            .map(|slot| read_batch_count(&*self.stores.counters, &known, *slot));
         let batches = try_join_all(batches).await?;
         let mut changed = Vec::new();
         for (slot, batches) in known.slots.iter().zip(batches) {
-            if counters.slots.get(slot).is_none_or(|counts| counts.totals.batches != batches) {
+            if counters
+                .slots
+                .get(slot)
+                .is_none_or(|counts| counts.totals.batches != batches)
+            {
                 changed.push(counter_slot(&known, *slot));
             }
         }
 
         if !changed.is_empty() {
             let began = Instant::now();
-            let read = try_join_all(changed.iter().map(|slot| self.stores.counters.read_counts(slot))).await?;
-            counters.slots.extend(changed.iter().map(|slot| slot.slot).zip(read));
+            let read = try_join_all(
+                changed
+                    .iter()
+                    .map(|slot| self.stores.counters.read_counts(slot)),
+            )
+            .await?;
+            counters
+                .slots
+                .extend(changed.iter().map(|slot| slot.slot).zip(read));
             counters.changed = Some(began);
         }
 
@@ -122,9 +162,16 @@ impl CounterCache {
             for counts in counters.slots.values() {
                 sum.merge(counts);
             }
-            let search = counters.search.catch_up(&*self.stores.ballots, contest, &sum).await?;
+            let search = counters
+                .search
+                .catch_up(&*self.stores.ballots, contest, &sum)
+                .await?;
             sum.deduct_struck(Some(search));
-            counters.sum = CountsSum { counts: Arc::new(sum), took: began.elapsed(), ..CountsSum::default() };
+            counters.sum = CountsSum {
+                counts: Arc::new(sum),
+                took: began.elapsed(),
+                ..CountsSum::default()
+            };
             counters.changed = None;
         }
 

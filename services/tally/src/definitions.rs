@@ -45,23 +45,41 @@ impl CurrentContest {
     }
 
     /// Logs a new state.
-    pub(crate) fn log_state(&self, catalog: &Catalog, state: &str, cause: &str, request: Option<LoggedRequest<'_>>) {
+    pub(crate) fn log_state(
+        &self,
+        catalog: &Catalog,
+        state: &str,
+        cause: &str,
+        request: Option<LoggedRequest<'_>>,
+    ) {
         let name = &self.definition.name;
         let owner = catalog.by_name.get(name).map(|organized| &organized.tenant);
         let revision = Some(self.definition.revision().to_string());
-        let logged = LoggedContest { id: self.gate.edition.qualify(name), name, owner, revision };
+        let logged = LoggedContest {
+            id: self.gate.edition.qualify(name),
+            name,
+            owner,
+            revision,
+        };
         logged.log_state("tally", state, cause, request);
     }
 
     /// Returns the log names of this round and all earlier ones, the latest first.
     pub(crate) fn list_log_names(&self) -> Vec<String> {
         let stored_name = self.gate.edition.qualify(&self.definition.name);
-        self.gate.round.list_up_to().map(|round| round.name_log(&stored_name)).collect()
+        self.gate
+            .round
+            .list_up_to()
+            .map(|round| round.name_log(&stored_name))
+            .collect()
     }
 
     /// Returns the contest as it is in a round: closed if that has ended. `None` if it has not begun.
     pub(crate) fn select_round(self, round: Round) -> Option<Self> {
-        Some(Self { gate: self.gate.select_round(round, &self.definition.open)?, definition: self.definition })
+        Some(Self {
+            gate: self.gate.select_round(round, &self.definition.open)?,
+            definition: self.definition,
+        })
     }
 }
 
@@ -125,9 +143,14 @@ impl DefinitionCache {
     /// Fails if the revision was unreadable within the last [`UNREADABLE_TIME`].
     fn check_readable(&self, revision: &(String, ContestRevision)) -> Result<(), blobs::Error> {
         match self.unreadable.lock().get(revision) {
-            Some(UnreadableRecord { read_at, key, reason }) if read_at.elapsed() < UNREADABLE_TIME => {
-                Err(blobs::Error::Corrupt { key: key.clone(), reason: reason.clone() })
-            }
+            Some(UnreadableRecord {
+                read_at,
+                key,
+                reason,
+            }) if read_at.elapsed() < UNREADABLE_TIME => Err(blobs::Error::Corrupt {
+                key: key.clone(),
+                reason: reason.clone(),
+            }),
             _ => Ok(()),
         }
     }
@@ -135,7 +158,11 @@ impl DefinitionCache {
     fn note_unreadable(&self, revision: (String, ContestRevision), key: &str, reason: &str) {
         let mut unreadable = self.unreadable.lock();
         unreadable.retain(|_, record| record.read_at.elapsed() < UNREADABLE_TIME);
-        let record = UnreadableRecord { read_at: Instant::now(), key: key.to_owned(), reason: reason.to_owned() };
+        let record = UnreadableRecord {
+            read_at: Instant::now(),
+            key: key.to_owned(),
+            reason: reason.to_owned(),
+        };
         unreadable.insert(revision, record);
     }
 
@@ -145,8 +172,12 @@ impl DefinitionCache {
         contest: &str,
         revision: ContestRevision,
     ) -> Result<Option<Arc<Definition>>, blobs::Error> {
-        let Some((stored_name, _)) = parse_log_name(contest) else { return Ok(None) };
-        let Some((contest, edition)) = parse_stored_name(stored_name) else { return Ok(None) };
+        let Some((stored_name, _)) = parse_log_name(contest) else {
+            return Ok(None);
+        };
+        let Some((contest, edition)) = parse_stored_name(stored_name) else {
+            return Ok(None);
+        };
 
         let key = (stored_name.to_owned(), revision);
         if let Some(kept) = self.revisions.lock().get(&key) {
@@ -154,8 +185,16 @@ impl DefinitionCache {
         }
 
         self.check_readable(&key)?;
-        let read = self.records.in_edition(edition).read_for_counting(contest, revision).await;
-        if let Err(blobs::Error::Corrupt { key: record, reason }) = &read {
+        let read = self
+            .records
+            .in_edition(edition)
+            .read_for_counting(contest, revision)
+            .await;
+        if let Err(blobs::Error::Corrupt {
+            key: record,
+            reason,
+        }) = &read
+        {
             self.note_unreadable(key.clone(), record, reason);
         }
 
@@ -172,9 +211,21 @@ impl DefinitionCache {
     }
 
     /// Returns all revisions of the contest with this stored name.
-    pub(crate) async fn read_revisions(&self, stored_name: &str) -> Result<Vec<Arc<Definition>>, blobs::Error> {
-        let Some((contest, edition)) = parse_stored_name(stored_name) else { return Ok(vec![]) };
-        self.read_definitions(stored_name, self.records.in_edition(edition).list_revisions(contest).await?).await
+    pub(crate) async fn read_revisions(
+        &self,
+        stored_name: &str,
+    ) -> Result<Vec<Arc<Definition>>, blobs::Error> {
+        let Some((contest, edition)) = parse_stored_name(stored_name) else {
+            return Ok(vec![]);
+        };
+        self.read_definitions(
+            stored_name,
+            self.records
+                .in_edition(edition)
+                .list_revisions(contest)
+                .await?,
+        )
+        .await
     }
 
     /// Returns those of these revisions that ingest has stored. `contest` is a log name.
@@ -201,14 +252,25 @@ impl DefinitionCache {
         let mut earlier: Vec<ContestRevision> = counts.count_by_revision().into_keys().collect();
         earlier.retain(|revision| *revision != contest.definition.revision());
         let earlier = self.read_definitions(&contest.log_name(), earlier).await?;
-        Ok(Coverage::assess(&contest.definition, &Vec::from_iter(earlier.iter().map(Arc::as_ref)), counts))
+        Ok(Coverage::assess(
+            &contest.definition,
+            &Vec::from_iter(earlier.iter().map(Arc::as_ref)),
+            counts,
+        ))
     }
 
     /// Returns a catalog that has the owners of these existing contests. An owner is stored before its contest, so only
     /// new names cause a read.
-    pub(crate) async fn read_owners(&self, names: &[&String]) -> Result<Arc<Catalog>, blobs::Error> {
+    pub(crate) async fn read_owners(
+        &self,
+        names: &[&String],
+    ) -> Result<Arc<Catalog>, blobs::Error> {
         let last = self.catalog.log.last();
-        let stored_names = || names.iter().map(|name| last.find_edition(name).qualify(name));
+        let stored_names = || {
+            names
+                .iter()
+                .map(|name| last.find_edition(name).qualify(name))
+        };
         if stored_names().any(|name| !self.with_known_owner.lock().contains(&name)) {
             self.catalog.log.read().await?;
             self.with_known_owner.lock().extend(stored_names());
@@ -223,29 +285,56 @@ impl DefinitionCache {
         edition: Edition,
     ) -> Result<Arc<ContestChanges>, blobs::Error> {
         let stored_name = edition.qualify(contest);
-        if let Some(changes) = self.changes.lock().get(&stored_name).and_then(Cached::recent_value) {
+        if let Some(changes) = self
+            .changes
+            .lock()
+            .get(&stored_name)
+            .and_then(Cached::recent_value)
+        {
             return Ok(changes.clone());
         }
 
         let version = self.catalog.read_version(contest).await?;
         let is_in_use = self.catalog.is_in_use(contest);
-        if let Some(changes) =
-            self.changes.lock().get(&stored_name).and_then(|cached| cached.unchanged_value(version, is_in_use))
+        if let Some(changes) = self
+            .changes
+            .lock()
+            .get(&stored_name)
+            .and_then(|cached| cached.unchanged_value(version, is_in_use))
         {
             return Ok(changes.clone());
         }
 
         let read_at = Instant::now();
-        let changes = Arc::new(self.records.in_edition(edition).find_contest_changes(contest).await?);
-        self.changes.lock().insert(stored_name, Cached { read_at, version, value: changes.clone() });
+        let changes = Arc::new(
+            self.records
+                .in_edition(edition)
+                .find_contest_changes(contest)
+                .await?,
+        );
+        self.changes.lock().insert(
+            stored_name,
+            Cached {
+                read_at,
+                version,
+                value: changes.clone(),
+            },
+        );
         Ok(changes)
     }
 
     /// Returns the contest in the round of a log name.
-    pub(crate) async fn read_round(&self, log_name: &str) -> Result<Option<CurrentContest>, blobs::Error> {
-        let Some((_, round)) = parse_log_name(log_name) else { return Ok(None) };
+    pub(crate) async fn read_round(
+        &self,
+        log_name: &str,
+    ) -> Result<Option<CurrentContest>, blobs::Error> {
+        let Some((_, round)) = parse_log_name(log_name) else {
+            return Ok(None);
+        };
         let current = self.read_current(strip_round(log_name)).await?;
-        Ok(current.and_then(|current| current.select_round(round)).filter(|current| current.log_name() == log_name))
+        Ok(current
+            .and_then(|current| current.select_round(round))
+            .filter(|current| current.log_name() == log_name))
     }
 
     /// Frees the memory of the contests that `keep` does not select by a stored name.
@@ -255,7 +344,9 @@ impl DefinitionCache {
         self.with_known_owner.lock().retain(|name| keep(name));
         let mut current = self.current.lock();
         current.retain(|_, cached| keep(&cached.value.log_name()));
-        self.reads.lock().retain(|name, _| current.contains_key(name));
+        self.reads
+            .lock()
+            .retain(|name, _| current.contains_key(name));
     }
 
     /// Makes the next call read the contest again.
@@ -264,14 +355,24 @@ impl DefinitionCache {
     }
 
     /// Returns a contest's current definition and gate, or `None` if there is no such contest.
-    pub(crate) async fn read_current(&self, contest: &str) -> Result<Option<CurrentContest>, blobs::Error> {
+    pub(crate) async fn read_current(
+        &self,
+        contest: &str,
+    ) -> Result<Option<CurrentContest>, blobs::Error> {
         if !contests::definition::is_contest_name(contest) {
             return Ok(None);
         }
 
         let find_recent = || {
-            let current = self.current.lock().get(contest).and_then(Cached::recent_value).cloned();
-            current.filter(|current| current.gate.edition == self.catalog.log.last().find_edition(contest))
+            let current = self
+                .current
+                .lock()
+                .get(contest)
+                .and_then(Cached::recent_value)
+                .cloned();
+            current.filter(|current| {
+                current.gate.edition == self.catalog.log.last().find_edition(contest)
+            })
         };
         if let Some(current) = find_recent() {
             return Ok(Some(current));
@@ -279,12 +380,19 @@ impl DefinitionCache {
 
         // One caller reads a known contest, or else each waiting phone would. The others wait only briefly, so that they
         // do not fail one after the other during an outage.
-        let reading = self
-            .current
-            .lock()
-            .contains_key(contest)
-            .then(|| self.reads.lock().entry(contest.to_owned()).or_default().clone());
-        let _turn = OptionFuture::from(reading.as_ref().map(|lock| timeout(MAX_CACHE_AGE, lock.lock()))).await;
+        let reading = self.current.lock().contains_key(contest).then(|| {
+            self.reads
+                .lock()
+                .entry(contest.to_owned())
+                .or_default()
+                .clone()
+        });
+        let _turn = OptionFuture::from(
+            reading
+                .as_ref()
+                .map(|lock| timeout(MAX_CACHE_AGE, lock.lock())),
+        )
+        .await;
         if let Some(current) = find_recent() {
             return Ok(Some(current));
         }
@@ -293,16 +401,24 @@ impl DefinitionCache {
         let version = self.catalog.read_version(contest).await?;
         let is_in_use = self.catalog.is_in_use(contest);
         let edition = self.catalog.log.last().find_edition(contest);
-        if let Some(current) =
-            self.current.lock().get(contest).and_then(|cached| cached.unchanged_value(version, is_in_use))
+        if let Some(current) = self
+            .current
+            .lock()
+            .get(contest)
+            .and_then(|cached| cached.unchanged_value(version, is_in_use))
             && current.gate.edition == edition
         {
             return Ok(Some(current.clone()));
         }
 
         let records = self.records.in_edition(edition);
-        let Some(revision) = records.read_current_revision(contest).await? else { return Ok(None) };
-        let Some(definition) = self.read_definition(&edition.qualify(contest), revision).await? else {
+        let Some(revision) = records.read_current_revision(contest).await? else {
+            return Ok(None);
+        };
+        let Some(definition) = self
+            .read_definition(&edition.qualify(contest), revision)
+            .await?
+        else {
             return Ok(None);
         };
 
@@ -314,9 +430,19 @@ impl DefinitionCache {
             }
         };
         let (gate, withdrawn) = tokio::try_join!(read_gate, records.read_withdrawal(contest))?;
-        let current = CurrentContest { definition, gate: Gate { withdrawn, ..gate } };
+        let current = CurrentContest {
+            definition,
+            gate: Gate { withdrawn, ..gate },
+        };
 
-        let last = self.current.lock().insert(contest.to_owned(), Cached { read_at, version, value: current.clone() });
+        let last = self.current.lock().insert(
+            contest.to_owned(),
+            Cached {
+                read_at,
+                version,
+                value: current.clone(),
+            },
+        );
         if last.is_some_and(|last| last.value.definition.revision() != revision) {
             self.changes.lock().remove(&edition.qualify(contest));
         }

@@ -46,7 +46,11 @@ pub(crate) struct RoundEraser {
 
 impl RoundEraser {
     pub(crate) fn new(stores: &Stores, catalog: &Arc<ContestCatalog>) -> Self {
-        Self { stores: stores.clone(), catalog: catalog.clone(), postponed: Arc::default() }
+        Self {
+            stores: stores.clone(),
+            catalog: catalog.clone(),
+            postponed: Arc::default(),
+        }
     }
 
     /// Removes the late writes to a round if it is deleted. `known` has the slots and the generation that the caller has
@@ -82,7 +86,9 @@ impl RoundEraser {
         for round in &rounds {
             self.erase_round(round).await?;
         }
-        self.postponed.lock().retain(|round| !rounds.contains(round));
+        self.postponed
+            .lock()
+            .retain(|round| !rounds.contains(round));
         Ok(())
     }
 
@@ -90,7 +96,11 @@ impl RoundEraser {
         // An interrupted rebuild has begun the next generation.
         for generation in 1..=round.generation + 1 {
             for slot in &round.slots {
-                let slot = CounterSlot { contest: round.name.clone(), generation, slot: *slot };
+                let slot = CounterSlot {
+                    contest: round.name.clone(),
+                    generation,
+                    slot: *slot,
+                };
                 self.stores.counters.delete_slot(&slot).await?;
             }
         }
@@ -106,7 +116,11 @@ impl RoundEraser {
     async fn erase_part(&self, known: &LedgerContest, time: Duration) -> Result<bool, StoreError> {
         let listed = self.stores.ballots.list_contests().await?;
         // The counters first, because only the ledger knows their slots.
-        for round in listed.iter().filter(|listed| listed.name == known.name && *listed != known).chain([known]) {
+        for round in listed
+            .iter()
+            .filter(|listed| listed.name == known.name && *listed != known)
+            .chain([known])
+        {
             self.erase_counters(round).await?;
         }
         Ok(self.stores.ballots.delete_round(&known.name, time).await?)
@@ -137,7 +151,11 @@ impl ContestEraser {
     /// Erases deleted contests until `shutdown`.
     pub(crate) async fn erase_regularly(&self, shutdown: &CancellationToken) {
         let checks = Periodic::every("contest_erasure", CHECK_INTERVAL).first_after(CHECK_INTERVAL);
-        checks.retry_within(CHECK_INTERVAL).woken_by(&self.due).run(shutdown, || self.erase_due()).await;
+        checks
+            .retry_within(CHECK_INTERVAL)
+            .woken_by(&self.due)
+            .run(shutdown, || self.erase_due())
+            .await;
     }
 
     /// Starts erasing, and waits until any replica has erased the deleted contests of this name.
@@ -156,8 +174,17 @@ impl ContestEraser {
         }
 
         log.write_snapshot_if_due().await?;
-        if catalog.has_deletions() && self.searched_at.lock().is_none_or(|at| at.elapsed() >= SEARCH_INTERVAL) {
-            self.lease.hold(Box::pin(self.erase_records(|name| catalog.is_deleted(name)))).await?;
+        if catalog.has_deletions()
+            && self
+                .searched_at
+                .lock()
+                .is_none_or(|at| at.elapsed() >= SEARCH_INTERVAL)
+        {
+            self.lease
+                .hold(Box::pin(
+                    self.erase_records(|name| catalog.is_deleted(name)),
+                ))
+                .await?;
             *self.searched_at.lock() = Some(Instant::now());
         }
         Ok(())
@@ -171,7 +198,9 @@ impl ContestEraser {
 
         loop {
             let catalog = log.read().await?;
-            self.rounds.erase_postponed(|name| !log.last().awaits_erasure(name)).await?;
+            self.rounds
+                .erase_postponed(|name| !log.last().awaits_erasure(name))
+                .await?;
             if !catalog.has_erasures() {
                 return Ok(());
             }
@@ -181,10 +210,14 @@ impl ContestEraser {
                 propagated = catalog.clone();
             }
 
-            let emptied = self.erase_logs_in_turn(&catalog, &mut erased_rounds).await?;
+            let emptied = self
+                .erase_logs_in_turn(&catalog, &mut erased_rounds)
+                .await?;
             if emptied.has_erasures() {
                 self.erase_remains(&emptied).await?;
-                let rounds = erased_rounds.extract_if(.., |name| emptied.awaits_erasure(name)).count();
+                let rounds = erased_rounds
+                    .extract_if(.., |name| emptied.awaits_erasure(name))
+                    .count();
                 tracing::info!(rounds, "deleted contests erased");
             }
         }
@@ -192,7 +225,11 @@ impl ContestEraser {
 
     /// Gives each deleted contest one turn. Returns the catalog with only those erasures whose log and ledger are gone.
     /// Adds the names of the rounds that it has erased to `erased`.
-    async fn erase_logs_in_turn(&self, catalog: &Catalog, erased: &mut Vec<String>) -> Result<Catalog, StoreError> {
+    async fn erase_logs_in_turn(
+        &self,
+        catalog: &Catalog,
+        erased: &mut Vec<String>,
+    ) -> Result<Catalog, StoreError> {
         let mut emptied = catalog.clone();
         let rounds = self.rounds.stores.ballots.list_contests().await?;
         let mut turns = HashMap::new();
@@ -215,10 +252,19 @@ impl ContestEraser {
 
     /// Erases everything else of the contests that await erasure in this catalog, and records that they are erased.
     async fn erase_remains(&self, catalog: &Catalog) -> anyhow::Result<()> {
-        self.rounds.erase_postponed(|name| catalog.awaits_erasure(name)).await?;
-        self.erase_records(|name| catalog.awaits_erasure(name)).await?;
-        self.context.bus.delete_dead_letters(&|letter| is_about_deleted(letter, catalog)).await?;
-        self.context.records.edit_audit_log(&|entry| erase_detail(entry, catalog)).await?;
+        self.rounds
+            .erase_postponed(|name| catalog.awaits_erasure(name))
+            .await?;
+        self.erase_records(|name| catalog.awaits_erasure(name))
+            .await?;
+        self.context
+            .bus
+            .delete_dead_letters(&|letter| is_about_deleted(letter, catalog))
+            .await?;
+        self.context
+            .records
+            .edit_audit_log(&|entry| erase_detail(entry, catalog))
+            .await?;
 
         self.rounds.catalog.log.finish_erasures(catalog).await?;
         Ok(())
@@ -227,8 +273,15 @@ impl ContestEraser {
     /// Erases the deleted contests whose stored names are selected.
     async fn erase_records(&self, is_selected: impl Fn(&str) -> bool) -> anyhow::Result<()> {
         let all = self.context.contest_records();
-        for stored_name in all.list_stored_names().await?.iter().filter(|name| is_selected(name)) {
-            let Some((name, edition)) = parse_stored_name(stored_name) else { continue };
+        for stored_name in all
+            .list_stored_names()
+            .await?
+            .iter()
+            .filter(|name| is_selected(name))
+        {
+            let Some((name, edition)) = parse_stored_name(stored_name) else {
+                continue;
+            };
             let records = all.in_edition(edition);
             let last = match records.read_gate(name).await {
                 Err(blobs::Error::Corrupt { .. }) => Round::FIRST,
@@ -239,7 +292,13 @@ impl ContestEraser {
             for round in last.list_up_to() {
                 let name = round.name_log(stored_name);
                 self.context.records.delete_announced_end(&name).await?;
-                self.rounds.erase_round(&LedgerContest { name, generation: 1, slots: vec![] }).await?;
+                self.rounds
+                    .erase_round(&LedgerContest {
+                        name,
+                        generation: 1,
+                        slots: vec![],
+                    })
+                    .await?;
             }
 
             records.erase_contest(name).await?;
@@ -250,12 +309,19 @@ impl ContestEraser {
 
 /// Erases the detail of a line about a deleted contest, because it may name a voter. Returns true if it did.
 fn erase_detail(entry: &mut AuditEntry, catalog: &Catalog) -> bool {
-    let is_about_contest = entry.action.starts_with("contest.") && entry.action != "contest.deleted";
-    is_about_contest && catalog.is_being_erased(&entry.subject) && !std::mem::take(&mut entry.detail).is_empty()
+    let is_about_contest =
+        entry.action.starts_with("contest.") && entry.action != "contest.deleted";
+    is_about_contest
+        && catalog.is_being_erased(&entry.subject)
+        && !std::mem::take(&mut entry.detail).is_empty()
 }
 
 /// Returns true for a batch of a deleted contest.
 fn is_about_deleted(letter: &DeadLetter, catalog: &Catalog) -> bool {
-    let body = (letter.kind == EVENT_TYPE).then(|| BASE64_STANDARD.decode(&letter.body).ok()).flatten();
-    body.is_some_and(|body| Batch::decode(&body).is_ok_and(|batch| catalog.is_deleted(&batch.header.contest)))
+    let body = (letter.kind == EVENT_TYPE)
+        .then(|| BASE64_STANDARD.decode(&letter.body).ok())
+        .flatten();
+    body.is_some_and(|body| {
+        Batch::decode(&body).is_ok_and(|batch| catalog.is_deleted(&batch.header.contest))
+    })
 }

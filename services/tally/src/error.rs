@@ -16,7 +16,9 @@ pub enum StoreError {
     #[error("{0}")]
     Interrupted(String),
     /// The counters refused entries as too late, although their deadline had not passed here.
-    #[error("nothing can be counted, because tally's clock is behind that of Redis; synchronize the clocks")]
+    #[error(
+        "nothing can be counted, because tally's clock is behind that of Redis; synchronize the clocks"
+    )]
     ClocksDiffer,
 }
 

@@ -37,11 +37,19 @@ pub(crate) struct VoterForgetter {
 impl VoterForgetter {
     /// Continues the work of processes that have crashed, until `shutdown`.
     pub(crate) async fn continue_regularly(&self, shutdown: &CancellationToken) {
-        Periodic::every("forgetting", SEARCH_INTERVAL).run(shutdown, || self.search_pending()).await;
+        Periodic::every("forgetting", SEARCH_INTERVAL)
+            .run(shutdown, || self.search_pending())
+            .await;
     }
 
     async fn search_pending(&self) -> anyhow::Result<()> {
-        if self.definitions.records.list_pending_voters().await?.is_empty() {
+        if self
+            .definitions
+            .records
+            .list_pending_voters()
+            .await?
+            .is_empty()
+        {
             return Ok(());
         }
         self.lease.hold(Box::pin(self.finish_pending())).await
@@ -60,13 +68,24 @@ impl VoterForgetter {
     }
 
     /// Forgets a voter who is stored as pending. Returns `None` if a search or another request has done it first.
-    pub(crate) async fn forget_voter(&self, wanted: &PendingVoter) -> anyhow::Result<Option<ForgottenVoter>> {
-        self.lease.hold(Box::pin(self.finish_if_pending(wanted))).await
+    pub(crate) async fn forget_voter(
+        &self,
+        wanted: &PendingVoter,
+    ) -> anyhow::Result<Option<ForgottenVoter>> {
+        self.lease
+            .hold(Box::pin(self.finish_if_pending(wanted)))
+            .await
     }
 
-    async fn finish_if_pending(&self, wanted: &PendingVoter) -> anyhow::Result<Option<ForgottenVoter>> {
+    async fn finish_if_pending(
+        &self,
+        wanted: &PendingVoter,
+    ) -> anyhow::Result<Option<ForgottenVoter>> {
         let all = self.definitions.records.list_pending_voters().await?;
-        match all.iter().find(|pending| pending.contest == wanted.contest && pending.voter == wanted.voter) {
+        match all
+            .iter()
+            .find(|pending| pending.contest == wanted.contest && pending.voter == wanted.voter)
+        {
             Some(pending) => Ok(Some(self.finish_voter(pending).await?)),
             None => Ok(None),
         }
@@ -76,7 +95,11 @@ impl VoterForgetter {
         let mut forgotten = ForgottenVoter::default();
         if let Some((name, edition)) = parse_stored_name(&pending.contest) {
             self.definitions.forget_current(name);
-            let contest = self.definitions.read_current(name).await?.filter(|contest| contest.gate.edition == edition);
+            let contest = self
+                .definitions
+                .read_current(name)
+                .await?
+                .filter(|contest| contest.gate.edition == edition);
             if let Some(contest) = contest {
                 let revisions = self.definitions.read_revisions(&pending.contest).await?;
                 let revisions: Vec<&Definition> = revisions.iter().map(Arc::as_ref).collect();
@@ -87,43 +110,67 @@ impl VoterForgetter {
                     let log_name = round.name_log(&pending.contest);
                     let logged = self.stores.ballots.forget_voter(&log_name, &voter).await?;
                     if logged > 0 {
-                        self.context.contest_records().in_edition(edition).mark_forgetful(name, round).await?;
+                        self.context
+                            .contest_records()
+                            .in_edition(edition)
+                            .mark_forgetful(name, round)
+                            .await?;
                     }
                     forgotten.logged += logged;
                     if revisions.iter().any(|revision| revision.voters.corrections) {
-                        self.rewrite_ledger(&log_name, &voter, &pending.pseudonym).await?;
+                        self.rewrite_ledger(&log_name, &voter, &pending.pseudonym)
+                            .await?;
                     }
                 }
 
                 // The name of a voter may also be in the note of somebody else, but an address names one person.
                 let named = Forgetting::of_hidden_text(&revisions, &pending.voter);
-                if !named.searched_fields.is_empty() && (forgotten.logged == 0 || pending.voter.contains('@')) {
+                if !named.searched_fields.is_empty()
+                    && (forgotten.logged == 0 || pending.voter.contains('@'))
+                {
                     for log_name in contest.list_log_names() {
-                        forgotten.by_hidden_text += self.stores.ballots.forget_voter(&log_name, &named).await?;
+                        forgotten.by_hidden_text +=
+                            self.stores.ballots.forget_voter(&log_name, &named).await?;
                     }
                     forgotten.logged += forgotten.by_hidden_text;
                 }
 
-                self.update_audit_log(name, pending, forgotten.logged).await?;
+                self.update_audit_log(name, pending, forgotten.logged)
+                    .await?;
                 forgotten.erased_fields = voter.erased_fields.into_iter().collect();
                 forgotten.counted_fields = voter.counted_fields.into_iter().collect();
             }
         }
 
-        self.context.contest_records().remove_pending_voter(pending).await?;
+        self.context
+            .contest_records()
+            .remove_pending_voter(pending)
+            .await?;
         Ok(forgotten)
     }
 
     /// With corrections, ledger and counters contain each ballot with its voter.
-    async fn rewrite_ledger(&self, log_name: &str, voter: &Forgetting, pseudonym: &str) -> anyhow::Result<()> {
+    async fn rewrite_ledger(
+        &self,
+        log_name: &str,
+        voter: &Forgetting,
+        pseudonym: &str,
+    ) -> anyhow::Result<()> {
         let mut has_voter = false;
         let mut entries = self.stores.ballots.stream_entries(log_name, None);
         while let Some(mut stored) = entries.try_next().await? {
             if voter.rewrite_entry(&mut stored.entry) {
-                self.stores.ballots.replace_increments(&stored.entry).await?;
+                self.stores
+                    .ballots
+                    .replace_increments(&stored.entry)
+                    .await?;
             }
             // Also if an earlier attempt has rewritten the entry.
-            has_voter |= stored.entry.increments.iter().any(|increment| increment.key.contains(pseudonym));
+            has_voter |= stored
+                .entry
+                .increments
+                .iter()
+                .any(|increment| increment.key.contains(pseudonym));
         }
 
         if has_voter {
@@ -135,9 +182,16 @@ impl VoterForgetter {
     }
 
     /// Replaces the name in the lines about strikes, and adds a line without it.
-    async fn update_audit_log(&self, contest: &str, pending: &PendingVoter, logged: u64) -> Result<(), blobs::Error> {
+    async fn update_audit_log(
+        &self,
+        contest: &str,
+        pending: &PendingVoter,
+        logged: u64,
+    ) -> Result<(), blobs::Error> {
         let records = &self.context.records;
-        records.edit_audit_log(&|entry| rename_struck_voter(entry, contest, pending)).await?;
+        records
+            .edit_audit_log(&|entry| rename_struck_voter(entry, contest, pending))
+            .await?;
 
         let entry = AuditEntry {
             time: Timestamp::now(),
@@ -154,7 +208,11 @@ impl VoterForgetter {
 /// Returns the names under which `ingest` may have logged the ballots of a voter.
 fn list_names(definition: &Definition, voter: &str) -> Vec<String> {
     let rules = definition.voters;
-    let given = if rules.ignores_case { fold_case(voter) } else { normalized(voter).into_owned() };
+    let given = if rules.ignores_case {
+        fold_case(voter)
+    } else {
+        normalized(voter).into_owned()
+    };
     let mut names = vec![voter.to_owned()];
     names.extend(stored_spellings(voter));
     names.extend(stored_spellings(&given));
@@ -165,7 +223,9 @@ fn list_names(definition: &Definition, voter: &str) -> Vec<String> {
         if let Some(per) = rules.per {
             let field = &definition.fields[per];
             let choices = field.field_type.values().iter();
-            names.extend(choices.map(|choice| name_voter(identity, Some(field.original_name(choice)))));
+            names.extend(
+                choices.map(|choice| name_voter(identity, Some(field.original_name(choice)))),
+            );
         }
         names.push(name_voter(identity, None));
     }
@@ -174,13 +234,21 @@ fn list_names(definition: &Definition, voter: &str) -> Vec<String> {
 
 /// Returns true if the entry was about a strike of the voter, and now has the new name.
 fn rename_struck_voter(entry: &mut AuditEntry, contest: &str, pending: &PendingVoter) -> bool {
-    let is_strike = entry.subject == contest && ["contest.struck", "contest.restored"].contains(&entry.action.as_str());
+    let is_strike = entry.subject == contest
+        && ["contest.struck", "contest.restored"].contains(&entry.action.as_str());
     if !is_strike {
         return false;
     }
-    let Some((subject, id)) = entry.detail.rsplit_once(", entry ") else { return false };
+    let Some((subject, id)) = entry.detail.rsplit_once(", entry ") else {
+        return false;
+    };
 
-    let named = fold_case(subject.split_once(" of ").map_or("", |(_, named)| named).trim());
+    let named = fold_case(
+        subject
+            .split_once(" of ")
+            .map_or("", |(_, named)| named)
+            .trim(),
+    );
     let rest = named.strip_prefix(&fold_case(&pending.voter));
     if !rest.is_some_and(|rest| rest.is_empty() || rest.starts_with(" for ")) {
         return false;

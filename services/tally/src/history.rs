@@ -15,7 +15,10 @@ use contests::round::strip_round;
 use contests::{
     ContestRevision, Definition, Standings,
     gate::ContestState,
-    standings::{Counts, HistoryRecorder, MAX_HISTORY_ROWS, StandingsFilter, StandingsHistory, StandingsStatus},
+    standings::{
+        Counts, HistoryRecorder, MAX_HISTORY_ROWS, StandingsFilter, StandingsHistory,
+        StandingsStatus,
+    },
 };
 use futures::TryStreamExt as _;
 use jiff::Timestamp;
@@ -97,7 +100,11 @@ impl Histories {
     }
 
     /// Returns the history of a contest. `None` if it has not counted a ballot, or the process has just started.
-    pub(crate) fn find_history(&self, contest: &str, definition: &Definition) -> Option<Arc<StandingsHistory>> {
+    pub(crate) fn find_history(
+        &self,
+        contest: &str,
+        definition: &Definition,
+    ) -> Option<Arc<StandingsHistory>> {
         let mut by_contest = self.by_contest.lock();
         let (revision, history) = by_contest.get_mut(contest)?;
         if std::mem::replace(revision, definition.revision()) != definition.revision() {
@@ -121,18 +128,21 @@ impl Histories {
         let mut known = self.ballots.list_contests().await?;
         known.retain(|contest| catalog.is_active(&contest.name));
         contests.retain(|name, _| catalog.is_active(name));
-        self.by_contest.lock().retain(|name, _| contests.contains_key(name));
+        self.by_contest
+            .lock()
+            .retain(|name, _| contests.contains_key(name));
 
         let began = Instant::now();
         due.start_sample(&self.processes.read_reports().await?);
         let rounds = known.len() as u64;
 
         for LedgerContest { name, .. } in known {
-            let was_resting =
-                !contests.contains_key(&name) && catalog.log.last().find_rest(strip_round(&name)).is_some();
+            let was_resting = !contests.contains_key(&name)
+                && catalog.log.last().find_rest(strip_round(&name)).is_some();
             // Only contests that somebody looks at keep their turn however many there are.
             let rivals = if catalog.is_in_use(&name) { 0 } else { rounds };
-            if !due.is_due(&name, rivals) && !was_resting && !self.redefined.lock().contains(&name) {
+            if !due.is_due(&name, rivals) && !was_resting && !self.redefined.lock().contains(&name)
+            {
                 // Nothing was counted until now, so the next rate is the average since this sample.
                 if let Some(quiet) = contests.get_mut(&name) {
                     quiet.sampled = began;
@@ -162,7 +172,10 @@ impl Histories {
     ) -> Result<bool, StoreError> {
         let counts = self.counter_cache.read_counts(name).await?.counts;
         let is_redefined = self.redefined.lock().contains(name);
-        if let Some(same) = contests.get_mut(name).filter(|last| Arc::ptr_eq(&last.counts, &counts) && !is_redefined) {
+        if let Some(same) = contests
+            .get_mut(name)
+            .filter(|last| Arc::ptr_eq(&last.counts, &counts) && !is_redefined)
+        {
             same.sampled = Instant::now();
             if std::mem::take(&mut same.per_second) > 0.0 {
                 self.publish_history(name, same);
@@ -178,8 +191,14 @@ impl Histories {
                 return Ok(true);
             }
         };
-        let Some(CurrentContest { definition, .. }) = current else { return Ok(false) };
-        let board = definition.tallies.get(definition.board).map(|tally| tally.name.clone()).unwrap_or_default();
+        let Some(CurrentContest { definition, .. }) = current else {
+            return Ok(false);
+        };
+        let board = definition
+            .tallies
+            .get(definition.board)
+            .map(|tally| tally.name.clone())
+            .unwrap_or_default();
         self.redefined.lock().remove(name);
 
         // A replay shows earlier samples with today's names.
@@ -202,7 +221,9 @@ impl Histories {
 
     fn publish_history(&self, name: &str, contest: &RecordedContest) {
         if let Some(history) = contest.recorder.history(contest.per_second) {
-            self.by_contest.lock().insert(name.to_owned(), (contest.revision, Arc::new(history)));
+            self.by_contest
+                .lock()
+                .insert(name.to_owned(), (contest.revision, Arc::new(history)));
         }
     }
 
@@ -218,11 +239,19 @@ impl Histories {
         if counts.totals.batches > MAX_REPLAYED_ENTRIES {
             add_board(&mut recorder, Timestamp::now(), definition, &counts);
         } else {
-            self.replay_ledger(&mut recorder, log_name, definition, &counts).await?;
+            self.replay_ledger(&mut recorder, log_name, definition, &counts)
+                .await?;
         }
 
         let revision = definition.revision();
-        Ok(RecordedContest { recorder, counts, board, revision, sampled: Instant::now(), per_second: 0.0 })
+        Ok(RecordedContest {
+            recorder,
+            counts,
+            board,
+            revision,
+            sampled: Instant::now(),
+            per_second: 0.0,
+        })
     }
 
     async fn replay_ledger(
@@ -248,8 +277,10 @@ impl Histories {
             // An entry may have an earlier time than the previous one, because the clocks of ingest processes differ.
             let time = entry.time.max(*latest);
             let gap = time.duration_since(*latest);
-            let is_pause = gap.unsigned_abs() > 2 * SAMPLE_PAUSE && gap * SHOWN_PAUSES > latest.duration_since(*first);
-            let is_next_part = (sum.totals.batches - sampled_batches) * REPLAYED_PARTS >= current.totals.batches.max(1);
+            let is_pause = gap.unsigned_abs() > 2 * SAMPLE_PAUSE
+                && gap * SHOWN_PAUSES > latest.duration_since(*first);
+            let is_next_part = (sum.totals.batches - sampled_batches) * REPLAYED_PARTS
+                >= current.totals.batches.max(1);
 
             if is_pause || (is_next_part && recorder.is_due(*latest)) {
                 let mut counts = Cow::Borrowed(&sum);
@@ -276,23 +307,48 @@ impl Histories {
 
 impl RecordedContest {
     fn add_sample(mut self, definition: &Definition, counts: Arc<Counts>) -> Self {
-        let added = counts.totals.counted.saturating_sub(self.counts.totals.counted);
+        let added = counts
+            .totals
+            .counted
+            .saturating_sub(self.counts.totals.counted);
         let seconds = self.sampled.elapsed().as_secs_f64().max(1.0);
         self.recorder.end_pause(Timestamp::now());
         add_board(&mut self.recorder, Timestamp::now(), definition, &counts);
         let per_second = f64::from(u32::try_from(added).unwrap_or(u32::MAX)) / seconds;
-        Self { counts, revision: definition.revision(), sampled: Instant::now(), per_second, ..self }
+        Self {
+            counts,
+            revision: definition.revision(),
+            sampled: Instant::now(),
+            per_second,
+            ..self
+        }
     }
 }
 
 /// Adds the first rows of the contest's board to the recorder.
-fn add_board(recorder: &mut HistoryRecorder, time: Timestamp, definition: &Definition, counts: &Counts) {
-    let board = definition.tallies.get(definition.board).map(|tally| tally.name.as_str());
+fn add_board(
+    recorder: &mut HistoryRecorder,
+    time: Timestamp,
+    definition: &Definition,
+    counts: &Counts,
+) {
+    let board = definition
+        .tallies
+        .get(definition.board)
+        .map(|tally| tally.name.as_str());
     // A sample shows neither state nor version.
     let status = StandingsStatus::new(ContestState::Open);
-    let filter = StandingsFilter { tally: board, top: Some(MAX_HISTORY_ROWS), ..StandingsFilter::default() };
+    let filter = StandingsFilter {
+        tally: board,
+        top: Some(MAX_HISTORY_ROWS),
+        ..StandingsFilter::default()
+    };
     let standings = Standings::rank(definition, counts, status, filter);
 
-    let rows = standings.tallies.get(&standings.board).map(|ranking| ranking.rows.as_slice()).unwrap_or_default();
+    let rows = standings
+        .tallies
+        .get(&standings.board)
+        .map(|ranking| ranking.rows.as_slice())
+        .unwrap_or_default();
     recorder.add(time, standings.totals.counted, definition, rows);
 }

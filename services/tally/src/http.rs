@@ -23,7 +23,10 @@ use crate::{
 };
 
 /// Returns a contest's current definition and gate, or status 404.
-async fn find_contest(definitions: &DefinitionCache, name: &str) -> Result<CurrentContest, HttpError> {
+async fn find_contest(
+    definitions: &DefinitionCache,
+    name: &str,
+) -> Result<CurrentContest, HttpError> {
     let found = definitions.read_current(name).await?;
     let found = found.ok_or_else(|| explain_missing(name))?;
     definitions.catalog.note_use(name);
@@ -32,7 +35,9 @@ async fn find_contest(definitions: &DefinitionCache, name: &str) -> Result<Curre
 
 fn explain_missing(name: &str) -> HttpError {
     let shown: String = name.chars().take(40).collect();
-    HttpError::not_found(format!("there is no contest `{shown}`; GET /contests lists all"))
+    HttpError::not_found(format!(
+        "there is no contest `{shown}`; GET /contests lists all"
+    ))
 }
 
 /// Selects a round.
@@ -54,7 +59,11 @@ async fn find_round(
     let contest = find_contest(definitions, name).await?;
     let current = contest.gate.round;
     let selected = contest.select_round(round.unwrap_or(current));
-    selected.ok_or_else(|| HttpError::not_found(format!("`{name}` has no such round; the current one is {current}")))
+    selected.ok_or_else(|| {
+        HttpError::not_found(format!(
+            "`{name}` has no such round; the current one is {current}"
+        ))
+    })
 }
 
 /// Converts an error to status 503 and logs its cause.
@@ -62,12 +71,16 @@ fn store_unavailable(error: impl Into<StoreError>) -> HttpError {
     let error = error.into();
     tracing::warn!(%error, "request failed: a store is unavailable");
     match error {
-        StoreError::Ballots(_) => HttpError::unavailable("the ballot log does not answer; try again"),
-        StoreError::Counters(_) => HttpError::unavailable("the counters do not answer; try again"),
-        StoreError::Records(_) => {
-            HttpError::unavailable("the records of the contest cannot be read from object storage; try again")
+        StoreError::Ballots(_) => {
+            HttpError::unavailable("the ballot log does not answer; try again")
         }
-        StoreError::Interrupted(_) | StoreError::ClocksDiffer => HttpError::unavailable(error.to_string()),
+        StoreError::Counters(_) => HttpError::unavailable("the counters do not answer; try again"),
+        StoreError::Records(_) => HttpError::unavailable(
+            "the records of the contest cannot be read from object storage; try again",
+        ),
+        StoreError::Interrupted(_) | StoreError::ClocksDiffer => {
+            HttpError::unavailable(error.to_string())
+        }
     }
 }
 

@@ -67,7 +67,10 @@ struct Key<'a> {
 
 impl<'a> Key<'a> {
     fn new(text: &'a str) -> Self {
-        Self { text, digest: KeyDigest::of(text) }
+        Self {
+            text,
+            digest: KeyDigest::of(text),
+        }
     }
 }
 
@@ -75,7 +78,10 @@ impl RegisteredKeys {
     /// Returns true if a key is registered in any spelling.
     fn contains(&self, key: &Key<'_>) -> bool {
         self.digests.contains(&key.digest)
-            || stored_spellings(key.text).iter().skip(1).any(|spelling| self.digests.contains(&KeyDigest::of(spelling)))
+            || stored_spellings(key.text)
+                .iter()
+                .skip(1)
+                .any(|spelling| self.digests.contains(&KeyDigest::of(spelling)))
     }
 
     /// Returns true if the keys of a full tally need not be read again yet.
@@ -86,7 +92,10 @@ impl RegisteredKeys {
 
 impl KeyLimits {
     pub(crate) fn new(ballots: &Arc<dyn BallotLog>) -> Self {
-        Self { ballots: ballots.clone(), by_tally: Mutex::default() }
+        Self {
+            ballots: ballots.clone(),
+            by_tally: Mutex::default(),
+        }
     }
 
     /// Forgets which keys are registered, because the log's store is another one.
@@ -100,28 +109,55 @@ impl KeyLimits {
     }
 
     /// Registers new keys. Moves the increments of keys that do not fit to the "others" of their tally.
-    pub(crate) async fn limit_keys(&self, definition: &Definition, entry: &mut LedgerEntry) -> Result<(), Error> {
+    pub(crate) async fn limit_keys(
+        &self,
+        definition: &Definition,
+        entry: &mut LedgerEntry,
+    ) -> Result<(), Error> {
         if definition.voters.corrections {
             self.limit_tally(RULINGS, Some(MAX_RULINGS), entry).await?;
             return self.limit_tally(VERSIONS, Some(MAX_VERSIONS), entry).await;
         }
 
         // A tally without fields has a single key, so no limit is too low for it.
-        for tally in definition.tallies.iter().filter(|tally| !tally.by.is_empty()) {
-            self.limit_tally(&tally.name, definition.can_overflow(tally).then_some(tally.max_keys), entry).await?;
+        for tally in definition
+            .tallies
+            .iter()
+            .filter(|tally| !tally.by.is_empty())
+        {
+            self.limit_tally(
+                &tally.name,
+                definition.can_overflow(tally).then_some(tally.max_keys),
+                entry,
+            )
+            .await?;
         }
         Ok(())
     }
 
     /// `max_keys` is `None` if the tally cannot become full.
-    async fn limit_tally(&self, tally: &str, max_keys: Option<usize>, entry: &mut LedgerEntry) -> Result<(), Error> {
+    async fn limit_tally(
+        &self,
+        tally: &str,
+        max_keys: Option<usize>,
+        entry: &mut LedgerEntry,
+    ) -> Result<(), Error> {
         let Some(max_keys) = max_keys else {
             let registered = self.find_registered(&entry.contest, tally);
             let mut registered = registered.lock().await;
-            let new = entry.list_keys(tally).filter(|text| !registered.texts.contains(*text));
-            let new: Vec<Key<'_>> = new.collect::<BTreeSet<_>>().into_iter().map(Key::new).collect();
-            self.register_keys(&entry.contest, tally, usize::MAX, &new, &mut registered).await?;
-            registered.texts.extend(new.iter().map(|key| key.text.to_owned()));
+            let new = entry
+                .list_keys(tally)
+                .filter(|text| !registered.texts.contains(*text));
+            let new: Vec<Key<'_>> = new
+                .collect::<BTreeSet<_>>()
+                .into_iter()
+                .map(Key::new)
+                .collect();
+            self.register_keys(&entry.contest, tally, usize::MAX, &new, &mut registered)
+                .await?;
+            registered
+                .texts
+                .extend(new.iter().map(|key| key.text.to_owned()));
             return Ok(());
         };
 
@@ -129,7 +165,9 @@ impl KeyLimits {
         keys.sort();
         keys.dedup();
 
-        let excess = self.find_excess_keys(&entry.contest, tally, max_keys, &keys).await?;
+        let excess = self
+            .find_excess_keys(&entry.contest, tally, max_keys, &keys)
+            .await?;
         if !excess.is_empty() {
             entry.merge_excess_keys(tally, |key| !excess.contains(key));
         }
@@ -147,12 +185,21 @@ impl KeyLimits {
         let registered = self.find_registered(contest, tally);
         let mut registered = registered.lock().await;
         let keys: Vec<Key<'_>> = keys.iter().copied().map(Key::new).collect();
-        self.register_keys(contest, tally, max_keys, &keys, &mut registered).await?;
-        Ok(keys.iter().filter(|key| !registered.contains(key)).map(|key| key.text.to_owned()).collect())
+        self.register_keys(contest, tally, max_keys, &keys, &mut registered)
+            .await?;
+        Ok(keys
+            .iter()
+            .filter(|key| !registered.contains(key))
+            .map(|key| key.text.to_owned())
+            .collect())
     }
 
     fn find_registered(&self, contest: &str, tally: &str) -> SharedKeys {
-        self.by_tally.lock().entry((contest.to_owned(), tally.to_owned())).or_default().clone()
+        self.by_tally
+            .lock()
+            .entry((contest.to_owned(), tally.to_owned()))
+            .or_default()
+            .clone()
     }
 
     /// Registers those of `keys` that are new, until the tally has `max_keys`.
@@ -176,7 +223,10 @@ impl KeyLimits {
             // Empty if the tally is full. The call then returns the keys that other processes have registered under a
             // revision with a higher limit.
             let candidates: Vec<KeyDigest> = new.iter().take(free).map(|key| key.digest).collect();
-            let added = self.ballots.register_keys(contest, tally, next, &candidates).await?;
+            let added = self
+                .ballots
+                .register_keys(contest, tally, next, &candidates)
+                .await?;
 
             // If another process registered keys first, these are in `added` too, and the loop tries the rest again.
             registered.next += added.len();
@@ -188,7 +238,9 @@ impl KeyLimits {
             } else if registered.next == next {
                 // The next attempt reads all keys, in case this one has a lower number.
                 *registered = RegisteredKeys::default();
-                return Err(Error("a newly registered key cannot be read yet".to_owned()));
+                return Err(Error(
+                    "a newly registered key cannot be read yet".to_owned(),
+                ));
             }
         }
     }

@@ -24,13 +24,24 @@ pub(crate) struct WorkLease {
 
 impl WorkLease {
     pub(crate) fn new(ballots: &Arc<dyn BallotLog>, name: &'static str) -> Self {
-        Self { ballots: ballots.clone(), name, holder: Uuid::now_v7().into() }
+        Self {
+            ballots: ballots.clone(),
+            name,
+            holder: Uuid::now_v7().into(),
+        }
     }
 
     /// Waits for the lease, and holds it during the work. Interrupts the work if another replica has taken over.
-    pub(crate) async fn hold<T>(&self, work: BoxFuture<'_, anyhow::Result<T>>) -> anyhow::Result<T> {
+    pub(crate) async fn hold<T>(
+        &self,
+        work: BoxFuture<'_, anyhow::Result<T>>,
+    ) -> anyhow::Result<T> {
         let holder = self.holder.lock().await;
-        while !self.ballots.set_lease(self.name, *holder, LEASE_TIME).await? {
+        while !self
+            .ballots
+            .set_lease(self.name, *holder, LEASE_TIME)
+            .await?
+        {
             sleep(ATTEMPT_PAUSE).await;
         }
 
@@ -40,7 +51,10 @@ impl WorkLease {
         };
 
         // After a failure, the lease ends by itself.
-        let _ = self.ballots.set_lease(self.name, *holder, Duration::ZERO).await;
+        let _ = self
+            .ballots
+            .set_lease(self.name, *holder, Duration::ZERO)
+            .await;
         result
     }
 

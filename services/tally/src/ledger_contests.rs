@@ -25,33 +25,55 @@ pub struct LedgerContestCache {
 
 impl LedgerContestCache {
     pub(crate) fn new(ballots: &Arc<dyn BallotLog>) -> Self {
-        Self { ballots: ballots.clone(), last_read: Mutex::default() }
+        Self {
+            ballots: ballots.clone(),
+            last_read: Mutex::default(),
+        }
     }
 
     /// Discards the cached answer if it lacks one of these slots.
-    pub(crate) fn discard_if_slot_missing<'a>(&self, mut used: impl Iterator<Item = (&'a str, u16)>) {
+    pub(crate) fn discard_if_slot_missing<'a>(
+        &self,
+        mut used: impl Iterator<Item = (&'a str, u16)>,
+    ) {
         let mut kept = self.last_read.lock();
         let Some((_, known)) = &*kept else { return };
-        if !used.all(|(contest, slot)| known.get(contest).is_some_and(|known| known.slots.contains(&slot))) {
+        if !used.all(|(contest, slot)| {
+            known
+                .get(contest)
+                .is_some_and(|known| known.slots.contains(&slot))
+        }) {
             *kept = None;
         }
     }
 
     /// Like [`Self::find_contest`], but falls back to the last answer if the ledger does not answer. Only for reading.
-    pub(crate) async fn find_contest_or_last(&self, contest: &str) -> Result<LedgerContest, ballots::Error> {
+    pub(crate) async fn find_contest_or_last(
+        &self,
+        contest: &str,
+    ) -> Result<LedgerContest, ballots::Error> {
         let error = match self.find_contest(contest).await {
             Ok(known) => return Ok(known),
             Err(error) => error,
         };
 
         let kept = self.last_read.lock();
-        let last = kept.as_ref().and_then(|(_, known)| known.get(contest).cloned());
+        let last = kept
+            .as_ref()
+            .and_then(|(_, known)| known.get(contest).cloned());
         last.ok_or(error)
     }
 
     /// Returns a contest's generation and slots. A contest without entries has its first generation and no slots.
-    pub(crate) async fn find_contest(&self, contest: &str) -> Result<LedgerContest, ballots::Error> {
-        let first = || LedgerContest { name: contest.to_owned(), generation: 1, slots: vec![] };
+    pub(crate) async fn find_contest(
+        &self,
+        contest: &str,
+    ) -> Result<LedgerContest, ballots::Error> {
+        let first = || LedgerContest {
+            name: contest.to_owned(),
+            generation: 1,
+            slots: vec![],
+        };
         {
             let kept = self.last_read.lock();
             if let Some((at, known)) = &*kept
@@ -61,8 +83,13 @@ impl LedgerContestCache {
             }
         }
 
-        let known: HashMap<_, _> =
-            self.ballots.list_contests().await?.into_iter().map(|known| (known.name.clone(), known)).collect();
+        let known: HashMap<_, _> = self
+            .ballots
+            .list_contests()
+            .await?
+            .into_iter()
+            .map(|known| (known.name.clone(), known))
+            .collect();
         let found = known.get(contest).cloned().unwrap_or_else(first);
         *self.last_read.lock() = Some((Instant::now(), known));
         Ok(found)
@@ -71,7 +98,11 @@ impl LedgerContestCache {
 
 /// Returns a slot of a contest's current counters.
 pub(crate) fn counter_slot(contest: &LedgerContest, slot: u16) -> CounterSlot {
-    CounterSlot { contest: contest.name.clone(), generation: contest.generation, slot }
+    CounterSlot {
+        contest: contest.name.clone(),
+        generation: contest.generation,
+        slot,
+    }
 }
 
 /// Returns the number of batches in a slot's counters, which the store calls their version.

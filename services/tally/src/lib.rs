@@ -178,7 +178,12 @@ impl TallyService {
         let in_flight = Arc::new(InFlightTracker::default());
         let processes = Arc::new(CountingProcesses::new(ballots, bus, &in_flight, gone_after));
         let prover = CompletenessProver::new(bus, &in_flight, &processes);
-        let auditor = Arc::new(Auditor::new(ballots, context.contest_records(), &definitions, prover));
+        let auditor = Arc::new(Auditor::new(
+            ballots,
+            context.contest_records(),
+            &definitions,
+            prover,
+        ));
 
         let batch_counter = BatchCounter {
             stores: stores.clone(),
@@ -191,7 +196,12 @@ impl TallyService {
             settle_time,
         };
 
-        let histories = Arc::new(Histories::new(ballots, &definitions, &counter_cache, &processes));
+        let histories = Arc::new(Histories::new(
+            ballots,
+            &definitions,
+            &counter_cache,
+            &processes,
+        ));
         let standings = Arc::new(StandingsReader {
             definitions: definitions.clone(),
             counter_cache: counter_cache.clone(),
@@ -295,7 +305,10 @@ impl TallyService {
     }
 
     fn find_shared_address(&self) -> Option<SharedAddress> {
-        self.0.shared_address.get().map(|address| address.borrow().clone())
+        self.0
+            .shared_address
+            .get()
+            .map(|address| address.borrow().clone())
     }
 
     /// Returns the address at which phones reach Marea, if it is known.
@@ -346,7 +359,14 @@ impl TallyService {
     /// Sweeps all contests once. Applies only entries that are old enough to become durable. Applies new ones too after
     /// a loss, and if the counters must be compared with the ledger.
     pub async fn sweep(&self, after_loss: bool) -> Result<SweepResult, StoreError> {
-        self.0.sweeper.sweep(if after_loss { SweepScope::AfterLoss } else { SweepScope::All }).await
+        self.0
+            .sweeper
+            .sweep(if after_loss {
+                SweepScope::AfterLoss
+            } else {
+                SweepScope::All
+            })
+            .await
     }
 }
 
@@ -379,7 +399,11 @@ fn counting_deadline(settle_time: Duration) -> Timestamp {
 /// for clock differences. Returns `limit` if `settle_time` is 0, as in tests.
 fn choose_count_delay(settle_time: Duration, limit: SignedDuration) -> SignedDuration {
     let half = SignedDuration::try_from(settle_time / 2).unwrap_or(SignedDuration::MAX);
-    if half.is_zero() { limit } else { limit.min(half) }
+    if half.is_zero() {
+        limit
+    } else {
+        limit.min(half)
+    }
 }
 
 /// Returns the HTTP routes, for a separate server or a shared one.
@@ -396,15 +420,25 @@ pub fn routes(tally: &TallyService) -> OpenApiRouter {
         .routes(routes!(http::organizers::put_loss))
         .routes(routes!(http::admin::verify_contest))
         .routes(routes!(http::admin::rebuild_contest))
-        .routes(routes!(http::deletion::plan_deletion, http::deletion::delete_contest))
+        .routes(routes!(
+            http::deletion::plan_deletion,
+            http::deletion::delete_contest
+        ))
         .routes(routes!(http::deletion::forget_voter))
-        .route_layer(axum::middleware::from_fn_with_state(tally.clone(), http::orphans::hide_orphans))
+        .route_layer(axum::middleware::from_fn_with_state(
+            tally.clone(),
+            http::orphans::hide_orphans,
+        ))
         .with_state(tally.clone())
         .merge(audience_routes(tally).into())
 }
 
 /// Connects to the stores, counts and serves until `shutdown`, then finishes running work.
-pub async fn run(context: CoreContext, config: Config, shutdown: CancellationToken) -> anyhow::Result<()> {
+pub async fn run(
+    context: CoreContext,
+    config: Config,
+    shutdown: CancellationToken,
+) -> anyhow::Result<()> {
     let stores = tokio::select! {
         stores = stores::connect(&context, &config) => stores?,
         () = shutdown.cancelled() => return Ok(()),
@@ -414,9 +448,19 @@ pub async fn run(context: CoreContext, config: Config, shutdown: CancellationTok
     tally.add_readiness_checks();
 
     let serving = async {
-        let Some(address) = config.listen else { return anyhow::Ok(()) };
-        let listener = listen(&context, address).await.with_context(|| format!("cannot listen on {address}"))?;
-        serve(listener, app(&context, routes(&tally)), context.platform.max_connection_age(), shutdown.clone()).await;
+        let Some(address) = config.listen else {
+            return anyhow::Ok(());
+        };
+        let listener = listen(&context, address)
+            .await
+            .with_context(|| format!("cannot listen on {address}"))?;
+        serve(
+            listener,
+            app(&context, routes(&tally)),
+            context.platform.max_connection_age(),
+            shutdown.clone(),
+        )
+        .await;
         Ok(())
     };
 
@@ -431,14 +475,20 @@ pub async fn run(context: CoreContext, config: Config, shutdown: CancellationTok
 
 /// Returns a handler for each of [`ballot_groups`], and the future that does their work. It ends after all handlers are
 /// dropped.
-pub fn create_batch_handlers(tally: &TallyService) -> (Vec<BatchHandler>, impl Future<Output = ()> + use<>) {
+pub fn create_batch_handlers(
+    tally: &TallyService,
+) -> (Vec<BatchHandler>, impl Future<Output = ()> + use<>) {
     batch_handler::create_handlers(tally.batch_counter(), &tally.0.in_flight)
 }
 
 /// Consumes all groups of queues, sweeps and audits until `shutdown`, then finishes running work.
 pub async fn run_counting(tally: &TallyService, config: &Config, shutdown: CancellationToken) {
     let parts = &tally.0;
-    let sweeping = sweep::sweep_regularly(&parts.sweeper, Duration::from_secs(config.sweep_seconds), shutdown.clone());
+    let sweeping = sweep::sweep_regularly(
+        &parts.sweeper,
+        Duration::from_secs(config.sweep_seconds),
+        shutdown.clone(),
+    );
     let auditing = Box::pin(parts.regular_audits.audit_regularly(shutdown.clone()));
     let recording = history::record_regularly(&parts.histories, shutdown.clone());
     let following = Box::pin(shutdown.run_until_cancelled(async {
@@ -457,10 +507,19 @@ pub async fn run_counting(tally: &TallyService, config: &Config, shutdown: Cance
 
     let finished = CancellationToken::new();
     let working = async {
-        tokio::join!(consume_batches(tally, &shutdown), sweeping, auditing, recording, following);
+        tokio::join!(
+            consume_batches(tally, &shutdown),
+            sweeping,
+            auditing,
+            recording,
+            following
+        );
         finished.cancel();
     };
-    tokio::join!(working, parts.report_publisher.publish_reports(finished.clone()));
+    tokio::join!(
+        working,
+        parts.report_publisher.publish_reports(finished.clone())
+    );
 }
 
 /// Uses tasks of its own. Otherwise, each batch would wake all other work, and pass between threads several times.

@@ -63,16 +63,27 @@ struct RebuildProgress {
 
 impl Rebuilder {
     pub(crate) fn new(eraser: &RoundEraser, settle_time: Duration) -> Self {
-        Self { stores: eraser.stores.clone(), eraser: eraser.clone(), settle_time, running: Mutex::default() }
+        Self {
+            stores: eraser.stores.clone(),
+            eraser: eraser.clone(),
+            settle_time,
+            running: Mutex::default(),
+        }
     }
 
     /// Rebuilds the counters from the whole ledger, or waits for a running rebuild in this process. Continues even if
     /// all callers stop waiting.
-    pub(crate) async fn rebuild(self: &Arc<Self>, contest: &str) -> Result<RebuildResult, StoreError> {
+    pub(crate) async fn rebuild(
+        self: &Arc<Self>,
+        contest: &str,
+    ) -> Result<RebuildResult, StoreError> {
         let rebuilding = {
             let mut all = self.running.lock();
             all.retain(|_, running| !running.task.is_finished());
-            all.entry(contest.to_owned()).or_insert_with(|| self.start_rebuild(contest.to_owned())).result.clone()
+            all.entry(contest.to_owned())
+                .or_insert_with(|| self.start_rebuild(contest.to_owned()))
+                .result
+                .clone()
         };
         rebuilding.await
     }
@@ -81,9 +92,13 @@ impl Rebuilder {
         let rebuilder = self.clone();
         let rebuild = tokio::spawn(async move { rebuilder.run_rebuild(&contest).await });
         let task = rebuild.abort_handle();
-        let result =
-            rebuild.map(|result| result.unwrap_or_else(|ended| Err(task_states::Error(ended.to_string()).into())));
-        RunningRebuild { task, result: result.boxed().shared() }
+        let result = rebuild.map(|result| {
+            result.unwrap_or_else(|ended| Err(task_states::Error(ended.to_string()).into()))
+        });
+        RunningRebuild {
+            task,
+            result: result.boxed().shared(),
+        }
     }
 
     /// Applies the whole ledger to the next generation, switches to it, and applies entries that were added meanwhile.
@@ -92,12 +107,19 @@ impl Rebuilder {
     async fn run_rebuild(&self, contest: &str) -> Result<RebuildResult, StoreError> {
         let all = self.stores.ballots.list_contests().await?;
         let Some(known) = all.into_iter().find(|known| known.name == contest) else {
-            return Ok(RebuildResult { generation: 1, entries: 0 });
+            return Ok(RebuildResult {
+                generation: 1,
+                entries: 0,
+            });
         };
 
         let generation = known.generation + 1;
         self.apply_all_entries(contest, generation).await?;
-        let switched = self.stores.ballots.start_generation(contest, known.generation).await?;
+        let switched = self
+            .stores
+            .ballots
+            .start_generation(contest, known.generation)
+            .await?;
 
         // After this pause, no process counts in the old generation any more, so the following passes miss no entry.
         tokio::time::sleep(MAX_CACHE_AGE * 2).await;
@@ -107,26 +129,43 @@ impl Rebuilder {
 
         if switched {
             for old_slot in &known.slots {
-                self.stores.counters.delete_slot(&counter_slot(&known, *old_slot)).await?;
+                self.stores
+                    .counters
+                    .delete_slot(&counter_slot(&known, *old_slot))
+                    .await?;
             }
-            tracing::info!(contest, generation, entries, "counters rebuilt from the ledger");
+            tracing::info!(
+                contest,
+                generation,
+                entries,
+                "counters rebuilt from the ledger"
+            );
             metrics::counter!("tally_rebuilds_total", "contest" => contest.to_owned()).increment(1);
         }
 
         self.eraser.erase_if_deleted(&known).await?;
-        Ok(RebuildResult { generation, entries })
+        Ok(RebuildResult {
+            generation,
+            entries,
+        })
     }
 
     /// Applies entries that are not durable in any generation.
     async fn apply_new_entries(&self, contest: &str, generation: u32) -> Result<(), StoreError> {
         let until = counting_deadline(self.settle_time);
-        let mut entries = self.stores.ballots.stream_entries_by_durable_generation(contest, 0, Timestamp::MAX);
+        let mut entries =
+            self.stores
+                .ballots
+                .stream_entries_by_durable_generation(contest, 0, Timestamp::MAX);
         loop {
             let page = read_page(&mut entries, |entry| entry).await?;
             if page.is_empty() {
                 return Ok(());
             }
-            self.stores.counters.apply_entries(generation, &page, until).await?;
+            self.stores
+                .counters
+                .apply_entries(generation, &page, until)
+                .await?;
         }
     }
 
@@ -135,7 +174,10 @@ impl Rebuilder {
         let mut progress = RebuildProgress::default();
         loop {
             let before = progress.last;
-            if self.apply_in_time(contest, generation, &mut progress).await? {
+            if self
+                .apply_in_time(contest, generation, &mut progress)
+                .await?
+            {
                 return Ok(progress.entries);
             }
             // Entries that were read too long ago are read again. If even the first page was late, the clocks differ.
@@ -158,13 +200,21 @@ impl Rebuilder {
 
         loop {
             let page = read_page(&mut entries, |stored| &stored.entry).await?;
-            let Some(last) = page.last().map(|stored| stored.entry.batch) else { return Ok(true) };
+            let Some(last) = page.last().map(|stored| stored.entry.batch) else {
+                return Ok(true);
+            };
             let read = page.len() as u64;
 
             // Durable entries are skipped, because this generation may have forgotten that it contains them.
-            let pending = page.into_iter().filter(|stored| stored.durable_generation < generation);
+            let pending = page
+                .into_iter()
+                .filter(|stored| stored.durable_generation < generation);
             let pending: Vec<LedgerEntry> = pending.map(|stored| stored.entry).collect();
-            let applied = self.stores.counters.apply_entries(generation, &pending, until).await?;
+            let applied = self
+                .stores
+                .counters
+                .apply_entries(generation, &pending, until)
+                .await?;
             if applied.contains(&EntryOutcome::TooLate) {
                 return Ok(false);
             }
@@ -183,7 +233,9 @@ async fn read_page<T>(
     let mut page = Vec::new();
     let mut increments = 0;
     while page.len() < MAX_PAGE_ENTRIES && increments < MAX_PAGE_INCREMENTS {
-        let Some(next) = entries.try_next().await? else { break };
+        let Some(next) = entries.try_next().await? else {
+            break;
+        };
         increments += entry_of(&next).increments.len();
         page.push(next);
     }

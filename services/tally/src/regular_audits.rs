@@ -68,7 +68,9 @@ pub(crate) struct StoredContests {
 impl RegularAudits {
     /// Audits all contests regularly, and announces their ends, until `shutdown`.
     pub(crate) async fn audit_regularly(&self, shutdown: CancellationToken) {
-        let audits = Periodic::every("audits", REGULAR_AUDIT_PAUSE).retry_within(REPEAT_PAUSE).woken_by(&self.due);
+        let audits = Periodic::every("audits", REGULAR_AUDIT_PAUSE)
+            .retry_within(REPEAT_PAUSE)
+            .woken_by(&self.due);
         tokio::join!(
             audits.run(&shutdown, || self.audit_until_conclusive()),
             shutdown.run_until_cancelled(self.standings.announcer.announce_ends())
@@ -89,9 +91,20 @@ impl RegularAudits {
         let asked = Instant::now();
         let catalog = &self.definitions.catalog;
         let organized = catalog.read_recent().await?;
-        let in_ledger = self.ballots.list_contests().await?.into_iter().map(|contest| contest.name).collect();
+        let in_ledger = self
+            .ballots
+            .list_contests()
+            .await?
+            .into_iter()
+            .map(|contest| contest.name)
+            .collect();
         let (stored, mut listing) = self.list_stored(&in_ledger).await?;
-        let StoredContests { rounds: mut counted, mut contests, count_pages, .. } = stored;
+        let StoredContests {
+            rounds: mut counted,
+            mut contests,
+            count_pages,
+            ..
+        } = stored;
         counted.extend(in_ledger);
         counted.retain(|name| catalog.is_active(name));
         // Stored ledgers may have empty entries under this name.
@@ -103,27 +116,47 @@ impl RegularAudits {
 
         let mut is_conclusive = true;
         for (name, reuse) in self.plan_audits(&counted) {
-            match self.auditor.update_audit(name, Some(asked), listing.as_ref(), reuse).await {
+            match self
+                .auditor
+                .update_audit(name, Some(asked), listing.as_ref(), reuse)
+                .await
+            {
                 Ok(audited) => {
                     is_conclusive &= audited.is_proven || audited.audit.in_flight.at_least == 0;
                     self.store_counts(name, &audited).await;
-                    if let Err(error) =
-                        self.standings.catch_up.check_if_changed(name, audited.audit.totals.batches).await
+                    if let Err(error) = self
+                        .standings
+                        .catch_up
+                        .check_if_changed(name, audited.audit.totals.batches)
+                        .await
                     {
                         tracing::debug!(target: LOG_TARGET, %error, contest = name, "could not check for late tallies");
                     }
                     self.check_final(name, asked, listing.as_ref()).await;
                 }
                 // Continues after a contest that cannot be read.
-                Err(error) => tracing::debug!(target: LOG_TARGET, %error, contest = name, "could not audit a contest"),
+                Err(error) => {
+                    tracing::debug!(target: LOG_TARGET, %error, contest = name, "could not audit a contest")
+                }
             }
         }
 
         // A contest without ballots is not in the ledger, but becomes final too. One that is already final is checked
         // again: a new definition or a command may have opened it or changed its close, and only its records show that.
-        contests.extend(organized.by_name.keys().map(|name| organized.find_edition(name).qualify(name)));
-        let active = contests.iter().filter(|name| catalog.is_active(name)).chain(&counted);
-        for name in active.map(|name| strip_round(name)).collect::<BTreeSet<_>>() {
+        contests.extend(
+            organized
+                .by_name
+                .keys()
+                .map(|name| organized.find_edition(name).qualify(name)),
+        );
+        let active = contests
+            .iter()
+            .filter(|name| catalog.is_active(name))
+            .chain(&counted);
+        for name in active
+            .map(|name| strip_round(name))
+            .collect::<BTreeSet<_>>()
+        {
             let current = match self.definitions.read_current(name).await {
                 Ok(Some(current)) => current,
                 Ok(None) => continue,
@@ -133,7 +166,8 @@ impl RegularAudits {
                 }
             };
             if !counted.contains(&current.log_name()) {
-                self.check_final(&current.log_name(), asked, listing.as_ref()).await;
+                self.check_final(&current.log_name(), asked, listing.as_ref())
+                    .await;
             }
             if let Err(error) = self.rests.update_rest(name).await {
                 tracing::debug!(target: LOG_TARGET, %error, contest = name, "could not find out whether the contest rests");
@@ -145,13 +179,23 @@ impl RegularAudits {
 
     /// Decides for each round when its last audit suffices.
     fn plan_audits<'a>(&self, rounds: &'a BTreeSet<String>) -> BTreeMap<&'a String, AuditReuse> {
-        let mut plan: BTreeMap<_, _> = rounds.iter().map(|name| (name, AuditReuse::IfQuiet)).collect();
-        let mut audited: Vec<_> =
-            rounds.iter().filter_map(|name| Some((name, self.auditor.find_latest_audit(name)?))).collect();
+        let mut plan: BTreeMap<_, _> = rounds
+            .iter()
+            .map(|name| (name, AuditReuse::IfQuiet))
+            .collect();
+        let mut audited: Vec<_> = rounds
+            .iter()
+            .filter_map(|name| Some((name, self.auditor.find_latest_audit(name)?)))
+            .collect();
 
         // An older copy of the database lacks the newest entries. Summing them up reveals the replacement.
         let newest = audited.iter().max_by_key(|(_, last)| {
-            last.audit.producers.iter().filter(|producer| producer.batches > 0).map(|producer| producer.newest).max()
+            last.audit
+                .producers
+                .iter()
+                .filter(|producer| producer.batches > 0)
+                .map(|producer| producer.newest)
+                .max()
         });
         if let Some((name, _)) = newest {
             plan.insert(*name, AuditReuse::IfSameLedger);
@@ -171,7 +215,12 @@ impl RegularAudits {
         &self,
         in_ledger: &BTreeSet<String>,
     ) -> Result<(StoredContests, Option<AcceptedListing>), blobs::Error> {
-        if let Some(last) = self.stored.lock().as_ref().filter(|last| Instant::now() < last.due) {
+        if let Some(last) = self
+            .stored
+            .lock()
+            .as_ref()
+            .filter(|last| Instant::now() < last.due)
+        {
             return Ok((last.clone(), None));
         }
 
@@ -183,12 +232,18 @@ impl RegularAudits {
         let pages = u32::try_from(contests.len() / CONTESTS_PER_LIST).unwrap_or(u32::MAX);
 
         // A restored database may lack a resting contest.
-        rounds.difference(in_ledger).for_each(|lost| catalog.note_use(lost));
+        rounds
+            .difference(in_ledger)
+            .for_each(|lost| catalog.note_use(lost));
         rounds.retain(|name| catalog.is_active(name));
         contests.retain(|name| catalog.is_active(name));
 
-        let stored =
-            StoredContests { rounds, contests, count_pages, due: Instant::now() + REGULAR_AUDIT_PAUSE * pages };
+        let stored = StoredContests {
+            rounds,
+            contests,
+            count_pages,
+            due: Instant::now() + REGULAR_AUDIT_PAUSE * pages,
+        };
         *self.stored.lock() = Some(stored.clone());
         Ok((stored, Some(listing)))
     }
@@ -196,7 +251,11 @@ impl RegularAudits {
     /// Stores the counts that only the ledger knows, so that later audits notice if it loses these ballots.
     async fn store_counts(&self, contest: &str, audited: &TimedAudit) {
         for count in &audited.unstored_counts {
-            if let Err(error) = self.records.put_accepted(contest, count, CountSource::Ledger).await {
+            if let Err(error) = self
+                .records
+                .put_accepted(contest, count, CountSource::Ledger)
+                .await
+            {
                 return tracing::debug!(target: LOG_TARGET, %error, contest, "could not store a count of the ledger");
             }
         }
@@ -213,16 +272,31 @@ impl RegularAudits {
                 return;
             }
         };
-        if gate.closed_since(&definition.open, Timestamp::now()).is_none() {
+        if gate
+            .closed_since(&definition.open, Timestamp::now())
+            .is_none()
+        {
             return;
         }
 
         // Reading the standings of a final contest also records that it is final. This needs a recent audit.
         let is_final = self.auditor.is_known_final(&definition, &gate).await;
-        let reuse = if is_final { AuditReuse::IfQuiet } else { AuditReuse::Never };
-        let checked = match self.auditor.update_audit(contest, Some(asked), listing, reuse).await {
+        let reuse = if is_final {
+            AuditReuse::IfQuiet
+        } else {
+            AuditReuse::Never
+        };
+        let checked = match self
+            .auditor
+            .update_audit(contest, Some(asked), listing, reuse)
+            .await
+        {
             Ok(audited) if is_final && audited.ended < asked => Ok(()),
-            Ok(_) => self.standings.read_standings_data(definition, &gate).await.map(drop),
+            Ok(_) => self
+                .standings
+                .read_standings_data(definition, &gate)
+                .await
+                .map(drop),
             Err(error) => Err(error),
         };
 

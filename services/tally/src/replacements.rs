@@ -16,13 +16,20 @@ const CHECK_PAUSE: Duration = Duration::from_secs(1);
 /// Checks for replacements until `shutdown`.
 pub(crate) async fn follow_replacements(parts: &ServiceParts, shutdown: &CancellationToken) {
     let handled = AtomicU64::new(0);
-    let checks = Periodic::every("ledger_replacement", CHECK_PAUSE).first_after(CHECK_PAUSE).retry_within(CHECK_PAUSE);
-    checks.run(shutdown, || handle_replacement(parts, &handled)).await;
+    let checks = Periodic::every("ledger_replacement", CHECK_PAUSE)
+        .first_after(CHECK_PAUSE)
+        .retry_within(CHECK_PAUSE);
+    checks
+        .run(shutdown, || handle_replacement(parts, &handled))
+        .await;
 }
 
 /// After a replacement, forgets what this process knew of the database, fits the counters to the ledger, and audits all
 /// contests. `handled` is the number of earlier replacements.
-async fn handle_replacement(parts: &ServiceParts, handled: &AtomicU64) -> Result<(), ballots::Error> {
+async fn handle_replacement(
+    parts: &ServiceParts,
+    handled: &AtomicU64,
+) -> Result<(), ballots::Error> {
     parts.stores.ballots.check_for_replacement().await?;
     let replacements = parts.stores.ballots.count_replacements();
     if handled.load(Ordering::Relaxed) == replacements {

@@ -33,11 +33,14 @@ pub(crate) struct RestKeeper {
 impl RestKeeper {
     /// Lets a contest rest or wakes it, by the last audits of its rounds.
     pub(crate) async fn update_rest(&self, name: &str) -> Result<(), StoreError> {
-        let Some(contest) = self.definitions.read_current(name).await? else { return Ok(()) };
+        let Some(contest) = self.definitions.read_current(name).await? else {
+            return Ok(());
+        };
         let wanted = self.find_rest(&contest).await?;
 
         let log = &self.definitions.catalog.log;
-        let differs = |known: Option<&Rest>| known.copied().map(without_time) != wanted.map(without_time);
+        let differs =
+            |known: Option<&Rest>| known.copied().map(without_time) != wanted.map(without_time);
         if !differs(log.last().find_rest(name)) {
             return Ok(());
         }
@@ -47,7 +50,8 @@ impl RestKeeper {
             None => CatalogEvent::Woken(NameDigest::of(name)),
         };
         log.change(|catalog| {
-            let is_needed = catalog.find_edition(name) == contest.gate.edition && differs(catalog.find_rest(name));
+            let is_needed = catalog.find_edition(name) == contest.gate.edition
+                && differs(catalog.find_rest(name));
             is_needed.then(|| CatalogChange::Event(event.clone()))
         })
         .await?;
@@ -61,29 +65,47 @@ impl RestKeeper {
         let log_name = contest.log_name();
 
         let batches = match (gate.state_at(&definition.open, now), close) {
-            (ContestState::Closed, Some(close)) if !self.standings.announcer.is_pending(&log_name) => {
+            (ContestState::Closed, Some(close))
+                if !self.standings.announcer.is_pending(&log_name) =>
+            {
                 self.auditor.find_final_batches(&log_name, close)
             }
             (ContestState::Withdrawn, _)
-                if gate.withdrawn.is_some_and(|at| now.duration_since(at) > WITHDRAWAL_TIME) =>
+                if gate
+                    .withdrawn
+                    .is_some_and(|at| now.duration_since(at) > WITHDRAWAL_TIME) =>
             {
-                Some(self.auditor.find_latest_audit(&log_name).map_or(0, |latest| latest.audit.totals.batches))
+                Some(
+                    self.auditor
+                        .find_latest_audit(&log_name)
+                        .map_or(0, |latest| latest.audit.totals.batches),
+                )
             }
             _ => None,
         };
-        let Some(batches) = batches else { return Ok(None) };
+        let Some(batches) = batches else {
+            return Ok(None);
+        };
 
         for log_name in contest.list_log_names() {
             // A round without an audit has no ballots.
-            let is_settled = self.auditor.find_latest_audit(&log_name).is_none_or(|latest| latest.audit.settled);
+            let is_settled = self
+                .auditor
+                .find_latest_audit(&log_name)
+                .is_none_or(|latest| latest.audit.settled);
             let is_complete = is_settled && !self.standings.catch_up.is_running(&log_name);
-            if !is_complete || has_expiring_ballots(&*self.ballots, &log_name, definition.retention).await? {
+            if !is_complete
+                || has_expiring_ballots(&*self.ballots, &log_name, definition.retention).await?
+            {
                 return Ok(None);
             }
         }
 
         let records = self.definitions.records.in_edition(gate.edition);
-        let NumberedGate { number, gate: stored } = records.read_last_gate(&definition.name).await?;
+        let NumberedGate {
+            number,
+            gate: stored,
+        } = records.read_last_gate(&definition.name).await?;
         let rest = Rest {
             revision: gate.withdrawn.is_none().then(|| definition.revision()),
             gate: number,
@@ -107,13 +129,23 @@ pub(crate) async fn check_resting_ledgers(
     // The rest has only the number of the last round, and does not say which one that is.
     let mut is_complete = BTreeMap::<&str, bool>::new();
     for round in rounds {
-        if let Some(rest) = catalog.find_unused_rest(&round.name).filter(|rest| rest.batches > 0) {
-            let batches: u64 = ballots.count_durable_entries(&round.name, round.generation).await?.values().sum();
+        if let Some(rest) = catalog
+            .find_unused_rest(&round.name)
+            .filter(|rest| rest.batches > 0)
+        {
+            let batches: u64 = ballots
+                .count_durable_entries(&round.name, round.generation)
+                .await?
+                .values()
+                .sum();
             *is_complete.entry(strip_round(&round.name)).or_default() |= batches == rest.batches;
         }
     }
 
-    is_complete.into_iter().filter(|(_, is_complete)| !is_complete).for_each(|(name, _)| catalog.note_use(name));
+    is_complete
+        .into_iter()
+        .filter(|(_, is_complete)| !is_complete)
+        .for_each(|(name, _)| catalog.note_use(name));
     Ok(())
 }
 
@@ -124,12 +156,26 @@ pub(crate) async fn has_expiring_ballots(
     retention: Option<Duration>,
 ) -> Result<bool, ballots::Error> {
     let horizon = Timestamp::now() + 2 * EXPIRY_CHECK_INTERVAL;
-    let Some(until) = retention.and_then(|kept| horizon.checked_sub(kept).ok()) else { return Ok(false) };
-    let page = ballots.query_log(log_name, &LogQuery { until: Some(until), limit: 1, ..LogQuery::default() }).await?;
+    let Some(until) = retention.and_then(|kept| horizon.checked_sub(kept).ok()) else {
+        return Ok(false);
+    };
+    let page = ballots
+        .query_log(
+            log_name,
+            &LogQuery {
+                until: Some(until),
+                limit: 1,
+                ..LogQuery::default()
+            },
+        )
+        .await?;
     Ok(!page.rows.is_empty())
 }
 
 /// Clears the time of a rest, so that a comparison ignores it.
 fn without_time(rest: Rest) -> Rest {
-    Rest { since: Timestamp::UNIX_EPOCH, ..rest }
+    Rest {
+        since: Timestamp::UNIX_EPOCH,
+        ..rest
+    }
 }

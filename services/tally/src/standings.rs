@@ -66,7 +66,10 @@ impl StandingsData {
         let mut ranked = self.rankings.select(self.status, filter);
         self.coverage.annotate(&mut ranked);
         // `select` takes every closed and settled contest for final, but a late ballot may still arrive.
-        Standings { r#final: ranked.r#final && self.is_final, ..ranked }
+        Standings {
+            r#final: ranked.r#final && self.is_final,
+            ..ranked
+        }
     }
 
     /// Returns true if both lead to the same standings.
@@ -95,7 +98,10 @@ impl StandingsReader {
         gate: &Gate,
     ) -> Result<StandingsData, StoreError> {
         let log_name = gate.name_log(&definition.name);
-        let contest = CurrentContest { definition: definition.clone(), gate: gate.clone() };
+        let contest = CurrentContest {
+            definition: definition.clone(),
+            gate: gate.clone(),
+        };
         let mut sum = self.counter_cache.read_counts(&log_name).await?;
         let mut coverage = self.catch_up.check_counts(&contest, &sum).await?;
         if self.catch_up.wait_for_strikes(&log_name, &coverage).await {
@@ -110,7 +116,10 @@ impl StandingsReader {
             self.auditor.recall_rest(&log_name, close);
         }
         let is_closing = close.is_some() && !self.is_known_final(&log_name, batches, close);
-        let audited = self.auditor.read_last_audit(&log_name, batches, is_closing).await;
+        let audited = self
+            .auditor
+            .read_last_audit(&log_name, batches, is_closing)
+            .await;
 
         let finality = if coverage.is_complete() {
             self.find_finality(&log_name, batches, close, audited.as_deref(), now)
@@ -123,7 +132,14 @@ impl StandingsReader {
         let settled = finality != Finality::Provisional;
         let is_final = finality == Finality::Final;
         if is_final && let Some(close) = close {
-            self.announcer.note_end(&definition.name, &log_name, ContestEnd { closed: close.at, batches });
+            self.announcer.note_end(
+                &definition.name,
+                &log_name,
+                ContestEnd {
+                    closed: close.at,
+                    batches,
+                },
+            );
         }
 
         let status = StandingsStatus {
@@ -137,7 +153,16 @@ impl StandingsReader {
         };
 
         let rankings = sum.rank(&definition);
-        Ok(StandingsData { definition, log_name, rankings, coverage, status, is_final, took: sum.took, history: None })
+        Ok(StandingsData {
+            definition,
+            log_name,
+            rankings,
+            coverage,
+            status,
+            is_final,
+            took: sum.took,
+            history: None,
+        })
     }
 
     fn is_known_final(&self, contest: &str, batches: u64, close: Option<ContestClose>) -> bool {
@@ -155,7 +180,8 @@ impl StandingsReader {
     ) -> Finality {
         // A settled audit describes the ledger. The counters are settled only if they have all of its batches. If some
         // are not counted yet, a later call finds them.
-        let audited = audited.filter(|last| last.audit.settled && last.audit.totals.batches == batches);
+        let audited =
+            audited.filter(|last| last.audit.settled && last.audit.totals.batches == batches);
 
         if let (Some(last), Some(close)) = (&audited, close)
             && last.is_final(close)
@@ -168,6 +194,10 @@ impl StandingsReader {
         if self.is_known_final(contest, batches, close) {
             return Finality::Final;
         }
-        if audited.is_some() { Finality::Settled } else { Finality::Provisional }
+        if audited.is_some() {
+            Finality::Settled
+        } else {
+            Finality::Provisional
+        }
     }
 }

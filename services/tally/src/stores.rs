@@ -19,19 +19,29 @@ const MIN_SETTLE_SECONDS: u64 = 10;
 /// Fails if a server refuses the connection, or a setting is invalid.
 pub async fn connect(context: &CoreContext, config: &Config) -> Result<Stores, ConnectError> {
     // Concurrently, so that a message is logged for every server that does not answer.
-    let (ballots, counters) =
-        tokio::try_join!(connect_ballot_log(config), bootstrap::connect_counters(&context.platform))?;
+    let (ballots, counters) = tokio::try_join!(
+        connect_ballot_log(config),
+        bootstrap::connect_counters(&context.platform)
+    )?;
     Ok(Stores { ballots, counters })
 }
 
 /// Adds the settings that [`connect`] lacks.
-pub(crate) fn find_missing_settings(config: &Config, platform: &Platform, missing: &mut MissingSettings) {
+pub(crate) fn find_missing_settings(
+    config: &Config,
+    platform: &Platform,
+    missing: &mut MissingSettings,
+) {
     platform.require_redis(missing);
     require_mongo(config, missing);
 }
 
 fn require_mongo(config: &Config, missing: &mut MissingSettings) {
-    missing.require("mongo", config.mongo.expose(), "mongodb://host:27017/marea?replicaSet=name");
+    missing.require(
+        "mongo",
+        config.mongo.expose(),
+        "mongodb://host:27017/marea?replicaSet=name",
+    );
 }
 
 /// Checks `settle_seconds`, which matters as soon as the counters or the ballot log are on a server.
@@ -43,7 +53,8 @@ pub fn check_settle_seconds(config: &Config) -> Result<(), ConnectError> {
         return Ok(());
     }
     let reason = "otherwise a redelivered batch could be counted twice";
-    let expected = format!("the setting `settle_seconds`: expected at least {MIN_SETTLE_SECONDS}; {reason}");
+    let expected =
+        format!("the setting `settle_seconds`: expected at least {MIN_SETTLE_SECONDS}; {reason}");
     Err(ConnectError::Setting(expected))
 }
 
@@ -56,12 +67,16 @@ pub async fn connect_ballot_log(config: &Config) -> Result<Arc<dyn BallotLog>, C
     check_settle_seconds(config)?;
 
     let attempt = async || {
-        let connected = MongoBallots::connect(config.mongo.expose()).await.map_err(|error| match error {
-            mongo::ConnectError::Url => AttemptError::Setting(error.to_string()),
-            mongo::ConnectError::Unreachable(reason) => AttemptError::Unavailable(reason),
-            error => AttemptError::Refused(error.to_string()),
-        })?;
+        let connected = MongoBallots::connect(config.mongo.expose())
+            .await
+            .map_err(|error| match error {
+                mongo::ConnectError::Url => AttemptError::Setting(error.to_string()),
+                mongo::ConnectError::Unreachable(reason) => AttemptError::Unavailable(reason),
+                error => AttemptError::Refused(error.to_string()),
+            })?;
         Ok(Arc::new(connected) as Arc<dyn BallotLog>)
     };
-    Backend::new("mongo", "MongoDB", &config.mongo).connect(attempt).await
+    Backend::new("mongo", "MongoDB", &config.mongo)
+        .connect(attempt)
+        .await
 }

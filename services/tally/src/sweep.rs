@@ -145,7 +145,8 @@ impl Sweeper {
         let mut swept = SweepResult::default();
         let mut failed = None;
         for contest in rounds {
-            metrics::counter!("tally_rebuilds_total", "contest" => contest.name.clone()).increment(0);
+            metrics::counter!("tally_rebuilds_total", "contest" => contest.name.clone())
+                .increment(0);
             if let SweepScope::Due { claim: Some(every) } = scope {
                 let claimed = self.stores.ballots.claim_sweep(&contest.name, every).await;
                 if !claimed.inspect_err(|_| self.schedule.lock().repeat_all())? {
@@ -170,7 +171,10 @@ impl Sweeper {
             self.schedule.lock().repeat_all();
         }
         if swept.restored > 0 {
-            tracing::warn!(entries = swept.restored, "counted ledger entries that were missing in the counters");
+            tracing::warn!(
+                entries = swept.restored,
+                "counted ledger entries that were missing in the counters"
+            );
             metrics::counter!("tally_restored_entries_total").increment(swept.restored);
         }
         failed.map_or(Ok(swept), Err)
@@ -181,10 +185,20 @@ impl Sweeper {
         let mut last_uses = HashMap::new();
         for LedgerContest { name, .. } in rounds.iter() {
             let is_in_use = self.definitions.catalog.is_in_use(name);
-            last_uses.insert(name.clone(), if is_in_use { now } else { self.processes.find_quiet_since(name) });
+            last_uses.insert(
+                name.clone(),
+                if is_in_use {
+                    now
+                } else {
+                    self.processes.find_quiet_since(name)
+                },
+            );
         }
 
-        let due = self.schedule.lock().take_due(&last_uses, self.settle_time, now);
+        let due = self
+            .schedule
+            .lock()
+            .take_due(&last_uses, self.settle_time, now);
         rounds.retain(|round| due.contains(&round.name));
     }
 
@@ -195,7 +209,10 @@ impl Sweeper {
         // Without object storage, all contests are swept.
         let _ = tokio::time::timeout(CATALOG_TIMEOUT, catalog.log.read_once()).await;
 
-        let checks_rests = self.rests_checked_at.lock().is_none_or(|at| at.elapsed() >= EXPIRY_CHECK_INTERVAL);
+        let checks_rests = self
+            .rests_checked_at
+            .lock()
+            .is_none_or(|at| at.elapsed() >= EXPIRY_CHECK_INTERVAL);
         let mut due = Vec::new();
         let rounds = self.stores.ballots.list_contests().await?;
         if checks_rests {
@@ -211,8 +228,13 @@ impl Sweeper {
                 if !checks_rests {
                     continue;
                 }
-                self.stores.ballots.delete_expired_places(&contest.name).await?;
-                if !has_expiring_ballots(&*self.stores.ballots, &contest.name, rest.retention).await? {
+                self.stores
+                    .ballots
+                    .delete_expired_places(&contest.name)
+                    .await?;
+                if !has_expiring_ballots(&*self.stores.ballots, &contest.name, rest.retention)
+                    .await?
+                {
                     continue;
                 }
                 // The next regular audit wakes it.
@@ -239,23 +261,31 @@ impl Sweeper {
         // is reported at the end, so that pending entries are applied in any case.
         let durable = self.count_durable_batches(contest, after_loss).await;
         let can_compare = matches!(durable, Ok(Some(_)));
-        let AppliedEntries { present, added } =
-            self.apply_pending_entries(contest, after_loss || can_compare, swept).await?;
+        let AppliedEntries { present, added } = self
+            .apply_pending_entries(contest, after_loss || can_compare, swept)
+            .await?;
         let mismatch = match durable {
             Ok(Some(durable)) => self.find_mismatch(contest, present, durable).await,
             Ok(None) => Ok(None),
             Err(error) => Err(error),
         };
 
-        let has_decreased =
-            self.earlier_sweeps.with_contest(contest, |sweeps| std::mem::take(&mut sweeps.has_decreased));
-        let is_loss_known = after_loss || has_decreased || matches!(mismatch, Ok(Some(CounterMismatch::Behind)));
-        swept.restored += self.count_lost_entries(contest, &added, is_loss_known).await?;
+        let has_decreased = self
+            .earlier_sweeps
+            .with_contest(contest, |sweeps| std::mem::take(&mut sweeps.has_decreased));
+        let is_loss_known =
+            after_loss || has_decreased || matches!(mismatch, Ok(Some(CounterMismatch::Behind)));
+        swept.restored += self
+            .count_lost_entries(contest, &added, is_loss_known)
+            .await?;
 
         if let Ok(Some(mismatch)) = mismatch
             && self.is_current(contest).await?
         {
-            tracing::warn!(contest = contest.name, "{mismatch}; rebuilding them from the ledger");
+            tracing::warn!(
+                contest = contest.name,
+                "{mismatch}; rebuilding them from the ledger"
+            );
             self.rebuilder.rebuild(&contest.name).await?;
             swept.rebuilt += 1;
         } else if let Err(error) = self.delete_old_generations(contest).await {
@@ -263,26 +293,44 @@ impl Sweeper {
         }
 
         self.delete_old_ballots(&contest.name).await?;
-        self.stores.ballots.delete_expired_places(&contest.name).await?;
+        self.stores
+            .ballots
+            .delete_expired_places(&contest.name)
+            .await?;
         mismatch.map(drop)
     }
 
     /// Deletes leftovers of interrupted rebuilds. Skips the first sweep of a generation, when other processes may still
     /// read the previous ones.
     async fn delete_old_generations(&self, contest: &LedgerContest) -> Result<(), StoreError> {
-        let first = self.earlier_sweeps.with_contest(contest, |sweeps| !std::mem::replace(&mut sweeps.was_swept, true));
-        if first || self.earlier_sweeps.with_contest(contest, |sweeps| sweeps.has_deleted_leftovers) {
+        let first = self.earlier_sweeps.with_contest(contest, |sweeps| {
+            !std::mem::replace(&mut sweeps.was_swept, true)
+        });
+        if first
+            || self
+                .earlier_sweeps
+                .with_contest(contest, |sweeps| sweeps.has_deleted_leftovers)
+        {
             return Ok(());
         }
 
-        for generation in contest.generation.saturating_sub(MAX_OLD_GENERATIONS).max(1)..contest.generation {
+        for generation in contest
+            .generation
+            .saturating_sub(MAX_OLD_GENERATIONS)
+            .max(1)..contest.generation
+        {
             for slot in &contest.slots {
-                let slot = CounterSlot { contest: contest.name.clone(), generation, slot: *slot };
+                let slot = CounterSlot {
+                    contest: contest.name.clone(),
+                    generation,
+                    slot: *slot,
+                };
                 self.stores.counters.delete_slot(&slot).await?;
             }
         }
 
-        self.earlier_sweeps.with_contest(contest, |sweeps| sweeps.has_deleted_leftovers = true);
+        self.earlier_sweeps
+            .with_contest(contest, |sweeps| sweeps.has_deleted_leftovers = true);
         Ok(())
     }
 
@@ -310,13 +358,20 @@ impl Sweeper {
                 .try_chunks(MAX_PAGE_ENTRIES);
             while let Some(page) = pages.next().await {
                 let page = page.map_err(|TryChunksError(_, error)| error)?;
-                left += page.len() - self.apply_page(contest, &page, until, swept, &mut applied).await?;
+                left += page.len()
+                    - self
+                        .apply_page(contest, &page, until, swept, &mut applied)
+                        .await?;
             }
         }
 
         if left == 0 {
-            let complete = CompleteSweep { ended: Instant::now(), durable_before: old_before };
-            self.earlier_sweeps.with_contest(contest, |sweeps| sweeps.complete_sweeps.push_back(complete));
+            let complete = CompleteSweep {
+                ended: Instant::now(),
+                durable_before: old_before,
+            };
+            self.earlier_sweeps
+                .with_contest(contest, |sweeps| sweeps.complete_sweeps.push_back(complete));
         }
 
         report_backlog(contest, left);
@@ -336,7 +391,11 @@ impl Sweeper {
         // Otherwise the counters could have a batch that no audit sees, and the standings would never become final.
         self.stores.ballots.register_entries(page).await?;
 
-        let outcomes = self.stores.counters.apply_entries(contest.generation, page, until).await?;
+        let outcomes = self
+            .stores
+            .counters
+            .apply_entries(contest.generation, page, until)
+            .await?;
         let mut durable: Vec<Uuid> = Vec::new();
         for (entry, outcome) in page.iter().zip(outcomes) {
             match outcome {
@@ -344,7 +403,9 @@ impl Sweeper {
                     record_lag(entry);
                     applied.added.insert(entry.batch);
                 }
-                EntryOutcome::AlreadyApplied(since) if since >= self.settle_time => durable.push(entry.batch),
+                EntryOutcome::AlreadyApplied(since) if since >= self.settle_time => {
+                    durable.push(entry.batch)
+                }
                 EntryOutcome::AlreadyApplied(_) => {}
                 EntryOutcome::TooLate => {
                     swept.late = true;
@@ -356,7 +417,10 @@ impl Sweeper {
 
         swept.made_durable += durable.len() as u64;
         if !durable.is_empty() {
-            self.stores.ballots.mark_durable(&contest.name, contest.generation, &durable).await?;
+            self.stores
+                .ballots
+                .mark_durable(&contest.name, contest.generation, &durable)
+                .await?;
         }
         Ok(durable.len())
     }
@@ -364,17 +428,28 @@ impl Sweeper {
     /// Lets the counters forget the batch ids of entries that have been durable for `settle_seconds`. By then, a
     /// process that read such an entry before it was durable can no longer count it. Waits for another
     /// `settle_seconds`, because the clocks of the writer, of this process and of the counters may differ.
-    async fn forget_batches(&self, contest: &LedgerContest, swept: &mut SweepResult) -> Result<(), StoreError> {
-        let durable = self.earlier_sweeps.with_contest(contest, |sweeps| sweeps.durable_before(self.settle_time));
+    async fn forget_batches(
+        &self,
+        contest: &LedgerContest,
+        swept: &mut SweepResult,
+    ) -> Result<(), StoreError> {
+        let durable = self
+            .earlier_sweeps
+            .with_contest(contest, |sweeps| sweeps.durable_before(self.settle_time));
         // A fixed time instead of an age, so that a pause of this process does not make it forget more.
-        let Some(before) = durable.and_then(|durable| durable.checked_sub(self.settle_time).ok()) else {
+        let Some(before) = durable.and_then(|durable| durable.checked_sub(self.settle_time).ok())
+        else {
             return Ok(());
         };
 
         for number in &contest.slots {
             let slot = counter_slot(contest, *number);
             loop {
-                let parts = self.stores.counters.list_applied_parts(&slot, before, MAX_PAGE_ENTRIES).await?;
+                let parts = self
+                    .stores
+                    .counters
+                    .list_applied_parts(&slot, before, MAX_PAGE_ENTRIES)
+                    .await?;
                 self.stores.counters.forget_parts(&slot, &parts).await?;
                 swept.forgotten += parts.len() as u64;
                 if parts.len() < MAX_PAGE_ENTRIES {
@@ -389,7 +464,9 @@ impl Sweeper {
     /// counters, so they were not lost.
     async fn is_current(&self, contest: &LedgerContest) -> Result<bool, StoreError> {
         let now = self.stores.ballots.list_contests().await?;
-        Ok(now.iter().any(|now| now.name == contest.name && now.generation == contest.generation))
+        Ok(now
+            .iter()
+            .any(|now| now.name == contest.name && now.generation == contest.generation))
     }
 
     /// Deletes ballots that are older than the contest's retention.
@@ -399,13 +476,21 @@ impl Sweeper {
         }
 
         // If the records do not answer, this is done at a later sweep.
-        let Ok(Some(current)) = self.definitions.read_round(contest).await else { return Ok(()) };
-        let Some(before) = current.definition.retention.and_then(|kept| Timestamp::now().checked_sub(kept).ok()) else {
+        let Ok(Some(current)) = self.definitions.read_round(contest).await else {
+            return Ok(());
+        };
+        let Some(before) = current
+            .definition
+            .retention
+            .and_then(|kept| Timestamp::now().checked_sub(kept).ok())
+        else {
             return Ok(());
         };
 
         let deadline = Instant::now() + MAX_DELETION_TIME;
-        while Instant::now() < deadline && self.stores.ballots.delete_expired(contest, before).await? > 0 {
+        while Instant::now() < deadline
+            && self.stores.ballots.delete_expired(contest, before).await? > 0
+        {
             // More ballots probably expire soon.
             self.schedule.lock().repeat(contest);
         }
@@ -416,5 +501,6 @@ impl Sweeper {
 /// Reports the entries that the last sweep of this process did not make durable.
 fn report_backlog(contest: &LedgerContest, entries: usize) {
     #[expect(clippy::cast_precision_loss, reason = "a gauge")]
-    metrics::gauge!("tally_ledger_backlog_entries", "contest" => contest.name.clone()).set(entries as f64);
+    metrics::gauge!("tally_ledger_backlog_entries", "contest" => contest.name.clone())
+        .set(entries as f64);
 }

@@ -33,27 +33,49 @@ pub(crate) struct VerdictReader {
 
 impl VerdictReader {
     pub(crate) fn new(ballots: &Arc<dyn BallotLog>, counter_cache: &Arc<CounterCache>) -> Self {
-        Self { ballots: ballots.clone(), counter_cache: counter_cache.clone(), without_rulings: Mutex::default() }
+        Self {
+            ballots: ballots.clone(),
+            counter_cache: counter_cache.clone(),
+            without_rulings: Mutex::default(),
+        }
     }
 
     /// Frees the memory of the rounds that `keep` does not select.
     pub(crate) fn retain_rounds(&self, keep: &dyn Fn(&str) -> bool) {
-        self.without_rulings.lock().retain(|contest, _| keep(contest));
+        self.without_rulings
+            .lock()
+            .retain(|contest, _| keep(contest));
     }
 
     /// Returns the counts of a round with corrections or rulings.
-    pub(crate) async fn read_counts(&self, contest: &CurrentContest) -> Result<Option<Arc<Counts>>, StoreError> {
+    pub(crate) async fn read_counts(
+        &self,
+        contest: &CurrentContest,
+    ) -> Result<Option<Arc<Counts>>, StoreError> {
         let log_name = contest.log_name();
-        if !contest.definition.voters.corrections && !self.ballots.has_keys(&log_name, RULING_COUNT).await? {
+        if !contest.definition.voters.corrections
+            && !self.ballots.has_keys(&log_name, RULING_COUNT).await?
+        {
             return Ok(None);
         }
-        Ok(Some(self.counter_cache.read_counts(&log_name).await?.counts))
+        Ok(Some(
+            self.counter_cache.read_counts(&log_name).await?.counts,
+        ))
     }
 
     /// Returns true if a ballot of a contest without corrections is struck. A whole hall may ask at once.
-    pub(crate) async fn is_struck(&self, contest: &CurrentContest, row: &LoggedBallot) -> Result<bool, StoreError> {
+    pub(crate) async fn is_struck(
+        &self,
+        contest: &CurrentContest,
+        row: &LoggedBallot,
+    ) -> Result<bool, StoreError> {
         let log_name = contest.log_name();
-        if self.without_rulings.lock().get(&log_name).is_some_and(|at| at.elapsed() < MAX_ANSWER_AGE) {
+        if self
+            .without_rulings
+            .lock()
+            .get(&log_name)
+            .is_some_and(|at| at.elapsed() < MAX_ANSWER_AGE)
+        {
             return Ok(false);
         }
 
@@ -74,12 +96,16 @@ pub(crate) fn judge_by<'a>(
 ) -> impl Fn(&LoggedBallot) -> LogVerdict + use<'a> {
     let corrections = Corrections::read(definition, &counts.counters);
     move |row| {
-        corrections.find_verdict(&row.tenant, &row.id).unwrap_or_else(|| match Ruling::of_tenant(&row.tenant) {
-            Some(ruling) => LogVerdict::Ruling(ruling),
-            None if !row.counted => LogVerdict::OverLimit,
-            None if counts.totals.struck > 0 && counts.is_struck(&name_logged_ballot(row)) => LogVerdict::Struck,
-            None => LogVerdict::Counted,
-        })
+        corrections
+            .find_verdict(&row.tenant, &row.id)
+            .unwrap_or_else(|| match Ruling::of_tenant(&row.tenant) {
+                Some(ruling) => LogVerdict::Ruling(ruling),
+                None if !row.counted => LogVerdict::OverLimit,
+                None if counts.totals.struck > 0 && counts.is_struck(&name_logged_ballot(row)) => {
+                    LogVerdict::Struck
+                }
+                None => LogVerdict::Counted,
+            })
     }
 }
 
@@ -88,7 +114,10 @@ pub(crate) fn name_logged_ballot(row: &LoggedBallot) -> String {
 }
 
 /// Returns one value per field of a definition.
-pub(crate) fn order_values(definition: &Definition, row: &LoggedBallot) -> Vec<FieldValue<'static>> {
+pub(crate) fn order_values(
+    definition: &Definition,
+    row: &LoggedBallot,
+) -> Vec<FieldValue<'static>> {
     let values = definition.fields.iter().map(|field| {
         let found = row.values.iter().find(|(name, _)| *name == field.name);
         found.map_or(FieldValue::Missing, |(_, value)| value.clone())
@@ -99,8 +128,14 @@ pub(crate) fn order_values(definition: &Definition, row: &LoggedBallot) -> Vec<F
 /// Returns the query for the ballots that a ruling concerns. It also finds rulings.
 pub(crate) fn select_target(target: StrikeTarget<'_>) -> LogQuery {
     match target {
-        StrikeTarget::Voter(voter) => LogQuery { voter: Some(voter.to_owned()), ..LogQuery::default() },
-        StrikeTarget::Ballot(id) => LogQuery { id: Some(id.to_owned()), ..LogQuery::default() },
+        StrikeTarget::Voter(voter) => LogQuery {
+            voter: Some(voter.to_owned()),
+            ..LogQuery::default()
+        },
+        StrikeTarget::Ballot(id) => LogQuery {
+            id: Some(id.to_owned()),
+            ..LogQuery::default()
+        },
     }
 }
 
@@ -113,7 +148,10 @@ pub(crate) async fn search_log(
     limit: usize,
     found: &mut Vec<LoggedBallot>,
 ) -> Result<(), ballots::Error> {
-    let mut query = LogQuery { limit: PAGE_ROWS, ..query };
+    let mut query = LogQuery {
+        limit: PAGE_ROWS,
+        ..query
+    };
     loop {
         let page = ballots.query_log(contest, &query).await?;
         found.extend(page.rows);

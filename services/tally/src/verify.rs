@@ -31,7 +31,11 @@ const PAUSE: Duration = Duration::from_secs(1);
 
 /// Returns by how much each counter differs from the ledger.
 fn list_gaps(result: &VerifyResult) -> Vec<(Vec<String>, i64)> {
-    result.differences.iter().map(|found| (found.counter.clone(), found.ledger - found.counters)).collect()
+    result
+        .differences
+        .iter()
+        .map(|found| (found.counter.clone(), found.ledger - found.counters))
+        .collect()
 }
 
 struct Comparison {
@@ -60,7 +64,11 @@ pub struct ContestVerifier {
 
 impl ContestVerifier {
     /// Compares the stores, and audits the ledger. For `expires`, see [`VerifyResult`].
-    pub(crate) async fn verify(&self, contest: &str, expires: bool) -> Result<VerifyResult, StoreError> {
+    pub(crate) async fn verify(
+        &self,
+        contest: &str,
+        expires: bool,
+    ) -> Result<VerifyResult, StoreError> {
         let found = self.compare_stores(contest, expires).await?;
         let audited = self.auditor.audit_since(contest, None).await?;
         let audit = &audited.audit;
@@ -80,7 +88,9 @@ impl ContestVerifier {
 
     /// Finds the earlier ballots that tallies lack, apart from those that the standings report as left out.
     async fn find_gaps(&self, log_name: &str) -> Result<TallyGaps, StoreError> {
-        let Some(contest) = self.definitions.read_round(log_name).await? else { return Ok(TallyGaps::default()) };
+        let Some(contest) = self.definitions.read_round(log_name).await? else {
+            return Ok(TallyGaps::default());
+        };
         if !self.catch_up.may_have_gaps(&contest).await? {
             return Ok(TallyGaps::default());
         }
@@ -102,24 +112,37 @@ impl ContestVerifier {
         let mut gaps = BTreeMap::new();
         for tally in &contest.definition.tallies {
             let (shown, actual) = (shown.find_gaps(&tally.name), actual.find_gaps(&tally.name));
-            let uncounted = actual.catching_up.map_or(0, |progress| progress.total - progress.done);
+            let uncounted = actual
+                .catching_up
+                .map_or(0, |progress| progress.total - progress.done);
             let unreported = actual.left_out.saturating_sub(shown.left_out);
-            let ballots = (uncounted + unreported).max(actual.other_limit.saturating_sub(shown.other_limit));
+            let ballots =
+                (uncounted + unreported).max(actual.other_limit.saturating_sub(shown.other_limit));
             if ballots > 0 {
                 gaps.insert(tally.name.clone(), ballots);
             }
         }
-        Ok(TallyGaps { gaps, are_closing: !shown.is_complete() })
+        Ok(TallyGaps {
+            gaps,
+            are_closing: !shown.is_complete(),
+        })
     }
 
     /// Compares ledger, log and counters, repeatedly while ballots arrive.
-    async fn compare_stores(&self, contest: &str, expires: bool) -> Result<VerifyResult, StoreError> {
+    async fn compare_stores(
+        &self,
+        contest: &str,
+        expires: bool,
+    ) -> Result<VerifyResult, StoreError> {
         let mut attempt = 1;
         let mut last_gaps = None;
 
         loop {
             let reports = self.processes.read_reports().await?;
-            let Comparison { mut found, log_agrees } = self.compare_once(contest, expires).await?;
+            let Comparison {
+                mut found,
+                log_agrees,
+            } = self.compare_once(contest, expires).await?;
             if found.agrees {
                 return Ok(found);
             }
@@ -154,8 +177,13 @@ impl ContestVerifier {
         let ledger_after = self.sum_ledger_counts(contest).await?;
 
         let moving = counters_before != counters || ledger.totals != ledger_after.totals;
-        let agrees = |in_log: u64, in_ledger: u64| in_log == in_ledger || (expires && in_log < in_ledger);
-        let Totals { counted, over_limit, .. } = ledger_after.totals;
+        let agrees =
+            |in_log: u64, in_ledger: u64| in_log == in_ledger || (expires && in_log < in_ledger);
+        let Totals {
+            counted,
+            over_limit,
+            ..
+        } = ledger_after.totals;
         let log_agrees = agrees(logged.counted, counted) && agrees(logged.over_limit, over_limit);
 
         let found = VerifyResult {
@@ -187,19 +215,34 @@ impl ContestVerifier {
         let known = self.ledger_contests.find_contest(contest).await?;
         let mut counts = Counts::default();
         for &slot in &known.slots {
-            counts.merge(&self.stores.counters.read_counts(&counter_slot(&known, slot)).await?);
+            counts.merge(
+                &self
+                    .stores
+                    .counters
+                    .read_counts(&counter_slot(&known, slot))
+                    .await?,
+            );
         }
         Ok(counts)
     }
 }
 
 fn find_differences(ledger: &Counts, counters: &Counts) -> Vec<CounterDifference> {
-    let names: BTreeSet<&String> = ledger.counters.keys().chain(counters.counters.keys()).collect();
-    let differing = names.into_iter().filter(|name| read_counter(ledger, name) != read_counter(counters, name));
+    let names: BTreeSet<&String> = ledger
+        .counters
+        .keys()
+        .chain(counters.counters.keys())
+        .collect();
+    let differing = names
+        .into_iter()
+        .filter(|name| read_counter(ledger, name) != read_counter(counters, name));
     differing
         .take(MAX_DIFFERENCES)
         .map(|name| CounterDifference {
-            counter: name.split(contests::ledger::KEY_SEPARATOR).map(str::to_owned).collect(),
+            counter: name
+                .split(contests::ledger::KEY_SEPARATOR)
+                .map(str::to_owned)
+                .collect(),
             ledger: read_counter(ledger, name),
             counters: read_counter(counters, name),
         })

@@ -10,8 +10,8 @@ use jiff::{SignedDuration, Timestamp};
 use sha2::{Digest as _, Sha256};
 use task_model::TenantName;
 use version_board::{
-    BoardClock, EnvironmentColumn, EnvironmentView, Name, PodFailure, ReportedServices, RowInput, RunningWorkload,
-    ServiceSummary, VersionBoard, build_row,
+    BoardClock, EnvironmentColumn, EnvironmentView, Name, PodFailure, ReportedServices, RowInput,
+    RunningWorkload, ServiceSummary, VersionBoard, build_row,
 };
 
 use crate::{
@@ -51,7 +51,11 @@ impl BoardSnapshot {
 
     /// Encodes a part of the board.
     pub fn encode(&self, part: &Arc<VersionBoard>) -> EncodedJson {
-        if Arc::ptr_eq(part, &self.board) { self.encoded.clone() } else { EncodedJson::new(part) }
+        if Arc::ptr_eq(part, &self.board) {
+            self.encoded.clone()
+        } else {
+            EncodedJson::new(part)
+        }
     }
 }
 
@@ -68,7 +72,10 @@ impl EncodedJson {
     fn new(board: &VersionBoard) -> Self {
         let json = serde_json::to_vec(board).expect("a board has string keys only");
         let tag = hex::encode(&Sha256::digest(&json)[..12]);
-        Self { json: json.into(), tag }
+        Self {
+            json: json.into(),
+            tag,
+        }
     }
 }
 
@@ -99,7 +106,8 @@ pub struct OwnWorkload<'a> {
 }
 
 /// Workloads with their problems, by service and environment.
-type WorkloadsByService<'a> = BTreeMap<Name, HashMap<&'a Name, Vec<(&'a RunningWorkload, Option<PodFailure>)>>>;
+type WorkloadsByService<'a> =
+    BTreeMap<Name, HashMap<&'a Name, Vec<(&'a RunningWorkload, Option<PodFailure>)>>>;
 
 impl BoardInput<'_> {
     /// Computes the board. It includes this number of changes.
@@ -107,11 +115,17 @@ impl BoardInput<'_> {
         let mut clock = BoardClock::new(now);
         let mut services = Vec::new();
         self.visit_rows(|row| services.extend(build_row(row, &mut clock)));
-        let configured = self.environments.iter().map(|(name, observed)| EnvironmentColumn {
-            name: name.clone(),
-            watched: observed.is_some(),
-            problem: observed.as_ref().and_then(|observed| observed.failure(&mut clock)).map(str::to_owned),
-        });
+        let configured = self
+            .environments
+            .iter()
+            .map(|(name, observed)| EnvironmentColumn {
+                name: name.clone(),
+                watched: observed.is_some(),
+                problem: observed
+                    .as_ref()
+                    .and_then(|observed| observed.failure(&mut clock))
+                    .map(str::to_owned),
+            });
         let mut environments: Vec<_> = configured.collect();
         // An environment that is not in the settings leaves the board with its last service.
         let shown: BTreeSet<_> = services.iter().flat_map(|row| row.cells.keys()).collect();
@@ -121,42 +135,75 @@ impl BoardInput<'_> {
             watched: false,
             problem: None,
         }));
-        let board = VersionBoard { environments, services };
+        let board = VersionBoard {
+            environments,
+            services,
+        };
         let encoded = EncodedJson::new(&board);
         let next_change = clock.next_change();
-        BoardSnapshot { board: Arc::new(board), encoded, changes, next_change, at: now }
+        BoardSnapshot {
+            board: Arc::new(board),
+            encoded,
+            changes,
+            next_change,
+            at: now,
+        }
     }
 
     /// Visits the input of each row, sorted by name.
     pub fn visit_rows(&self, mut visit: impl FnMut(&RowInput<'_>)) {
         let mut workloads = self.group_workloads();
-        let names: BTreeSet<_> = self.summaries().map(|(name, _)| name).chain(workloads.keys()).cloned().collect();
+        let names: BTreeSet<_> = self
+            .summaries()
+            .map(|(name, _)| name)
+            .chain(workloads.keys())
+            .cloned()
+            .collect();
         let unreported = ServiceSummary::default();
         for name in &names {
             let mut running = workloads.remove(name).unwrap_or_default();
-            let configured = self.environments.iter().map(|(environment, observed)| EnvironmentView {
-                name: environment,
-                is_watched: observed.as_ref().is_some_and(ObservedEnvironment::is_complete),
-                workloads: running.remove(environment).unwrap_or_default(),
-            });
+            let configured =
+                self.environments
+                    .iter()
+                    .map(|(environment, observed)| EnvironmentView {
+                        name: environment,
+                        is_watched: observed
+                            .as_ref()
+                            .is_some_and(ObservedEnvironment::is_complete),
+                        workloads: running.remove(environment).unwrap_or_default(),
+                    });
             let known = self.services.and_then(|services| services.get(name));
             let summary = known.map_or(&unreported, |known| &known.summary);
             // Adds only environments of this service. All services together may have been reported for thousands.
-            let others = summary.environments().filter(|name| !self.is_configured(name));
-            let others = others.map(|name| EnvironmentView { name, is_watched: false, workloads: vec![] });
+            let others = summary
+                .environments()
+                .filter(|name| !self.is_configured(name));
+            let others = others.map(|name| EnvironmentView {
+                name,
+                is_watched: false,
+                workloads: vec![],
+            });
             let environments = configured.chain(others).collect();
-            visit(&RowInput { name, summary, environments, deadline: self.deadline });
+            visit(&RowInput {
+                name,
+                summary,
+                environments,
+                deadline: self.deadline,
+            });
         }
     }
 
     fn is_configured(&self, environment: &Name) -> bool {
-        self.environments.iter().any(|(name, _)| name == environment)
+        self.environments
+            .iter()
+            .any(|(name, _)| name == environment)
     }
 
     /// Lists the tenant's workloads of a service.
     pub fn list_workloads(&self, service: &Name) -> Vec<OwnWorkload<'_>> {
         let reported = self.index_reports();
-        let is_wanted = |one: &OwnWorkload<'_>| reported.find_service(one.workload).as_ref() == Some(service);
+        let is_wanted =
+            |one: &OwnWorkload<'_>| reported.find_service(one.workload).as_ref() == Some(service);
         self.own_workloads().filter(is_wanted).collect()
     }
 
@@ -165,32 +212,52 @@ impl BoardInput<'_> {
         let reported = self.index_reports();
         let mut services = WorkloadsByService::new();
         for one in self.own_workloads() {
-            let Some(name) = reported.find_service(one.workload) else { continue };
-            services.entry(name).or_default().entry(one.environment).or_default().push((one.workload, one.problem));
+            let Some(name) = reported.find_service(one.workload) else {
+                continue;
+            };
+            services
+                .entry(name)
+                .or_default()
+                .entry(one.environment)
+                .or_default()
+                .push((one.workload, one.problem));
         }
         services
     }
 
     fn index_reports(&self) -> ReportedServices<'_> {
-        ReportedServices::new(self.summaries(), self.own_workloads().map(|one| one.workload))
+        ReportedServices::new(
+            self.summaries(),
+            self.own_workloads().map(|one| one.workload),
+        )
     }
 
     fn summaries(&self) -> impl Iterator<Item = (&Name, &ServiceSummary)> {
-        self.services.into_iter().flatten().map(|(name, known)| (name, &known.summary))
+        self.services
+            .into_iter()
+            .flatten()
+            .map(|(name, known)| (name, &known.summary))
     }
 
     fn own_workloads(&self) -> impl Iterator<Item = OwnWorkload<'_>> {
         let owners = self.owners;
         let tenant = self.tenant;
-        let watched =
-            self.environments.iter().filter_map(|(environment, observed)| Some((environment, observed.as_ref()?)));
+        let watched = self
+            .environments
+            .iter()
+            .filter_map(|(environment, observed)| Some((environment, observed.as_ref()?)));
         watched.flat_map(move |(environment, observed)| {
             let problems = observed.worst_problems();
             let is_own = move |key: &WorkloadKey| owners.find_owner(&key.namespace) == Some(tenant);
             let own = observed.workloads().filter(move |(key, _)| is_own(key));
             own.map(move |(key, workload)| {
                 let problem = problems.get(key).copied();
-                OwnWorkload { environment, key, workload, problem }
+                OwnWorkload {
+                    environment,
+                    key,
+                    workload,
+                    problem,
+                }
             })
         })
     }

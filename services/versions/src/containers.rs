@@ -9,8 +9,17 @@ use version_board::ImageRef;
 /// Annotation of a pod that names the main container.
 const DEFAULT_CONTAINER: &str = "kubectl.kubernetes.io/default-container";
 /// Parts of the names of common sidecars and their images.
-const SIDECAR_NAMES: [&str; 9] =
-    ["sidecar", "proxy", "envoy", "exporter", "reloader", "agent", "fluent", "collector", "daprd"];
+const SIDECAR_NAMES: [&str; 9] = [
+    "sidecar",
+    "proxy",
+    "envoy",
+    "exporter",
+    "reloader",
+    "agent",
+    "fluent",
+    "collector",
+    "daprd",
+];
 /// Maximum number of images of a workload, and of characters of each. Kubernetes has no limit except that of an object,
 /// which is more than a megabyte.
 const MAX_IMAGES: usize = 20;
@@ -51,36 +60,53 @@ pub struct PodImages {
 
 impl PodSpec {
     /// Lists the images of a pod with these annotations. `names` are those of its workload and its service.
-    pub fn list_images(&self, annotations: Option<&BTreeMap<String, String>>, names: &[&str]) -> PodImages {
+    pub fn list_images(
+        &self,
+        annotations: Option<&BTreeMap<String, String>>,
+        names: &[&str],
+    ) -> PodImages {
         let annotated = annotations.and_then(|annotations| annotations.get(DEFAULT_CONTAINER));
-        let ranked = self.containers.iter().filter_map(|Container { name, image }| {
-            let image = image.as_deref()?;
-            let image_name = ImageRef::parse(image).name();
-            let is_sidecar = |part: &&str| name.contains(*part) || image_name.contains(*part);
-            let evidence = if annotated == Some(name) {
-                MainEvidence::Annotation
-            } else if names.contains(&image_name) {
-                MainEvidence::ImageName
-            } else if names.contains(&name.as_str()) {
-                MainEvidence::ContainerName
-            } else if SIDECAR_NAMES.iter().any(is_sidecar) {
-                MainEvidence::SidecarName
-            } else {
-                MainEvidence::None
-            };
-            Some((evidence, image))
-        });
+        let ranked = self
+            .containers
+            .iter()
+            .filter_map(|Container { name, image }| {
+                let image = image.as_deref()?;
+                let image_name = ImageRef::parse(image).name();
+                let is_sidecar = |part: &&str| name.contains(*part) || image_name.contains(*part);
+                let evidence = if annotated == Some(name) {
+                    MainEvidence::Annotation
+                } else if names.contains(&image_name) {
+                    MainEvidence::ImageName
+                } else if names.contains(&name.as_str()) {
+                    MainEvidence::ContainerName
+                } else if SIDECAR_NAMES.iter().any(is_sidecar) {
+                    MainEvidence::SidecarName
+                } else {
+                    MainEvidence::None
+                };
+                Some((evidence, image))
+            });
         let mut ranked: Vec<_> = ranked.collect();
         ranked.sort_by_key(|(evidence, _)| *evidence);
         PodImages {
-            is_main_known: ranked.len() == 1 || ranked.first().is_some_and(|(best, _)| *best < MainEvidence::None),
-            images: ranked.into_iter().take(MAX_IMAGES).map(|(_, image)| clean_image(image)).collect(),
+            is_main_known: ranked.len() == 1
+                || ranked
+                    .first()
+                    .is_some_and(|(best, _)| *best < MainEvidence::None),
+            images: ranked
+                .into_iter()
+                .take(MAX_IMAGES)
+                .map(|(_, image)| clean_image(image))
+                .collect(),
         }
     }
 }
 
 /// Replaces control characters and the like, which Kubernetes accepts in the name of an image.
 fn clean_image(image: &str) -> Box<str> {
-    let visible = image.chars().take(MAX_IMAGE_LENGTH).map(|c| if is_disruptive(c) { '\u{fffd}' } else { c });
+    let visible = image
+        .chars()
+        .take(MAX_IMAGE_LENGTH)
+        .map(|c| if is_disruptive(c) { '\u{fffd}' } else { c });
     visible.collect::<String>().into()
 }

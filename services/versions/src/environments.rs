@@ -70,7 +70,9 @@ impl EnvironmentPart {
         }
         let mut parts = Vec::<Self>::new();
         for text in &config.environments {
-            let name = text.parse::<Name>().with_context(|| format!("`{text}` in the setting `environments`"))?;
+            let name = text
+                .parse::<Name>()
+                .with_context(|| format!("`{text}` in the setting `environments`"))?;
             if parts.iter().all(|part| part.name != name) {
                 parts.extend(Self::list_parts(name, text, config)?);
             }
@@ -82,9 +84,13 @@ impl EnvironmentPart {
     fn list_parts(name: Name, text: &str, config: &Config) -> anyhow::Result<Vec<Self>> {
         let namespaces = config.environment_namespaces.get(text);
         let cluster = config.find_cluster(text)?;
-        let listed = namespaces.filter(|list| *list != ALL_NAMESPACES).map(String::as_str).unwrap_or_default();
-        let (own, further): (Vec<_>, Vec<_>) =
-            parse_namespaces(listed)?.into_iter().partition(|(_, context)| context.is_none());
+        let listed = namespaces
+            .filter(|list| *list != ALL_NAMESPACES)
+            .map(String::as_str)
+            .unwrap_or_default();
+        let (own, further): (Vec<_>, Vec<_>) = parse_namespaces(listed)?
+            .into_iter()
+            .partition(|(_, context)| context.is_none());
         let further_parts = further.iter().map(|(namespace, context)| Self {
             name: name.clone(),
             cluster: Some(config.kubeconfig_access(*context)),
@@ -93,8 +99,18 @@ impl EnvironmentPart {
         let mut parts: Vec<_> = further_parts.collect();
         // Without any namespace, the part would have all of them.
         if parts.is_empty() || !own.is_empty() {
-            let namespaces = own.into_iter().map(|(namespace, _)| namespace.to_owned()).collect();
-            parts.insert(0, Self { name, cluster, namespaces });
+            let namespaces = own
+                .into_iter()
+                .map(|(namespace, _)| namespace.to_owned())
+                .collect();
+            parts.insert(
+                0,
+                Self {
+                    name,
+                    cluster,
+                    namespaces,
+                },
+            );
         }
         Ok(parts)
     }
@@ -102,13 +118,23 @@ impl EnvironmentPart {
 
 /// Splits `shop+marea@management` into namespaces, each with the context of its cluster if it names one.
 fn parse_namespaces(text: &str) -> anyhow::Result<Vec<(&str, Option<&str>)>> {
-    let names = text.split('+').map(str::trim).filter(|name| !name.is_empty());
-    let split = |name| str::split_once(name, '@').map_or((name, None), |(name, context)| (name, Some(context)));
+    let names = text
+        .split('+')
+        .map(str::trim)
+        .filter(|name| !name.is_empty());
+    let split = |name| {
+        str::split_once(name, '@').map_or((name, None), |(name, context)| (name, Some(context)))
+    };
     let namespaces: Vec<_> = names.map(split).collect();
     // The board identifies the workloads of an environment by namespace and name, not by cluster.
     let mut known = BTreeSet::new();
-    if let Some((name, _)) = namespaces.iter().find(|(name, _)| *name == ALL_NAMESPACES || !known.insert(*name)) {
-        bail!("`{text}` in the setting `environment_namespaces`: `{name}` cannot be repeated or combined with others");
+    if let Some((name, _)) = namespaces
+        .iter()
+        .find(|(name, _)| *name == ALL_NAMESPACES || !known.insert(*name))
+    {
+        bail!(
+            "`{text}` in the setting `environment_namespaces`: `{name}` cannot be repeated or combined with others"
+        );
     }
     Ok(namespaces)
 }
@@ -116,11 +142,15 @@ fn parse_namespaces(text: &str) -> anyhow::Result<Vec<(&str, Option<&str>)>> {
 impl Config {
     /// Returns the access to the cluster of an environment. `None` if neither a cluster nor namespaces are set.
     fn find_cluster(&self, environment: &str) -> anyhow::Result<Option<ClusterAccess>> {
-        let credentials = self.environment_credentials.get(environment).map(PathBuf::from);
+        let credentials = self
+            .environment_credentials
+            .get(environment)
+            .map(PathBuf::from);
         Ok(match self.environment_clusters.get(environment) {
             Some(url) if url.contains("://") => {
-                let url =
-                    url.parse::<Uri>().with_context(|| format!("`{url}` in the setting `environment_clusters`"))?;
+                let url = url
+                    .parse::<Uri>()
+                    .with_context(|| format!("`{url}` in the setting `environment_clusters`"))?;
                 Some(ClusterAccess::Url { url, credentials })
             }
             _ if credentials.is_some() => {
@@ -129,15 +159,23 @@ impl Config {
                 )
             }
             Some(context) => Some(self.kubeconfig_access(Some(context))),
-            None => self.environment_namespaces.get(environment).map(|_| self.kubeconfig_access(None)),
+            None => self
+                .environment_namespaces
+                .get(environment)
+                .map(|_| self.kubeconfig_access(None)),
         })
     }
 
     fn kubeconfig_access(&self, context: Option<&str>) -> ClusterAccess {
-        let path = Some(&self.kubeconfig).filter(|path| !path.is_empty()).map(PathBuf::from);
+        let path = Some(&self.kubeconfig)
+            .filter(|path| !path.is_empty())
+            .map(PathBuf::from);
         ClusterAccess::Kubeconfig(match (path, context) {
             (None, None) => apply_engine::Source::Infer,
-            (path, context) => apply_engine::Source::Kubeconfig { path, context: context.map(str::to_owned) },
+            (path, context) => apply_engine::Source::Kubeconfig {
+                path,
+                context: context.map(str::to_owned),
+            },
         })
     }
 }

@@ -32,7 +32,10 @@ pub struct KnownHistory {
 impl KnownHistory {
     /// Summarizes the history with this number.
     pub fn new(number: u64, history: &ServiceHistory) -> Self {
-        Self { number, summary: ServiceSummary::new(history) }
+        Self {
+            number,
+            summary: ServiceSummary::new(history),
+        }
     }
 }
 
@@ -52,7 +55,12 @@ pub struct Histories {
 impl Histories {
     /// Creates an empty set. [`Self::refresh`] reads the stored histories.
     pub fn new(store: HistoryStore) -> Self {
-        Self { store, known: RwLock::default(), has_changed: AtomicBool::new(false), logged: Mutex::default() }
+        Self {
+            store,
+            known: RwLock::default(),
+            has_changed: AtomicBool::new(false),
+            logged: Mutex::default(),
+        }
     }
 
     /// Returns the summaries. No history can change while they are in use.
@@ -68,7 +76,10 @@ impl Histories {
     pub async fn refresh(&self) -> Result<bool, Error> {
         let last = self.store.list_last().await?;
         let mut changed = self.find_deleted(&last);
-        changed.extend(last.into_iter().filter(|(key, number)| self.find_number(key) != *number));
+        changed.extend(
+            last.into_iter()
+                .filter(|(key, number)| self.find_number(key) != *number),
+        );
         let reads = changed.into_iter().map(|(key, listed)| async move {
             let known = self.find_number(&key);
             let read = self.store.read_last(&key).await;
@@ -124,7 +135,9 @@ impl Histories {
             // If an earlier attempt was overtaken, it stored this change, but another process stored a newer history
             // right after it. If the newer history contains the change, as usual, the current attempt adds nothing.
             // Then the answer of the earlier attempt is returned.
-            let answer = overtaken_answer.filter(|_| history.deployments().eq(before.deployments())).unwrap_or(answer);
+            let answer = overtaken_answer
+                .filter(|_| history.deployments().eq(before.deployments()))
+                .unwrap_or(answer);
             if history == before {
                 return Ok(answer);
             }
@@ -137,7 +150,10 @@ impl Histories {
                 CreateOutcome::NumberTaken => {}
             }
         }
-        Err(Error::Unavailable(format!("the history of `{}` is being changed by others; try again", key.service)))
+        Err(Error::Unavailable(format!(
+            "the history of `{}` is being changed by others; try again",
+            key.service
+        )))
     }
 
     /// Forgets the summaries of a tenant.
@@ -157,22 +173,36 @@ impl Histories {
     fn find_deleted(&self, listed: &HashMap<ServiceKey, u64>) -> Vec<(ServiceKey, u64)> {
         let known = self.known.read();
         let keys = known.iter().flat_map(|(tenant, services)| {
-            services.keys().map(move |service| ServiceKey { tenant: tenant.clone(), service: service.clone() })
+            services.keys().map(move |service| ServiceKey {
+                tenant: tenant.clone(),
+                service: service.clone(),
+            })
         });
-        keys.filter(|key| !listed.contains_key(key)).map(|key| (key, 0)).collect()
+        keys.filter(|key| !listed.contains_key(key))
+            .map(|key| (key, 0))
+            .collect()
     }
 
     /// Returns the number of the known history of a service. 0 if none is known.
     fn find_number(&self, key: &ServiceKey) -> u64 {
         let known = self.known.read();
-        known.get(&key.tenant).and_then(|services| services.get(&key.service)).map_or(0, |known| known.number)
+        known
+            .get(&key.tenant)
+            .and_then(|services| services.get(&key.service))
+            .map_or(0, |known| known.number)
     }
 
     /// Replaces the summary of a service, unless a newer one is known. Returns true if it was replaced.
     ///
     /// `before` is the number that was known before the history was read. If it still is, a lower number replaces it,
     /// because histories were deleted or restored from a backup. The number 0 stands for no history.
-    fn remember(&self, key: &ServiceKey, before: u64, number: u64, history: &ServiceHistory) -> bool {
+    fn remember(
+        &self,
+        key: &ServiceKey,
+        before: u64,
+        number: u64,
+        history: &ServiceHistory,
+    ) -> bool {
         let new = KnownHistory::new(number, history);
         let mut known = self.known.write();
         let services = known.entry(key.tenant.clone()).or_default();

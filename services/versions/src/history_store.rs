@@ -23,7 +23,8 @@ mod tests;
 const KEPT_HISTORIES: u64 = 3;
 /// Number of further attempts to read a history that was replaced, and the pauses before them: 0.6 s in total.
 const REPLACED_RETRIES: u32 = 6;
-const REPLACED_BACKOFF: Backoff = Backoff::new(Duration::from_millis(10), Duration::from_millis(320));
+const REPLACED_BACKOFF: Backoff =
+    Backoff::new(Duration::from_millis(10), Duration::from_millis(320));
 
 /// Identifies a service. Tenants may use the same names.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -45,7 +46,10 @@ impl ServiceKey {
 
     fn parse(key: &str) -> Option<(Self, u64)> {
         let mut parts = key.strip_prefix(PREFIX)?.split('/');
-        let key = Self { tenant: parts.next()?.parse().ok()?, service: parts.next()?.parse().ok()? };
+        let key = Self {
+            tenant: parts.next()?.parse().ok()?,
+            service: parts.next()?.parse().ok()?,
+        };
         Some((key, parts.next()?.parse().ok()?))
     }
 }
@@ -91,7 +95,10 @@ impl HistoryStore {
     pub async fn list_last(&self) -> Result<HashMap<ServiceKey, u64>, Error> {
         let entries = self.0.list(PREFIX, None, usize::MAX).await?;
         let mut last = HashMap::new();
-        for (key, number) in entries.iter().filter_map(|entry| ServiceKey::parse(&entry.key)) {
+        for (key, number) in entries
+            .iter()
+            .filter_map(|entry| ServiceKey::parse(&entry.key))
+        {
             let known = last.entry(key).or_insert(number);
             *known = number.max(*known);
         }
@@ -113,13 +120,21 @@ impl HistoryStore {
         }
         read.map_err(|error| match error {
             ReadError::Store(error) => error,
-            ReadError::Replaced(key) => Error::Corrupt { key, reason: "listed, but not found".to_owned() },
+            ReadError::Replaced(key) => Error::Corrupt {
+                key,
+                reason: "listed, but not found".to_owned(),
+            },
         })
     }
 
     async fn try_read_last(&self, key: &ServiceKey) -> Result<(u64, ServiceHistory), ReadError> {
-        let Some(number) = self.find_last(key).await? else { return Ok((0, ServiceHistory::default())) };
-        let history = self.read(key, number).await?.ok_or_else(|| ReadError::Replaced(key.path(number)))?;
+        let Some(number) = self.find_last(key).await? else {
+            return Ok((0, ServiceHistory::default()));
+        };
+        let history = self
+            .read(key, number)
+            .await?
+            .ok_or_else(|| ReadError::Replaced(key.path(number)))?;
         Ok((number, history))
     }
 
@@ -127,10 +142,21 @@ impl HistoryStore {
     ///
     /// # Errors
     /// If the store does not answer, or the history is invalid.
-    pub async fn read(&self, key: &ServiceKey, number: u64) -> Result<Option<ServiceHistory>, Error> {
+    pub async fn read(
+        &self,
+        key: &ServiceKey,
+        number: u64,
+    ) -> Result<Option<ServiceHistory>, Error> {
         let path = key.path(number);
-        let Some(body) = self.0.get(&path).await? else { return Ok(None) };
-        serde_json::from_slice(&body).map(Some).map_err(|error| Error::Corrupt { key: path, reason: error.to_string() })
+        let Some(body) = self.0.get(&path).await? else {
+            return Ok(None);
+        };
+        serde_json::from_slice(&body)
+            .map(Some)
+            .map_err(|error| Error::Corrupt {
+                key: path,
+                reason: error.to_string(),
+            })
     }
 
     /// Stores the history that follows number `last`.
@@ -143,12 +169,21 @@ impl HistoryStore {
         last: u64,
         history: &ServiceHistory,
     ) -> Result<CreateOutcome, Error> {
-        let body = Bytes::from(serde_json::to_vec(history).expect("a history has string keys only"));
+        let body =
+            Bytes::from(serde_json::to_vec(history).expect("a history has string keys only"));
         let number = last + 1;
         let path = key.path(number);
-        let is_created = VERSION_CHANGES.announce(&*self.0, self.0.create(&path, body.clone())).await?;
+        let is_created = VERSION_CHANGES
+            .announce(&*self.0, self.0.create(&path, body.clone()))
+            .await?;
         // An equal history may be this one, because the store may repeat the request.
-        if !is_created && self.0.get(&path).await?.is_some_and(|stored| stored != body) {
+        if !is_created
+            && self
+                .0
+                .get(&path)
+                .await?
+                .is_some_and(|stored| stored != body)
+        {
             return Ok(CreateOutcome::NumberTaken);
         }
         // If this process paused, others may have stored and already deleted a history with this number.
@@ -168,14 +203,24 @@ impl HistoryStore {
     /// # Errors
     /// If the store does not answer.
     pub async fn delete_tenant(&self, tenant: &TenantName) -> Result<(), Error> {
-        for entry in self.0.list(&format!("{PREFIX}{tenant}/"), None, usize::MAX).await? {
-            VERSION_CHANGES.announce(&*self.0, self.0.delete(&entry.key)).await?;
+        for entry in self
+            .0
+            .list(&format!("{PREFIX}{tenant}/"), None, usize::MAX)
+            .await?
+        {
+            VERSION_CHANGES
+                .announce(&*self.0, self.0.delete(&entry.key))
+                .await?;
         }
         Ok(())
     }
 
     async fn find_last(&self, key: &ServiceKey) -> Result<Option<u64>, Error> {
         let entries = self.0.list(&key.prefix(), None, usize::MAX).await?;
-        Ok(entries.iter().filter_map(|entry| ServiceKey::parse(&entry.key)).map(|(_, number)| number).max())
+        Ok(entries
+            .iter()
+            .filter_map(|entry| ServiceKey::parse(&entry.key))
+            .map(|(_, number)| number)
+            .max())
     }
 }

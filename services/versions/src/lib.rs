@@ -28,7 +28,9 @@ use std::{
 };
 
 use anyhow::Context as _;
-use bootstrap::{CoreContext, HttpError, MissingSettings, Platform, RecordsContext, app, listen, serve};
+use bootstrap::{
+    CoreContext, HttpError, MissingSettings, Platform, RecordsContext, app, listen, serve,
+};
 use futures::future::join_all;
 use jiff::{SignedDuration, Timestamp};
 use parking_lot::{Mutex, RwLock};
@@ -84,7 +86,11 @@ bootstrap::settings! {
 
 fn find_missing_settings(config: &Config, _: &Platform, missing: &mut MissingSettings) {
     if !config.environment_credentials.is_empty() && config.environment_clusters.is_empty() {
-        missing.add("environment_clusters", "is required with `environment_credentials`", "pro=https://host:6443");
+        missing.add(
+            "environment_clusters",
+            "is required with `environment_credentials`",
+            "pro=https://host:6443",
+        );
     }
 }
 
@@ -113,7 +119,11 @@ struct Inner {
 
 impl Versions {
     /// Creates the service. Sends nothing yet.
-    pub fn new<B: Clone>(context: &CoreContext<B>, parts: Vec<EnvironmentPart>, config: &Config) -> Self {
+    pub fn new<B: Clone>(
+        context: &CoreContext<B>,
+        parts: Vec<EnvironmentPart>,
+        config: &Config,
+    ) -> Self {
         Self(Arc::new(Inner {
             context: context.without_bus(),
             deadline: SignedDuration::from_mins(config.rollout_minutes.into()),
@@ -131,7 +141,12 @@ impl Versions {
 
     /// Watches the clusters and the histories until `shutdown`.
     pub async fn watch(&self, shutdown: CancellationToken) {
-        let clusters = join_all(self.0.parts.iter().map(|part| watcher::watch_part(self, part)));
+        let clusters = join_all(
+            self.0
+                .parts
+                .iter()
+                .map(|part| watcher::watch_part(self, part)),
+        );
         let watching = async { tokio::join!(clusters, upkeep::run(self, &shutdown)) };
         shutdown.run_until_cancelled(watching).await;
     }
@@ -148,12 +163,16 @@ impl Versions {
         if self.0.is_loaded.load(Ordering::Relaxed) {
             return Ok(());
         }
-        Err(HttpError::unavailable("the histories of services could not be read yet; try again"))
+        Err(HttpError::unavailable(
+            "the histories of services could not be read yet; try again",
+        ))
     }
 
     fn has_first_state(&self) -> bool {
         let environments = self.0.environments.read();
-        let mut watched = environments.iter().filter_map(|(_, observed)| observed.as_ref());
+        let mut watched = environments
+            .iter()
+            .filter_map(|(_, observed)| observed.as_ref());
         self.0.is_loaded.load(Ordering::Relaxed) && watched.all(ObservedEnvironment::is_complete)
     }
 
@@ -163,7 +182,10 @@ impl Versions {
         let changes = *self.0.changes.borrow();
         // The lock is held, so that many requests after a change compute the board once.
         let mut boards = self.0.boards.lock();
-        if let Some(current) = boards.get(tenant).filter(|known| known.is_current(now, changes)) {
+        if let Some(current) = boards
+            .get(tenant)
+            .filter(|known| known.is_current(now, changes))
+        {
             return current.clone();
         }
         let snapshot = Arc::new(self.read_board_input(tenant, |input| input.compute(now, changes)));
@@ -178,18 +200,35 @@ impl Versions {
     }
 
     /// Calls `read` with the data from which a tenant's board is computed. The data cannot change during the call.
-    fn read_board_input<T>(&self, tenant: &TenantName, read: impl FnOnce(&BoardInput<'_>) -> T) -> T {
+    fn read_board_input<T>(
+        &self,
+        tenant: &TenantName,
+        read: impl FnOnce(&BoardInput<'_>) -> T,
+    ) -> T {
         let histories = self.0.histories.summaries();
         let environments = self.0.environments.read();
         let owners = self.0.owners.read();
         let services = histories.get(tenant);
-        read(&BoardInput { tenant, services, environments: &environments, owners: &owners, deadline: self.0.deadline })
+        read(&BoardInput {
+            tenant,
+            services,
+            environments: &environments,
+            owners: &owners,
+            deadline: self.0.deadline,
+        })
     }
 
     /// Changes the known state of an environment. `change` returns true if the board may change.
-    fn update_environment(&self, name: &Name, change: impl FnOnce(&mut ObservedEnvironment) -> bool) {
+    fn update_environment(
+        &self,
+        name: &Name,
+        change: impl FnOnce(&mut ObservedEnvironment) -> bool,
+    ) {
         let mut environments = self.0.environments.write();
-        let observed = environments.iter_mut().find(|(one, _)| one == name).and_then(|(_, observed)| observed.as_mut());
+        let observed = environments
+            .iter_mut()
+            .find(|(one, _)| one == name)
+            .and_then(|(_, observed)| observed.as_mut());
         let has_changed = observed.is_some_and(change);
         drop(environments);
         if has_changed {
@@ -203,13 +242,23 @@ impl Versions {
 
     /// Waits until the board may differ from `snapshot`, at most for `limit`. Returns `false` if the process stops.
     async fn wait_for_change(&self, snapshot: &BoardSnapshot, limit: Duration) -> bool {
-        let left = snapshot.next_change.map(|next| next.duration_since(Timestamp::now()));
+        let left = snapshot
+            .next_change
+            .map(|next| next.duration_since(Timestamp::now()));
         let left = left.map_or(limit, |left| {
             // Until `MIN_BOARD_AGE` has passed, `board` would return the same snapshot.
-            Duration::try_from(left).unwrap_or_default().max(COLLECTING_TIME).min(limit)
+            Duration::try_from(left)
+                .unwrap_or_default()
+                .max(COLLECTING_TIME)
+                .min(limit)
         });
         let mut changes = self.0.changes.subscribe();
-        let changed = async { changes.wait_for(|changes| *changes != snapshot.changes).await.is_ok() };
+        let changed = async {
+            changes
+                .wait_for(|changes| *changes != snapshot.changes)
+                .await
+                .is_ok()
+        };
         tokio::select! {
             () = self.0.context.stopping.cancelled() => false,
             () = tokio::time::sleep(left) => true,
@@ -226,17 +275,25 @@ fn create_environments(parts: &[EnvironmentPart]) -> Vec<(Name, Option<ObservedE
     let mut names: Vec<_> = parts.iter().map(|part| &part.name).collect();
     names.dedup();
     let create = |name: &Name| {
-        let watched = parts.iter().filter(|part| part.name == *name && part.cluster.is_some());
+        let watched = parts
+            .iter()
+            .filter(|part| part.name == *name && part.cluster.is_some());
         let scopes: Vec<_> = watched.flat_map(watcher::list_scopes).collect();
         (!scopes.is_empty()).then(|| ObservedEnvironment::new(scopes))
     };
-    names.into_iter().map(|name| (name.clone(), create(name))).collect()
+    names
+        .into_iter()
+        .map(|name| (name.clone(), create(name)))
+        .collect()
 }
 
 /// Returns the routes, for this service's own server or for `marea up`.
 pub fn routes(versions: &Versions) -> OpenApiRouter {
     OpenApiRouter::new()
-        .routes(routes!(http::list::list_versions, http::report::report_deployment))
+        .routes(routes!(
+            http::list::list_versions,
+            http::report::report_deployment
+        ))
         .routes(routes!(http::event::report_event))
         .routes(routes!(http::show::show_service))
         .routes(routes!(http::history::list_deployments))
@@ -248,17 +305,30 @@ pub fn routes(versions: &Versions) -> OpenApiRouter {
 ///
 /// # Errors
 /// If a setting is invalid or the address is not available.
-pub async fn run(context: RecordsContext, config: Config, shutdown: CancellationToken) -> anyhow::Result<()> {
+pub async fn run(
+    context: RecordsContext,
+    config: Config,
+    shutdown: CancellationToken,
+) -> anyhow::Result<()> {
     bootstrap::install_tls();
     let parts = EnvironmentPart::list(&config)?;
     let versions = Versions::new(&context, parts, &config);
     // The board shows the last known state during an outage.
     context.readiness.tolerate("records");
     let serving = async {
-        let Some(address) = config.listen else { return anyhow::Ok(()) };
-        let listener = listen(&context, address).await.with_context(|| format!("cannot listen on {address}"))?;
-        serve(listener, app(&context, routes(&versions)), context.platform.max_connection_age(), shutdown.clone())
-            .await;
+        let Some(address) = config.listen else {
+            return anyhow::Ok(());
+        };
+        let listener = listen(&context, address)
+            .await
+            .with_context(|| format!("cannot listen on {address}"))?;
+        serve(
+            listener,
+            app(&context, routes(&versions)),
+            context.platform.max_connection_age(),
+            shutdown.clone(),
+        )
+        .await;
         Ok(())
     };
     let watching = async {

@@ -28,12 +28,24 @@ impl NamespaceOwners {
     /// Creates owners that are not known yet. If requests need no token, the local tenant has every namespace without
     /// another tenant.
     pub fn new(is_local: bool) -> Self {
-        let other = if is_local { Tenant::local().name } else { PLATFORM.parse().expect("`platform` is a label") };
-        Self { tenants: HashMap::new(), other, changes: None }
+        let other = if is_local {
+            Tenant::local().name
+        } else {
+            PLATFORM.parse().expect("`platform` is a label")
+        };
+        Self {
+            tenants: HashMap::new(),
+            other,
+            changes: None,
+        }
     }
 
     /// Replaces the tenants. `owned` has each of their namespaces, and `changes` the last change of each tenant.
-    pub fn replace_tenants(&mut self, owned: Vec<(String, TenantName)>, changes: Vec<(TenantName, Timestamp)>) {
+    pub fn replace_tenants(
+        &mut self,
+        owned: Vec<(String, TenantName)>,
+        changes: Vec<(TenantName, Timestamp)>,
+    ) {
         (self.tenants, self.changes) = (owned.into_iter().collect(), Some(changes));
     }
 
@@ -45,7 +57,11 @@ impl NamespaceOwners {
 
     /// Returns every tenant that may have workloads.
     pub fn tenants(&self) -> impl Iterator<Item = &TenantName> {
-        self.changes.iter().flatten().map(|(tenant, _)| tenant).chain([&self.other])
+        self.changes
+            .iter()
+            .flatten()
+            .map(|(tenant, _)| tenant)
+            .chain([&self.other])
     }
 }
 
@@ -53,7 +69,10 @@ impl NamespaceOwners {
 ///
 /// # Errors
 /// If the records do not answer.
-pub async fn refresh_owners(owners: &RwLock<NamespaceOwners>, records: &Records) -> Result<bool, Error> {
+pub async fn refresh_owners(
+    owners: &RwLock<NamespaceOwners>,
+    records: &Records,
+) -> Result<bool, Error> {
     let changes = records.list_tenant_changes().await?;
     if owners.read().changes.as_ref() == Some(&changes) {
         return Ok(false);
@@ -69,7 +88,10 @@ async fn list_owned_namespaces(
     changes: &[(TenantName, Timestamp)],
 ) -> Result<Vec<(String, TenantName)>, Error> {
     let tenants = records.list_tenants().await?;
-    let mut known: HashMap<_, _> = tenants.into_iter().map(|tenant| (tenant.name, tenant.namespaces)).collect();
+    let mut known: HashMap<_, _> = tenants
+        .into_iter()
+        .map(|tenant| (tenant.name, tenant.namespaces))
+        .collect();
     let mut owned = Vec::new();
     for (name, _) in changes {
         let namespaces = match known.remove(name) {
@@ -77,7 +99,11 @@ async fn list_owned_namespaces(
             // The tenant's record is invalid. Without its claims, its workloads would appear on another board.
             None => records.list_claimed_namespaces(name).await?,
         };
-        owned.extend(namespaces.into_iter().map(|namespace| (namespace, name.clone())));
+        owned.extend(
+            namespaces
+                .into_iter()
+                .map(|namespace| (namespace, name.clone())),
+        );
     }
     Ok(owned)
 }

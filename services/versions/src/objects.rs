@@ -13,7 +13,8 @@ use serde_json::Value;
 use task_model::annotations::COMPUTATION;
 use task_model::trial::{COPY_LABEL, STEP_ANNOTATION, TrialStep};
 use version_board::{
-    ControllerKind, Name, PodCounts, PodFailure, RunningTrial, RunningWorkload, SERVICE_LABELS, Stall,
+    ControllerKind, Name, PodCounts, PodFailure, RunningTrial, RunningWorkload, SERVICE_LABELS,
+    Stall,
 };
 
 use crate::containers::{PodImages, PodSpec};
@@ -147,7 +148,11 @@ impl WorkloadKey {
     /// Returns the key of an object of this kind.
     pub fn new(kind: ControllerKind, metadata: &ObjectMeta) -> Self {
         let text = |text: &Option<String>| text.as_deref().unwrap_or_default().into();
-        Self { namespace: text(&metadata.namespace), name: text(&metadata.name), kind }
+        Self {
+            namespace: text(&metadata.namespace),
+            name: text(&metadata.name),
+            kind,
+        }
     }
 }
 
@@ -179,18 +184,42 @@ pub struct ObservedCopy {
 pub fn describe_copy(kind: ControllerKind, object: &WorkloadObject) -> Option<ObservedCopy> {
     let metadata = &object.metadata;
     let name = metadata.labels.as_ref()?.get(COPY_LABEL)?.as_str().into();
-    let step = metadata.annotations.as_ref().and_then(|all| TrialStep::parse(all.get(STEP_ANNOTATION)?));
+    let step = metadata
+        .annotations
+        .as_ref()
+        .and_then(|all| TrialStep::parse(all.get(STEP_ANNOTATION)?));
     // Another cluster may run a newer Marea with further steps.
-    let step = if let Some(step) = step { step.describe() } else { "under way" };
-    let trial = RunningTrial { step, images: describe_workload(kind, object).images };
-    Some(ObservedCopy { original: WorkloadKey { name, ..WorkloadKey::new(kind, metadata) }, trial })
+    let step = if let Some(step) = step {
+        step.describe()
+    } else {
+        "under way"
+    };
+    let trial = RunningTrial {
+        step,
+        images: describe_workload(kind, object).images,
+    };
+    Some(ObservedCopy {
+        original: WorkloadKey {
+            name,
+            ..WorkloadKey::new(kind, metadata)
+        },
+        trial,
+    })
 }
 
 /// Returns false for temporary copies, and for the workers of a computation, which come and go with their work.
 pub fn is_service(object: &WorkloadObject) -> bool {
-    let ObjectMeta { labels, annotations, .. } = &object.metadata;
-    labels.as_ref().is_none_or(|labels| !labels.contains_key(COPY_LABEL))
-        && annotations.as_ref().is_none_or(|annotations| !annotations.contains_key(COMPUTATION))
+    let ObjectMeta {
+        labels,
+        annotations,
+        ..
+    } = &object.metadata;
+    labels
+        .as_ref()
+        .is_none_or(|labels| !labels.contains_key(COPY_LABEL))
+        && annotations
+            .as_ref()
+            .is_none_or(|annotations| !annotations.contains_key(COMPUTATION))
 }
 
 /// Describes a workload. Its earlier state and its pods are unknown here, so every change of the template counts as a
@@ -200,23 +229,43 @@ pub fn describe_workload(kind: ControllerKind, object: &WorkloadObject) -> Runni
     let spec = &object.spec;
     let status = object.status.clone().unwrap_or_default();
     let changed = find_template_change(metadata.managed_fields.as_deref().unwrap_or_default());
-    let PodTemplate { metadata: pod_metadata, spec: pod_spec } = spec.template.clone().unwrap_or_default();
-    let TemplateMetadata { labels, annotations } = pod_metadata.unwrap_or_default();
-    let labeled_service =
-        find_labeled_service(metadata.labels.as_ref()).or_else(|| find_labeled_service(labels.as_ref()));
-    let names = [metadata.name.as_deref(), labeled_service.as_ref().map(Name::as_str)];
+    let PodTemplate {
+        metadata: pod_metadata,
+        spec: pod_spec,
+    } = spec.template.clone().unwrap_or_default();
+    let TemplateMetadata {
+        labels,
+        annotations,
+    } = pod_metadata.unwrap_or_default();
+    let labeled_service = find_labeled_service(metadata.labels.as_ref())
+        .or_else(|| find_labeled_service(labels.as_ref()));
+    let names = [
+        metadata.name.as_deref(),
+        labeled_service.as_ref().map(Name::as_str),
+    ];
     let names: Vec<&str> = names.into_iter().flatten().collect();
-    let PodImages { images, is_main_known } = pod_spec.unwrap_or_default().list_images(annotations.as_ref(), &names);
-    let is_observed = read_generation(&status.observed_generation) >= metadata.generation.unwrap_or_default();
+    let PodImages {
+        images,
+        is_main_known,
+    } = pod_spec
+        .unwrap_or_default()
+        .list_images(annotations.as_ref(), &names);
+    let is_observed =
+        read_generation(&status.observed_generation) >= metadata.generation.unwrap_or_default();
     let pods = count_pods(kind, spec, &status);
-    let is_held_back =
-        pods.desired_updated == 0 && pods.desired > 0 && pods.total > 0 && (pods.updated == 0 || !is_observed);
+    let is_held_back = pods.desired_updated == 0
+        && pods.desired > 0
+        && pods.total > 0
+        && (pods.updated == 0 || !is_observed);
     // A Rollout with a `workloadRef` has no template.
     let has_images_of_pods = is_held_back || images.is_empty();
     RunningWorkload {
         labeled_service,
         own_name: metadata.name.as_deref().and_then(|name| name.parse().ok()),
-        part_of: metadata.labels.as_ref().and_then(|labels| labels.get(PART_OF_LABEL)?.parse().ok()),
+        part_of: metadata
+            .labels
+            .as_ref()
+            .and_then(|labels| labels.get(PART_OF_LABEL)?.parse().ok()),
         component: [metadata.labels.as_ref(), labels.as_ref()]
             .into_iter()
             .find_map(|labels| labels?.get(COMPONENT_LABEL)?.parse().ok()),
@@ -236,7 +285,9 @@ pub fn describe_workload(kind: ControllerKind, object: &WorkloadObject) -> Runni
 
 fn find_labeled_service(labels: Option<&BTreeMap<String, String>>) -> Option<Name> {
     let labels = labels?;
-    SERVICE_LABELS.iter().find_map(|label| labels.get(*label)?.parse().ok())
+    SERVICE_LABELS
+        .iter()
+        .find_map(|label| labels.get(*label)?.parse().ok())
 }
 
 fn read_generation(observed: &Value) -> i64 {
@@ -251,7 +302,9 @@ fn count_pods(kind: ControllerKind, spec: &WorkloadSpec, status: &WorkloadStatus
     let number = |number: Option<u32>| number.unwrap_or_default();
     let strategy = spec.update_strategy.as_ref();
     let is_manual = strategy.is_some_and(|strategy| strategy.r#type.as_deref() == Some("OnDelete"));
-    let partition = strategy.and_then(|strategy| strategy.rolling_update.as_ref()?.partition).unwrap_or_default();
+    let partition = strategy
+        .and_then(|strategy| strategy.rolling_update.as_ref()?.partition)
+        .unwrap_or_default();
     let desired = match kind {
         ControllerKind::DaemonSet => number(status.desired_number_scheduled),
         // The API server stores 1 if a manifest has no number.
@@ -259,35 +312,73 @@ fn count_pods(kind: ControllerKind, spec: &WorkloadSpec, status: &WorkloadStatus
             spec.replicas.unwrap_or(1)
         }
     };
-    let desired_updated = if is_manual { 0 } else { desired.saturating_sub(partition) };
-    let (total, updated, ready) = match kind {
-        ControllerKind::DaemonSet => {
-            (status.current_number_scheduled, status.updated_number_scheduled, status.number_ready)
-        }
-        // After a promotion, old pods may stay for hours without traffic, so that a return to them is fast.
-        ControllerKind::Rollout if status.phase.as_deref() == Some("Healthy") => {
-            (status.updated_replicas, status.updated_replicas, status.ready_replicas.min(status.updated_replicas))
-        }
-        ControllerKind::Deployment | ControllerKind::StatefulSet | ControllerKind::Rollout => {
-            (status.replicas, status.updated_replicas, status.ready_replicas)
-        }
+    let desired_updated = if is_manual {
+        0
+    } else {
+        desired.saturating_sub(partition)
     };
-    PodCounts { desired, desired_updated, total: number(total), updated: number(updated), ready: number(ready) }
+    let (total, updated, ready) = match kind {
+        ControllerKind::DaemonSet => (
+            status.current_number_scheduled,
+            status.updated_number_scheduled,
+            status.number_ready,
+        ),
+        // After a promotion, old pods may stay for hours without traffic, so that a return to them is fast.
+        ControllerKind::Rollout if status.phase.as_deref() == Some("Healthy") => (
+            status.updated_replicas,
+            status.updated_replicas,
+            status.ready_replicas.min(status.updated_replicas),
+        ),
+        ControllerKind::Deployment | ControllerKind::StatefulSet | ControllerKind::Rollout => (
+            status.replicas,
+            status.updated_replicas,
+            status.ready_replicas,
+        ),
+    };
+    PodCounts {
+        desired,
+        desired_updated,
+        total: number(total),
+        updated: number(updated),
+        ready: number(ready),
+    }
 }
 
-fn find_stall(spec: &WorkloadSpec, status: &WorkloadStatus, changed: Option<Timestamp>) -> Option<Stall> {
-    let find = |kind: &str| status.conditions.iter().flatten().find(|condition| condition.r#type == kind);
+fn find_stall(
+    spec: &WorkloadSpec,
+    status: &WorkloadStatus,
+    changed: Option<Timestamp>,
+) -> Option<Stall> {
+    let find = |kind: &str| {
+        status
+            .conditions
+            .iter()
+            .flatten()
+            .find(|condition| condition.r#type == kind)
+    };
     if spec.paused == Some(true) {
         return Some(Stall::Paused);
     }
     if let Some(refusal) = find("ReplicaFailure").filter(|condition| condition.status == "True") {
-        let is_quota = refusal.message.as_deref().is_some_and(|message| message.contains("exceeded quota"));
-        return Some(if is_quota { Stall::Quota } else { Stall::Refused });
+        let is_quota = refusal
+            .message
+            .as_deref()
+            .is_some_and(|message| message.contains("exceeded quota"));
+        return Some(if is_quota {
+            Stall::Quota
+        } else {
+            Stall::Refused
+        });
     }
-    let late = find("Progressing").filter(|one| one.reason.as_deref() == Some("ProgressDeadlineExceeded"));
-    let Some(late) = late else { return (status.phase.as_deref() == Some("Degraded")).then_some(Stall::Aborted) };
+    let late =
+        find("Progressing").filter(|one| one.reason.as_deref() == Some("ProgressDeadlineExceeded"));
+    let Some(late) = late else {
+        return (status.phase.as_deref() == Some("Degraded")).then_some(Stall::Aborted);
+    };
     // The condition of an earlier rollout stays until pods change.
-    let is_stale = changed.zip(late.last_update_time).is_some_and(|(changed, updated)| updated <= changed);
+    let is_stale = changed
+        .zip(late.last_update_time)
+        .is_some_and(|(changed, updated)| updated <= changed);
     (!is_stale).then_some(Stall::Deadline)
 }
 
@@ -301,7 +392,9 @@ fn is_progressing(status: &WorkloadStatus) -> bool {
     let mut conditions = status.conditions.iter().flatten();
     // After the rollout, the condition stays true with the reason `NewReplicaSetAvailable`.
     conditions.any(|one| {
-        one.r#type == "Progressing" && one.status == "True" && one.reason.as_deref() != Some("NewReplicaSetAvailable")
+        one.r#type == "Progressing"
+            && one.status == "True"
+            && one.reason.as_deref() != Some("NewReplicaSetAvailable")
     })
 }
 
@@ -309,9 +402,14 @@ fn is_progressing(status: &WorkloadStatus) -> bool {
 fn find_template_change(entries: &[ManagedFieldsEntry]) -> Option<Timestamp> {
     let has_template = |entry: &&ManagedFieldsEntry| {
         let fields = entry.fields_v1.as_ref();
-        entry.subresource.is_none() && fields.is_some_and(|fields| !fields.0["f:spec"]["f:template"].is_null())
+        entry.subresource.is_none()
+            && fields.is_some_and(|fields| !fields.0["f:spec"]["f:template"].is_null())
     };
-    entries.iter().filter(has_template).filter_map(|entry| Some(entry.time.as_ref()?.0)).max()
+    entries
+        .iter()
+        .filter(has_template)
+        .filter_map(|entry| Some(entry.time.as_ref()?.0))
+        .max()
 }
 
 /// Describes a pod. `None` if the board does not need it: it has ended, has no workload, or is a healthy pod of a
@@ -323,41 +421,90 @@ pub fn describe_pod(pod: &PodObject) -> Option<ObservedPod> {
     if is_over || metadata.deletion_timestamp.is_some() {
         return None;
     }
-    let containers = status.init_container_statuses.iter().chain(&status.container_statuses).flatten();
-    let problem = containers.filter_map(find_container_problem).max().or_else(|| find_scheduling_problem(status));
-    let owner = find_owner(metadata).filter(|owner| problem.is_some() || owner.kind != ControllerKind::Deployment)?;
+    let containers = status
+        .init_container_statuses
+        .iter()
+        .chain(&status.container_statuses)
+        .flatten();
+    let problem = containers
+        .filter_map(find_container_problem)
+        .max()
+        .or_else(|| find_scheduling_problem(status));
+    let owner = find_owner(metadata)
+        .filter(|owner| problem.is_some() || owner.kind != ControllerKind::Deployment)?;
     let labeled_service = find_labeled_service(metadata.labels.as_ref());
-    let names: Vec<&str> = labeled_service.iter().map(Name::as_str).chain([&*owner.name]).collect();
+    let names: Vec<&str> = labeled_service
+        .iter()
+        .map(Name::as_str)
+        .chain([&*owner.name])
+        .collect();
     let images = pod.spec.list_images(metadata.annotations.as_ref(), &names);
     let created = metadata.creation_timestamp.as_ref().map(|time| time.0);
-    Some(ObservedPod { owner, problem, labeled_service, images, created })
+    Some(ObservedPod {
+        owner,
+        problem,
+        labeled_service,
+        images,
+        created,
+    })
 }
 
 fn find_container_problem(container: &ContainerStatus) -> Option<PodFailure> {
     let state = container.state.as_ref()?;
-    let last_end = container.last_state.as_ref().and_then(|state| state.terminated.as_ref());
-    let reason = |detail: Option<&StateDetail>| detail.and_then(|detail| detail.reason.clone()).unwrap_or_default();
+    let last_end = container
+        .last_state
+        .as_ref()
+        .and_then(|state| state.terminated.as_ref());
+    let reason = |detail: Option<&StateDetail>| {
+        detail
+            .and_then(|detail| detail.reason.clone())
+            .unwrap_or_default()
+    };
     // A container that crashes again and again runs for a moment in between. A single restart is no problem.
-    let is_restarted = state.running.is_some() && !container.ready && container.restart_count > 1 && last_end.is_some();
-    let waiting = if is_restarted { "CrashLoopBackOff".to_owned() } else { reason(state.waiting.as_ref()) };
+    let is_restarted = state.running.is_some()
+        && !container.ready
+        && container.restart_count > 1
+        && last_end.is_some();
+    let waiting = if is_restarted {
+        "CrashLoopBackOff".to_owned()
+    } else {
+        reason(state.waiting.as_ref())
+    };
     let exit_code = last_end.and_then(|end| end.exit_code).unwrap_or_default();
     PodFailure::of_container(&waiting, &reason(last_end), exit_code)
 }
 
 fn find_scheduling_problem(status: &PodStatus) -> Option<PodFailure> {
     let mut conditions = status.conditions.iter().flatten();
-    let is_unscheduled = conditions.any(|one| one.r#type == "PodScheduled" && one.status == "False");
+    let is_unscheduled =
+        conditions.any(|one| one.r#type == "PodScheduled" && one.status == "False");
     is_unscheduled.then_some(PodFailure::Unschedulable)
 }
 
 fn find_owner(metadata: &ObjectMeta) -> Option<WorkloadKey> {
-    let owner = metadata.owner_references.iter().flatten().find(|owner| owner.controller == Some(true))?;
-    let is_of_rollout = metadata.labels.as_ref().is_some_and(|labels| labels.contains_key(ROLLOUT_POD_LABEL));
+    let owner = metadata
+        .owner_references
+        .iter()
+        .flatten()
+        .find(|owner| owner.controller == Some(true))?;
+    let is_of_rollout = metadata
+        .labels
+        .as_ref()
+        .is_some_and(|labels| labels.contains_key(ROLLOUT_POD_LABEL));
     let (kind, name) = match owner.kind.as_str() {
         // A ReplicaSet is named after its workload and the hash of the template.
         "ReplicaSet" if is_of_rollout => (ControllerKind::Rollout, owner.name.rsplit_once('-')?.0),
         "ReplicaSet" => (ControllerKind::Deployment, owner.name.rsplit_once('-')?.0),
-        other => (ControllerKind::ALL.into_iter().find(|kind| kind.as_str() == other)?, owner.name.as_str()),
+        other => (
+            ControllerKind::ALL
+                .into_iter()
+                .find(|kind| kind.as_str() == other)?,
+            owner.name.as_str(),
+        ),
     };
-    Some(WorkloadKey { namespace: metadata.namespace.as_deref()?.into(), name: name.into(), kind })
+    Some(WorkloadKey {
+        namespace: metadata.namespace.as_deref()?.into(),
+        name: name.into(),
+        kind,
+    })
 }

@@ -59,7 +59,13 @@ pub struct ObservedEnvironment {
 impl ObservedEnvironment {
     /// Creates an empty environment whose workloads are unknown until each scope is listed.
     pub fn new(scopes: impl IntoIterator<Item = WatchScope>) -> Self {
-        Self { pending: scopes.into_iter().filter(|scope| scope.kind.is_some()).collect(), ..Self::default() }
+        Self {
+            pending: scopes
+                .into_iter()
+                .filter(|scope| scope.kind.is_some())
+                .collect(),
+            ..Self::default()
+        }
     }
 
     /// Returns true if all workloads were listed at least once.
@@ -75,7 +81,11 @@ impl ObservedEnvironment {
     /// Returns the worst problem of each workload's pods.
     pub fn worst_problems(&self) -> HashMap<&WorkloadKey, PodFailure> {
         let mut worst = HashMap::new();
-        for (workload, problem) in self.pods.values().filter_map(|pod| Some((&pod.owner, pod.problem?))) {
+        for (workload, problem) in self
+            .pods
+            .values()
+            .filter_map(|pod| Some((&pod.owner, pod.problem?)))
+        {
             let known = worst.entry(workload).or_insert(problem);
             *known = (*known).max(problem);
         }
@@ -90,16 +100,23 @@ impl ObservedEnvironment {
         now: Timestamp,
     ) {
         self.pending.remove(scope);
-        let is_covered = |key: &WorkloadKey| Some(key.kind) == scope.kind && scope.covers(&key.namespace);
+        let is_covered =
+            |key: &WorkloadKey| Some(key.kind) == scope.kind && scope.covers(&key.namespace);
         let listed_keys: BTreeSet<_> = listed.iter().map(|(key, _)| key.clone()).collect();
-        self.workloads.retain(|key, _| !is_covered(key) || listed_keys.contains(key));
+        self.workloads
+            .retain(|key, _| !is_covered(key) || listed_keys.contains(key));
         for (key, workload) in listed {
             self.set_workload(key, workload, now);
         }
     }
 
     /// Adds or replaces a workload. Returns true if the board may change.
-    pub fn set_workload(&mut self, key: WorkloadKey, mut workload: RunningWorkload, now: Timestamp) -> bool {
+    pub fn set_workload(
+        &mut self,
+        key: WorkloadKey,
+        mut workload: RunningWorkload,
+        now: Timestamp,
+    ) -> bool {
         // Kubernetes' own parts belong to nobody who deploys.
         if key.namespace.starts_with("kube-") {
             return false;
@@ -116,8 +133,11 @@ impl ObservedEnvironment {
             }
         }
         if !workload.is_observed || !workload.pods.are_complete() {
-            let earlier = previous.filter(|previous| previous.template_changed == workload.template_changed);
-            workload.incomplete_since = earlier.and_then(|previous| previous.incomplete_since).or(Some(now));
+            let earlier =
+                previous.filter(|previous| previous.template_changed == workload.template_changed);
+            workload.incomplete_since = earlier
+                .and_then(|previous| previous.incomplete_since)
+                .or(Some(now));
         }
         let has_changed = previous != Some(&workload);
         self.workloads.insert(key, workload);
@@ -131,7 +151,8 @@ impl ObservedEnvironment {
 
     /// Replaces all temporary copies of a scope.
     pub fn replace_copies(&mut self, scope: &WatchScope, listed: Vec<(WorkloadKey, ObservedCopy)>) {
-        self.copies.retain(|key, _| Some(key.kind) != scope.kind || !scope.covers(&key.namespace));
+        self.copies
+            .retain(|key, _| Some(key.kind) != scope.kind || !scope.covers(&key.namespace));
         self.copies.extend(listed);
         self.assign_trials();
     }
@@ -158,7 +179,11 @@ impl ObservedEnvironment {
     /// Replaces all pods of a scope.
     pub fn replace_pods(&mut self, scope: &WatchScope, listed: Vec<(PodKey, Option<ObservedPod>)>) {
         self.pods.retain(|key, _| !scope.covers(&key.namespace));
-        self.pods.extend(listed.into_iter().filter_map(|(key, pod)| Some((key, pod?))));
+        self.pods.extend(
+            listed
+                .into_iter()
+                .filter_map(|(key, pod)| Some((key, pod?))),
+        );
         for (key, workload) in &mut self.workloads {
             copy_images_of_pods(&self.pods, key, workload);
         }
@@ -167,7 +192,12 @@ impl ObservedEnvironment {
     /// Sets or removes a pod. Returns true if the board may change.
     pub fn set_pod(&mut self, key: PodKey, pod: Option<ObservedPod>) -> bool {
         let known = self.pods.get(&key);
-        let Some(owner) = pod.as_ref().or(known).filter(|_| known != pod.as_ref()).map(|pod| pod.owner.clone()) else {
+        let Some(owner) = pod
+            .as_ref()
+            .or(known)
+            .filter(|_| known != pod.as_ref())
+            .map(|pod| pod.owner.clone())
+        else {
             return false;
         };
         match pod {
@@ -188,27 +218,48 @@ impl ObservedEnvironment {
 
     /// Returns the reason why a cluster cannot be read.
     pub fn failure(&self, clock: &mut BoardClock) -> Option<&'static str> {
-        let failure = self.failure.as_ref().filter(|failure| !clock.has_passed(failure.until))?;
+        let failure = self
+            .failure
+            .as_ref()
+            .filter(|failure| !clock.has_passed(failure.until))?;
         Some(failure.reason)
     }
 }
 
-fn find_trial(copies: &BTreeMap<WorkloadKey, ObservedCopy>, original: &WorkloadKey) -> Option<RunningTrial> {
-    copies.values().find(|copy| copy.original == *original).map(|copy| copy.trial.clone())
+fn find_trial(
+    copies: &BTreeMap<WorkloadKey, ObservedCopy>,
+    original: &WorkloadKey,
+) -> Option<RunningTrial> {
+    copies
+        .values()
+        .find(|copy| copy.original == *original)
+        .map(|copy| copy.trial.clone())
 }
 
 /// Gives a workload the images of its newest pod, if its template does not say what runs.
-fn copy_images_of_pods(pods: &HashMap<PodKey, ObservedPod>, key: &WorkloadKey, workload: &mut RunningWorkload) {
+fn copy_images_of_pods(
+    pods: &HashMap<PodKey, ObservedPod>,
+    key: &WorkloadKey,
+    workload: &mut RunningWorkload,
+) {
     if !workload.has_images_of_pods {
         return;
     }
     let own = || pods.values().filter(|pod| pod.owner == *key);
     // The images decide between pods of the same second, so that all replicas choose the same.
-    let Some(newest) = own().max_by_key(|&pod| (pod.created, &pod.images.images)) else { return };
+    let Some(newest) = own().max_by_key(|&pod| (pod.created, &pod.images.images)) else {
+        return;
+    };
     if workload.images != newest.images.images || workload.images_changed.is_none() {
         workload.images.clone_from(&newest.images.images);
-        workload.images_changed = own().filter(|pod| pod.images == newest.images).filter_map(|pod| pod.created).min();
+        workload.images_changed = own()
+            .filter(|pod| pod.images == newest.images)
+            .filter_map(|pod| pod.created)
+            .min();
     }
     workload.is_main_image_known = newest.images.is_main_known;
-    workload.labeled_service = workload.labeled_service.take().or_else(|| newest.labeled_service.clone());
+    workload.labeled_service = workload
+        .labeled_service
+        .take()
+        .or_else(|| newest.labeled_service.clone());
 }

@@ -30,18 +30,28 @@ impl ProblemGauges {
         let mut clock = BoardClock::new(jiff::Timestamp::now());
         for (name, observed) in versions.0.environments.read().iter() {
             let Some(observed) = observed else { continue };
-            let failing = if observed.failure(&mut clock).is_some() { 1.0 } else { 0.0 };
-            metrics::gauge!("versions_watch_failing", "environment" => name.to_string()).set(failing);
+            let failing = if observed.failure(&mut clock).is_some() {
+                1.0
+            } else {
+                0.0
+            };
+            metrics::gauge!("versions_watch_failing", "environment" => name.to_string())
+                .set(failing);
         }
     }
 }
 
 fn set_gauge((tenant, service, environment, state): &ProblemCell, value: f64) {
-    let name = if *state == CellState::Failed { "versions_failed" } else { "versions_drifted" };
+    let name = if *state == CellState::Failed {
+        "versions_failed"
+    } else {
+        "versions_drifted"
+    };
     let tenant = tenant.to_string();
     let service = service.to_string();
     let environment = environment.to_string();
-    metrics::gauge!(name, "tenant" => tenant, "service" => service, "environment" => environment).set(value);
+    metrics::gauge!(name, "tenant" => tenant, "service" => service, "environment" => environment)
+        .set(value);
 }
 
 impl Versions {
@@ -52,7 +62,9 @@ impl Versions {
         for tenant in tenants {
             for row in &self.board(&tenant).board.services {
                 let problems = row.cells.iter().filter(|(_, cell)| cell.state.is_problem());
-                found.extend(problems.map(|(name, cell)| (tenant.clone(), row.name.clone(), name.clone(), cell.state)));
+                found.extend(problems.map(|(name, cell)| {
+                    (tenant.clone(), row.name.clone(), name.clone(), cell.state)
+                }));
             }
         }
         found

@@ -10,7 +10,10 @@ use task_records::{TENANT_CHANGES, VERSION_CHANGES};
 use tokio_util::sync::CancellationToken;
 use version_board::{HistoryEntry, Name, list_unreported};
 
-use crate::{Versions, history_store::ServiceKey, namespace_owners::refresh_owners, problem_gauges::ProblemGauges};
+use crate::{
+    Versions, history_store::ServiceKey, namespace_owners::refresh_owners,
+    problem_gauges::ProblemGauges,
+};
 
 /// Interval at which the histories are checked. A report appears at the other replicas after this time, and people
 /// expect it within two seconds.
@@ -45,7 +48,11 @@ pub async fn run(versions: &Versions, shutdown: &CancellationToken) {
     });
 
     let schedule = Periodic::every("versions", REPORT_INTERVAL).retry_within(REPORT_INTERVAL);
-    schedule.run(shutdown, || async { versions.do_due_work(&mut *state.lock().await).await }).await;
+    schedule
+        .run(shutdown, || async {
+            versions.do_due_work(&mut *state.lock().await).await
+        })
+        .await;
 }
 
 impl Versions {
@@ -65,7 +72,8 @@ impl Versions {
     }
 
     async fn read_reports(&self, changes: &ChangeWatch) -> Result<(), blobs::Error> {
-        let has_new_histories = changes.read_if_changed(self.0.histories.refresh()).await? == Some(true);
+        let has_new_histories =
+            changes.read_if_changed(self.0.histories.refresh()).await? == Some(true);
         let is_first = !self.0.is_loaded.swap(true, Ordering::Relaxed);
         if has_new_histories || is_first {
             self.announce_change();
@@ -93,7 +101,10 @@ impl Versions {
 
     /// Deletes the histories of tenants that were deleted since the previous round, so that a new tenant of the same
     /// name does not see them. Other histories without a tenant are kept: a backup may restore the tenant later.
-    async fn delete_orphaned_histories(&self, known: &mut HashSet<TenantName>) -> Result<(), blobs::Error> {
+    async fn delete_orphaned_histories(
+        &self,
+        known: &mut HashSet<TenantName>,
+    ) -> Result<(), blobs::Error> {
         let current: HashSet<TenantName> = self.0.owners.read().tenants().cloned().collect();
         for tenant in known.difference(&current) {
             self.0.histories.forget_tenant(tenant);
@@ -107,7 +118,9 @@ impl Versions {
     /// Adds deployments that no pipeline reported to the histories. All replicas add the same entries.
     async fn record_deployments(&self) -> Result<(), blobs::Error> {
         let tenants: Vec<TenantName> = self.0.owners.read().tenants().cloned().collect();
-        let unreported = tenants.iter().flat_map(|tenant| self.find_unreported(tenant));
+        let unreported = tenants
+            .iter()
+            .flat_map(|tenant| self.find_unreported(tenant));
         let changes = unreported.map(|(key, entries)| async move {
             let insert_all = |history: &mut version_board::ServiceHistory| {
                 for (environment, entry) in &entries {
@@ -116,7 +129,8 @@ impl Versions {
             };
             self.0.histories.change(&key, insert_all).await
         });
-        let mut changes = stream::iter(changes.collect::<Vec<_>>()).buffer_unordered(CONCURRENT_CHANGES);
+        let mut changes =
+            stream::iter(changes.collect::<Vec<_>>()).buffer_unordered(CONCURRENT_CHANGES);
         let mut result = Ok(());
         while let Some(changed) = changes.next().await {
             match changed {
@@ -135,7 +149,13 @@ impl Versions {
             input.visit_rows(|row| {
                 let entries = list_unreported(row);
                 if !entries.is_empty() {
-                    found.push((ServiceKey { tenant: tenant.clone(), service: row.name.clone() }, entries));
+                    found.push((
+                        ServiceKey {
+                            tenant: tenant.clone(),
+                            service: row.name.clone(),
+                        },
+                        entries,
+                    ));
                 }
             });
         });

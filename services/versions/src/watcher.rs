@@ -22,8 +22,8 @@ use crate::{
     Versions,
     environments::{EnvironmentPart, RESPONSE_TIMEOUT},
     objects::{
-        ObservedCopy, PodObject, WorkloadKey, WorkloadObject, describe_copy, describe_pod, describe_workload,
-        is_service,
+        ObservedCopy, PodObject, WorkloadKey, WorkloadObject, describe_copy, describe_pod,
+        describe_workload, is_service,
     },
     observed_environment::{ObservedEnvironment, PodKey, WatchScope},
 };
@@ -40,7 +40,8 @@ const WATCH_LIMITS: WatchLimits = WatchLimits {
 /// Objects per page of a list. Each may have hundreds of kilobytes before its fields are dropped.
 const PAGE_SIZE: u32 = 100;
 /// Pauses after failures.
-const RETRY_BACKOFF: Backoff = Backoff::new(Duration::from_millis(250), Duration::from_secs(10)).with_jitter();
+const RETRY_BACKOFF: Backoff =
+    Backoff::new(Duration::from_millis(250), Duration::from_secs(10)).with_jitter();
 /// Pause after a refusal, because permissions seldom change.
 const REFUSED_PAUSE: Duration = Duration::from_secs(60);
 /// Longest time until an attempt fails. One that has not failed by then has succeeded, even if nothing changes.
@@ -76,15 +77,29 @@ impl WatchFailure {
 
 impl From<kube::Error> for WatchFailure {
     fn from(error: kube::Error) -> Self {
-        let status = if let kube::Error::Api(status) = &error { Some(status.code) } else { None };
-        Self { status, text: error.to_string() }
+        let status = if let kube::Error::Api(status) = &error {
+            Some(status.code)
+        } else {
+            None
+        };
+        Self {
+            status,
+            text: error.to_string(),
+        }
     }
 }
 
 impl From<ApiError> for WatchFailure {
     fn from(error: ApiError) -> Self {
-        let status = if let ApiError::Refused(refusal) = &error { Some(refusal.code) } else { None };
-        Self { status, text: error.to_string() }
+        let status = if let ApiError::Refused(refusal) = &error {
+            Some(refusal.code)
+        } else {
+            None
+        };
+        Self {
+            status,
+            text: error.to_string(),
+        }
     }
 }
 
@@ -101,12 +116,20 @@ struct Watch<'a> {
 pub fn list_scopes(part: &EnvironmentPart) -> Vec<WatchScope> {
     let namespaces = match &part.namespaces[..] {
         [] => vec![None],
-        some => some.iter().map(|namespace| Some(namespace.as_str().into())).collect(),
+        some => some
+            .iter()
+            .map(|namespace| Some(namespace.as_str().into()))
+            .collect(),
     };
     let kinds = || ControllerKind::ALL.into_iter().map(Some).chain([None]);
     namespaces
         .iter()
-        .flat_map(|namespace| kinds().map(|kind| WatchScope { kind, namespace: namespace.clone() }))
+        .flat_map(|namespace| {
+            kinds().map(|kind| WatchScope {
+                kind,
+                namespace: namespace.clone(),
+            })
+        })
         .collect()
 }
 
@@ -130,7 +153,16 @@ pub async fn watch_part(versions: &Versions, part: &EnvironmentPart) {
         }
     };
     let scopes = list_scopes(part);
-    join_all(scopes.iter().map(|scope| Watch { versions, part, client: &client, scope }.run())).await;
+    join_all(scopes.iter().map(|scope| {
+        Watch {
+            versions,
+            part,
+            client: &client,
+            scope,
+        }
+        .run()
+    }))
+    .await;
 }
 
 impl Watch<'_> {
@@ -155,19 +187,33 @@ impl Watch<'_> {
             service: is_service(&object).then(|| describe_workload(kind, &object)),
             copy: describe_copy(kind, &object),
         };
-        let apply = |environment: &mut ObservedEnvironment, change: ObjectChange<WatchedWorkload>| match change {
+        let apply = |environment: &mut ObservedEnvironment,
+                     change: ObjectChange<WatchedWorkload>| match change {
             ObjectChange::Replace(listed) => {
-                let copies = listed.iter().filter_map(|one| one.copy.clone().map(|copy| (one.key.clone(), copy)));
+                let copies = listed
+                    .iter()
+                    .filter_map(|one| one.copy.clone().map(|copy| (one.key.clone(), copy)));
                 environment.replace_copies(self.scope, copies.collect());
-                let services = listed.into_iter().filter_map(|one| Some((one.key, one.service?)));
+                let services = listed
+                    .into_iter()
+                    .filter_map(|one| Some((one.key, one.service?)));
                 environment.replace_workloads(self.scope, services.collect(), Timestamp::now());
                 true
             }
-            ObjectChange::Set(WatchedWorkload { key, service: Some(workload), .. }) => {
-                environment.set_copy(&key, None) | environment.set_workload(key, workload, Timestamp::now())
+            ObjectChange::Set(WatchedWorkload {
+                key,
+                service: Some(workload),
+                ..
+            }) => {
+                environment.set_copy(&key, None)
+                    | environment.set_workload(key, workload, Timestamp::now())
             }
-            ObjectChange::Set(one) => environment.set_copy(&one.key, one.copy) | environment.remove_workload(&one.key),
-            ObjectChange::Remove(one) => environment.set_copy(&one.key, None) | environment.remove_workload(&one.key),
+            ObjectChange::Set(one) => {
+                environment.set_copy(&one.key, one.copy) | environment.remove_workload(&one.key)
+            }
+            ObjectChange::Remove(one) => {
+                environment.set_copy(&one.key, None) | environment.remove_workload(&one.key)
+            }
         };
         self.follow(&resource, describe, apply).await;
     }
@@ -175,7 +221,10 @@ impl Watch<'_> {
     async fn watch_pods(self) {
         let describe = |pod: PodObject| {
             let text = |text: &Option<String>| text.as_deref().unwrap_or_default().into();
-            let key = PodKey { namespace: text(&pod.metadata.namespace), name: text(&pod.metadata.name) };
+            let key = PodKey {
+                namespace: text(&pod.metadata.namespace),
+                name: text(&pod.metadata.name),
+            };
             (key, describe_pod(&pod))
         };
         let apply = |environment: &mut ObservedEnvironment, change| match change {
@@ -186,7 +235,8 @@ impl Watch<'_> {
             ObjectChange::Set((key, pod)) => environment.set_pod(key, pod),
             ObjectChange::Remove((key, _)) => environment.set_pod(key, None),
         };
-        self.follow(&ApiResource::erase::<Pod>(&()), describe, apply).await;
+        self.follow(&ApiResource::erase::<Pod>(&()), describe, apply)
+            .await;
     }
 
     /// Applies every change of the scope's objects. `apply` returns true if the board may change.
@@ -204,7 +254,8 @@ impl Watch<'_> {
             Some(namespace) => Api::namespaced_with(client, namespace, resource),
             None => Api::all_with(client, resource),
         };
-        let create_watch = || ObjectWatch::new(self.client.clone(), api.resource_url(), None, WATCH_LIMITS);
+        let create_watch =
+            || ObjectWatch::new(self.client.clone(), api.resource_url(), None, WATCH_LIMITS);
         let mut watch = create_watch();
         let mut failures = 0;
         let mut has_warned = false;
@@ -214,7 +265,10 @@ impl Watch<'_> {
                 Ok(change) => {
                     failures = 0;
                     if let Some(change) = change {
-                        self.versions.update_environment(&self.part.name, |environment| apply(environment, change));
+                        self.versions
+                            .update_environment(&self.part.name, |environment| {
+                                apply(environment, change)
+                            });
                     }
                 }
                 Err(error) if self.is_unavailable_kind(&error) => {
@@ -223,7 +277,10 @@ impl Watch<'_> {
                         tracing::warn!(%environment, "no permission to watch Argo Rollouts; they are not on the board");
                     }
                     let none = ObjectChange::Replace(vec![]);
-                    self.versions.update_environment(&self.part.name, |environment| apply(environment, none));
+                    self.versions
+                        .update_environment(&self.part.name, |environment| {
+                            apply(environment, none)
+                        });
                     tokio::time::sleep(REFUSED_PAUSE).await;
                     // A watch that continued would not list the forgotten objects again.
                     watch = create_watch();
@@ -238,14 +295,20 @@ impl Watch<'_> {
     /// URL. Roles need not allow Rollouts, and the API server checks them before it looks for the kind.
     fn is_unavailable_kind(self, error: &WatchFailure) -> bool {
         let status = error.status;
-        status == Some(501) || (self.scope.kind == Some(ControllerKind::Rollout) && matches!(status, Some(403 | 404)))
+        status == Some(501)
+            || (self.scope.kind == Some(ControllerKind::Rollout)
+                && matches!(status, Some(403 | 404)))
     }
 
     /// Reports repeated failures, and waits before the next attempt.
     async fn wait_after(self, error: &WatchFailure, failures: &mut u32) {
         let is_refused = error.is_refusal();
         let retry_pause = choose_pause(failures);
-        let pause = if is_refused { REFUSED_PAUSE } else { retry_pause };
+        let pause = if is_refused {
+            REFUSED_PAUSE
+        } else {
+            retry_pause
+        };
         // A single failure is normal, for example when an API server restarts.
         let tolerated = if is_refused { 0 } else { 1 };
         let environment = &self.part.name;
@@ -256,7 +319,11 @@ impl Watch<'_> {
         }
         // Without pods, the board only lacks explanations.
         if *failures > tolerated && kind.is_some() {
-            let reason = if is_refused { "the cluster refuses access" } else { "the cluster does not answer" };
+            let reason = if is_refused {
+                "the cluster refuses access"
+            } else {
+                "the cluster does not answer"
+            };
             self.versions.report_failure(environment, reason, pause);
         }
         tokio::time::sleep(pause).await;
@@ -278,8 +345,12 @@ async fn wait_for_change<K: Clone + Debug + DeserializeOwned, T>(
             Some(ObjectChange::Replace(listed))
         }
         WatchUpdate::Set(object) => Some(ObjectChange::Set(describe(decode_object(object)?))),
-        WatchUpdate::Removed(object) => Some(ObjectChange::Remove(describe(decode_object(object)?))),
-        WatchUpdate::Ended(Some(error)) if began.elapsed() < MAX_ATTEMPT_TIME => return Err(error.into()),
+        WatchUpdate::Removed(object) => {
+            Some(ObjectChange::Remove(describe(decode_object(object)?)))
+        }
+        WatchUpdate::Ended(Some(error)) if began.elapsed() < MAX_ATTEMPT_TIME => {
+            return Err(error.into());
+        }
         WatchUpdate::Ended(_) => None,
     })
 }
@@ -296,15 +367,25 @@ async fn list_objects<K: Clone + Debug + DeserializeOwned, T>(
         listed.extend(page.items.into_iter().map(describe));
         parameters.continue_token = page.metadata.continue_.filter(|token| !token.is_empty());
         if parameters.continue_token.is_none() {
-            let missing = || WatchFailure { status: None, text: "the list has no resourceVersion".to_owned() };
-            let version = page.metadata.resource_version.filter(|version| !version.is_empty()).ok_or_else(missing)?;
+            let missing = || WatchFailure {
+                status: None,
+                text: "the list has no resourceVersion".to_owned(),
+            };
+            let version = page
+                .metadata
+                .resource_version
+                .filter(|version| !version.is_empty())
+                .ok_or_else(missing)?;
             return Ok((listed, version));
         }
     }
 }
 
 fn decode_object<K: DeserializeOwned>(object: Value) -> Result<K, WatchFailure> {
-    serde_json::from_value(object).map_err(|error| WatchFailure { status: None, text: error.to_string() })
+    serde_json::from_value(object).map_err(|error| WatchFailure {
+        status: None,
+        text: error.to_string(),
+    })
 }
 
 /// Counts a failure, and returns the pause after it.

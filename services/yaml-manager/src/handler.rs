@@ -24,7 +24,10 @@ impl SubmissionHandler {
     /// Creates a handler that renders one revision per core at a time.
     pub fn new(context: CoreContext) -> Self {
         let cores = std::thread::available_parallelism().map_or(1, NonZero::get);
-        Self { context, cores: Semaphore::new(cores) }
+        Self {
+            context,
+            cores: Semaphore::new(cores),
+        }
     }
 
     /// Renders files, and completes the objects with defaults. Large files are rendered on a blocking thread.
@@ -37,12 +40,22 @@ impl SubmissionHandler {
         placement: Placement,
     ) -> Rendering {
         let bytes: usize = sources.iter().map(|file| file.content.len()).sum();
-        let render = move || manifests::render_placed(&sources, &tenant, task, occasion, &placement);
-        if bytes <= MAX_INLINE_BYTES { render() } else { self.run_on_core(render).await }
+        let render =
+            move || manifests::render_placed(&sources, &tenant, task, occasion, &placement);
+        if bytes <= MAX_INLINE_BYTES {
+            render()
+        } else {
+            self.run_on_core(render).await
+        }
     }
 
     /// Returns an earlier revision if the tenant's current permissions still allow it, else the problems.
-    pub(crate) async fn recheck_permissions(&self, earlier: Rendered, tenant: Arc<Tenant>, to: Revision) -> Rendering {
+    pub(crate) async fn recheck_permissions(
+        &self,
+        earlier: Rendered,
+        tenant: Arc<Tenant>,
+        to: Revision,
+    ) -> Rendering {
         self.run_on_core(move || {
             let mut problems = manifests::check_rendered(&earlier, &tenant);
             if problems.is_empty() {
@@ -60,14 +73,20 @@ impl SubmissionHandler {
     }
 
     async fn run_on_core(&self, compute: impl FnOnce() -> Rendering + Send + 'static) -> Rendering {
-        let _core = self.cores.acquire().await.expect("the semaphore is never closed");
+        let _core = self
+            .cores
+            .acquire()
+            .await
+            .expect("the semaphore is never closed");
         let span = Span::current();
         let rendering = tokio::task::spawn_blocking(move || {
             let _entered = span.enter();
             compute()
         });
         // Passes a panic on to the messaging library, which counts it for this delivery.
-        rendering.await.unwrap_or_else(|error| std::panic::resume_unwind(error.into_panic()))
+        rendering
+            .await
+            .unwrap_or_else(|error| std::panic::resume_unwind(error.into_panic()))
     }
 }
 
@@ -82,11 +101,15 @@ impl Handler for SubmissionHandler {
         let outgoing = trace::outgoing_traceparent(&span, received);
 
         if let Some(command) = self.read_attached_command(&delivery, &fact)
-            && Box::pin(self.accept_new_task(&fact, command, outgoing.as_deref())).instrument(span.clone()).await?
+            && Box::pin(self.accept_new_task(&fact, command, outgoing.as_deref()))
+                .instrument(span.clone())
+                .await?
         {
             return Ok(());
         }
-        self.process_revision(&fact, outgoing.as_deref()).instrument(span).await
+        self.process_revision(&fact, outgoing.as_deref())
+            .instrument(span)
+            .await
     }
 
     async fn is_healthy(&self) -> bool {

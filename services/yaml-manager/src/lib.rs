@@ -28,18 +28,31 @@ bootstrap::settings! {
 }
 
 /// Consumes messages until `shutdown`, then finishes the current ones.
-pub async fn run(context: CoreContext, config: Config, shutdown: CancellationToken) -> anyhow::Result<()> {
+pub async fn run(
+    context: CoreContext,
+    config: Config,
+    shutdown: CancellationToken,
+) -> anyhow::Result<()> {
     let handler = Arc::new(SubmissionHandler::new(context.clone()));
 
     let serving = async {
-        let Some(address) = config.listen else { return anyhow::Ok(()) };
+        let Some(address) = config.listen else {
+            return anyhow::Ok(());
+        };
         let listener = listen(&context, address).await?;
-        serve(listener, app(&context, OpenApiRouter::new()), context.platform.max_connection_age(), shutdown.clone())
-            .await;
+        serve(
+            listener,
+            app(&context, OpenApiRouter::new()),
+            context.platform.max_connection_age(),
+            shutdown.clone(),
+        )
+        .await;
         Ok(())
     };
 
-    let consuming = context.bus.consume(&YAML_MANAGER, handler, shutdown.clone());
+    let consuming = context
+        .bus
+        .consume(&YAML_MANAGER, handler, shutdown.clone());
     tokio::try_join!(serving, async {
         consuming.await;
         Ok(())

@@ -17,7 +17,11 @@ const MAX_AGE: SignedDuration = SignedDuration::from_secs(5);
 
 impl SubmissionHandler {
     /// Returns the command in the message, if the task probably has no other record yet.
-    pub(crate) fn read_attached_command(&self, delivery: &Delivery, submitted: &Fact) -> Option<Command> {
+    pub(crate) fn read_attached_command(
+        &self,
+        delivery: &Delivery,
+        submitted: &Fact,
+    ) -> Option<Command> {
         let copy = delivery.message.headers.get(COMMAND_HEADER)?;
         let age = Timestamp::now().duration_since(submitted.time);
         if submitted.revision != 1 || delivery.maybe_repeated || age > MAX_AGE {
@@ -34,13 +38,23 @@ impl SubmissionHandler {
         traceparent: Option<&str>,
     ) -> Result<bool, HandlerError> {
         let key = submitted.key();
-        let occasion = if command.options.upgrade { Occasion::Upgrade } else { Occasion::Install };
-        let Rendering { problems, rendered } = self.render_command(&key, command, occasion, None).await?;
-        let Some(rendered) = rendered else { return Ok(false) };
+        let occasion = if command.options.upgrade {
+            Occasion::Upgrade
+        } else {
+            Occasion::Install
+        };
+        let Rendering { problems, rendered } =
+            self.render_command(&key, command, occasion, None).await?;
+        let Some(rendered) = rendered else {
+            return Ok(false);
+        };
 
         // A first revision supersedes nothing, so its objects need not wait for the report.
         let records = &self.context.records;
-        let report = ValidationReport { problems, rejected: false };
+        let report = ValidationReport {
+            problems,
+            rejected: false,
+        };
         let hidden = manifests::redact_rendered(rendered.clone());
         let (has_reported, has_rendered, is_purged) = tokio::join!(
             records.put_report(&key, 1, &report),
@@ -49,16 +63,22 @@ impl SubmissionHandler {
         );
 
         if is_purged? {
-            records.delete_revisions(&key, |revision| revision == 1).await?;
+            records
+                .delete_revisions(&key, |revision| revision == 1)
+                .await?;
             return Ok(true);
         }
         if !has_reported? || !has_rendered? {
             return Ok(false);
         }
 
-        let result = ValidationResult { report, rendered: Some(rendered) };
+        let result = ValidationResult {
+            report,
+            rendered: Some(rendered),
+        };
         log_validation(submitted, &result, traceparent);
-        self.publish_validation(submitted, result, traceparent).await?;
+        self.publish_validation(submitted, result, traceparent)
+            .await?;
         Ok(true)
     }
 }

@@ -5,10 +5,12 @@ use jiff::{SignedDuration, Timestamp};
 use manifests::{Occasion, Placement, Rendering};
 use messaging::HandlerError;
 use task_history::{
-    History, create_outcome_bodies, create_rejection, create_validation_body, missing_tenant_problem, publish_command,
-    publish_fact, republish_commands,
+    History, create_outcome_bodies, create_rejection, create_validation_body,
+    missing_tenant_problem, publish_command, publish_fact, republish_commands,
 };
-use task_model::{Action, Command, Fact, FactBody, Problem, Rendered, Revision, TaskKey, record::ValidationReport};
+use task_model::{
+    Action, Command, Fact, FactBody, Problem, Rendered, Revision, TaskKey, record::ValidationReport,
+};
 
 use crate::handler::SubmissionHandler;
 
@@ -34,8 +36,10 @@ impl SubmissionHandler {
         let key = submitted.key();
         let revision = submitted.revision;
         let records = &self.context.records;
-        let (history, command) =
-            tokio::try_join!(History::read_recent(records, &key, revision), records.read_command(&key, revision))?;
+        let (history, command) = tokio::try_join!(
+            History::read_recent(records, &key, revision),
+            records.read_command(&key, revision)
+        )?;
 
         if self.is_superseded(&history, revision).await? {
             if !history.existing_records(revision).report {
@@ -50,21 +54,29 @@ impl SubmissionHandler {
             return Ok(());
         }
 
-        let command = command.ok_or_else(|| HandlerError::fail(format!("task {key} has no command {revision}")))?;
+        let command = command
+            .ok_or_else(|| HandlerError::fail(format!("task {key} has no command {revision}")))?;
         // A revision is rendered only once.
         let has_report = history.existing_records(revision).report;
-        let existing = if has_report { self.read_validation(&key, revision).await? } else { None };
+        let existing = if has_report {
+            self.read_validation(&key, revision).await?
+        } else {
+            None
+        };
 
         let result = match existing {
             Some(existing) => existing,
             None => {
-                let result = self.write_validation(&history, &key, revision, command).await?;
+                let result = self
+                    .write_validation(&history, &key, revision, command)
+                    .await?;
                 log_validation(submitted, &result, traceparent);
                 result
             }
         };
 
-        self.publish_validation(submitted, result, traceparent).await
+        self.publish_validation(submitted, result, traceparent)
+            .await
     }
 
     /// Publishes the stored result of a validation. Ends the revision if it was rejected.
@@ -80,22 +92,44 @@ impl SubmissionHandler {
 
         let is_rejected = rendered.is_none();
         let (time, facts) = match rendered {
-            Some(rendered) => (Timestamp::now(), vec![create_validation_body(&rendered, report.problems)]),
-            None => self.reject_revision(&key, revision, report.problems).await?,
+            Some(rendered) => (
+                Timestamp::now(),
+                vec![create_validation_body(&rendered, report.problems)],
+            ),
+            None => {
+                self.reject_revision(&key, revision, report.problems)
+                    .await?
+            }
         };
         for body in facts {
-            metrics::counter!("yaml_manager_revisions_total", "result" => body.type_name()).increment(1);
-            let fact = Fact { time, stamps: Default::default(), body, ..submitted.clone() };
+            metrics::counter!("yaml_manager_revisions_total", "result" => body.type_name())
+                .increment(1);
+            let fact = Fact {
+                time,
+                stamps: Default::default(),
+                body,
+                ..submitted.clone()
+            };
             publish_fact(&*self.context.bus, &fact, traceparent).await?;
         }
 
-        if is_rejected { self.republish_later_commands(&key, revision).await } else { Ok(()) }
+        if is_rejected {
+            self.republish_later_commands(&key, revision).await
+        } else {
+            Ok(())
+        }
     }
 
     /// Returns true if a later command supersedes the revision. If that command deletes the task and has no outcome
     /// yet, publishes it again, because the process that stored it may have crashed before publishing.
-    async fn is_superseded(&self, history: &History<'_>, revision: Revision) -> Result<bool, HandlerError> {
-        let Some(superseding) = history.find_superseding(revision).await? else { return Ok(false) };
+    async fn is_superseded(
+        &self,
+        history: &History<'_>,
+        revision: Revision,
+    ) -> Result<bool, HandlerError> {
+        let Some(superseding) = history.find_superseding(revision).await? else {
+            return Ok(false);
+        };
         if let Some(deletion) = superseding.deletion
             && !history.existing_records(superseding.revision).outcome
         {
@@ -111,11 +145,16 @@ impl SubmissionHandler {
         revision: Revision,
     ) -> Result<Option<ValidationResult>, HandlerError> {
         let records = &self.context.records;
-        let (report, mut rendered) =
-            tokio::try_join!(records.read_report(key, revision), records.read_rendered(key, revision))?;
+        let (report, mut rendered) = tokio::try_join!(
+            records.read_report(key, revision),
+            records.read_rendered(key, revision)
+        )?;
 
         // `new_task.rs` has stored the objects while another replica rejected them. The report decides.
-        if revision == 1 && rendered.is_some() && report.as_ref().is_some_and(|report| report.rejected) {
+        if revision == 1
+            && rendered.is_some()
+            && report.as_ref().is_some_and(|report| report.rejected)
+        {
             records.discard_rendered(key, revision).await?;
             rendered = None;
         }
@@ -133,9 +172,18 @@ impl SubmissionHandler {
         command: Command,
     ) -> Result<ValidationResult, HandlerError> {
         let is_installed = command.options.upgrade || history.live_below(revision).await?.is_some();
-        let occasion = if is_installed { Occasion::Upgrade } else { Occasion::Install };
-        let earlier = history.read_placed_below(revision, &command.options).await?;
-        let Rendering { mut problems, mut rendered } = self.render_command(key, command, occasion, earlier).await?;
+        let occasion = if is_installed {
+            Occasion::Upgrade
+        } else {
+            Occasion::Install
+        };
+        let earlier = history
+            .read_placed_below(revision, &command.options)
+            .await?;
+        let Rendering {
+            mut problems,
+            mut rendered,
+        } = self.render_command(key, command, occasion, earlier).await?;
 
         if rendered.is_none() && history.existing_records(revision).rendered {
             // An earlier version of Marea accepted the revision and crashed before it stored the report. The tenant's
@@ -144,8 +192,17 @@ impl SubmissionHandler {
             (problems, rendered) = (vec![], history.rendered(revision).await?);
         }
 
-        let report = ValidationReport { problems, rejected: rendered.is_none() };
-        self.write_result(history, key, revision, ValidationResult { report, rendered }).await
+        let report = ValidationReport {
+            problems,
+            rejected: rendered.is_none(),
+        };
+        self.write_result(
+            history,
+            key,
+            revision,
+            ValidationResult { report, rendered },
+        )
+        .await
     }
 
     /// Writes the records of a validated revision. The first report decides whether the revision is accepted, because
@@ -166,7 +223,9 @@ impl SubmissionHandler {
 
         let Some(rendered) = &result.rendered else {
             if !is_first && may_be_storing_objects(history, revision) {
-                return Err(HandlerError::retry("another replica accepted the revision and is storing its objects"));
+                return Err(HandlerError::retry(
+                    "another replica accepted the revision and is storing its objects",
+                ));
             }
             // If the first report accepted the revision, its replica crashed before it stored the objects. The revision
             // has now been rejected, and the rejection counts.
@@ -174,12 +233,18 @@ impl SubmissionHandler {
         };
 
         let hidden = manifests::redact_rendered(rendered.clone());
-        if records.put_rendered_with_secrets(key, revision, rendered, &hidden).await? && is_first {
+        if records
+            .put_rendered_with_secrets(key, revision, rendered, &hidden)
+            .await?
+            && is_first
+        {
             return Ok(result);
         }
 
         let existing = self.read_validation(key, revision).await?;
-        existing.ok_or_else(|| HandlerError::retry("the store does not return the revision's records; try again"))
+        existing.ok_or_else(|| {
+            HandlerError::retry("the store does not return the revision's records; try again")
+        })
     }
 
     /// Renders the command. Rejects a revision that asks for a server that this installation does not offer. `earlier`
@@ -191,22 +256,38 @@ impl SubmissionHandler {
         occasion: Occasion,
         earlier: Option<Rendered>,
     ) -> Result<Rendering, HandlerError> {
-        let placement = Placement { namespace: command.options.namespace, earlier };
-        let Rendering { mut problems, rendered } = self.render_action(key, command.action, occasion, placement).await?;
+        let placement = Placement {
+            namespace: command.options.namespace,
+            earlier,
+        };
+        let Rendering {
+            mut problems,
+            rendered,
+        } = self
+            .render_action(key, command.action, occasion, placement)
+            .await?;
 
         let platform = &self.context.platform;
-        let missing = rendered.as_ref().map(|rendered| platform.check_needs(rendered)).unwrap_or_default();
+        let missing = rendered
+            .as_ref()
+            .map(|rendered| platform.check_needs(rendered))
+            .unwrap_or_default();
         let is_accepted = missing.is_empty();
         problems.extend(missing);
 
-        let has_secret = rendered.iter().flat_map(|all| &all.objects).any(|object| object.manifest["kind"] == "Secret");
+        let has_secret = rendered
+            .iter()
+            .flat_map(|all| &all.objects)
+            .any(|object| object.manifest["kind"] == "Secret");
         if has_secret && !self.context.records.encrypts_secrets() {
-            let message =
-                "the values of Secrets are stored in plain text; ask an administrator to set MAREA_SECRETS_KEY";
+            let message = "the values of Secrets are stored in plain text; ask an administrator to set MAREA_SECRETS_KEY";
             problems.push(Problem::warning("secrets_not_encrypted", message));
         }
 
-        Ok(Rendering { problems, rendered: if is_accepted { rendered } else { None } })
+        Ok(Rendering {
+            problems,
+            rendered: if is_accepted { rendered } else { None },
+        })
     }
 
     async fn render_action(
@@ -217,10 +298,14 @@ impl SubmissionHandler {
         placement: Placement,
     ) -> Result<Rendering, HandlerError> {
         match action {
-            Action::Apply { sources } => match self.context.access.find_tenant(&key.tenant).await? {
-                Some(tenant) => Ok(self.render_files(sources, tenant, key.id, occasion, placement).await),
-                None => Ok(rejected_rendering(missing_tenant_problem())),
-            },
+            Action::Apply { sources } => {
+                match self.context.access.find_tenant(&key.tenant).await? {
+                    Some(tenant) => Ok(self
+                        .render_files(sources, tenant, key.id, occasion, placement)
+                        .await),
+                    None => Ok(rejected_rendering(missing_tenant_problem())),
+                }
+            }
             Action::Revert { to } => self.render_revert(key, to).await,
             Action::Delete => Err(HandlerError::fail("a delete command cannot be rendered")),
         }
@@ -229,15 +314,24 @@ impl SubmissionHandler {
     /// Returns the records of the earlier revision, or rejects the revert if the tenant may no longer apply that
     /// revision.
     async fn render_revert(&self, key: &TaskKey, to: Revision) -> Result<Rendering, HandlerError> {
-        let CoreContext { access, records, .. } = &self.context;
-        match tokio::try_join!(access.find_tenant(&key.tenant), records.read_rendered(key, to))? {
+        let CoreContext {
+            access, records, ..
+        } = &self.context;
+        match tokio::try_join!(
+            access.find_tenant(&key.tenant),
+            records.read_rendered(key, to)
+        )? {
             (None, _) => Ok(rejected_rendering(missing_tenant_problem())),
             (_, None) => Ok(rejected_rendering(Problem::error(
                 "no_such_revision",
                 format!("revision {to} was never accepted; choose another one"),
             ))),
-            _ if records.lacks_key(key, to).await? => Ok(rejected_rendering(task_history::missing_key_problem(to))),
-            (Some(tenant), Some(earlier)) => Ok(self.recheck_permissions(earlier, tenant, to).await),
+            _ if records.lacks_key(key, to).await? => {
+                Ok(rejected_rendering(task_history::missing_key_problem(to)))
+            }
+            (Some(tenant), Some(earlier)) => {
+                Ok(self.recheck_permissions(earlier, tenant, to).await)
+            }
         }
     }
 
@@ -257,19 +351,38 @@ impl SubmissionHandler {
     /// Publishes later commands that were stored but never published. cluster-applier does this when an accepted
     /// revision ends. After a rejected one, only the periodic searches of status-worker (`lost_states.rs`) and
     /// entrypoint (`sweep.rs`) would publish them, after ten minutes or longer.
-    async fn republish_later_commands(&self, key: &TaskKey, revision: Revision) -> Result<(), HandlerError> {
+    async fn republish_later_commands(
+        &self,
+        key: &TaskKey,
+        revision: Revision,
+    ) -> Result<(), HandlerError> {
         let CoreContext { bus, records, .. } = &self.context;
-        let unprocessed = History::read_recent(records, key, revision).await?.unprocessed_above(revision);
+        let unprocessed = History::read_recent(records, key, revision)
+            .await?
+            .unprocessed_above(revision);
         Ok(republish_commands(&**bus, records, key, &unprocessed).await?)
     }
 }
 
-pub(crate) fn log_validation(submitted: &Fact, result: &ValidationResult, traceparent: Option<&str>) {
+pub(crate) fn log_validation(
+    submitted: &Fact,
+    result: &ValidationResult,
+    traceparent: Option<&str>,
+) {
     let body = match &result.rendered {
         Some(rendered) => create_validation_body(rendered, vec![]),
-        None => FactBody::Rejected { problems: result.report.problems.clone() },
+        None => FactBody::Rejected {
+            problems: result.report.problems.clone(),
+        },
     };
-    state_log::log_fact("yaml-manager", &Fact { body, ..submitted.clone() }, traceparent);
+    state_log::log_fact(
+        "yaml-manager",
+        &Fact {
+            body,
+            ..submitted.clone()
+        },
+        traceparent,
+    );
 }
 
 /// Returns true if the replica that accepted a revision may still be storing its objects. `history` was read before the
@@ -281,5 +394,8 @@ fn may_be_storing_objects(history: &History<'_>, revision: Revision) -> bool {
 }
 
 fn rejected_rendering(problem: Problem) -> Rendering {
-    Rendering { problems: vec![problem], rendered: None }
+    Rendering {
+        problems: vec![problem],
+        rendered: None,
+    }
 }

@@ -19,13 +19,19 @@ fn create_user(script: &str) -> User {
 }
 
 fn run_job(user: &User, workers: u32) -> Ran {
-    user.run(&format!("run r --grid x=a,b --workers {workers} -- sh job.sh {{x}}"))
+    user.run(&format!(
+        "run r --grid x=a,b --workers {workers} -- sh job.sh {{x}}"
+    ))
 }
 
 #[track_caller]
 fn assert_quiet(ran: &Ran, reused: u32) {
     assert_reports(ran, 0, &[&format!(" {reused} reused")]);
-    assert!(!ran.err.contains("warning") && !ran.err.contains("counts as a log"), "{}", ran.err);
+    assert!(
+        !ran.err.contains("warning") && !ran.err.contains("counts as a log"),
+        "{}",
+        ran.err
+    );
 }
 
 #[test]
@@ -59,14 +65,20 @@ fn a_tagged_cache_that_nothing_checks_is_outdated_after_an_edit() {
     let script = format!(
         "mkdir -p store; printf '{TAG}' > store/CACHEDIR.TAG; [ -e store/table ] || cp raw store/table; cat store/table"
     );
-    for (edited, text) in [("raw", "new\n".to_owned()), ("job.sh", format!("{script} # edited"))] {
+    for (edited, text) in [
+        ("raw", "new\n".to_owned()),
+        ("job.sh", format!("{script} # edited")),
+    ] {
         let user = create_user(&script);
         ok(run_job(&user, 1));
         user.write(edited, text);
         assert_reports(
             &run_job(&user, 1),
             0,
-            &[&format!("table, which is outdated, because {edited} has"), " 0 reused"],
+            &[
+                &format!("table, which is outdated, because {edited} has"),
+                " 0 reused",
+            ],
         );
     }
 }
@@ -90,8 +102,9 @@ fn programs_and_data_in_a_tagged_folder_still_count() {
 fn temporary_files_that_a_later_piece_removes_cause_no_warning_and_no_repeat() {
     require_linux!("observing");
     for folder in ["$TMPDIR/tool", "scratch"] {
-        let user =
-            create_user(&format!("rm -rf {folder}/*; mkdir -p {folder}/$1; cp raw {folder}/$1/$1.part; cat raw"));
+        let user = create_user(&format!(
+            "rm -rf {folder}/*; mkdir -p {folder}/$1; cp raw {folder}/$1/$1.part; cat raw"
+        ));
         user.write("../tmp/tool/.keep", "");
         assert_quiet(&run_job(&user, 1), 0);
         assert_quiet(&run_job(&user, 1), 2);
@@ -103,9 +116,18 @@ fn a_file_that_no_piece_has_created_is_never_to_be_deleted() {
     require_linux!("observing");
     let scripts = [
         ("cat raw >> $1.txt", "restore the file and use --again"),
-        ("cat $1.txt raw > $1.new; mv $1.new $1.txt", "restore the file, and start again"),
-        ("grep -q old $1.txt || cp raw $1.txt; cat $1.txt", "update it, and start again"),
-        ("cat raw; [ -e $1.kept ] || mv $1.txt $1.kept; cat $1.kept", "update it, and start again"),
+        (
+            "cat $1.txt raw > $1.new; mv $1.new $1.txt",
+            "restore the file, and start again",
+        ),
+        (
+            "grep -q old $1.txt || cp raw $1.txt; cat $1.txt",
+            "update it, and start again",
+        ),
+        (
+            "cat raw; [ -e $1.kept ] || mv $1.txt $1.kept; cat $1.kept",
+            "update it, and start again",
+        ),
     ];
     for (script, advice) in scripts {
         let user = create_user(script);
@@ -116,7 +138,11 @@ fn a_file_that_no_piece_has_created_is_never_to_be_deleted() {
         for text in ["new\n", "newer\n"] {
             user.write("raw", text);
             let ran = run_job(&user, 1);
-            assert!(ran.err.contains(advice) && !ran.err.contains("delete"), "{script}: {}", ran.err);
+            assert!(
+                ran.err.contains(advice) && !ran.err.contains("delete"),
+                "{script}: {}",
+                ran.err
+            );
         }
     }
 }
@@ -149,7 +175,11 @@ fn the_warning_about_an_edited_log_outlasts_a_new_piece() {
 
     user.write("table", "edited\n");
     for _ in 0..2 {
-        assert_reports(&user.run("run r --grid x=a,b,c -- sh job.sh {x}"), 0, &["warning: table has changed"]);
+        assert_reports(
+            &user.run("run r --grid x=a,b,c -- sh job.sh {x}"),
+            0,
+            &["warning: table has changed"],
+        );
     }
 }
 
@@ -157,10 +187,15 @@ fn the_warning_about_an_edited_log_outlasts_a_new_piece() {
 fn a_piece_that_may_need_a_second_pass_is_named_once() {
     require_linux!("observing");
     let user = create_user("cat $1.aux 2> /dev/null || echo '??'; echo 1 > $1.aux; echo > $1.pdf");
-    let note = "reused pieces had looked for files before they wrote them: a.aux (piece `a`) and 1 more;";
+    let note =
+        "reused pieces had looked for files before they wrote them: a.aux (piece `a`) and 1 more;";
 
     assert!(!run_job(&user, 1).err.contains(".aux"));
-    assert_reports(&user.run("run r --grid x=a,b --dry-run -- sh job.sh {x}"), 0, &[]);
+    assert_reports(
+        &user.run("run r --grid x=a,b --dry-run -- sh job.sh {x}"),
+        0,
+        &[],
+    );
     assert_reports(&run_job(&user, 1), 0, &[note, " 2 reused"]);
     assert!(!run_job(&user, 1).err.contains(".aux"));
 
@@ -172,33 +207,50 @@ fn a_piece_that_may_need_a_second_pass_is_named_once() {
 fn a_change_that_no_piece_has_made_counts_even_during_a_start() {
     require_linux!("observing");
     let refresh = "cat .tool/index > .tool/index.lock; mv .tool/index.lock .tool/index";
-    for (path, work) in [(".tool/index", refresh), ("store/data", "echo > store/state")] {
+    for (path, work) in [
+        (".tool/index", refresh),
+        ("store/data", "echo > store/state"),
+    ] {
         let wait = ": > ../began; until [ -s ../edited ]; do sleep 0.02; done";
         let user = create_user(&format!("cat {path}; {work}; {wait}"));
         user.write("store/CACHEDIR.TAG", TAG);
         user.write(path, "old\n");
 
         let line = "marea run r --once --ignore began --ignore edited -- sh job.sh";
-        let edit = format!("until [ -e ../began ]; do sleep 0.02; done; echo newer > {path}; echo 1 > ../edited");
-        assert_eq!(ok(user.run_script(&format!("{line} & {edit}; wait; {line}"))), "old\nnewer\n", "{path}");
+        let edit = format!(
+            "until [ -e ../began ]; do sleep 0.02; done; echo newer > {path}; echo 1 > ../edited"
+        );
+        assert_eq!(
+            ok(user.run_script(&format!("{line} & {edit}; wait; {line}"))),
+            "old\nnewer\n",
+            "{path}"
+        );
     }
 }
 
 #[test]
 fn a_test_for_an_existing_file_is_no_check_of_its_age() {
     require_linux!("observing");
-    let user = create_user("[ -f raw ]; [ -e $1.table ] || cp raw $1.table; [ -e $1.txt ]; sort -o $1.txt $1.table");
+    let user = create_user(
+        "[ -f raw ]; [ -e $1.table ] || cp raw $1.table; [ -e $1.txt ]; sort -o $1.txt $1.table",
+    );
     ok(run_job(&user, 1));
 
     user.write("raw", "new\n");
-    assert_reports(&run_job(&user, 1), 0, &["a.table, which is outdated, because raw has changed"]);
+    assert_reports(
+        &run_job(&user, 1),
+        0,
+        &["a.table, which is outdated, because raw has changed"],
+    );
 }
 
 #[test]
 fn a_private_folder_of_the_user_is_no_cache() {
     require_linux!("observing");
     let user = create_user("mktemp -d $TMPDIR/own/XXXXXX > /dev/null; cat $TMPDIR/own/in/*");
-    ok(user.run_script("mkdir -m 700 $TMPDIR/own; mkdir -m 755 $TMPDIR/own/in; echo a > $TMPDIR/own/in/a"));
+    ok(user.run_script(
+        "mkdir -m 700 $TMPDIR/own; mkdir -m 755 $TMPDIR/own/in; echo a > $TMPDIR/own/in/a",
+    ));
     ok(run_job(&user, 1));
 
     user.write("../tmp/own/in/b", "b\n");
@@ -208,7 +260,8 @@ fn a_private_folder_of_the_user_is_no_cache() {
 #[test]
 fn an_output_comes_back_when_no_piece_removes_it_any_more() {
     require_linux!("observing");
-    let user = create_user("if [ $1 = a ]; then echo > output; elif [ -e flag ]; then rm output; fi");
+    let user =
+        create_user("if [ $1 = a ]; then echo > output; elif [ -e flag ]; then rm output; fi");
     user.write("flag", "");
     ok(run_job(&user, 1));
     assert_quiet(&run_job(&user, 1), 2);

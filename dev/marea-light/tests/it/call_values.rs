@@ -14,7 +14,10 @@ fn call(source: &str, options: &str) -> String {
 #[test]
 fn defaults_and_annotations_behind_a_decorator_give_the_types() {
     let source = "def f(augment=False, width=1): return [augment, width * 2]";
-    assert_eq!(call(source, "--grid augment=False --grid width=3"), "[false, 6]\n");
+    assert_eq!(
+        call(source, "--grid augment=False --grid width=3"),
+        "[false, 6]\n"
+    );
     assert_eq!(call(source, "--rows gaps.jsonl"), "[true, 2]\n[false, 4]\n");
     let source = "def timed(inner):\n    return lambda *given, **named: inner(*given, **named)\n\
                   @timed\ndef f(width: int): return width * 2";
@@ -24,8 +27,17 @@ fn defaults_and_annotations_behind_a_decorator_give_the_types() {
 #[test]
 fn numbers_and_lists_arrive_as_people_write_them() {
     let source = "from typing import Optional\ndef f(depth: Optional[int]): return repr(depth)";
-    assert_eq!(call(source, "--grid depth=3.0,None,null"), "3\nNone\nNone\n");
-    assert_eq!(call("def f(layers: list): return sum(layers)", "--grid layers=[64,32],[128]"), "96\n128\n");
+    assert_eq!(
+        call(source, "--grid depth=3.0,None,null"),
+        "3\nNone\nNone\n"
+    );
+    assert_eq!(
+        call(
+            "def f(layers: list): return sum(layers)",
+            "--grid layers=[64,32],[128]"
+        ),
+        "96\n128\n"
+    );
 }
 
 #[test]
@@ -47,8 +59,15 @@ fn each_piece_keeps_the_log_that_it_opens_in_out() {
 #[test]
 fn a_seed_that_all_workers_share_gets_a_warning() {
     let user = User::new(PROGRAM);
-    user.write("f.py", "import random\nrandom.seed(7)\ndef f(_): return random.random()");
-    assert_reports(&user.run("run r --range 1..4 -j 2 --call f.py:f"), 0, &["seed"]);
+    user.write(
+        "f.py",
+        "import random\nrandom.seed(7)\ndef f(_): return random.random()",
+    );
+    assert_reports(
+        &user.run("run r --range 1..4 -j 2 --call f.py:f"),
+        0,
+        &["seed"],
+    );
 }
 
 #[test]
@@ -59,5 +78,8 @@ fn a_function_finds_its_package_and_the_classes_of_its_pickles() {
     let source = "import pickle\nfrom .words import TEXT\nclass Model: text = TEXT\n\
                   def f(_): return pickle.loads(b'c__main__\\nModel\\n.').text";
     user.write("lab/f.py", source);
-    assert_eq!(ok(user.run("run r --range 1..1 --call lab/f.py:f")), "found\n");
+    assert_eq!(
+        ok(user.run("run r --range 1..1 --call lab/f.py:f")),
+        "found\n"
+    );
 }

@@ -12,9 +12,20 @@ use crate::PROGRAM;
 
 fn run_git(user: &User, line: &str) -> String {
     let mut git = Command::new("git");
-    git.args(["-c", "user.name=Test", "-c", "user.email=test@example.org", "-c", "commit.gpgsign=false"])
-        .args(line.split(' '));
-    ok(git.current_dir(user.locate(".")).output().expect("git runs").into())
+    git.args([
+        "-c",
+        "user.name=Test",
+        "-c",
+        "user.email=test@example.org",
+        "-c",
+        "commit.gpgsign=false",
+    ])
+    .args(line.split(' '));
+    ok(git
+        .current_dir(user.locate("."))
+        .output()
+        .expect("git runs")
+        .into())
 }
 
 #[test]
@@ -30,11 +41,18 @@ fn the_status_keeps_the_time_and_the_commit_of_the_results_when_a_start_reuses_t
     let first = start();
     run_git(&user, "commit --quiet --allow-empty -m second");
     let second = start();
-    assert!(first["computed"][0].as_u64() >= first["start"].as_u64() && first["start"] != second["start"], "{first}");
+    assert!(
+        first["computed"][0].as_u64() >= first["start"].as_u64()
+            && first["start"] != second["start"],
+        "{first}"
+    );
     assert_eq!(second["computed"], first["computed"]);
     let status = ok(user.run("status r --local"));
-    for line in ["marea run r --grid x=1,2 --retries 1 -- echo '{x}'\n", &format!("commit    {commit}"), "computed  20"]
-    {
+    for line in [
+        "marea run r --grid x=1,2 --retries 1 -- echo '{x}'\n",
+        &format!("commit    {commit}"),
+        "computed  20",
+    ] {
         assert!(status.contains(line), "{line}: {status}");
     }
 }
@@ -43,7 +61,10 @@ fn the_status_keeps_the_time_and_the_commit_of_the_results_when_a_start_reuses_t
 fn explain_lists_what_a_piece_has_read_and_written_and_what_has_changed() {
     require_linux!("observing");
     let user = User::new(PROGRAM);
-    user.write("job.sh", "[ -e local.yaml ] || cat settings > $1.txt; echo >> log");
+    user.write(
+        "job.sh",
+        "[ -e local.yaml ] || cat settings > $1.txt; echo >> log",
+    );
     user.write("settings", "old");
     ok(user.run("run r --grid x=a,b -- sh job.sh {x}"));
     let explained = ok(user.run("explain r --piece b"));
@@ -56,10 +77,17 @@ fn explain_lists_what_a_piece_has_read_and_written_and_what_has_changed() {
     ] {
         assert!(explained.contains(line), "{line}: {explained}");
     }
-    assert!(!explained.contains("libc") && ok(user.run("explain r --piece #1 -o wide")).contains("libc"));
+    assert!(
+        !explained.contains("libc")
+            && ok(user.run("explain r --piece #1 -o wide")).contains("libc")
+    );
     user.write("settings", "new");
     assert!(ok(user.run("explain r --piece b")).contains("changed   settings has changed"));
-    assert_reports(&user.run("explain r --piece c"), 2, &["the run has no piece `c`"]);
+    assert_reports(
+        &user.run("explain r --piece c"),
+        2,
+        &["the run has no piece `c`"],
+    );
 }
 
 #[test]
@@ -76,11 +104,22 @@ fn a_step_says_when_an_earlier_one_is_outdated() {
         assert_reports(
             &third(),
             0,
-            &["the run `first` is outdated, because in/a has changed", "the steps up to `second`"],
+            &[
+                "the run `first` is outdated, because in/a has changed",
+                "the steps up to `second`",
+            ],
         );
         first();
-        assert_reports(&third(), 0, &["the run `second` is outdated, because `first` has other results now"]);
+        assert_reports(
+            &third(),
+            0,
+            &["the run `second` is outdated, because `first` has other results now"],
+        );
         user.write("in/b", "");
-        assert_reports(&second(), 0, &["the run `first` is outdated, because in/b is new"]);
+        assert_reports(
+            &second(),
+            0,
+            &["the run `first` is outdated, because in/b is new"],
+        );
     }
 }

@@ -38,8 +38,14 @@ fn another_source_runs_each_piece_with_each_combination() {
     assert_eq!(ok(run()), "1\n1\n2\n4\n4\n5\n");
     user.write("in/b", "7\n8\n");
     assert_reports(&run(), 0, &["2 pieces run again, because in/b has changed"]);
-    assert_eq!(ok(user.run("run names --each in --grid n=1 -- echo {n}{name}")), "1a\n1b\n");
-    assert_eq!(ok(user.run("run parts --chunks in/a --grid n=1,3 -- grep {n}")), "1\n3\n");
+    assert_eq!(
+        ok(user.run("run names --each in --grid n=1 -- echo {n}{name}")),
+        "1a\n1b\n"
+    );
+    assert_eq!(
+        ok(user.run("run parts --chunks in/a --grid n=1,3 -- grep {n}")),
+        "1\n3\n"
+    );
 }
 
 #[test]
@@ -47,8 +53,14 @@ fn a_wrong_grid_is_refused_before_anything_runs() {
     let user = User::new(PROGRAM);
     user.write("rows.csv", "Rate\n1\n");
     for (options, message) in [
-        ("--grid a=1..100000 --grid b=1..1000", "100,000 × 1,000 pieces, more than 10,000,000"),
-        ("--range 1..1000 --grid b=1..100000", "1,000 × 100,000 pieces"),
+        (
+            "--grid a=1..100000 --grid b=1..1000",
+            "100,000 × 1,000 pieces, more than 10,000,000",
+        ),
+        (
+            "--range 1..1000 --grid b=1..100000",
+            "1,000 × 100,000 pieces",
+        ),
         ("--grid a=0.1..0.5", "needs a step"),
         ("--grid a=1e-4..1e-2", "is no range"),
         ("--grid a=1...3", "is no range"),
@@ -60,8 +72,20 @@ fn a_wrong_grid_is_refused_before_anything_runs() {
         ("--rows rows.csv --grid rate=1", "two columns named `rate`"),
         ("--grid rate=1 -- echo {rat}", "did you mean {rate}?"),
     ] {
-        let command = if options.contains(" -- ") { "" } else { "-- echo" };
-        assert_reports(&user.run(&format!("run bad {options} {command}")), 2, &[message]);
+        let command = if options.contains(" -- ") {
+            ""
+        } else {
+            "-- echo"
+        };
+        assert_reports(
+            &user.run(&format!("run bad {options} {command}")),
+            2,
+            &[message],
+        );
     }
-    assert_reports(&user.run("run unused --grid a=1 --grid b=2 -- echo {a}"), 0, &["does not use {b}"]);
+    assert_reports(
+        &user.run("run unused --grid a=1 --grid b=2 -- echo {a}"),
+        0,
+        &["does not use {b}"],
+    );
 }

@@ -48,9 +48,16 @@ const PROGRAM: &str = env!("CARGO_BIN_EXE_marea-light");
 /// Returns the number of lines on standard error, apart from the warning about outputs that end within a line, the note
 /// about a second pass, and the note of systems that observe nothing.
 fn count_remarks(ran: &testkit_base::user::Ran) -> usize {
-    let is_usual = |line: &str| !cfg!(target_os = "linux") && line.contains("Marea has not observed all files");
-    let is_hint = |line: &str| line.contains("does not end with a line break") || line.contains("a second pass");
-    ran.err.lines().filter(|line| !is_hint(line) && !is_usual(line)).count()
+    let is_usual = |line: &str| {
+        !cfg!(target_os = "linux") && line.contains("Marea has not observed all files")
+    };
+    let is_hint = |line: &str| {
+        line.contains("does not end with a line break") || line.contains("a second pass")
+    };
+    ran.err
+        .lines()
+        .filter(|line| !is_hint(line) && !is_usual(line))
+        .count()
 }
 
 /// Returns the output of a run of `wc`, without the spaces that it puts before its numbers on macOS.

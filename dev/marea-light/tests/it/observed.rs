@@ -13,7 +13,14 @@ use crate::PROGRAM;
 fn create_user(script: &str) -> User {
     let mut user = User::new(PROGRAM);
     user.write("../home/.profile", "");
-    user.variables.push(("HOME", user.locate("../home").canonicalize().expect("exists").display().to_string()));
+    user.variables.push((
+        "HOME",
+        user.locate("../home")
+            .canonicalize()
+            .expect("exists")
+            .display()
+            .to_string(),
+    ));
     user.write("job.sh", script);
     user
 }
@@ -33,7 +40,11 @@ fn whatever_a_script_reads_lists_or_misses_repeats_exactly_its_piece() {
     require_linux!("observing");
     type Edit = fn(&User);
     let cases: [(&str, Edit, &str); 15] = [
-        ("ln -s data/$1/x t$1; cat t$1; rm t$1", |user| user.write("data/a/x", "new"), "data/a/x has changed"),
+        (
+            "ln -s data/$1/x t$1; cat t$1; rm t$1",
+            |user| user.write("data/a/x", "new"),
+            "data/a/x has changed",
+        ),
         (
             "d=$(mktemp -d); ln -sf $PWD/data $d/d; cd $d; cat d/$1/x; rm -r $d",
             |user| user.write("data/a/x", "new"),
@@ -44,8 +55,16 @@ fn whatever_a_script_reads_lists_or_misses_repeats_exactly_its_piece() {
             |user| user.write("data/a/x", "new"),
             "data/a/x has changed",
         ),
-        ("mkdir -p made/$1; ls made/$1", |user| user.write("made/a/new", ""), "made/a/new is new"),
-        ("[ -x data/$1/x ] && echo new; :", |user| user.write_program("data/a/x", "old"), "data/a/x is executable now"),
+        (
+            "mkdir -p made/$1; ls made/$1",
+            |user| user.write("made/a/new", ""),
+            "made/a/new is new",
+        ),
+        (
+            "[ -x data/$1/x ] && echo new; :",
+            |user| user.write_program("data/a/x", "old"),
+            "data/a/x is executable now",
+        ),
         (
             "dd if=/dev/null of=$1.db conv=nocreat 2>/dev/null && echo new; :",
             |user| user.write("a.db", ""),
@@ -61,13 +80,41 @@ fn whatever_a_script_reads_lists_or_misses_repeats_exactly_its_piece() {
             },
             "data/a/here has changed",
         ),
-        ("cat ../index/$1.table", |user| user.write("../index/a.table", "new"), "../index/a.table has changed"),
-        ("cd ../index && cat $1.table", |user| user.write("../index/a.table", "new"), "index/a.table has changed"),
-        ("[ -e $1.yaml ] && echo new; :", |user| user.write("a.yaml", ""), "a.yaml is new"),
-        ("ls data/$1", |user| user.write("data/a/new", ""), "data/a/new is new"),
-        ("stat -c %s data/$1/x | sed s/4/new/", |user| user.write("data/a/x", "long"), "data/a/x has changed"),
-        ("[ -d data/$1 ] || echo new", |user| pieces::remove_folder(&user.locate("data/a")), "data/a is gone"),
-        ("data/$1/tool", |user| user.write("data/a/shell", "#!/bin/sh\necho new"), "data/a/shell has changed"),
+        (
+            "cat ../index/$1.table",
+            |user| user.write("../index/a.table", "new"),
+            "../index/a.table has changed",
+        ),
+        (
+            "cd ../index && cat $1.table",
+            |user| user.write("../index/a.table", "new"),
+            "index/a.table has changed",
+        ),
+        (
+            "[ -e $1.yaml ] && echo new; :",
+            |user| user.write("a.yaml", ""),
+            "a.yaml is new",
+        ),
+        (
+            "ls data/$1",
+            |user| user.write("data/a/new", ""),
+            "data/a/new is new",
+        ),
+        (
+            "stat -c %s data/$1/x | sed s/4/new/",
+            |user| user.write("data/a/x", "long"),
+            "data/a/x has changed",
+        ),
+        (
+            "[ -d data/$1 ] || echo new",
+            |user| pieces::remove_folder(&user.locate("data/a")),
+            "data/a is gone",
+        ),
+        (
+            "data/$1/tool",
+            |user| user.write("data/a/shell", "#!/bin/sh\necho new"),
+            "data/a/shell has changed",
+        ),
         (
             "readlink data/$1/link",
             |user| {
@@ -84,7 +131,10 @@ fn whatever_a_script_reads_lists_or_misses_repeats_exactly_its_piece() {
             [format!("../index/{name}.table"), format!("data/{name}/x")]
                 .iter()
                 .for_each(|path| user.write(path, "old"));
-            user.write_program(&format!("data/{name}/tool"), format!("#!data/{name}/shell\n"));
+            user.write_program(
+                &format!("data/{name}/tool"),
+                format!("#!data/{name}/shell\n"),
+            );
             user.write_program(&format!("data/{name}/shell"), "#!/bin/sh\necho old");
             symlink(".", user.locate(format!("data/{name}/here"))).expect("linked");
             symlink("x", user.locate(format!("data/{name}/link"))).expect("linked");
@@ -110,13 +160,23 @@ fn caches_locks_temporary_files_logs_and_a_move_repeat_nothing() {
     user.write("../home/.tmp/keep", "");
     let run = |folder: &str| {
         let mut command = user.prepare("run r --grid x=a,b --workers 1 -- sh job.sh {x}", &[]);
-        Ran::from(command.current_dir(user.locate(folder)).output().expect("started"))
+        Ran::from(
+            command
+                .current_dir(user.locate(folder))
+                .output()
+                .expect("started"),
+        )
     };
     assert_eq!(ok(run("draft")), "a\nb\n");
     assert_all_reused(&run("draft"));
-    for path in
-        ["../home/.cache", "../home/.tmp", "../home/.tool_history", "draft/logs", "draft/latest.log", "draft/lock"]
-    {
+    for path in [
+        "../home/.cache",
+        "../home/.tmp",
+        "../home/.tool_history",
+        "draft/logs",
+        "draft/latest.log",
+        "draft/lock",
+    ] {
         pieces::remove_folder(&user.locate(path));
         assert!(!user.locate(path).exists());
         assert_all_reused(&run("draft"));
@@ -124,7 +184,11 @@ fn caches_locks_temporary_files_logs_and_a_move_repeat_nothing() {
     fs::rename(user.locate("draft"), user.locate("final")).expect("moved");
     assert_reports(&run("final"), 0, &[" 2 reused"]);
     fs::remove_file(user.locate("final/out-b")).expect("removed");
-    assert_reports(&run("final"), 0, &["because the output out-b is gone", " 1 reused"]);
+    assert_reports(
+        &run("final"),
+        0,
+        &["because the output out-b is gone", " 1 reused"],
+    );
 }
 
 #[test]
@@ -142,8 +206,16 @@ fn a_file_that_is_edited_in_place_is_an_output_and_an_undone_edit_writes_its_fil
     require_linux!("observing");
     let user = create_user("");
     user.write("in/a", "a");
-    assert_reports(&user.run("run edit --each in -- sed -i s/$/x/"), 0, &["0 reused"]);
-    assert_reports(&user.run("run edit --each in -- sed -i s/$/x/"), 0, &["1 reused"]);
+    assert_reports(
+        &user.run("run edit --each in -- sed -i s/$/x/"),
+        0,
+        &["0 reused"],
+    );
+    assert_reports(
+        &user.run("run edit --each in -- sed -i s/$/x/"),
+        0,
+        &["1 reused"],
+    );
     assert_eq!(user.read("in/a"), "ax");
     for word in ["one", "two", "one"] {
         user.write("job.sh", format!("echo {word} > $1.txt"));
@@ -178,7 +250,14 @@ fn a_module_of_python_counts_for_the_pieces_that_import_it_or_look_for_it() {
     pieces::remove_folder(&user.locate("__pycache__"));
     assert_all_reused(&run());
     user.write("helper.py", "print('newer')");
-    assert_reports(&run(), 0, &["1 piece runs again, because helper.py has changed", " 1 reused"]);
+    assert_reports(
+        &run(),
+        0,
+        &[
+            "1 piece runs again, because helper.py has changed",
+            " 1 reused",
+        ],
+    );
     user.write("fast.py", "print('fast')");
     assert_eq!(ok(run()), "newer\nfast\nfast\n");
 }
@@ -197,14 +276,25 @@ fn another_environment_repeats_the_pieces_even_if_only_a_script_starts_its_progr
                 .expect("runs")
                 .success()
         );
-        let version = fs::read_dir(folder.join("lib")).expect("exists").flatten().next().expect("one").path();
-        user.write(version.join("site-packages/solver.py"), format!("print('{name}')"));
+        let version = fs::read_dir(folder.join("lib"))
+            .expect("exists")
+            .flatten()
+            .next()
+            .expect("one")
+            .path();
+        user.write(
+            version.join("site-packages/solver.py"),
+            format!("print('{name}')"),
+        );
         (name, folder)
     });
     for (name, folder) in created {
         let mut command = user.prepare("run r --range 1..1 -- sh job.sh", &[]);
         command.env("PATH", format!("{}/bin:/usr/bin:/bin", folder.display()));
-        assert_eq!(ok(command.output().expect("started").into()), format!("{name}\n"));
+        assert_eq!(
+            ok(command.output().expect("started").into()),
+            format!("{name}\n")
+        );
     }
 }
 
@@ -215,11 +305,23 @@ fn a_function_depends_on_what_its_process_may_have_kept_and_one_changed_input_re
     let source = "import functools\n@functools.lru_cache(None)\ndef load(path): return open(path).read()\n\
                   def f(n, genome): return load('model_v1') + load(f'{genome}.table') + open(f'in/{n}_{genome}').read()";
     user.write("f.py", source);
-    (1..=20).for_each(|n| ["a", "b"].iter().for_each(|genome| user.write(format!("in/{n}_{genome}"), "i")));
-    ["model_v1", "a.table", "b.table"].iter().for_each(|path| user.write(path, "x"));
+    (1..=20).for_each(|n| {
+        ["a", "b"]
+            .iter()
+            .for_each(|genome| user.write(format!("in/{n}_{genome}"), "i"))
+    });
+    ["model_v1", "a.table", "b.table"]
+        .iter()
+        .for_each(|path| user.write(path, "x"));
     let run = || user.run("run r --grid n=1..20 --grid genome=a,b --workers 2 --call f.py:f");
     ok(run());
-    for (path, reused) in [("unused", 40), ("in/1_a", 39), ("in/7_b", 39), ("b.table", 20), ("model_v1", 0)] {
+    for (path, reused) in [
+        ("unused", 40),
+        ("in/1_a", 39),
+        ("in/7_b", 39),
+        ("b.table", 20),
+        ("model_v1", 0),
+    ] {
         user.write(path, "new");
         assert_reports(&run(), 0, &[&format!(" {reused} reused")]);
     }
@@ -234,7 +336,9 @@ fn a_database_or_a_log_that_a_function_keeps_open_repeats_nothing() {
                   print(n, file=log, flush=True)\n    return n";
     user.write("f.py", source);
     for options in ["", "--again"] {
-        ok(user.run(&format!("run r --range 1..2 --workers 1 --call f.py:f {options}")));
+        ok(user.run(&format!(
+            "run r --range 1..2 --workers 1 --call f.py:f {options}"
+        )));
         assert_all_reused(&user.run("run r --range 1..2 --call f.py:f"));
     }
     for reused in [" 2 reused", " 3 reused"] {
@@ -245,11 +349,19 @@ fn a_database_or_a_log_that_a_function_keeps_open_repeats_nothing() {
 #[test]
 fn an_edit_during_a_start_is_named_and_repeats_the_pieces_that_have_read_the_old_file() {
     require_linux!("observing");
-    let user = create_user("cat settings; [ $1 = b ] || { echo > ready; until [ ! -p gate ]; do sleep 0.01; done; }");
+    let user = create_user(
+        "cat settings; [ $1 = b ] || { echo > ready; until [ ! -p gate ]; do sleep 0.01; done; }",
+    );
     user.write("settings", "old\n");
-    let prepare =
-        "mkfifo gate; (until [ -e ready ]; do sleep 0.01; done; echo new > settings; rm gate) >/dev/null 2>&1 &";
-    assert!(Command::new("sh").args(["-c", prepare]).current_dir(user.locate(".")).status().expect("runs").success());
+    let prepare = "mkfifo gate; (until [ -e ready ]; do sleep 0.01; done; echo new > settings; rm gate) >/dev/null 2>&1 &";
+    assert!(
+        Command::new("sh")
+            .args(["-c", prepare])
+            .current_dir(user.locate("."))
+            .status()
+            .expect("runs")
+            .success()
+    );
     let ran = run_job(&user, "--workers 1");
     assert_reports(&ran, 0, &["settings changed while the pieces ran"]);
     assert_eq!(ok(run_job(&user, "")), "new\nnew\n");
@@ -259,24 +371,38 @@ fn an_edit_during_a_start_is_named_and_repeats_the_pieces_that_have_read_the_old
 fn ignored_files_repeat_nothing_only_as_long_as_they_are_ignored() {
     require_linux!("observing");
     let user = create_user("cat conf/deep/date.txt ~/clock");
-    let edit = |text| ["conf/deep/date.txt", "../home/clock"].iter().for_each(|path| user.write(path, text));
+    let edit = |text| {
+        ["conf/deep/date.txt", "../home/clock"]
+            .iter()
+            .for_each(|path| user.write(path, text))
+    };
     edit("old");
     let options = "--ignore *.txt --ignore ~/clock";
     ok(run_job(&user, options));
     edit("new");
     assert_all_reused(&run_job(&user, options));
     assert_all_reused(&run_job(&user, "--ignore conf --ignore ../home"));
-    assert_reports(&run_job(&user, "--ignore ~/clock"), 0, &["because conf/deep/date.txt has changed"]);
+    assert_reports(
+        &run_job(&user, "--ignore ~/clock"),
+        0,
+        &["because conf/deep/date.txt has changed"],
+    );
 }
 
 #[test]
 fn keep_results_that_stays_in_a_script_warns_at_every_start() {
     require_linux!("observing");
     let user = create_user("cat settings data/$1");
-    ["settings", "data/a", "data/b"].iter().for_each(|path| user.write(path, "old"));
+    ["settings", "data/a", "data/b"]
+        .iter()
+        .for_each(|path| user.write(path, "old"));
     ok(run_job(&user, "--keep-results"));
     user.write("settings", "first");
-    assert_reports(&run_job(&user, "--keep-results"), 0, &["keeps 2 results, although settings has changed"]);
+    assert_reports(
+        &run_job(&user, "--keep-results"),
+        0,
+        &["keeps 2 results, although settings has changed"],
+    );
     user.write("settings", "second");
     user.write("data/b", "new");
     assert_reports(
@@ -284,7 +410,11 @@ fn keep_results_that_stays_in_a_script_warns_at_every_start() {
         0,
         &["warning: --keep-results has now kept 1 result despite 2 edits"],
     );
-    assert_reports(&run_job(&user, "--keep-results"), 0, &["despite 2 edits", " 2 reused"]);
+    assert_reports(
+        &run_job(&user, "--keep-results"),
+        0,
+        &["despite 2 edits", " 2 reused"],
+    );
     assert_all_reused(&run_job(&user, ""));
 }
 
@@ -296,12 +426,19 @@ fn results_that_were_not_observed_stay_reusable_and_the_changed_files_are_named(
     ok(run_job(&user, "--no-observe"));
     user.write("settings", "new");
     let later = std::time::SystemTime::now() + std::time::Duration::from_secs(1);
-    fs::File::open(user.locate("settings")).and_then(|file| file.set_modified(later)).expect("touched");
+    fs::File::open(user.locate("settings"))
+        .and_then(|file| file.set_modified(later))
+        .expect("touched");
     assert_all_reused(&run_job(&user, "--no-observe"));
     assert_reports(
         &run_job(&user, ""),
         0,
-        &["has not observed", "have changed since: settings;", "--input", " 2 reused"],
+        &[
+            "has not observed",
+            "have changed since: settings;",
+            "--input",
+            " 2 reused",
+        ],
     );
 }
 
@@ -323,18 +460,29 @@ fn an_edit_of_a_file_that_several_pieces_read_and_write_gets_a_warning_at_every_
     require_linux!("observing");
     let user = create_user("head -n 1 notes; echo $1 >> notes");
     user.write("notes", "old\n");
-    assert_reports(&run_job(&user, "--workers 1"), 0, &["several pieces read and write notes"]);
+    assert_reports(
+        &run_job(&user, "--workers 1"),
+        0,
+        &["several pieces read and write notes"],
+    );
     assert_all_reused(&run_job(&user, ""));
     user.write("notes", "new\n");
-    (0..2)
-        .for_each(|_| assert_reports(&run_job(&user, ""), 0, &["warning: notes has changed, but no piece runs again"]));
+    (0..2).for_each(|_| {
+        assert_reports(
+            &run_job(&user, ""),
+            0,
+            &["warning: notes has changed, but no piece runs again"],
+        )
+    });
 }
 
 #[test]
 fn keep_results_runs_the_batch_of_a_piece_whose_own_file_has_changed() {
     require_linux!("observing");
     let user = create_user("");
-    ["in/a", "in/b"].iter().for_each(|path| user.write(path, "old\n"));
+    ["in/a", "in/b"]
+        .iter()
+        .for_each(|path| user.write(path, "old\n"));
     let run = || ok(user.run("run r --each in --batch 2 --keep-results -- cat"));
     run();
     user.write("in/b", "new\n");
@@ -348,7 +496,10 @@ fn a_secret_that_a_script_takes_for_a_path_is_not_stored() {
     user.variables.push(("KEY", "s3cr3t-value".to_owned()));
     ok(run_job(&user, "--secret KEY"));
     let explained = ok(user.run("explain r -o wide"));
-    assert!(explained.contains(" other\n") && !explained.contains("s3cr3t"), "{explained}");
+    assert!(
+        explained.contains(" other\n") && !explained.contains("s3cr3t"),
+        "{explained}"
+    );
 }
 
 #[test]

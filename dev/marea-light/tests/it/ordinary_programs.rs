@@ -80,18 +80,39 @@ const JOBS: [Job; 12] = [
 fn ordinary_programs_get_no_warning_and_are_reused_until_an_edit() {
     let programs = cache_folder().join("programs/bin");
     let pytest = programs.join("pytest").display().to_string();
-    let Some(_) = find_programs_of("further.sh", [&pytest, "git", "make", "cc"]) else { return };
+    let Some(_) = find_programs_of("further.sh", [&pytest, "git", "make", "cc"]) else {
+        return;
+    };
 
-    for Job { prepare, command, edit } in JOBS {
+    for Job {
+        prepare,
+        command,
+        edit,
+    } in JOBS
+    {
         let mut user = User::new(PROGRAM);
         user.write("../home/.profile", "");
-        user.variables.push(("HOME", user.locate("../home").canonicalize().expect("exists").display().to_string()));
-        user.variables.push(("PATH", format!("{}:/usr/bin:/bin", programs.display())));
-        ok(user.run_script(&format!("{REPOSITORY}\nfor n in a b c d; do {prepare}; done")));
+        user.variables.push((
+            "HOME",
+            user.locate("../home")
+                .canonicalize()
+                .expect("exists")
+                .display()
+                .to_string(),
+        ));
+        user.variables
+            .push(("PATH", format!("{}:/usr/bin:/bin", programs.display())));
+        ok(user.run_script(&format!(
+            "{REPOSITORY}\nfor n in a b c d; do {prepare}; done"
+        )));
 
         let run = || {
             let ran = user.run_shell("run r --grid x=a,b,c,d --workers 2", command);
-            assert!(ran.code == 0 && !ran.err.contains("warning"), "{command}: {}", ran.err);
+            assert!(
+                ran.code == 0 && !ran.err.contains("warning"),
+                "{command}: {}",
+                ran.err
+            );
             ran
         };
         let assert_reuses_quietly = || {

@@ -14,7 +14,14 @@ use crate::PROGRAM;
 fn create_user(script: &str) -> User {
     let mut user = User::new(PROGRAM);
     user.write("../home/.profile", "");
-    user.variables.push(("HOME", user.locate("../home").canonicalize().expect("exists").display().to_string()));
+    user.variables.push((
+        "HOME",
+        user.locate("../home")
+            .canonicalize()
+            .expect("exists")
+            .display()
+            .to_string(),
+    ));
     user.write("job.sh", script);
     user.write("raw", "old\n");
     user
@@ -27,23 +34,43 @@ fn run_job(user: &User) -> Ran {
 #[track_caller]
 fn assert_quietly_reused(ran: &Ran) {
     assert_reports(ran, 0, &[" reused"]);
-    assert!(crate::count_remarks(ran) == 1 && !ran.err.contains(" 0 reused"), "{}", ran.err);
+    assert!(
+        crate::count_remarks(ran) == 1 && !ran.err.contains(" 0 reused"),
+        "{}",
+        ran.err
+    );
 }
 
 #[test]
 fn an_outdated_cache_is_named_at_each_start_and_its_deletion_repeats_its_readers() {
     require_linux!("observing");
-    for cache in [".cache/table", "table", "../home/.cache/tool/table", "../home/.tool/table"] {
-        let user =
-            create_user(&format!("[ -e {cache} ] || {{ mkdir -p $(dirname {cache}); cp raw {cache}; }}; cat {cache}"));
+    for cache in [
+        ".cache/table",
+        "table",
+        "../home/.cache/tool/table",
+        "../home/.tool/table",
+    ] {
+        let user = create_user(&format!(
+            "[ -e {cache} ] || {{ mkdir -p $(dirname {cache}); cp raw {cache}; }}; cat {cache}"
+        ));
         ok(run_job(&user));
         user.write("raw", "new\n");
         assert_reports(
             &run_job(&user),
             0,
-            &["table, which is outdated, because raw has changed; delete it", " 0 reused"],
+            &[
+                "table, which is outdated, because raw has changed; delete it",
+                " 0 reused",
+            ],
         );
-        assert_reports(&run_job(&user), 0, &["table, which is outdated, because raw has changed", " 2 reused"]);
+        assert_reports(
+            &run_job(&user),
+            0,
+            &[
+                "table, which is outdated, because raw has changed",
+                " 2 reused",
+            ],
+        );
         fs::remove_file(user.locate(cache)).expect("removed");
         assert_eq!(ok(run_job(&user)), "new\nnew\n", "{cache}");
         assert_quietly_reused(&run_job(&user));
@@ -66,9 +93,16 @@ fn one_table_never_mixes_the_results_from_an_old_and_a_new_cache() {
             2,
         ),
     ];
-    for ((script, workers), starts_between) in scripts.iter().flat_map(|script| [(script, false), (script, true)]) {
+    for ((script, workers), starts_between) in scripts
+        .iter()
+        .flat_map(|script| [(script, false), (script, true)])
+    {
         let user = create_user(script);
-        let run = || user.run(&format!("run r --range 1..3 --workers {workers} -- sh job.sh"));
+        let run = || {
+            user.run(&format!(
+                "run r --range 1..3 --workers {workers} -- sh job.sh"
+            ))
+        };
         ok(run());
         user.write("raw", "new\n");
         starts_between.then(|| assert_reports(&run(), 0, &["is outdated, because"]));
@@ -107,9 +141,16 @@ fn a_secret_in_the_name_of_a_cache_is_not_stored() {
     require_linux!("observing");
     let mut user = create_user("mkdir -p .cache; echo > .cache/$KEY");
     user.variables.push(("KEY", "s3cr3t-value".to_owned()));
-    user.variables.push(("XDG_STATE_HOME", user.locate("../kept").display().to_string()));
+    user.variables.push((
+        "XDG_STATE_HOME",
+        user.locate("../kept").display().to_string(),
+    ));
     ok(user.run("run r --once --secret KEY -- sh job.sh"));
-    let found = Command::new("grep").args(["-r", "s3cr3t"]).arg(user.locate("../kept")).status().expect("runs");
+    let found = Command::new("grep")
+        .args(["-r", "s3cr3t"])
+        .arg(user.locate("../kept"))
+        .status()
+        .expect("runs");
     assert_eq!(found.code(), Some(1));
 }
 
@@ -120,13 +161,28 @@ fn saved_files_and_long_chains_have_origins() {
     let chain = "if [ {} = 1 ]; then cp raw 1; else cp $(({} - 1)) {}; fi";
     ok(user.run_shell("run chain --range 1..100 --workers 1", chain));
     ok(user.run_shell("run saving --once --save saved", "cp raw {out}/copy"));
-    ok(user.run_shell("run joining --range 1..1 --save joined --join cat>{out}/copy", "cat raw; : {}"));
-    let readers = [("100", "chain"), ("saved/copy", "saving"), ("joined/copy", "joining")];
-    let read = |(path, run): (&str, &str)| user.run(&format!("run read-{run} --once -- cat {path}"));
+    ok(user.run_shell(
+        "run joining --range 1..1 --save joined --join cat>{out}/copy",
+        "cat raw; : {}",
+    ));
+    let readers = [
+        ("100", "chain"),
+        ("saved/copy", "saving"),
+        ("joined/copy", "joining"),
+    ];
+    let read =
+        |(path, run): (&str, &str)| user.run(&format!("run read-{run} --once -- cat {path}"));
     readers.into_iter().for_each(|reader| _ = ok(read(reader)));
     user.write("raw", "new\n");
     for reader in readers {
-        assert_reports(&read(reader), 0, &[&format!("because raw has changed; start the run `{}`", reader.1)]);
+        assert_reports(
+            &read(reader),
+            0,
+            &[&format!(
+                "because raw has changed; start the run `{}`",
+                reader.1
+            )],
+        );
     }
 }
 
@@ -135,7 +191,9 @@ fn the_files_that_a_later_run_has_packed_stay_pieces() {
     require_linux!("observing");
     for each in ["mid/?", "mid"] {
         let user = create_user("mkdir -p mid; cat raw in/$1 > mid/$1");
-        ["in/a", "in/b"].iter().for_each(|path| user.write(path, "1\n"));
+        ["in/a", "in/b"]
+            .iter()
+            .for_each(|path| user.write(path, "1\n"));
         let start = || {
             ok(run_job(&user));
             let counts = ok(user.run(&format!("run count --each {each} -- wc -l")));
@@ -155,7 +213,10 @@ fn an_edit_by_an_earlier_step_repeats_the_later_ones() {
     user.write("store", "a\nb\n");
     let start = || {
         ok(user.run_shell("run load --once", "sed -i \"1s/.*/$(cat raw)/\" store"));
-        ok(user.run_shell("run copy --once", "sed -i \"2s/.*/$(head -n 1 store)/\" store"));
+        ok(user.run_shell(
+            "run copy --once",
+            "sed -i \"2s/.*/$(head -n 1 store)/\" store",
+        ));
         ok(user.run("run show --once -- cat store"))
     };
     start();
@@ -168,13 +229,21 @@ fn an_edit_by_an_earlier_step_repeats_the_later_ones() {
 fn a_file_carries_only_what_was_read_before_it_was_closed() {
     require_linux!("observing");
     let scripts = [
-        ("[ -e .cache/t ] || { mkdir .cache; cp raw .cache/t; }; cat in/$1 .cache/t", " 1 reused"),
+        (
+            "[ -e .cache/t ] || { mkdir .cache; cp raw .cache/t; }; cat in/$1 .cache/t",
+            " 1 reused",
+        ),
         // The second file adds nothing to the cache now, but it could.
-        ("[ -e .cache/t ] || { mkdir .cache; grep -h l raw in/$1 > .cache/t; }; cat .cache/t", " 0 reused"),
+        (
+            "[ -e .cache/t ] || { mkdir .cache; grep -h l raw in/$1 > .cache/t; }; cat .cache/t",
+            " 0 reused",
+        ),
     ];
     for (script, reused) in scripts {
         let user = create_user(script);
-        ["in/a", "in/b"].iter().for_each(|path| user.write(path, "1\n"));
+        ["in/a", "in/b"]
+            .iter()
+            .for_each(|path| user.write(path, "1\n"));
         ok(run_job(&user));
         user.write("in/a", "2\n");
         assert_reports(&run_job(&user), 0, &["because in/a has changed", reused]);
@@ -200,11 +269,17 @@ fn a_cache_of_a_tool_does_not_pass_on_the_input_of_its_writer() {
     let user = create_user(
         "cat in/$1; [ -e ~/.cache/fonts ] || { mkdir ~/.cache; cp raw ~/.cache/fonts; }; cat ~/.cache/fonts",
     );
-    ["in/a", "in/b"].iter().for_each(|path| user.write(path, "1\n"));
+    ["in/a", "in/b"]
+        .iter()
+        .for_each(|path| user.write(path, "1\n"));
     ok(run_job(&user));
     user.write("in/a", "2\n");
     let ran = run_job(&user);
-    assert!(ran.err.contains(" 1 reused") && !ran.err.contains("warning"), "{}", ran.err);
+    assert!(
+        ran.err.contains(" 1 reused") && !ran.err.contains("warning"),
+        "{}",
+        ran.err
+    );
 }
 
 #[test]
@@ -212,28 +287,48 @@ fn bytecode_that_python_takes_for_current_is_named() {
     require_linux!("observing");
     let user = create_user("unset PYTHONDONTWRITEBYTECODE; python3 -c 'import helper'");
     user.write("helper.py", "print('old')");
-    let modified = fs::metadata(user.locate("helper.py")).and_then(|about| about.modified()).expect("exists");
+    let modified = fs::metadata(user.locate("helper.py"))
+        .and_then(|about| about.modified())
+        .expect("exists");
     ok(run_job(&user));
     user.write("helper.py", "print('new')");
-    fs::File::open(user.locate("helper.py")).and_then(|file| file.set_modified(modified)).expect("restored");
-    assert_reports(&run_job(&user), 0, &["__pycache__/helper.", "outdated, because helper.py has changed"]);
+    fs::File::open(user.locate("helper.py"))
+        .and_then(|file| file.set_modified(modified))
+        .expect("restored");
+    assert_reports(
+        &run_job(&user),
+        0,
+        &[
+            "__pycache__/helper.",
+            "outdated, because helper.py has changed",
+        ],
+    );
     pieces::remove_folder(&user.locate("__pycache__"));
     assert_eq!(ok(run_job(&user)), "new\nnew\n");
     user.write("helper.py", "print('newer')");
     let ran = run_job(&user);
-    assert!(ran.out == "newer\nnewer\n" && !ran.err.contains("warning"), "{}", ran.err);
+    assert!(
+        ran.out == "newer\nnewer\n" && !ran.err.contains("warning"),
+        "{}",
+        ran.err
+    );
 }
 
 #[test]
 fn a_result_from_an_outdated_checkpoint_is_not_reused() {
     require_linux!("observing");
-    let user =
-        create_user("[ -e state.$1 ] || { cp raw state.$1; [ ! -e crash ] || exit 1; }; cat state.$1; rm state.$1");
+    let user = create_user(
+        "[ -e state.$1 ] || { cp raw state.$1; [ ! -e crash ] || exit 1; }; cat state.$1; rm state.$1",
+    );
     user.write("crash", "");
     assert_reports(&run_job(&user), 1, &[]);
     fs::remove_file(user.locate("crash")).expect("removed");
     user.write("raw", "new\n");
-    assert_reports(&run_job(&user), 0, &["state.a, which is outdated, because raw has changed"]);
+    assert_reports(
+        &run_job(&user),
+        0,
+        &["state.a, which is outdated, because raw has changed"],
+    );
     assert_eq!(ok(run_job(&user)), "new\nnew\n");
     assert_quietly_reused(&run_job(&user));
 }
@@ -244,20 +339,56 @@ async fn a_result_from_the_checkpoint_of_a_killed_start_is_not_reused() {
     let user = create_user(
         "[ -e state ] || { cp raw state; while [ -e gate ]; do sleep 0.02; done; }; cat state; [ -e keep ] || rm state",
     );
-    ["gate", "keep"].iter().for_each(|path| user.write(path, ""));
+    ["gate", "keep"]
+        .iter()
+        .for_each(|path| user.write(path, ""));
     let line = "run r --once -- sh job.sh";
-    let mut child = user.prepare(line, &[]).stderr(std::process::Stdio::null()).spawn().expect("started");
-    let has_state = || std::future::ready(if user.locate("state").exists() { Ok(()) } else { Err("no checkpoint") });
-    testkit_base::until("the checkpoint exists", testkit_base::user::TIMEOUT, has_state).await.expect("in time");
-    prepare_kill().args(["-KILL", &child.id().to_string()]).status().expect("sent");
+    let mut child = user
+        .prepare(line, &[])
+        .stderr(std::process::Stdio::null())
+        .spawn()
+        .expect("started");
+    let has_state = || {
+        std::future::ready(if user.locate("state").exists() {
+            Ok(())
+        } else {
+            Err("no checkpoint")
+        })
+    };
+    testkit_base::until(
+        "the checkpoint exists",
+        testkit_base::user::TIMEOUT,
+        has_state,
+    )
+    .await
+    .expect("in time");
+    prepare_kill()
+        .args(["-KILL", &child.id().to_string()])
+        .status()
+        .expect("sent");
     child.wait().expect("ended");
     // The piece ends at its first output.
     fs::remove_file(user.locate("gate")).expect("removed");
-    let has_ended =
-        || std::future::ready(if has_process_in(&user.locate(".")) { Err("the piece runs") } else { Ok(()) });
-    testkit_base::until("the piece has ended", testkit_base::user::TIMEOUT, has_ended).await.expect("in time");
+    let has_ended = || {
+        std::future::ready(if has_process_in(&user.locate(".")) {
+            Err("the piece runs")
+        } else {
+            Ok(())
+        })
+    };
+    testkit_base::until(
+        "the piece has ended",
+        testkit_base::user::TIMEOUT,
+        has_ended,
+    )
+    .await
+    .expect("in time");
     fs::remove_file(user.locate("keep")).expect("removed");
-    assert_reports(&user.run(line), 0, &["state, which was written while a start was killed"]);
+    assert_reports(
+        &user.run(line),
+        0,
+        &["state, which was written while a start was killed"],
+    );
     user.write("raw", "new\n");
     assert_eq!(ok(user.run(line)), "new\n");
 }
@@ -266,16 +397,26 @@ async fn a_result_from_the_checkpoint_of_a_killed_start_is_not_reused() {
 fn a_run_names_the_earlier_run_that_has_to_make_its_input_again() {
     require_linux!("observing");
     let user = create_user("");
-    let first = |options: &str| user.run_shell(&format!("run first --once {options}"), "head -c 3 raw > mid");
+    let first = |options: &str| {
+        user.run_shell(
+            &format!("run first --once {options}"),
+            "head -c 3 raw > mid",
+        )
+    };
     let second = || user.run_shell("run second --once", "cat mid > out");
     let third = || user.run_shell("run third --once", "cat link; echo");
     symlink("out", user.locate("link")).expect("linked");
-    [first(""), second(), third()].into_iter().for_each(|ran| _ = ok(ran));
+    [first(""), second(), third()]
+        .into_iter()
+        .for_each(|ran| _ = ok(ran));
     user.write("raw", "older\n");
     assert_reports(
         &third(),
         0,
-        &["link, which is outdated, because raw has changed; start the run `first`", " 1 reused"],
+        &[
+            "link, which is outdated, because raw has changed; start the run `first`",
+            " 1 reused",
+        ],
     );
     assert!(ok(user.run("explain second")).contains("mid is outdated, because raw has changed"));
     ok(first(""));
@@ -316,14 +457,25 @@ fn two_steps_that_edit_in_place_apply_each_edit_once() {
     let user = create_user("");
     user.write("texts/a", "body\n");
     let start = |user: &User, footer: &str| {
-        [("head", "1i heading"), ("foot", footer)]
-            .map(|(name, edit)| user.run_with(&format!("run {name} --each texts -- sed -i"), &[edit]))
+        [("head", "1i heading"), ("foot", footer)].map(|(name, edit)| {
+            user.run_with(&format!("run {name} --each texts -- sed -i"), &[edit])
+        })
     };
-    start(&user, "$a footer").into_iter().for_each(|ran| _ = ok(ran));
-    start(&user, "$a footer").iter().for_each(assert_quietly_reused);
+    start(&user, "$a footer")
+        .into_iter()
+        .for_each(|ran| _ = ok(ran));
+    start(&user, "$a footer")
+        .iter()
+        .for_each(assert_quietly_reused);
     assert_eq!(user.read("texts/a"), "heading\nbody\nfooter\n");
-    assert_reports(&start(&user, "$a end")[1], 0, &["its own earlier output texts/a"]);
-    start(&user, "$a end").iter().for_each(assert_quietly_reused);
+    assert_reports(
+        &start(&user, "$a end")[1],
+        0,
+        &["its own earlier output texts/a"],
+    );
+    start(&user, "$a end")
+        .iter()
+        .for_each(assert_quietly_reused);
 }
 
 #[test]
@@ -331,12 +483,14 @@ fn runs_that_use_each_others_files_in_a_circle_end() {
     require_linux!("observing");
     let user = create_user("");
     ["x", "y"].iter().for_each(|path| user.write(path, "1\n"));
-    for texts in [["cat y > x", "cat x > y"], ["echo 1 > x; sed -i s/1/2/ y", "echo 1 > y; sed -i s/1/2/ x"]] {
+    for texts in [
+        ["cat y > x", "cat x > y"],
+        ["echo 1 > x; sed -i s/1/2/ y", "echo 1 > y; sed -i s/1/2/ x"],
+    ] {
         for _ in 0..3 {
-            ["one", "two"]
-                .iter()
-                .zip(texts)
-                .for_each(|(name, text)| _ = ok(user.run_shell(&format!("run {name} --once"), text)));
+            ["one", "two"].iter().zip(texts).for_each(|(name, text)| {
+                _ = ok(user.run_shell(&format!("run {name} --once"), text))
+            });
         }
     }
 }
@@ -347,9 +501,13 @@ fn a_run_that_only_reads_a_file_runs_again_when_another_has_corrected_it() {
     let user = create_user("");
     ok(user.run_shell("run make --once", "cp raw text"));
     for path in ["raw", "text"] {
-        let check = || ok(user.run_shell(&format!("run check-{path} --once"), &format!("cat {path}")));
+        let check =
+            || ok(user.run_shell(&format!("run check-{path} --once"), &format!("cat {path}")));
         assert_eq!(check(), "old\n");
-        ok(user.run_shell(&format!("run fix-{path} --once"), &format!("sed -i s/old/new/ {path}")));
+        ok(user.run_shell(
+            &format!("run fix-{path} --once"),
+            &format!("sed -i s/old/new/ {path}"),
+        ));
         assert_eq!(check(), "new\n");
     }
 }
@@ -358,9 +516,18 @@ fn a_run_that_only_reads_a_file_runs_again_when_another_has_corrected_it() {
 fn a_piece_that_runs_again_is_told_about_the_files_of_its_earlier_run() {
     require_linux!("observing");
     let cases = [
-        ("[ -e $1.out ] && exit; cp raw $1.out", "read a.out, which is outdated"),
-        ("cat raw >> table.csv", "appended to table.csv, which still has its earlier lines"),
-        ("grep -q old raw || [ -e $1.done ] || : > $1.done", "written a.done, which it had looked for and not found"),
+        (
+            "[ -e $1.out ] && exit; cp raw $1.out",
+            "read a.out, which is outdated",
+        ),
+        (
+            "cat raw >> table.csv",
+            "appended to table.csv, which still has its earlier lines",
+        ),
+        (
+            "grep -q old raw || [ -e $1.done ] || : > $1.done",
+            "written a.done, which it had looked for and not found",
+        ),
     ];
     for (script, note) in cases {
         let user = create_user(script);
@@ -374,38 +541,62 @@ fn a_piece_that_runs_again_is_told_about_the_files_of_its_earlier_run() {
 fn a_table_to_which_the_pieces_have_appended_is_missed() {
     require_linux!("observing");
     let user = create_user("echo $1 >> table.csv");
-    let pack = || user.run_with("run packing --range 1..2 --join", &["gzip -f table.csv; echo", "--", "sh", "job.sh"]);
+    let pack = || {
+        user.run_with(
+            "run packing --range 1..2 --join",
+            &["gzip -f table.csv; echo", "--", "sh", "job.sh"],
+        )
+    };
     ok(pack());
     assert!(!pack().err.contains("is gone"));
     ok(run_job(&user));
     fs::remove_file(user.locate("table.csv")).expect("removed");
-    (0..2).for_each(|_| assert_reports(&run_job(&user), 0, &["warning: table.csv, which reused pieces", " 2 reused"]));
+    (0..2).for_each(|_| {
+        assert_reports(
+            &run_job(&user),
+            0,
+            &["warning: table.csv, which reused pieces", " 2 reused"],
+        )
+    });
 }
 
 #[test]
 fn pieces_that_have_shared_a_scratch_file_run_again() {
     require_linux!("observing");
-    let script =
-        "echo $1 > scratch; : > ready.$1; until [ -e ready.a ] && [ -e ready.b ]; do sleep 0.02; done; cat scratch";
+    let script = "echo $1 > scratch; : > ready.$1; until [ -e ready.a ] && [ -e ready.b ]; do sleep 0.02; done; cat scratch";
     let user = create_user(script);
     let ran = user.run("run r --grid x=a,b --workers 2 -- sh job.sh {x}");
-    assert_reports(&ran, 0, &["warning: simultaneous pieces have overwritten and read scratch"]);
+    assert_reports(
+        &ran,
+        0,
+        &["warning: simultaneous pieces have overwritten and read scratch"],
+    );
     assert_eq!(ok(run_job(&user)), "a\nb\n");
 }
 
 #[test]
 fn every_link_on_a_path_counts() {
     require_linux!("observing");
-    for script in ["cat current/bin/../model", "cd current/bin && cat ../model", "dirname $(realpath current/same)"] {
+    for script in [
+        "cat current/bin/../model",
+        "cd current/bin && cat ../model",
+        "dirname $(realpath current/same)",
+    ] {
         let user = create_user(script);
         for name in ["old", "new"] {
             user.write(format!("{name}/model"), format!("{name}\n"));
-            ["same", "bin/same"].iter().for_each(|path| user.write(format!("{name}/{path}"), ""));
+            ["same", "bin/same"]
+                .iter()
+                .for_each(|path| user.write(format!("{name}/{path}"), ""));
         }
-        symlink("stable", user.locate("current")).and_then(|()| symlink("old", user.locate("stable"))).expect("linked");
+        symlink("stable", user.locate("current"))
+            .and_then(|()| symlink("old", user.locate("stable")))
+            .expect("linked");
         ok(run_job(&user));
         assert_quietly_reused(&run_job(&user));
-        fs::remove_file(user.locate("stable")).and_then(|()| symlink("new", user.locate("stable"))).expect("linked");
+        fs::remove_file(user.locate("stable"))
+            .and_then(|()| symlink("new", user.locate("stable")))
+            .expect("linked");
         assert!(ok(run_job(&user)).ends_with("new\n"), "{script}");
     }
 }
@@ -413,7 +604,9 @@ fn every_link_on_a_path_counts() {
 #[test]
 fn a_list_that_is_opened_to_append_and_only_read_is_an_input() {
     require_linux!("observing");
-    let user = create_user("python3 -c 'file = open(\"names\", \"a+\"); file.seek(0); print(file.read())'");
+    let user = create_user(
+        "python3 -c 'file = open(\"names\", \"a+\"); file.seek(0); print(file.read())'",
+    );
     ok(run_job(&user));
     assert_quietly_reused(&run_job(&user));
     user.write("names", "new");
@@ -426,11 +619,17 @@ fn an_exported_function_counts_and_is_named_where_it_cannot_be_called() {
     let user = create_user("");
     let run = |word: &str, options: &str| {
         let marea = user.prepare("", &[]);
-        let script =
-            format!("say() {{ echo {word}; }}; work() {{ say; }}; export -f say work; \"$0\" run r --once {options}");
+        let script = format!(
+            "say() {{ echo {word}; }}; work() {{ say; }}; export -f say work; \"$0\" run r --once {options}"
+        );
         let mut bash = Command::new("bash");
-        bash.args(["-c", &script, PROGRAM]).current_dir(user.locate("."));
-        bash.envs(marea.get_envs().filter_map(|(name, value)| Some((name, value?))));
+        bash.args(["-c", &script, PROGRAM])
+            .current_dir(user.locate("."));
+        bash.envs(
+            marea
+                .get_envs()
+                .filter_map(|(name, value)| Some((name, value?))),
+        );
         Ran::from(bash.output().expect("started"))
     };
     user.write("job.sh", "work");
@@ -439,7 +638,11 @@ fn an_exported_function_counts_and_is_named_where_it_cannot_be_called() {
         assert_reports(&run("old", options), 0, &[" 1 reused"]);
         assert_eq!(ok(run("new", options)), "new\n");
     }
-    assert_reports(&run("new", "--shell 'cd . && work'"), 2, &["`work` is an exported function", "bash -c 'work"]);
+    assert_reports(
+        &run("new", "--shell 'cd . && work'"),
+        2,
+        &["`work` is an exported function", "bash -c 'work"],
+    );
 }
 
 #[test]
@@ -448,12 +651,24 @@ fn a_search_path_for_libraries_counts_only_if_it_leads_to_another_library() {
     let mut user = create_user("./app");
     let build = "for v in old new; do mkdir $v; echo \"char *text(void) { return \\\"$v\\\"; }\" | cc -shared -fPIC -xc -o $v/libt.so -; done
         echo 'char *text(void); int puts(const char *); int main(void) { puts(text()); }' | cc -xc - -Lold -lt -Wl,--enable-new-dtags,-rpath,$PWD/old -o app";
-    assert!(Command::new("sh").args(["-ec", build]).current_dir(user.locate(".")).status().expect("runs").success());
+    assert!(
+        Command::new("sh")
+            .args(["-ec", build])
+            .current_dir(user.locate("."))
+            .status()
+            .expect("runs")
+            .success()
+    );
     assert_eq!(ok(run_job(&user)), "old\nold\n");
-    user.variables.push(("LD_LIBRARY_PATH", "unrelated".to_owned()));
+    user.variables
+        .push(("LD_LIBRARY_PATH", "unrelated".to_owned()));
     assert_quietly_reused(&run_job(&user));
     user.variables.push(("LD_LIBRARY_PATH", "new".to_owned()));
-    assert_reports(&run_job(&user), 0, &["LD_LIBRARY_PATH now leads to another libt.so", " 0 reused"]);
+    assert_reports(
+        &run_job(&user),
+        0,
+        &["LD_LIBRARY_PATH now leads to another libt.so", " 0 reused"],
+    );
 }
 
 #[test]

@@ -10,7 +10,10 @@ use crate::PROGRAM;
 fn create_user() -> User {
     let user = User::new(PROGRAM);
     user.write_program("dies", "#!/bin/sh\necho half; kill -9 $$");
-    user.write_program("complains", "#!/bin/sh\necho half; echo 'bad input' >&2; exit 3");
+    user.write_program(
+        "complains",
+        "#!/bin/sh\necho half; echo 'bad input' >&2; exit 3",
+    );
     user
 }
 
@@ -37,13 +40,21 @@ fn a_killed_program_fails_its_piece() {
         "f.py",
         "import subprocess\ndef f(n): return subprocess.check_output('./dies | sort', shell=True).decode()",
     );
-    assert_reports(&user.run("run r --range 1..1 --call f.py:f"), 1, &["within a pipe was killed"]);
+    assert_reports(
+        &user.run("run r --range 1..1 --call f.py:f"),
+        1,
+        &["within a pipe was killed"],
+    );
     assert_reports(
         &user.run_with("run r --range 1..1 --join", &["./dies | cat", "--", "echo"]),
         1,
         &["--join has failed"],
     );
-    assert_reports(&user.run_with("run r --split", &["./dies | cat", "--", "echo"]), 2, &["--split has failed"]);
+    assert_reports(
+        &user.run_with("run r --split", &["./dies | cat", "--", "echo"]),
+        2,
+        &["--split has failed"],
+    );
 }
 
 #[test]
@@ -71,15 +82,24 @@ fn pipes_that_end_early_or_find_nothing_and_expected_signals_succeed_even_with_p
 fn an_error_with_a_message_is_named_also_when_reused_and_fails_with_pipefail() {
     require_linux!("observing");
     let user = create_user();
-    for (text, program, message) in
-        [("./complains {} | sort", "complains", "bad input"), ("cat no{} | sort", "cat", "no1")]
-    {
+    for (text, program, message) in [
+        ("./complains {} | sort", "complains", "bad input"),
+        ("cat no{} | sort", "cat", "no1"),
+    ] {
         let named = format!("`{program}` within a pipe ended with exit code");
         for reused in ["0 reused", "1 reused"] {
-            assert_reports(&user.run_shell("run r --range 1..1", text), 0, &[&named, message, "--pipefail", reused]);
+            assert_reports(
+                &user.run_shell("run r --range 1..1", text),
+                0,
+                &[&named, message, "--pipefail", reused],
+            );
         }
         assert!(ok(user.run("status r --local")).contains(&named));
-        assert_reports(&user.run_shell("run r --range 1..1 --pipefail", text), 1, &[&named, message, "1 failed"]);
+        assert_reports(
+            &user.run_shell("run r --range 1..1 --pipefail", text),
+            1,
+            &[&named, message, "1 failed"],
+        );
     }
 }
 

@@ -21,7 +21,8 @@ use crate::PROGRAM;
 /// writes an output of its own, one into a shared folder, one into `{out}`, and a log.
 const TEXT: &str = "sh work.sh {} extra/{name} settings model > res/{name}; cp res/{name} copies/; \
                     tee {out}/{name} < res/{name}; echo {} >> run.log";
-const SCRIPT: &str = ". ./lib.sh; echo $1 >> started; echo $WORD; cat $1 $2 $3 $4/* 2>/dev/null; sleep 0.0$PAUSE\n";
+const SCRIPT: &str =
+    ". ./lib.sh; echo $1 >> started; echo $WORD; cat $1 $2 $3 $4/* 2>/dev/null; sleep 0.0$PAUSE\n";
 /// The same through programs that choose their own files: Python with its modules, and a static program.
 const OWN_FILES_TEXT: &str = "./python -S chooser.py {name}; ./static {name} {out}";
 const CHOOSER: &str = "import glob, os, sys, time
@@ -61,13 +62,17 @@ struct Project {
 impl Project {
     fn new(seed: u64, line: &'static str, text: &'static str) -> Self {
         let user = User::new(PROGRAM);
-        for path in ["in/a", "in/b", "in/c", "in/d", "extra/a", "model/a", "settings"] {
+        for path in [
+            "in/a", "in/b", "in/c", "in/d", "extra/a", "model/a", "settings",
+        ] {
             user.write(path, path);
         }
         user.write("work.sh", SCRIPT);
         user.write("lib.sh", ". ./words.sh\n");
         user.write("words.sh", "WORD=0\n");
-        ["res", "copies"].iter().for_each(|folder| fs::create_dir(user.locate(folder)).expect("created"));
+        ["res", "copies"]
+            .iter()
+            .for_each(|folder| fs::create_dir(user.locate(folder)).expect("created"));
         if text == OWN_FILES_TEXT {
             user.write("chooser.py", CHOOSER);
             // The starter of a version manager would take longer than the piece.
@@ -80,7 +85,12 @@ impl Project {
                 .into());
             crate::obstacles::compile(&user, "static", STATIC_SOURCE, "-static");
         }
-        Self { user, random: StdRng::seed_from_u64(seed), line, text }
+        Self {
+            user,
+            random: StdRng::seed_from_u64(seed),
+            line,
+            text,
+        }
     }
 
     fn change(&mut self) {
@@ -99,16 +109,20 @@ impl Project {
             2 => user.write("settings", value.to_string()),
             3 if may_remove => fs::remove_file(&path).expect("removed"),
             4 if may_remove => fs::rename(&path, user.locate(name(random))).expect("renamed"),
-            5 if path.exists() => fs::set_permissions(&path, fs::Permissions::from_mode(0o660)).expect("changed"),
-            6 if path.exists() => {
-                fs::File::open(&path).and_then(|file| file.set_modified(SystemTime::now())).expect("touched")
+            5 if path.exists() => {
+                fs::set_permissions(&path, fs::Permissions::from_mode(0o660)).expect("changed")
             }
+            6 if path.exists() => fs::File::open(&path)
+                .and_then(|file| file.set_modified(SystemTime::now()))
+                .expect("touched"),
             _ => {
                 let modified = fs::metadata(&path).and_then(|about| about.modified());
                 user.write(&path, value.to_string());
                 // As `cp -p` would.
                 if let (7, Ok(modified)) = (action, modified) {
-                    fs::File::open(&path).and_then(|file| file.set_modified(modified)).expect("restored");
+                    fs::File::open(&path)
+                        .and_then(|file| file.set_modified(modified))
+                        .expect("restored");
                 }
             }
         }
@@ -116,38 +130,68 @@ impl Project {
 
     /// Starts the run with slow pieces, and ends it by a signal.
     async fn kill_start(&mut self) {
-        let mut command = self.user.prepare(&format!("{} --workers 2 --shell", self.line), &[self.text]);
-        let mut child =
-            command.env("PAUSE", "99").stdout(Stdio::null()).stderr(Stdio::null()).spawn().expect("started");
+        let mut command = self
+            .user
+            .prepare(&format!("{} --workers 2 --shell", self.line), &[self.text]);
+        let mut child = command
+            .env("PAUSE", "99")
+            .stdout(Stdio::null())
+            .stderr(Stdio::null())
+            .spawn()
+            .expect("started");
         tokio::time::sleep(Duration::from_millis(self.random.random_range(0..500))).await;
         let signal = *["-KILL", "-INT"].choose(&mut self.random).expect("some");
         println!("start with {signal}");
-        prepare_kill().args([signal, &child.id().to_string()]).status().expect("sent");
+        prepare_kill()
+            .args([signal, &child.id().to_string()])
+            .status()
+            .expect("sent");
         child.wait().expect("ended");
         // The pieces outlive `kill -9`. Their working folder shows them.
         let folder = self.user.locate(".");
-        let has_ended = || std::future::ready(if has_process_in(&folder) { Err("a piece runs") } else { Ok(()) });
-        testkit_base::until("the pieces have ended", testkit_base::user::TIMEOUT, has_ended).await.expect("in time");
+        let has_ended = || {
+            std::future::ready(if has_process_in(&folder) {
+                Err("a piece runs")
+            } else {
+                Ok(())
+            })
+        };
+        testkit_base::until(
+            "the pieces have ended",
+            testkit_base::user::TIMEOUT,
+            has_ended,
+        )
+        .await
+        .expect("in time");
     }
 
     /// Completes a start. Returns its output, and the files that its pieces have written.
     fn complete(&self, user: &User, options: &str) -> (String, BTreeMap<String, String>) {
         pieces::remove_folder(&user.locate("saved"));
-        let ran = user.run_shell(&format!("{} --workers 2 --save saved {options}", self.line), self.text);
+        let ran = user.run_shell(
+            &format!("{} --workers 2 --save saved {options}", self.line),
+            self.text,
+        );
         print!("{}", ran.err);
         let output = ok(ran);
         let paths = user
             .list("in")
             .into_iter()
             .flat_map(|name| ["res", "copies", "saved"].map(|folder| format!("{folder}/{name}")));
-        (output, paths.map(|path| (path.clone(), user.read(path))).collect())
+        (
+            output,
+            paths.map(|path| (path.clone(), user.read(path))).collect(),
+        )
     }
 
     /// Returns the result of `--again` in a copy of the project, so that the run keeps its own history.
     fn compute_again(&self) -> (String, BTreeMap<String, String>) {
         let copy = User::new(PROGRAM);
-        let copied =
-            std::process::Command::new("cp").arg("-R").arg(self.user.locate(".")).arg(copy.locate("")).status();
+        let copied = std::process::Command::new("cp")
+            .arg("-R")
+            .arg(self.user.locate("."))
+            .arg(copy.locate(""))
+            .status();
         assert!(copied.expect("cp runs").success());
         self.complete(&copy, "--again")
     }
@@ -170,7 +214,9 @@ async fn the_same_holds_for_named_files_without_observing() {
 
 async fn change_at_random(line: &'static str, text: &'static str) {
     require_linux!("finding the pieces of a killed run");
-    let chosen = std::env::var("TESTKIT_SEED").ok().map(|seed| seed.parse().expect("a number"));
+    let chosen = std::env::var("TESTKIT_SEED")
+        .ok()
+        .map(|seed| seed.parse().expect("a number"));
     for seed in chosen.map_or(0..=1, |seed| seed..=seed) {
         println!("again with TESTKIT_SEED={seed}");
         let mut project = Project::new(seed, line, text);

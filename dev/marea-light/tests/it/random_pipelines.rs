@@ -24,11 +24,18 @@ const LATER_STEPS: [(&str, &str); 4] = [
     ("early --once", "cat weights mid/* > first"),
     ("mark --each in", "sed -i \"s/^/$(cat mark)/\" mid/{name}"),
     ("late --once", "cat weights mid/* > total"),
-    ("pack --each in", "cat label mid/{name} > packed/{name} && rm mid/{name}"),
+    (
+        "pack --each in",
+        "cat label mid/{name} > packed/{name} && rm mid/{name}",
+    ),
 ];
-const SOURCES: [&str; 12] =
-    ["in/a", "in/b", "in/c", "in/d", "raw", "base", "start", "weights", "mark", "label", "r1/model", "r2/model"];
-const MADE: [&str; 9] = [".cache", "index", "mid/a", "mid/b", "packed/a", "packed/c", "first", "total", "state.b"];
+const SOURCES: [&str; 12] = [
+    "in/a", "in/b", "in/c", "in/d", "raw", "base", "start", "weights", "mark", "label", "r1/model",
+    "r2/model",
+];
+const MADE: [&str; 9] = [
+    ".cache", "index", "mid/a", "mid/b", "packed/a", "packed/c", "first", "total", "state.b",
+];
 /// Number of times that the steps are started until they must have the right result.
 const MAX_PASSES: usize = 4;
 
@@ -40,8 +47,12 @@ struct Pipeline {
 impl Pipeline {
     fn new(steps: Vec<(&'static str, &'static str)>) -> Self {
         let user = User::new(PROGRAM);
-        ["mid", "packed"].iter().for_each(|folder| fs::create_dir(user.locate(folder)).expect("created"));
-        ["r1", "r2"].iter().for_each(|release| user.write_program(&format!("{release}/bin/tool"), TOOL));
+        ["mid", "packed"]
+            .iter()
+            .for_each(|folder| fs::create_dir(user.locate(folder)).expect("created"));
+        ["r1", "r2"]
+            .iter()
+            .for_each(|release| user.write_program(&format!("{release}/bin/tool"), TOOL));
         user.write("prepare.sh", PREPARE);
         Self { user, steps }
     }
@@ -52,7 +63,8 @@ impl Pipeline {
     }
 
     fn prepare_step(&self, (line, text): (&str, &str)) -> Command {
-        self.user.prepare(&format!("run {line} --workers 1 --shell"), &[text])
+        self.user
+            .prepare(&format!("run {line} --workers 1 --shell"), &[text])
     }
 
     /// Starts the steps until one fails. Returns their messages, and true if all have succeeded.
@@ -69,23 +81,46 @@ impl Pipeline {
 
     fn read_result(&self) -> Vec<(String, Option<String>)> {
         let names = self.user.list("in");
-        let files = names.iter().flat_map(|name| [format!("mid/{name}"), format!("packed/{name}")]);
+        let files = names
+            .iter()
+            .flat_map(|name| [format!("mid/{name}"), format!("packed/{name}")]);
         let paths = files.chain(["first", "total"].map(String::from));
-        paths.map(|path| (path.clone(), fs::read_to_string(self.user.locate(path)).ok())).collect()
+        paths
+            .map(|path| {
+                (
+                    path.clone(),
+                    fs::read_to_string(self.user.locate(path)).ok(),
+                )
+            })
+            .collect()
     }
 
     /// Returns the result of a folder that has only the sources.
     fn compute_fresh(&self) -> Vec<(String, Option<String>)> {
         let fresh = Self::new(self.steps.clone());
-        for path in SOURCES.into_iter().filter(|path| self.user.locate(path).exists()) {
+        for path in SOURCES
+            .into_iter()
+            .filter(|path| self.user.locate(path).exists())
+        {
             fresh.user.write(path, self.user.read(path));
         }
-        fresh.link(fs::read_link(self.user.locate("current")).expect("a link").to_str().expect("UTF-8"));
+        fresh.link(
+            fs::read_link(self.user.locate("current"))
+                .expect("a link")
+                .to_str()
+                .expect("UTF-8"),
+        );
         for (line, text) in &self.steps {
-            let names = if line.ends_with("--once") { vec![String::new()] } else { fresh.user.list("in") };
+            let names = if line.ends_with("--once") {
+                vec![String::new()]
+            } else {
+                fresh.user.list("in")
+            };
             for name in names {
                 let mut command = Command::new("sh");
-                command.args(["-c", &text.replace("{name}", &name)]).current_dir(fresh.user.locate("."));
+                command
+                    .args(["-c", &text.replace("{name}", &name)])
+                    .current_dir(fresh.user.locate("."));
                 assert!(command.status().expect("started").success());
             }
         }
@@ -102,12 +137,23 @@ impl Pipeline {
             1 | 2 => pieces::remove_folder(&self.user.locate(made)),
             3 => {
                 let name = ["b", "c"].choose(random).expect("some");
-                self.user.write(format!("in/{name}"), format!("{}\n", random.random_range(3..1_000)));
-                let ran = self.prepare_step(self.steps[0]).env("CRASH", name).output().expect("started");
+                self.user.write(
+                    format!("in/{name}"),
+                    format!("{}\n", random.random_range(3..1_000)),
+                );
+                let ran = self
+                    .prepare_step(self.steps[0])
+                    .env("CRASH", name)
+                    .output()
+                    .expect("started");
                 print!("{}", Ran::from(ran).err);
             }
-            4 => ["in/d", "mid/d", "packed/d"].iter().for_each(|path| pieces::remove_folder(&self.user.locate(path))),
-            _ => self.user.write(source, format!("{}\n", random.random_range(0..3))),
+            4 => ["in/d", "mid/d", "packed/d"]
+                .iter()
+                .for_each(|path| pieces::remove_folder(&self.user.locate(path))),
+            _ => self
+                .user
+                .write(source, format!("{}\n", random.random_range(0..3))),
         }
     }
 
@@ -116,14 +162,21 @@ impl Pipeline {
         let expected = self.compute_fresh();
         for _ in 0..MAX_PASSES {
             let (messages, has_succeeded) = self.start();
-            let warnings: Vec<&str> = messages.lines().filter(|line| line.starts_with("warning: ")).collect();
+            let warnings: Vec<&str> = messages
+                .lines()
+                .filter(|line| line.starts_with("warning: "))
+                .collect();
             if warnings.is_empty() {
                 assert!(has_succeeded);
                 return assert_eq!(self.read_result(), expected);
             }
             for warning in warnings {
-                let named = [".cache/table", "state.", "mid/", "index"].into_iter().find(|path| warning.contains(path));
-                if named.expect("the warning names a file") == ".cache/table" && warning.contains("delete") {
+                let named = [".cache/table", "state.", "mid/", "index"]
+                    .into_iter()
+                    .find(|path| warning.contains(path));
+                if named.expect("the warning names a file") == ".cache/table"
+                    && warning.contains("delete")
+                {
                     pieces::remove_folder(&self.user.locate(".cache"));
                 }
             }
@@ -135,14 +188,23 @@ impl Pipeline {
 #[test]
 fn after_any_changes_a_pipeline_has_the_result_of_a_fresh_folder_or_a_warning_leads_there() {
     require_linux!("observing");
-    let chosen = std::env::var("TESTKIT_SEED").ok().map(|seed| seed.parse().expect("a number"));
+    let chosen = std::env::var("TESTKIT_SEED")
+        .ok()
+        .map(|seed| seed.parse().expect("a number"));
     // The bits of a seed choose the later steps.
     for seed in chosen.map_or(vec![4, 7, 9, 15], |seed: u64| vec![seed]) {
         println!("again with TESTKIT_SEED={seed}");
         let mut random = StdRng::seed_from_u64(seed);
-        let later = (0..).zip(LATER_STEPS).filter(|(bit, _)| seed >> bit & 1 == 1).map(|(_, step)| step);
-        let pipeline =
-            Pipeline::new([("prepare --each in", "sh prepare.sh {name}")].into_iter().chain(later).collect());
+        let later = (0..)
+            .zip(LATER_STEPS)
+            .filter(|(bit, _)| seed >> bit & 1 == 1)
+            .map(|(_, step)| step);
+        let pipeline = Pipeline::new(
+            [("prepare --each in", "sh prepare.sh {name}")]
+                .into_iter()
+                .chain(later)
+                .collect(),
+        );
         SOURCES
             .iter()
             .filter(|path| **path != "in/d")

@@ -12,15 +12,34 @@ use crate::PROGRAM;
 /// Checks a command for the pieces 1 and 2. `prepare` is a text for a shell that reads `$V`, which changes from 1 to 2.
 fn assert_follows(files: &[(&str, &str)], prepare: &str, text: &str) {
     let programs = cache_folder().join("programs/bin");
-    let Some(_) = find_programs_of("further.sh", [programs.join("magick").to_str().expect("UTF-8")]) else { return };
+    let Some(_) = find_programs_of(
+        "further.sh",
+        [programs.join("magick").to_str().expect("UTF-8")],
+    ) else {
+        return;
+    };
     let mut user = User::new(PROGRAM);
     user.write("../home/.profile", "");
-    user.variables.push(("HOME", user.locate("../home").canonicalize().expect("exists").display().to_string()));
-    user.variables.push(("PATH", format!("{}:/usr/bin:/bin", programs.display())));
-    files.iter().for_each(|(path, content)| user.write(path, content));
+    user.variables.push((
+        "HOME",
+        user.locate("../home")
+            .canonicalize()
+            .expect("exists")
+            .display()
+            .to_string(),
+    ));
+    user.variables
+        .push(("PATH", format!("{}:/usr/bin:/bin", programs.display())));
+    files
+        .iter()
+        .for_each(|(path, content)| user.write(path, content));
     let edit = |value| {
         let mut shell = Command::new("sh");
-        shell.args(["-ec", prepare]).env("V", value).envs(user.variables.clone()).current_dir(user.locate("."));
+        shell
+            .args(["-ec", prepare])
+            .env("V", value)
+            .envs(user.variables.clone())
+            .current_dir(user.locate("."));
         ok(shell.output().expect("sh runs").into());
     };
     let run = |options| user.run_shell(&format!("run r --range 1..2 --workers 2 {options}"), text);
@@ -48,7 +67,11 @@ fn scikit_learn_with_its_pool_of_processes() {
     let script = "import sys\nfrom sklearn import datasets, model_selection, tree\n\
                   model = tree.DecisionTreeClassifier(max_depth=int(open('depth').read()), random_state=int(sys.argv[1]))\n\
                   print(model_selection.cross_val_score(model, *datasets.load_iris(return_X_y=True), n_jobs=2).mean())";
-    assert_follows(&[("fit.py", script)], "echo $V > depth", "python3 fit.py {}");
+    assert_follows(
+        &[("fit.py", script)],
+        "echo $V > depth",
+        "python3 fit.py {}",
+    );
 }
 
 #[test]
@@ -56,15 +79,19 @@ fn scikit_learn_with_its_pool_of_processes() {
 fn matplotlib_with_its_cache_and_settings() {
     let script = "import sys\nfrom matplotlib import pyplot\npyplot.plot([0, 1])\npyplot.savefig(f'{sys.argv[1]}.png')";
     let prepare = "[ $V = 1 ] || echo 'lines.linewidth: 9' > matplotlibrc";
-    assert_follows(&[("plot.py", script)], prepare, "python3 plot.py {} && cksum {}.png");
+    assert_follows(
+        &[("plot.py", script)],
+        prepare,
+        "python3 plot.py {} && cksum {}.png",
+    );
 }
 
 #[test]
 #[ignore = "long"]
 fn node_with_a_module() {
-    let script =
-        "require('fs').promises.readFile('job.js').then(() => console.log(require('solver'), process.argv[2]))";
-    let prepare = "mkdir -p node_modules/solver; echo \"module.exports = $V\" > node_modules/solver/index.js";
+    let script = "require('fs').promises.readFile('job.js').then(() => console.log(require('solver'), process.argv[2]))";
+    let prepare =
+        "mkdir -p node_modules/solver; echo \"module.exports = $V\" > node_modules/solver/index.js";
     assert_follows(&[("job.js", script)], prepare, "node job.js {}");
 }
 
@@ -83,7 +110,10 @@ fn sqlite_with_a_database_that_it_opens_for_writing() {
             "sqlite3 data.db \"pragma journal_mode={mode}; create table if not exists t (n); insert into t values ($V)\""
         );
         assert_follows(
-            &[("query.sh", "sqlite3 -cmd '.timeout 9000' data.db \"select sum(n) * $1 from t\"")],
+            &[(
+                "query.sh",
+                "sqlite3 -cmd '.timeout 9000' data.db \"select sum(n) * $1 from t\"",
+            )],
             &prepare,
             "sh query.sh {}",
         );

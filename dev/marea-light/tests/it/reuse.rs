@@ -11,7 +11,12 @@ const SCRIPT: &str = "echo \"$1\" >> started\ngrep -v bad \"$1\"\n";
 
 fn create_user() -> User {
     let user = User::new(PROGRAM);
-    for (path, content) in [("in/a", "a\n"), ("in/b", "b\n"), ("work.sh", SCRIPT), ("model", "first")] {
+    for (path, content) in [
+        ("in/a", "a\n"),
+        ("in/b", "b\n"),
+        ("work.sh", SCRIPT),
+        ("model", "first"),
+    ] {
         user.write(path, content);
     }
     user
@@ -20,7 +25,9 @@ fn create_user() -> User {
 /// Runs the script with further options. Also returns the sorted files whose piece was started.
 fn run_script(user: &User, options: &str) -> (Ran, String) {
     user.write("started", "");
-    let ran = user.run(&format!("run work --each in --input model {options} -- sh work.sh"));
+    let ran = user.run(&format!(
+        "run work --each in --input model {options} -- sh work.sh"
+    ));
     let started = user.read("started");
     let mut started: Vec<&str> = started.lines().collect();
     started.sort_unstable();

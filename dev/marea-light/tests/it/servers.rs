@@ -14,11 +14,18 @@ const NOTE: &str = "reused pieces had connected to a server, and their results a
 /// Runs some code twice, and returns standard error of the second start.
 fn run_twice(code: &str, options: &str) -> String {
     let user = User::new(PROGRAM);
-    user.write("job.py", format!("import socket\n{code}\ndef work(piece):\n    return 1\n"));
+    user.write(
+        "job.py",
+        format!("import socket\n{code}\ndef work(piece):\n    return 1\n"),
+    );
     let line = format!("run r --range 1..2 --workers 1 {options}");
 
     let first = user.run(&line);
-    assert!(first.code == 0 && !first.err.contains("connected"), "{}", first.err);
+    assert!(
+        first.code == 0 && !first.err.contains("connected"),
+        "{}",
+        first.err
+    );
 
     let second = user.run(&line);
     assert_reports(&second, 0, &[" 2 reused"]);
@@ -29,7 +36,10 @@ fn run_twice(code: &str, options: &str) -> String {
 fn one_line_says_that_reused_results_come_from_a_server() {
     require_linux!("observing");
     let server = TcpListener::bind("127.0.0.1:0").expect("a port");
-    let code = format!("socket.create_connection(('127.0.0.1', {}))", server.local_addr().expect("bound").port());
+    let code = format!(
+        "socket.create_connection(('127.0.0.1', {}))",
+        server.local_addr().expect("bound").port()
+    );
 
     for options in ["-- python3 job.py", "--call job.py:work"] {
         let messages = run_twice(&code, options);
@@ -39,7 +49,10 @@ fn one_line_says_that_reused_results_come_from_a_server() {
             "{messages}"
         );
     }
-    assert!(run_twice(&code, "--join python3<job.py -- true").contains("--join had connected to a server"));
+    assert!(
+        run_twice(&code, "--join python3<job.py -- true")
+            .contains("--join had connected to a server")
+    );
 }
 
 #[test]

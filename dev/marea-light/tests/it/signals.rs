@@ -50,22 +50,41 @@ impl HeldRun {
         user.write("hold", "");
         user.write("pids", "");
         let mut command = user.prepare(LINE, &["--shell", HOLDS_SECOND_PIECE]);
-        let child = command.stdout(Stdio::null()).stderr(Stdio::null()).spawn().expect("started");
-        let mut run = Self { child, pids: vec![] };
+        let child = command
+            .stdout(Stdio::null())
+            .stderr(Stdio::null())
+            .spawn()
+            .expect("started");
+        let mut run = Self {
+            child,
+            pids: vec![],
+        };
         let read_pids = || {
             let pids: Vec<String> = user.read("pids").lines().map(str::to_owned).collect();
             // The first piece is safe from `kill -9` once it is part of the stored result.
             let is_held = pids.len() == 3 && user.run("result held --local").out == "out1\n";
-            ready(if is_held { Ok(pids) } else { Err(format!("processes: {pids:?}")) })
+            ready(if is_held {
+                Ok(pids)
+            } else {
+                Err(format!("processes: {pids:?}"))
+            })
         };
-        run.pids = until("the second piece waits", TIMEOUT, read_pids).await.expect("in time");
+        run.pids = until("the second piece waits", TIMEOUT, read_pids)
+            .await
+            .expect("in time");
         run
     }
 
     /// Sends a signal to `marea` alone.
     fn send(&self, signal: &str) {
         let pid = self.child.id().to_string();
-        assert!(prepare_kill().args([signal, pid.as_str()]).status().expect("sent").success());
+        assert!(
+            prepare_kill()
+                .args([signal, pid.as_str()])
+                .status()
+                .expect("sent")
+                .success()
+        );
     }
 
     /// Sends a signal, and returns the number of the one that has ended `marea`.
@@ -84,10 +103,16 @@ impl Drop for HeldRun {
 
 /// Asserts that the run counts as interrupted, and that the same command completes it.
 fn assert_resumes(user: &User) {
-    let status: Value = serde_json::from_str(&ok(user.run("status held --local -o json"))).expect("JSON");
+    let status: Value =
+        serde_json::from_str(&ok(user.run("status held --local -o json"))).expect("JSON");
     assert_eq!(status["phase"], "interrupted");
     let partial = user.run("result held --local");
-    assert_eq!((partial.code, partial.out.as_str()), (1, "out1\n"), "{}", partial.err);
+    assert_eq!(
+        (partial.code, partial.out.as_str()),
+        (1, "out1\n"),
+        "{}",
+        partial.err
+    );
     fs::remove_file(user.locate("hold")).expect("removed");
     let ran = user.run_shell(LINE, HOLDS_SECOND_PIECE);
     assert_reports(&ran, 0, &["3 of 3 pieces done, 1 reused"]);
@@ -100,10 +125,23 @@ async fn ctrl_c_ends_children_and_grandchildren_and_the_run_can_continue() {
     let user = User::new(PROGRAM);
     let mut run = HeldRun::start(&user).await;
     assert!(run.pids.iter().all(is_alive), "{:?}", run.pids);
-    assert_eq!(run.stop("-INT"), Some(2), "a shell leaves its script only if the program ends by the signal");
+    assert_eq!(
+        run.stop("-INT"),
+        Some(2),
+        "a shell leaves its script only if the program ends by the signal"
+    );
     // A killed process needs a moment to end.
-    let find_survivor = || ready(run.pids.iter().find(|pid| is_alive(pid)).map_or(Ok(()), Err));
-    until("all processes have ended", TIMEOUT, find_survivor).await.expect("in time");
+    let find_survivor = || {
+        ready(
+            run.pids
+                .iter()
+                .find(|pid| is_alive(pid))
+                .map_or(Ok(()), Err),
+        )
+    };
+    until("all processes have ended", TIMEOUT, find_survivor)
+        .await
+        .expect("in time");
     assert_resumes(&user);
 }
 
@@ -116,7 +154,13 @@ async fn ctrl_z_pauses_all_processes_until_the_run_continues() {
         let mut continued = unix::signal(SIGCONT).expect("a handler");
         run.send(signal);
 
-        let find_other = || ready(pids.iter().find(|pid| is_paused(pid) != should_pause).map_or(Ok(()), Err));
+        let find_other = || {
+            ready(
+                pids.iter()
+                    .find(|pid| is_paused(pid) != should_pause)
+                    .map_or(Ok(()), Err),
+            )
+        };
         tokio::select! {
             waited = until(signal, TIMEOUT, find_other) => waited.expect("in time"),
             // Whoever stops and continues all processes of the tests also undoes the pause.
@@ -138,8 +182,16 @@ async fn a_killed_run_continues_with_its_unfinished_pieces() {
 async fn a_run_in_progress_can_be_neither_started_again_nor_deleted() {
     let user = User::new(PROGRAM);
     let mut run = HeldRun::start(&user).await;
-    assert_reports(&user.run(&format!("{LINE} -- echo")), 2, &["the run `held` is in progress"]);
-    assert_reports(&user.run("delete held --local"), 2, &["the run `held` is in progress"]);
+    assert_reports(
+        &user.run(&format!("{LINE} -- echo")),
+        2,
+        &["the run `held` is in progress"],
+    );
+    assert_reports(
+        &user.run("delete held --local"),
+        2,
+        &["the run `held` is in progress"],
+    );
     assert_eq!(ok(user.run("run other --range 1..1 -- echo")), "1\n");
     fs::remove_file(user.locate("hold")).expect("removed");
     assert_eq!(run.child.wait().expect("ended").code(), Some(0));

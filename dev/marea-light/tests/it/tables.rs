@@ -6,7 +6,10 @@ use crate::PROGRAM;
 
 /// Returns a table without the columns for seconds and memory, which come before `error`.
 fn remove_measurements(table: &str) -> String {
-    let seconds = table.split(',').position(|name| name == "seconds").expect("a column");
+    let seconds = table
+        .split(',')
+        .position(|name| name == "seconds")
+        .expect("a column");
     let shorten = |line: &str| {
         let cells: Vec<&str> = line.splitn(seconds + 3, ',').collect();
         format!("{},{}\n", cells[..seconds].join(","), cells[seconds + 2])
@@ -38,30 +41,59 @@ fn objects_become_columns_and_no_cell_is_a_formula() {
         (&rows[0]["output.state"], &rows[0]["more"][1], &rows[1]["x"]),
         (&"=1+1".into(), &2.into(), &"=2".into())
     );
-    assert!(rows[0]["seconds"].as_f64() > Some(0.0) && rows[0]["memory_bytes"].as_u64() > Some(0), "{}", rows[0]);
+    assert!(
+        rows[0]["seconds"].as_f64() > Some(0.0) && rows[0]["memory_bytes"].as_u64() > Some(0),
+        "{}",
+        rows[0]
+    );
 }
 
 #[test]
 fn a_last_line_of_json_gives_columns_and_the_output_stays() {
     let user = User::new(PROGRAM);
-    ok(user.run_shell("run fits --range 1..1", r#"echo epoch {}; echo '{"loss": 0.5}'"#));
+    ok(user.run_shell(
+        "run fits --range 1..1",
+        r#"echo epoch {}; echo '{"loss": 0.5}'"#,
+    ));
     let row = &user.read_table("fits")[0];
-    assert_eq!((&row["loss"], &row["output"]), (&0.5.into(), &"epoch 1\n{\"loss\": 0.5}".into()));
+    assert_eq!(
+        (&row["loss"], &row["output"]),
+        (&0.5.into(), &"epoch 1\n{\"loss\": 0.5}".into())
+    );
 }
 
 #[test]
 fn rows_come_from_json_lines_and_from_free_text_between_tabs() {
     let user = User::new(PROGRAM);
-    user.write("in.jsonl", "{\"id\": 1, \"tree\": \"oak\"}\n\n{\"tree\": [\"ash\"], \"id\": 2.50}\n");
-    assert_eq!(ok(user.run("run j --rows in.jsonl -- echo {id} {tree}")), "1 oak\n2.50 [\"ash\"]\n");
-    user.write("in.jsonl", "# trees, by hand\n{\"id\": 1, \"tree\": \"oak\"}\n// {\"id\": 2}\n");
+    user.write(
+        "in.jsonl",
+        "{\"id\": 1, \"tree\": \"oak\"}\n\n{\"tree\": [\"ash\"], \"id\": 2.50}\n",
+    );
+    assert_eq!(
+        ok(user.run("run j --rows in.jsonl -- echo {id} {tree}")),
+        "1 oak\n2.50 [\"ash\"]\n"
+    );
+    user.write(
+        "in.jsonl",
+        "# trees, by hand\n{\"id\": 1, \"tree\": \"oak\"}\n// {\"id\": 2}\n",
+    );
     let ran = user.run("run j --rows in.jsonl -- echo {id} {tree}");
     assert_reports(&ran, 0, &["in.jsonl:1: skipped 2 comments"]);
     assert_eq!(ran.out, "1 oak\n");
-    user.write("in.tsv", "id\ttext\tlabel\n1\t\"It began\ta\n2\t\"Stop\" it\tb\n3\tand ended.\"\tc\n");
-    assert_eq!(ok(user.run("run t --rows in.tsv -- echo {text}")), "\"It began\n\"Stop\" it\nand ended.\"\n");
+    user.write(
+        "in.tsv",
+        "id\ttext\tlabel\n1\t\"It began\ta\n2\t\"Stop\" it\tb\n3\tand ended.\"\tc\n",
+    );
+    assert_eq!(
+        ok(user.run("run t --rows in.tsv -- echo {text}")),
+        "\"It began\n\"Stop\" it\nand ended.\"\n"
+    );
     user.write("in.data", b"PAR1\x15\x04\x15\0PAR1");
-    assert_reports(&user.run("run p --rows in.data -- echo"), 2, &["Parquet", "read_parquet"]);
+    assert_reports(
+        &user.run("run p --rows in.data -- echo"),
+        2,
+        &["Parquet", "read_parquet"],
+    );
 }
 
 #[test]
@@ -69,7 +101,10 @@ fn joining_names_glued_rows_and_other_headings() {
     let user = User::new(PROGRAM);
     user.write("a.csv", "id,n\n1,2");
     user.write("b.csv", "id,n\n3,4\n");
-    assert_eq!(ok(user.run("run r --each *.csv --output-heading -- cat")), "id,n\n1,2\n3,4\n");
+    assert_eq!(
+        ok(user.run("run r --each *.csv --output-heading -- cat")),
+        "id,n\n1,2\n3,4\n"
+    );
     let glued = user.run("run plain --each *.csv -- cat");
     assert_reports(&glued, 0, &["does not end with a line break"]);
     assert_eq!(glued.out, "id,n\n1,2id,n\n3,4\n");

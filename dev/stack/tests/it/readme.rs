@@ -23,24 +23,50 @@ const TASKS: usize = 20;
 async fn the_readme_scales_the_stack_up_and_down_and_loses_nothing() {
     require_linux!("make stack");
     let stack = RunningStack::start().await;
-    assert!(stack.output.contains("the nodes, and so the pods of tasks"), "{}", stack.output);
+    assert!(
+        stack.output.contains("the nodes, and so the pods of tasks"),
+        "{}",
+        stack.output
+    );
     // Installs Locust, so that this does not count as load.
     stack.run("make load ARGS=--version").await;
 
     let shop = check_task(&stack).await;
-    let rejected = send_task(&stack, "wrong", "{apiVersion: v1, kind: Nothing, metadata: {name: a}}").await;
-    let foreign = stack.run("curl -sS localhost:8080/tasks -H host:marea.example").await;
+    let rejected = send_task(
+        &stack,
+        "wrong",
+        "{apiVersion: v1, kind: Nothing, metadata: {name: a}}",
+    )
+    .await;
+    let foreign = stack
+        .run("curl -sS localhost:8080/tasks -H host:marea.example")
+        .await;
     assert!(foreign.contains("only requests to localhost"), "{foreign}");
 
     let votes = read_commands("Count votes");
     let mut accepted = check_scaling(&stack, &votes[0], &["tally"]).await;
     let standings = stack.run(&votes[1]).await;
-    assert!(standings.contains(&format!(" {accepted} votes")), "{standings}");
+    assert!(
+        standings.contains(&format!(" {accepted} votes")),
+        "{standings}"
+    );
 
-    let tasks = read_commands("Watch it scale").into_iter().find(|command| command.contains("--tasks")).unwrap();
-    accepted += check_scaling(&stack, &tasks, &["yaml-manager", "cluster-applier", "status-worker"]).await;
+    let tasks = read_commands("Watch it scale")
+        .into_iter()
+        .find(|command| command.contains("--tasks"))
+        .unwrap();
+    accepted += check_scaling(
+        &stack,
+        &tasks,
+        &["yaml-manager", "cluster-applier", "status-worker"],
+    )
+    .await;
     let standings = read_json(&stack, "curl -sS localhost:8080/contests/bands/standings").await;
-    assert_eq!(standings["totals"]["counted"], accepted, "{}", standings["totals"]);
+    assert_eq!(
+        standings["totals"]["counted"], accepted,
+        "{}",
+        standings["totals"]
+    );
 
     stack.run("marea contest close bands").await;
     let lines = logs::read_lines(&stack.log_folder());
@@ -51,8 +77,13 @@ async fn the_readme_scales_the_stack_up_and_down_and_loses_nothing() {
 /// Returns the commands in a section of the README.
 fn read_commands(heading: &str) -> Vec<String> {
     let readme = std::fs::read_to_string(workspace().join("README.md")).expect("the README");
-    let section = readme.split("\n## ").find(|section| section.starts_with(heading)).expect("it has the section");
-    let blocks = section.split("```").filter_map(|block| block.strip_prefix("sh\n"));
+    let section = readme
+        .split("\n## ")
+        .find(|section| section.starts_with(heading))
+        .expect("it has the section");
+    let blocks = section
+        .split("```")
+        .filter_map(|block| block.strip_prefix("sh\n"));
     blocks.flat_map(str::lines).map(str::to_owned).collect()
 }
 
@@ -67,11 +98,20 @@ async fn check_task(stack: &RunningStack) -> String {
     }
 
     let status = read_json(stack, "curl -sS localhost:8080/status/shop").await;
-    assert_eq!((&status["state"], &status["live_revision"]), (&"DONE".into(), &2.into()), "{status}");
+    assert_eq!(
+        (&status["state"], &status["live_revision"]),
+        (&"DONE".into(), &2.into()),
+        "{status}"
+    );
     let id = status["id"].as_str().expect("a task has an id");
 
     assert!(stack.run("marea logs shop").await.contains("simulated"));
-    assert!(stack.run("kubectl logs --selector app.kubernetes.io/name=entrypoint").await.contains(id));
+    assert!(
+        stack
+            .run("kubectl logs --selector app.kubernetes.io/name=entrypoint")
+            .await
+            .contains(id)
+    );
     id.to_owned()
 }
 
@@ -84,7 +124,8 @@ async fn check_scaling(stack: &RunningStack, load: &str, consumers: &[&str]) -> 
         let mut tasks = vec![];
         for number in 0..TASKS {
             let name = format!("{}-{number}", consumers[0]);
-            let manifest = format!("{{apiVersion: v1, kind: ConfigMap, metadata: {{name: {name}}}}}");
+            let manifest =
+                format!("{{apiVersion: v1, kind: ConfigMap, metadata: {{name: {name}}}}}");
             tasks.push(send_task(stack, &name, &manifest).await);
             if number == 0 {
                 delete_pods(stack, consumers).await;
@@ -98,14 +139,30 @@ async fn check_scaling(stack: &RunningStack, load: &str, consumers: &[&str]) -> 
     let ended = Instant::now();
     for id in tasks {
         stack.run(&format!("marea wait {id}")).await;
-        assert_eq!(read_json(stack, &format!("curl -sS localhost:8080/status/{id}")).await["state"], "DONE");
+        assert_eq!(
+            read_json(stack, &format!("curl -sS localhost:8080/status/{id}")).await["state"],
+            "DONE"
+        );
     }
-    await_within("one replica of each service", HANG_TIMEOUT, await_fall(stack)).await;
-    println!("one replica of each service after another {:.0?}", ended.elapsed());
+    await_within(
+        "one replica of each service",
+        HANG_TIMEOUT,
+        await_fall(stack),
+    )
+    .await;
+    println!(
+        "one replica of each service after another {:.0?}",
+        ended.elapsed()
+    );
 
-    let accepted = output.split_once("ballots for bands: ").and_then(|(_, rest)| rest.split(' ').next());
+    let accepted = output
+        .split_once("ballots for bands: ")
+        .and_then(|(_, rest)| rest.split(' ').next());
     let accepted = accepted.expect("the load reports its votes");
-    assert!(output.contains(&format!("{accepted} accepted, {accepted} counted\n")), "{output}");
+    assert!(
+        output.contains(&format!("{accepted} accepted, {accepted} counted\n")),
+        "{output}"
+    );
     assert_in_time("more replicas", rise, RISE_LIMIT);
     accepted.replace(',', "").parse().expect("a number")
 }
@@ -113,20 +170,30 @@ async fn check_scaling(stack: &RunningStack, load: &str, consumers: &[&str]) -> 
 /// Runs `make load`, which must succeed. On a busy machine, Marea refuses requests with 503 when it misses a deadline.
 async fn run_load(stack: &RunningStack, load: &str) -> String {
     stack.try_run(load).await.unwrap_or_else(|output| {
-        let faults = ["MISSING", "LOST", "FAILED", "REJECTED", "PENDING", "APPLYING", ": 502 "];
+        let faults = [
+            "MISSING", "LOST", "FAILED", "REJECTED", "PENDING", "APPLYING", ": 502 ",
+        ];
         let is_late = output.contains(": 503 ") && !faults.iter().any(|word| output.contains(word));
-        panic!("{}`{load}` failed:\n{output}", if is_late { TIMED_OUT } else { "" })
+        panic!(
+            "{}`{load}` failed:\n{output}",
+            if is_late { TIMED_OUT } else { "" }
+        )
     })
 }
 
 /// Deletes the oldest pod of `ingest`, and of each consumer. It spares a single `status-worker`, because the load's
 /// requests for states would fail.
 async fn delete_pods(stack: &RunningStack, consumers: &[&str]) {
-    let ready = stack.run("kubectl get pods --sort-by .metadata.creationTimestamp | awk '/1\\/1/ { print $1 }'").await;
+    let ready = stack
+        .run("kubectl get pods --sort-by .metadata.creationTimestamp | awk '/1\\/1/ { print $1 }'")
+        .await;
 
     let mut command = "kubectl delete pod --wait=false --ignore-not-found".to_owned();
     for service in consumers.iter().chain(&["ingest"]) {
-        let pods: Vec<_> = ready.lines().filter(|pod| pod.starts_with(service)).collect();
+        let pods: Vec<_> = ready
+            .lines()
+            .filter(|pod| pod.starts_with(service))
+            .collect();
         if *service != "status-worker" || pods.len() > 1 {
             command += &format!(" {}", pods[0]);
         }
@@ -138,7 +205,8 @@ async fn await_rise(stack: &RunningStack, consumers: &[&str]) -> Duration {
     let began = Instant::now();
     let mut risen = BTreeSet::new();
 
-    while !(risen.contains("ingest") && consumers.iter().any(|consumer| risen.contains(*consumer))) {
+    while !(risen.contains("ingest") && consumers.iter().any(|consumer| risen.contains(*consumer)))
+    {
         sleep(LOOK_INTERVAL).await;
         for (service, replicas) in read_replicas(stack).await {
             if replicas.iter().all(|count| *count > 1) {
@@ -150,7 +218,11 @@ async fn await_rise(stack: &RunningStack, consumers: &[&str]) -> Duration {
 }
 
 async fn await_fall(stack: &RunningStack) {
-    while read_replicas(stack).await.values().any(|replicas| *replicas != [1, 1]) {
+    while read_replicas(stack)
+        .await
+        .values()
+        .any(|replicas| *replicas != [1, 1])
+    {
         sleep(LOOK_INTERVAL).await;
     }
 }
@@ -163,9 +235,19 @@ async fn read_replicas(stack: &RunningStack) -> BTreeMap<String, [u64; 2]> {
     let mut replicas = BTreeMap::new();
     for autoscaler in autoscalers["items"].as_array().expect("a list") {
         let name = autoscaler["metadata"]["name"].as_str().expect("a name");
-        let service = system["services"].as_array().expect("a list").iter().find(|service| service["name"] == name);
-        let counts = [&autoscaler["status"]["currentReplicas"], &service.expect("/system has it")["replicas"]];
-        replicas.insert(name.to_owned(), counts.map(|count| count.as_u64().unwrap_or_default()));
+        let service = system["services"]
+            .as_array()
+            .expect("a list")
+            .iter()
+            .find(|service| service["name"] == name);
+        let counts = [
+            &autoscaler["status"]["currentReplicas"],
+            &service.expect("/system has it")["replicas"],
+        ];
+        replicas.insert(
+            name.to_owned(),
+            counts.map(|count| count.as_u64().unwrap_or_default()),
+        );
     }
 
     assert_eq!(replicas.len(), 7, "{replicas:?}");
@@ -174,10 +256,14 @@ async fn read_replicas(stack: &RunningStack) -> BTreeMap<String, [u64; 2]> {
 
 /// Sends a task that must be accepted, and returns its id.
 async fn send_task(stack: &RunningStack, name: &str, manifest: &str) -> String {
-    let command =
-        format!("curl -sS 'localhost:8080/yaml?name={name}' -H content-type:application/yaml -d '{manifest}'");
+    let command = format!(
+        "curl -sS 'localhost:8080/yaml?name={name}' -H content-type:application/yaml -d '{manifest}'"
+    );
     let answer = read_json(stack, &command).await;
-    answer["id"].as_str().unwrap_or_else(|| panic!("{answer}")).to_owned()
+    answer["id"]
+        .as_str()
+        .unwrap_or_else(|| panic!("{answer}"))
+        .to_owned()
 }
 
 async fn read_json(stack: &RunningStack, command: &str) -> Value {

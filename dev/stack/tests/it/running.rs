@@ -30,74 +30,121 @@ impl RunningStack {
         let address = format!("127.0.0.1:{}", free_port());
 
         let mut command = create_user_command("make");
-        command.args(["stack", &format!("ARGS=--listen {address}")]).env("TMPDIR", folder.path().join("tmp"));
+        command
+            .args(["stack", &format!("ARGS=--listen {address}")])
+            .env("TMPDIR", folder.path().join("tmp"));
         let make = Process::start("make stack", command, &folder.path().join("output"));
-        let output = make.await_ready(START_TIMEOUT, || async { read_if_ready(make.log()) }).await;
-        Self { make, address, output, folder }
+        let output = make
+            .await_ready(START_TIMEOUT, || async { read_if_ready(make.log()) })
+            .await;
+        Self {
+            make,
+            address,
+            output,
+            folder,
+        }
     }
 
     /// Returns the folder of the services' logs.
     pub fn log_folder(&self) -> PathBuf {
-        self.find_line("Logs").trim().trim_end_matches("*.log").into()
+        self.find_line("Logs")
+            .trim()
+            .trim_end_matches("*.log")
+            .into()
     }
 
     /// Runs a command of the README in a second terminal. Returns both outputs, as an error if the command fails.
     pub async fn try_run(&self, command: &str) -> Result<String, String> {
-        let command = command.replace("localhost:8080", &self.address).replace("target/debug/marea", "marea");
+        let command = command
+            .replace("localhost:8080", &self.address)
+            .replace("target/debug/marea", "marea");
         let mut shell = tokio::process::Command::from(create_user_command("bash"));
         shell.args(["-ec", &format!("eval \"$0\"; exec 2>&1; {command}")]);
-        shell.arg(format!("export {}", self.find_line("export"))).env("KUBECACHEDIR", self.folder.path());
+        shell
+            .arg(format!("export {}", self.find_line("export")))
+            .env("KUBECACHEDIR", self.folder.path());
 
-        let ended = shell.kill_on_drop(true).output().await.expect("bash starts");
+        let ended = shell
+            .kill_on_drop(true)
+            .output()
+            .await
+            .expect("bash starts");
         let output = String::from_utf8_lossy(&ended.stdout).into_owned();
-        if ended.status.success() { Ok(output) } else { Err(output) }
+        if ended.status.success() {
+            Ok(output)
+        } else {
+            Err(output)
+        }
     }
 
     /// Runs a command that must succeed.
     pub async fn run(&self, command: &str) -> String {
-        self.try_run(command).await.unwrap_or_else(|output| panic!("`{command}` failed:\n{output}"))
+        self.try_run(command)
+            .await
+            .unwrap_or_else(|output| panic!("`{command}` failed:\n{output}"))
     }
 
     /// Sends SIGKILL to make alone, and checks that nothing is left.
     pub async fn kill_make(self) {
-        self.check_end(|make| kill_process(to_pid(make), Signal::KILL)).await;
+        self.check_end(|make| kill_process(to_pid(make), Signal::KILL))
+            .await;
     }
 
     /// Sends SIGKILL to the program that make has started, and checks that nothing is left.
     pub async fn kill_program(self) {
-        self.check_end(|make| kill_process(to_pid(list_descendants(make)[0]), Signal::KILL)).await;
+        self.check_end(|make| kill_process(to_pid(list_descendants(make)[0]), Signal::KILL))
+            .await;
     }
 
     /// Sends SIGINT to the process group, as a terminal does for Ctrl-C, and checks that nothing is left.
     pub async fn interrupt(self) {
-        self.check_end(|make| kill_process_group(to_pid(make), Signal::INT)).await;
+        self.check_end(|make| kill_process_group(to_pid(make), Signal::INT))
+            .await;
     }
 
     async fn check_end(&self, stop: impl FnOnce(u32) -> rustix::io::Result<()>) {
         let make = self.make.pid().expect("make runs");
         let processes = list_descendants(make);
-        assert!(processes.len() > 25, "the stack has only these processes: {processes:?}");
+        assert!(
+            processes.len() > 25,
+            "the stack has only these processes: {processes:?}"
+        );
 
         stop(make).expect("the process is ours");
         await_ends(&self.make, &processes).await;
 
         let is_empty = || async {
-            let left: Vec<_> = std::fs::read_dir(self.folder.path().join("tmp")).expect("it exists").collect();
-            if left.is_empty() { Ok(()) } else { Err(format!("{left:?}")) }
+            let left: Vec<_> = std::fs::read_dir(self.folder.path().join("tmp"))
+                .expect("it exists")
+                .collect();
+            if left.is_empty() {
+                Ok(())
+            } else {
+                Err(format!("{left:?}"))
+            }
         };
-        until("the removal of all folders", END_TIMEOUT, is_empty).await.unwrap_or_else(|e| panic!("{e}"));
+        until("the removal of all folders", END_TIMEOUT, is_empty)
+            .await
+            .unwrap_or_else(|e| panic!("{e}"));
     }
 
     /// Returns the rest of the printed line that begins with a word.
     fn find_line(&self, word: &str) -> &str {
-        let rest = self.output.lines().find_map(|line| line.trim().strip_prefix(word));
+        let rest = self
+            .output
+            .lines()
+            .find_map(|line| line.trim().strip_prefix(word));
         rest.unwrap_or_else(|| panic!("no `{word}` in:\n{}", self.output))
     }
 }
 
 fn read_if_ready(log: &Path) -> Result<String, &'static str> {
     let output = std::fs::read_to_string(log).unwrap_or_default();
-    if output.contains("Ctrl-C stops") { Ok(output) } else { Err("it still starts") }
+    if output.contains("Ctrl-C stops") {
+        Ok(output)
+    } else {
+        Err("it still starts")
+    }
 }
 
 /// Returns a command in the checkout, without privileges. Other users cannot read root's checkout and build, so root
@@ -112,7 +159,10 @@ fn create_user_command(program: &str) -> Command {
     // Build scripts would run again because of Cargo's variables for this test.
     let of_the_test = ["CARGO_PKG_", "CARGO_MANIFEST_", "TESTKIT_", "MAKE"];
     for (name, _) in std::env::vars_os() {
-        if of_the_test.iter().any(|prefix| name.to_string_lossy().starts_with(prefix)) {
+        if of_the_test
+            .iter()
+            .any(|prefix| name.to_string_lossy().starts_with(prefix))
+        {
             command.env_remove(name);
         }
     }
@@ -127,17 +177,30 @@ pub async fn await_ends(make: &Process, processes: &[u32]) {
 
     let have_ended = || async {
         let left: Vec<_> = processes.iter().filter(|pid| is_alive(pid)).collect();
-        if left.is_empty() { Ok(()) } else { Err(format!("{left:?} still run")) }
+        if left.is_empty() {
+            Ok(())
+        } else {
+            Err(format!("{left:?} still run"))
+        }
     };
-    until("the end of all processes", END_TIMEOUT, have_ended).await.unwrap_or_else(|e| panic!("{e}"));
+    until("the end of all processes", END_TIMEOUT, have_ended)
+        .await
+        .unwrap_or_else(|e| panic!("{e}"));
 }
 
 /// Returns the descendants of a process, each before its children.
 pub fn list_descendants(pid: u32) -> Vec<u32> {
     let mut descendants = vec![];
-    for thread in std::fs::read_dir(format!("/proc/{pid}/task")).into_iter().flatten().flatten() {
+    for thread in std::fs::read_dir(format!("/proc/{pid}/task"))
+        .into_iter()
+        .flatten()
+        .flatten()
+    {
         let children = std::fs::read_to_string(thread.path().join("children")).unwrap_or_default();
-        for child in children.split_whitespace().map(|child| child.parse().expect("a number")) {
+        for child in children
+            .split_whitespace()
+            .map(|child| child.parse().expect("a number"))
+        {
             descendants.push(child);
             descendants.extend(list_descendants(child));
         }

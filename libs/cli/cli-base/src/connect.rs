@@ -9,12 +9,23 @@ use crate::{failure::Failure, options::GlobalOptions, report, session_file::Sess
 /// Time for which a request is repeated after a 503 or a lost connection; a rolling update of the server takes less.
 pub const RETRY_TIME: Duration = Duration::from_secs(20);
 /// Variables that commands read, without the prefix `MAREA_`.
-const VARIABLES: [&str; 5] = ["SERVER", "TOKEN", "FROM_TOKEN", "VOTES_CONTEST", "SCORES_CONTEST"];
+const VARIABLES: [&str; 5] = [
+    "SERVER",
+    "TOKEN",
+    "FROM_TOKEN",
+    "VOTES_CONTEST",
+    "SCORES_CONTEST",
+];
 
 /// Warns about variables whose names are probably misspelled. Others may be settings of the services.
 fn warn_about_variables() {
     for name in env::vars_os().filter_map(|(name, _)| name.into_string().ok()) {
-        let Some(key) = name.strip_prefix("MAREA_").filter(|key| !VARIABLES.contains(key)) else { continue };
+        let Some(key) = name
+            .strip_prefix("MAREA_")
+            .filter(|key| !VARIABLES.contains(key))
+        else {
+            continue;
+        };
         if let Some(meant) = document::find_nearest(key, VARIABLES) {
             report!("warning: the variable {name} has no effect; did you mean MAREA_{meant}?");
         }
@@ -36,9 +47,14 @@ pub fn create_client_for(server: &str, token_variable: &str) -> Result<Client, F
         return Ok(Client::new(server, Some(token))?.for_command_line());
     }
     let client = Client::new(server, None)?.for_command_line();
-    let Some(file) = SessionFile::find(&client.server()) else { return Ok(client) };
+    let Some(file) = SessionFile::find(&client.server()) else {
+        return Ok(client);
+    };
     let token = file.read_token().unwrap_or_else(|error| {
-        report!("warning: the login in {} is not used: {error}", file.path().display());
+        report!(
+            "warning: the login in {} is not used: {error}",
+            file.path().display()
+        );
         None
     });
     Ok(client.with_token(token))

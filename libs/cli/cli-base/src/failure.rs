@@ -96,7 +96,10 @@ impl Failure {
     /// Returns the part of the message that may leave this computer. The output of Git, Helm or kustomize can quote
     /// secrets.
     pub fn summary(&self) -> &str {
-        self.details.as_ref().and_then(|details| details.summary.as_deref()).unwrap_or(&self.message)
+        self.details
+            .as_ref()
+            .and_then(|details| details.summary.as_deref())
+            .unwrap_or(&self.message)
     }
 
     /// Sets that part.
@@ -110,7 +113,11 @@ impl Failure {
     #[must_use]
     pub fn map_text(mut self, change: impl Fn(&str) -> String) -> Self {
         self.message = change(&self.message);
-        if let Some(summary) = self.details.as_mut().and_then(|details| details.summary.as_mut()) {
+        if let Some(summary) = self
+            .details
+            .as_mut()
+            .and_then(|details| details.summary.as_mut())
+        {
             *summary = change(summary);
         }
         self
@@ -123,13 +130,21 @@ impl Failure {
 
     /// Succeeds if only the reader of the output has left.
     pub fn ignore_closed_output(self) -> Result<(), Self> {
-        if self.exit.is_none() { Ok(()) } else { Err(self) }
+        if self.exit.is_none() {
+            Ok(())
+        } else {
+            Err(self)
+        }
     }
 
     /// Removes the hint to list tasks, for a request in which something else may be missing.
     #[must_use]
     pub fn without_list_hint(self) -> Self {
-        if self.exit == Some(Exit::Failed) { self.hint("") } else { self }
+        if self.exit == Some(Exit::Failed) {
+            self.hint("")
+        } else {
+            self
+        }
     }
 
     /// Adds a hint, in which `{marea}` stands for the program, as in [`insert_program`].
@@ -148,7 +163,13 @@ impl Failure {
     /// Adds the problems that have caused the failure, which people have already been shown.
     #[must_use]
     pub fn with_problems(self, problems: Vec<Problem>) -> Self {
-        Self { details: Some(Box::new(Details { problems, ..Details::default() })), ..self }
+        Self {
+            details: Some(Box::new(Details {
+                problems,
+                ..Details::default()
+            })),
+            ..self
+        }
     }
 
     /// Prints the failure to the output if that is for programs, which would otherwise have nothing to parse.
@@ -157,8 +178,7 @@ impl Failure {
         let none = Details::default();
         let Details { code, problems, .. } = self.details.as_deref().unwrap_or(&none);
         let hint = insert_program(&self.hint, &ui.program);
-        let document =
-            json!({"error": self.message, "hint": hint, "exit_code": exit as u8, "code": code, "problems": problems});
+        let document = json!({"error": self.message, "hint": hint, "exit_code": exit as u8, "code": code, "problems": problems});
         // The exit code still says that the command has failed.
         let _ = ui.print_json_or_yaml(&document);
     }
@@ -174,7 +194,11 @@ impl Failure {
     pub fn with_list_hint(error: client::Error, list: &str) -> Self {
         let absent = error.status() == Some(404) || matches!(error, client::Error::Name { .. });
         let failure = Self::from(error);
-        if absent { failure.hint(format_args!("list them with `{{marea}} {list}`")) } else { failure }
+        if absent {
+            failure.hint(format_args!("list them with `{{marea}} {list}`"))
+        } else {
+            failure
+        }
     }
 
     /// Prints the failure to stderr, and returns the exit code.
@@ -200,7 +224,10 @@ impl Failure {
 impl From<io::Error> for Failure {
     fn from(error: io::Error) -> Self {
         match error.kind() {
-            io::ErrorKind::BrokenPipe => Self { exit: None, ..Self::reported() },
+            io::ErrorKind::BrokenPipe => Self {
+                exit: None,
+                ..Self::reported()
+            },
             _ => Self::failed(format!("cannot write the output: {error}")),
         }
     }
@@ -211,7 +238,9 @@ impl From<pieces::Error> for Failure {
         match error {
             _ if error.is_broken_pipe() => io::Error::from(io::ErrorKind::BrokenPipe).into(),
             pieces::Error::Invalid { message, hint } => Self::usage(message).hint(hint),
-            pieces::Error::Io { .. } | pieces::Error::ShiftedAnswers(_) => Self::failed(&error).hint(error.hint()),
+            pieces::Error::Io { .. } | pieces::Error::ShiftedAnswers(_) => {
+                Self::failed(&error).hint(error.hint())
+            }
         }
     }
 }
@@ -224,11 +253,17 @@ impl From<client::Error> for Failure {
             Error::Unreachable { .. } => Exit::Unreachable,
             Error::Refused(refusal) if refusal.body.status == 504 => Exit::TimedOut,
             // A proxy answers 502 for a server that does not run.
-            Error::Refused(refusal) if matches!(refusal.body.status, 502 | 503) => Exit::Unreachable,
-            Error::Refused(_) | Error::OlderServer { .. } | Error::Unexpected { .. } => Exit::Failed,
+            Error::Refused(refusal) if matches!(refusal.body.status, 502 | 503) => {
+                Exit::Unreachable
+            }
+            Error::Refused(_) | Error::OlderServer { .. } | Error::Unexpected { .. } => {
+                Exit::Failed
+            }
         };
         let hint = match (&error, error.status()) {
-            (Error::Name { .. }, _) => "expected an id, a name, or the end of an id; list tasks with `{marea} list`",
+            (Error::Name { .. }, _) => {
+                "expected an id, a name, or the end of an id; list tasks with `{marea} list`"
+            }
             (Error::Token, _) => {
                 "set MAREA_TOKEN to the token alone, mrt_<id>_<secret>, without a line break at its end"
             }
@@ -242,15 +277,34 @@ impl From<client::Error> for Failure {
             _ => "",
         };
         let failure = Self::new(exit, describe_error(&error)).hint(hint);
-        let Error::Refused(refusal) = error else { return failure };
-        let code = refusal.body.kind.rsplit(':').next().unwrap_or_default().to_owned();
-        Self { details: Some(Box::new(Details { code, problems: refusal.body.errors, summary: None })), ..failure }
+        let Error::Refused(refusal) = error else {
+            return failure;
+        };
+        let code = refusal
+            .body
+            .kind
+            .rsplit(':')
+            .next()
+            .unwrap_or_default()
+            .to_owned();
+        Self {
+            details: Some(Box::new(Details {
+                code,
+                problems: refusal.body.errors,
+                summary: None,
+            })),
+            ..failure
+        }
     }
 }
 
 /// Returns the message of an error without the advice for users of HTTP.
 pub fn describe_error(error: &client::Error) -> String {
-    HTTP_ADVICE.iter().fold(error.to_string(), |message, advice| message.replace(advice, ""))
+    HTTP_ADVICE
+        .iter()
+        .fold(error.to_string(), |message, advice| {
+            message.replace(advice, "")
+        })
 }
 
 /// Returns how to get a suitable token, if the server refused the request because of its token. Other responses with

@@ -17,11 +17,12 @@ pub const DEFAULT_SERVER: &str = "http://127.0.0.1:8080";
 
 /// Parses a whole number that is not negative.
 pub fn parse_number<T: FromStr<Err = ParseIntError>>(text: &str) -> Result<T, &'static str> {
-    text.parse().map_err(|error: ParseIntError| match error.kind() {
-        IntErrorKind::PosOverflow => "the number is too large",
-        _ if text.starts_with('-') => "expected 0 or more",
-        _ => "expected a whole number",
-    })
+    text.parse()
+        .map_err(|error: ParseIntError| match error.kind() {
+            IntErrorKind::PosOverflow => "the number is too large",
+            _ if text.starts_with('-') => "expected 0 or more",
+            _ => "expected a whole number",
+        })
 }
 
 /// Parses a whole number above 0.
@@ -45,7 +46,10 @@ const GLOBAL_OPTIONS: &str = "Options of every command";
 
 /// Returns the server in `MAREA_SERVER`, or the default one.
 fn default_server() -> String {
-    std::env::var("MAREA_SERVER").ok().filter(|named| !named.is_empty()).unwrap_or_else(|| DEFAULT_SERVER.to_owned())
+    std::env::var("MAREA_SERVER")
+        .ok()
+        .filter(|named| !named.is_empty())
+        .unwrap_or_else(|| DEFAULT_SERVER.to_owned())
 }
 
 /// Returns true if commands call this server without the option `--server`.
@@ -56,7 +60,8 @@ pub fn is_default_server(server: &str) -> bool {
 /// Parses the name of an encoding.
 pub fn parse_encoding(name: &str) -> Result<&'static Encoding, String> {
     Encoding::for_label_no_replacement(name.as_bytes()).ok_or_else(|| {
-        "expected the name of an encoding, such as windows-1252, windows-1251, gbk or utf-16le".to_owned()
+        "expected the name of an encoding, such as windows-1252, windows-1251, gbk or utf-16le"
+            .to_owned()
     })
 }
 
@@ -115,12 +120,16 @@ impl CsvOutput {
 }
 
 fn build_csv_output_parser() -> impl TypedValueParser<Value = OutputTarget> {
-    let formats = OutputFormat::value_variants().iter().filter_map(ValueEnum::to_possible_value);
-    PossibleValuesParser::new(formats.chain([PossibleValue::new("csv").help("CSV with a header row")])).map(
-        |name: String| {
-            <OutputFormat as ValueEnum>::from_str(&name, false).map_or(OutputTarget::Csv, OutputTarget::Format)
-        },
+    let formats = OutputFormat::value_variants()
+        .iter()
+        .filter_map(ValueEnum::to_possible_value);
+    PossibleValuesParser::new(
+        formats.chain([PossibleValue::new("csv").help("CSV with a header row")]),
     )
+    .map(|name: String| {
+        <OutputFormat as ValueEnum>::from_str(&name, false)
+            .map_or(OutputTarget::Csv, OutputTarget::Format)
+    })
 }
 
 /// Output format.

@@ -11,7 +11,11 @@ pub fn quote_text(text: &str) -> String {
 pub fn quote_path(path: &Path) -> String {
     let path = path.display().to_string();
     let is_plain = |c: char| c.is_alphanumeric() || "/._-+:,@%".contains(c);
-    if path.chars().all(is_plain) { path } else { quote_text(&path) }
+    if path.chars().all(is_plain) {
+        path
+    } else {
+        quote_text(&path)
+    }
 }
 
 #[cfg(test)]

@@ -21,7 +21,10 @@ pub struct Cell {
 
 /// Creates a cell in this color.
 pub fn cell(tone: impl Into<Tone>, text: impl AsRef<str>) -> Cell {
-    Cell { text: escape_controls(text.as_ref()), tone: tone.into() }
+    Cell {
+        text: escape_controls(text.as_ref()),
+        tone: tone.into(),
+    }
 }
 
 impl<T: AsRef<str>> From<T> for Cell {
@@ -38,7 +41,9 @@ pub struct Table {
 impl Table {
     /// Creates a table with these columns.
     pub fn new(columns: &[&str]) -> Self {
-        Self { rows: vec![columns.iter().map(|c| cell(Tone::Dim, c)).collect()] }
+        Self {
+            rows: vec![columns.iter().map(|c| cell(Tone::Dim, c)).collect()],
+        }
     }
 
     /// Creates further rows of a table whose heading has been printed.
@@ -53,14 +58,23 @@ impl Table {
 
     fn widths(&self) -> Vec<usize> {
         let columns = self.rows.iter().map(Vec::len).max().unwrap_or(0);
-        let width = |i: usize| self.rows.iter().filter_map(|r| r.get(i)).map(|c: &Cell| c.text.width()).max();
+        let width = |i: usize| {
+            self.rows
+                .iter()
+                .filter_map(|r| r.get(i))
+                .map(|c: &Cell| c.text.width())
+                .max()
+        };
         (0..columns).map(|i| width(i).unwrap_or(0)).collect()
     }
 
     /// Returns the number of lines that the table takes on a terminal with this many columns.
     pub fn count_lines(&self, columns: usize) -> usize {
         let widths = self.widths();
-        self.rows.iter().map(|row| count_lines(row, &widths, columns)).sum()
+        self.rows
+            .iter()
+            .map(|row| count_lines(row, &widths, columns))
+            .sum()
     }
 
     /// Removes the last rows, so that the table takes at most this many lines of a terminal with this many columns.
@@ -96,14 +110,23 @@ impl Table {
     pub fn print_within(&self, widths: &mut Vec<usize>, ui: &mut Ui) -> std::io::Result<()> {
         let own = self.widths();
         widths.resize(widths.len().max(own.len()), 0);
-        widths.iter_mut().zip(own).for_each(|(width, own)| *width = own.max(*width));
-        let text: String = self.rows.iter().map(|row| format_row(row, widths, ui)).collect();
+        widths
+            .iter_mut()
+            .zip(own)
+            .for_each(|(width, own)| *width = own.max(*width));
+        let text: String = self
+            .rows
+            .iter()
+            .map(|row| format_row(row, widths, ui))
+            .collect();
         ui.print_text(&text)
     }
 }
 
 fn format_row(row: &[Cell], widths: &[usize], ui: &Ui) -> String {
-    let Some((last, others)) = row.split_last() else { return "\n".to_owned() };
+    let Some((last, others)) = row.split_last() else {
+        return "\n".to_owned();
+    };
     let mut text = String::new();
     for (cell, width) in others.iter().zip(widths) {
         text.push_str(&ui.paint(cell.tone, &cell.text));
@@ -117,15 +140,22 @@ fn format_row(row: &[Cell], widths: &[usize], ui: &Ui) -> String {
 
 /// Returns the number of lines that a row takes on a terminal with this many columns.
 fn count_lines(row: &[Cell], widths: &[usize], columns: usize) -> usize {
-    let Some((last, others)) = row.split_last() else { return 1 };
+    let Some((last, others)) = row.split_last() else {
+        return 1;
+    };
     let (indent, lines) = wrap_cell(last, &widths[..others.len()], Some(columns));
-    lines.iter().map(|line| (indent + line.width()).max(1).div_ceil(columns)).sum()
+    lines
+        .iter()
+        .map(|line| (indent + line.width()).max(1).div_ceil(columns))
+        .sum()
 }
 
 /// Returns the indentation of the last cell in a row, and its lines. `widths` are those of the columns before it.
 fn wrap_cell(last: &Cell, widths: &[usize], columns: Option<usize>) -> (usize, Vec<String>) {
     let indent: usize = widths.iter().map(|width| width + GAP).sum();
-    let room = columns.map(|columns| columns.saturating_sub(indent)).filter(|room| *room >= MIN_WRAPPED_WIDTH);
+    let room = columns
+        .map(|columns| columns.saturating_sub(indent))
+        .filter(|room| *room >= MIN_WRAPPED_WIDTH);
     (indent, wrap_words(&last.text, room.unwrap_or(usize::MAX)))
 }
 
@@ -137,7 +167,10 @@ fn wrap_words(text: &str, width: usize) -> Vec<String> {
     }
     let mut lines: Vec<String> = vec![];
     for word in text.split_ascii_whitespace() {
-        match lines.last_mut().filter(|line| line.width() + 1 + word.width() <= width) {
+        match lines
+            .last_mut()
+            .filter(|line| line.width() + 1 + word.width() <= width)
+        {
             Some(line) => *line = format!("{line} {word}"),
             None => lines.push(word.to_owned()),
         }

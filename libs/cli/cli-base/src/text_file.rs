@@ -47,7 +47,11 @@ impl TextFile {
     ///
     /// # Errors
     /// Fails if the file cannot be read, or has bytes that are invalid in its encoding.
-    pub fn examine(path: &Path, encoding: Option<&'static Encoding>, participle: &str) -> Result<Self, Failure> {
+    pub fn examine(
+        path: &Path,
+        encoding: Option<&'static Encoding>,
+        participle: &str,
+    ) -> Result<Self, Failure> {
         let failed = |e: io::Error| unreadable(path, &e);
         let assumed = encoding.unwrap_or(UTF_8);
         let mut pieces = ChunkDecoder::open(path, assumed).map_err(failed)?;
@@ -69,9 +73,15 @@ impl TextFile {
             bytes.update(&pieces.raw);
             length += pieces.raw.len() as u64;
         }
-        let is_code_page = assumed != UTF_8 && assumed.is_ascii_compatible() && pieces.decoder.encoding() == assumed;
+        let is_code_page = assumed != UTF_8
+            && assumed.is_ascii_compatible()
+            && pieces.decoder.encoding() == assumed;
         if is_code_page && Utf8Lines::count(path).map_err(failed)?.are_majority() {
-            let message = format!("{} is UTF-8, and would be misread as {}", path.display(), assumed.name());
+            let message = format!(
+                "{} is UTF-8, and would be misread as {}",
+                path.display(),
+                assumed.name()
+            );
             return Err(Failure::usage(message).hint("leave out --encoding"));
         }
         Ok(Self {
@@ -92,7 +102,11 @@ impl TextFile {
         copy.write_all(text.as_bytes()).map_err(failed)?;
         let copy = copy.into_temp_path();
         let examined = Self::examine(&copy, None, participle)?;
-        Ok(Self { path, copy: Some(copy), ..examined })
+        Ok(Self {
+            path,
+            copy: Some(copy),
+            ..examined
+        })
     }
 
     /// Returns the path of the file.
@@ -102,8 +116,19 @@ impl TextFile {
 
     /// Reads the file from the beginning. Its lines end with `\n` or `\r\n`.
     pub fn open(&self) -> io::Result<BufReader<TextReader>> {
-        let pieces = ChunkDecoder::open(self.copy.as_deref().unwrap_or(self.path.as_path()), self.encoding)?;
-        Ok(BufReader::with_capacity(CHUNK_BYTES, TextReader { pieces, given: 0, old_mac: self.old_mac, read: 0 }))
+        let pieces = ChunkDecoder::open(
+            self.copy.as_deref().unwrap_or(self.path.as_path()),
+            self.encoding,
+        )?;
+        Ok(BufReader::with_capacity(
+            CHUNK_BYTES,
+            TextReader {
+                pieces,
+                given: 0,
+                old_mac: self.old_mac,
+                read: 0,
+            },
+        ))
     }
 }
 
@@ -121,7 +146,14 @@ struct ChunkDecoder {
 impl ChunkDecoder {
     fn open(path: &Path, encoding: &'static Encoding) -> io::Result<Self> {
         let file = File::open(path)?;
-        Ok(Self { file, decoder: encoding.new_decoder(), raw: vec![], text: vec![], malformed: false, ended: false })
+        Ok(Self {
+            file,
+            decoder: encoding.new_decoder(),
+            raw: vec![],
+            text: vec![],
+            malformed: false,
+            ended: false,
+        })
     }
 
     /// Reads the next chunk. Returns `false` at the end, when the text may still have a last character.
@@ -131,12 +163,17 @@ impl ChunkDecoder {
         if self.ended {
             return Ok(false);
         }
-        (&self.file).take(CHUNK_BYTES as u64).read_to_end(&mut self.raw)?;
+        (&self.file)
+            .take(CHUNK_BYTES as u64)
+            .read_to_end(&mut self.raw)?;
         self.ended = self.raw.is_empty();
-        let room = self.decoder.max_utf8_buffer_length_without_replacement(self.raw.len());
+        let room = self
+            .decoder
+            .max_utf8_buffer_length_without_replacement(self.raw.len());
         self.text.resize(room.unwrap_or(CHUNK_BYTES * 4), 0);
         let (result, _, written) =
-            self.decoder.decode_to_utf8_without_replacement(&self.raw, &mut self.text, self.ended);
+            self.decoder
+                .decode_to_utf8_without_replacement(&self.raw, &mut self.text, self.ended);
         self.text.truncate(written);
         self.malformed = matches!(result, DecoderResult::Malformed(..));
         Ok(!self.ended)
@@ -167,10 +204,15 @@ impl Read for TextReader {
         }
         let rest = self.pieces.text.get(self.given..).unwrap_or_default();
         let count = rest.len().min(buffer.len());
-        let (Some(target), Some(source)) = (buffer.get_mut(..count), rest.get(..count)) else { return Ok(0) };
+        let (Some(target), Some(source)) = (buffer.get_mut(..count), rest.get(..count)) else {
+            return Ok(0);
+        };
         target.copy_from_slice(source);
         if self.old_mac {
-            target.iter_mut().filter(|byte| **byte == b'\r').for_each(|byte| *byte = b'\n');
+            target
+                .iter_mut()
+                .filter(|byte| **byte == b'\r')
+                .for_each(|byte| *byte = b'\n');
         }
         self.given += count;
         Ok(count)
@@ -191,7 +233,14 @@ struct TextDigest {
 
 impl Default for TextDigest {
     fn default() -> Self {
-        Self { hash: Sha256::new(), pending: 0, after_return: false, returns: false, newlines: false, line: 1 }
+        Self {
+            hash: Sha256::new(),
+            pending: 0,
+            after_return: false,
+            returns: false,
+            newlines: false,
+            line: 1,
+        }
     }
 }
 
@@ -206,7 +255,8 @@ impl TextDigest {
                 self.pending += 1;
                 self.line += 1;
             }
-            (self.returns, self.newlines) = (self.returns || is_return, self.newlines || !is_return);
+            (self.returns, self.newlines) =
+                (self.returns || is_return, self.newlines || !is_return);
             self.after_return = is_return;
             text = rest.get(1..).unwrap_or_default();
         }
@@ -240,7 +290,11 @@ impl Utf8Lines {
         for line in BufReader::new(File::open(path)?).split(b'\n') {
             let line = line?;
             if !line.is_ascii() {
-                let count = if std::str::from_utf8(&line).is_ok() { &mut lines.valid } else { &mut lines.invalid };
+                let count = if std::str::from_utf8(&line).is_ok() {
+                    &mut lines.valid
+                } else {
+                    &mut lines.invalid
+                };
                 *count += 1;
             }
         }
@@ -256,27 +310,42 @@ impl Utf8Lines {
 fn refuse_archive(path: &Path, bytes: &[u8]) -> Result<(), Failure> {
     let shown = path.display();
     if bytes.starts_with(ZIP) {
-        return Err(Failure::usage(format!("{shown} is a workbook or another archive, not a text file"))
-            .hint("in the spreadsheet, save it as `CSV UTF-8`, and use that file"));
+        return Err(Failure::usage(format!(
+            "{shown} is a workbook or another archive, not a text file"
+        ))
+        .hint("in the spreadsheet, save it as `CSV UTF-8`, and use that file"));
     }
     if bytes.starts_with(GZIP) {
         // Unlike `gunzip FILE`, this also works if the name does not end with `.gz`.
         let command = format!("gunzip < {} > NEW", quote_path(path));
-        return Err(Failure::usage(format!("{shown} is compressed"))
-            .hint(format_args!("unpack it to a new file, and use that one: {command}")));
+        return Err(
+            Failure::usage(format!("{shown} is compressed")).hint(format_args!(
+                "unpack it to a new file, and use that one: {command}"
+            )),
+        );
     }
     Ok(())
 }
 
 /// Reports the line whose bytes are invalid in the encoding, and how to solve it. A byte-order mark overrides the
 /// `assumed` encoding.
-fn invalid_encoding(path: &Path, line: u64, assumed: &'static Encoding, participle: &str) -> Failure {
+fn invalid_encoding(
+    path: &Path,
+    line: u64,
+    assumed: &'static Encoding,
+    participle: &str,
+) -> Failure {
     let shown = path.display();
     let marked = read_marked_encoding(path);
     let name = marked.unwrap_or(assumed).name();
-    let failure = Failure::usage(format!("{shown}:{line}: this line is not {name}; nothing was {participle}"));
-    if marked.unwrap_or(assumed) == UTF_8 && Utf8Lines::count(path).is_ok_and(|lines| lines.are_majority()) {
-        return failure.hint("most other lines are UTF-8: correct this one, and save the file as UTF-8");
+    let failure = Failure::usage(format!(
+        "{shown}:{line}: this line is not {name}; nothing was {participle}"
+    ));
+    if marked.unwrap_or(assumed) == UTF_8
+        && Utf8Lines::count(path).is_ok_and(|lines| lines.are_majority())
+    {
+        return failure
+            .hint("most other lines are UTF-8: correct this one, and save the file as UTF-8");
     }
     if marked.is_some() {
         return failure.hint(format_args!(
@@ -286,8 +355,18 @@ fn invalid_encoding(path: &Path, line: u64, assumed: &'static Encoding, particip
     if assumed != UTF_8 {
         return failure.hint("name the encoding that the file was saved in: --encoding NAME");
     }
-    let guess = read_raw_line(path, line).map(|bytes| WINDOWS_1252.decode_without_bom_handling(&bytes).0.into_owned());
-    let guess: String = guess.unwrap_or_default().trim().chars().take(MAX_SHOWN_CHARACTERS).collect();
+    let guess = read_raw_line(path, line).map(|bytes| {
+        WINDOWS_1252
+            .decode_without_bom_handling(&bytes)
+            .0
+            .into_owned()
+    });
+    let guess: String = guess
+        .unwrap_or_default()
+        .trim()
+        .chars()
+        .take(MAX_SHOWN_CHARACTERS)
+        .collect();
     failure.hint(format_args!(
         "save the file as UTF-8 (in Excel: `CSV UTF-8`), or name its encoding: with --encoding windows-1252 the line reads `{}`",
         escape_controls(&guess)
@@ -297,7 +376,11 @@ fn invalid_encoding(path: &Path, line: u64, assumed: &'static Encoding, particip
 /// Returns the encoding that the byte-order mark of a file names.
 fn read_marked_encoding(path: &Path) -> Option<&'static Encoding> {
     let mut start = Vec::new();
-    File::open(path).ok()?.take(3).read_to_end(&mut start).ok()?;
+    File::open(path)
+        .ok()?
+        .take(3)
+        .read_to_end(&mut start)
+        .ok()?;
     Encoding::for_bom(&start).map(|(encoding, _)| encoding)
 }
 

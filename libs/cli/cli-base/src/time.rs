@@ -30,8 +30,9 @@ pub fn parse_time(text: &str) -> Result<Timestamp, &'static str> {
 
 /// Parses the duration in an option.
 pub fn parse_duration(text: &str) -> Result<std::time::Duration, String> {
-    document::duration::parse(text)
-        .ok_or_else(|| format!("`{text}` is not a duration; expected for example 90s, 10m, 2h or 30d"))
+    document::duration::parse(text).ok_or_else(|| {
+        format!("`{text}` is not a duration; expected for example 90s, 10m, 2h or 30d")
+    })
 }
 
 #[cfg(test)]
@@ -40,7 +41,12 @@ mod tests {
 
     #[test]
     fn ages_have_at_most_two_units() {
-        let at = |seconds| format_age(Timestamp::UNIX_EPOCH, Timestamp::from_second(seconds).expect("small"));
+        let at = |seconds| {
+            format_age(
+                Timestamp::UNIX_EPOCH,
+                Timestamp::from_second(seconds).expect("small"),
+            )
+        };
         assert_eq!(
             [at(0), at(119), at(200), at(700), at(10_000), at(400_000)],
             ["0s", "119s", "3m20s", "11m", "2h", "4d"]

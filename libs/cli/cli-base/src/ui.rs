@@ -21,8 +21,12 @@ const CLEAR_SCREEN: &str = "\x1b[H\x1b[J";
 
 /// Returns the program as it was called, so that printed commands can be copied.
 pub fn called_program() -> String {
-    let called = env::args_os().next().map(|name| name.to_string_lossy().into_owned());
-    called.filter(|name| !name.is_empty() && name != PATH_IN_IMAGE).unwrap_or_else(|| "marea".to_owned())
+    let called = env::args_os()
+        .next()
+        .map(|name| name.to_string_lossy().into_owned());
+    called
+        .filter(|name| !name.is_empty() && name != PATH_IN_IMAGE)
+        .unwrap_or_else(|| "marea".to_owned())
 }
 
 /// Adds the option `--server` to a program, so that printed commands reach the same server.
@@ -41,7 +45,8 @@ pub fn add_server(program: &str, server: &str) -> String {
 
 /// Replaces `{marea}` in a text by the program. `up` does not call a server, so it gets no option `--server`.
 pub fn insert_program(text: &str, program: &str) -> String {
-    text.replace("{marea} up`", &format!("{} up`", called_program())).replace("{marea}", program)
+    text.replace("{marea} up`", &format!("{} up`", called_program()))
+        .replace("{marea}", program)
 }
 
 /// Meaning of a text, which sets its color.
@@ -122,8 +127,16 @@ impl Ui {
             ColorWhen::Never => false,
             ColorWhen::Auto => !plain && io::stdout().is_terminal(),
         };
-        let columns = terminal_size_of(io::stdout()).map(|(Width(columns), _)| usize::from(columns));
-        Self { program, format, columns, color, has_printed: false, out: Box::new(io::stdout()) }
+        let columns =
+            terminal_size_of(io::stdout()).map(|(Width(columns), _)| usize::from(columns));
+        Self {
+            program,
+            format,
+            columns,
+            color,
+            has_printed: false,
+            out: Box::new(io::stdout()),
+        }
     }
 
     /// Prints a line.
@@ -152,7 +165,9 @@ impl Ui {
     /// Prints a value if the format is JSON or YAML; otherwise returns `false`.
     pub fn print_json_or_yaml<T: Serialize>(&mut self, value: &T) -> io::Result<bool> {
         match self.format {
-            OutputFormat::Json => self.print_line(serde_json::to_string_pretty(value).map_err(io::Error::other)?)?,
+            OutputFormat::Json => {
+                self.print_line(serde_json::to_string_pretty(value).map_err(io::Error::other)?)?
+            }
             OutputFormat::Yaml => {
                 let value = serde_json::to_value(value).map_err(io::Error::other)?;
                 self.print_text(&manifests::to_yaml(&value))?;
@@ -165,7 +180,9 @@ impl Ui {
     /// Prints one of a series of values, as a line of JSON or a document of YAML. Returns `false` for other formats.
     pub fn print_next_value<T: Serialize>(&mut self, value: &T) -> io::Result<bool> {
         match self.format {
-            OutputFormat::Json => self.print_line(serde_json::to_string(value).map_err(io::Error::other)?)?,
+            OutputFormat::Json => {
+                self.print_line(serde_json::to_string(value).map_err(io::Error::other)?)?
+            }
             OutputFormat::Yaml => {
                 self.print_line("---")?;
                 self.print_json_or_yaml(value)?;
@@ -178,14 +195,21 @@ impl Ui {
     /// Clears the terminal for the next table of `--watch`, and returns its current size. Does nothing for other formats,
     /// or if the output goes elsewhere.
     pub fn clear_screen(&mut self) -> io::Result<Option<ScreenSize>> {
-        if !io::stdout().is_terminal() || !matches!(self.format, OutputFormat::Table | OutputFormat::Wide) {
+        if !io::stdout().is_terminal()
+            || !matches!(self.format, OutputFormat::Table | OutputFormat::Wide)
+        {
             return Ok(None);
         }
         self.print_text(CLEAR_SCREEN)?;
 
-        let Some((Width(columns), Height(lines))) = terminal_size_of(io::stdout()) else { return Ok(None) };
+        let Some((Width(columns), Height(lines))) = terminal_size_of(io::stdout()) else {
+            return Ok(None);
+        };
         self.columns = Some(columns.into());
-        Ok(Some(ScreenSize { columns: columns.into(), lines: lines.into() }))
+        Ok(Some(ScreenSize {
+            columns: columns.into(),
+            lines: lines.into(),
+        }))
     }
 
     /// Prints the result of a command: a value, the name of the changed item, or a sentence, depending on the format.
@@ -216,13 +240,25 @@ impl Ui {
             Tone::Dim => "2",
             Tone::Plain => return text.to_string(),
         };
-        if self.color { format!("\x1b[{code}m{text}\x1b[0m") } else { text.to_string() }
+        if self.color {
+            format!("\x1b[{code}m{text}\x1b[0m")
+        } else {
+            text.to_string()
+        }
     }
 }
 
 /// Replaces the characters of a text from a server or file that could affect the terminal or the rest of the line.
 pub fn escape_controls(text: &str) -> String {
-    text.chars().map(|c| if task_model::text::is_disruptive(c) && c != '\t' { '\u{fffd}' } else { c }).collect()
+    text.chars()
+        .map(|c| {
+            if task_model::text::is_disruptive(c) && c != '\t' {
+                '\u{fffd}'
+            } else {
+                c
+            }
+        })
+        .collect()
 }
 
 /// Pads a text with spaces to this many columns of a terminal. Wide characters, such as Chinese ones, take two.
@@ -237,7 +273,16 @@ mod tests {
 
     #[test]
     fn the_hint_to_start_a_server_names_no_other_server() {
-        let text = insert_program("start one with `{marea} up`, or see `{marea} list`", "marea --server http://a");
-        assert_eq!(text, format!("start one with `{} up`, or see `marea --server http://a list`", called_program()));
+        let text = insert_program(
+            "start one with `{marea} up`, or see `{marea} list`",
+            "marea --server http://a",
+        );
+        assert_eq!(
+            text,
+            format!(
+                "start one with `{} up`, or see `marea --server http://a list`",
+                called_program()
+            )
+        );
     }
 }

@@ -80,28 +80,55 @@ pub async fn run(client: &Client, options: &CastOptions, ui: &mut Ui) -> Command
         return Err(stdin_failure());
     }
     let name = contest_name(options)?;
-    if let Some(path) = options.rejected.as_deref().filter(|path| workbook::is_workbook(path)) {
-        return Err(Failure::usage(format!("refused rows cannot be written to a workbook such as {}", path.display()))
-            .hint("those of a workbook are written as CSV: --rejected refused.csv"));
+    if let Some(path) = options
+        .rejected
+        .as_deref()
+        .filter(|path| workbook::is_workbook(path))
+    {
+        return Err(Failure::usage(format!(
+            "refused rows cannot be written to a workbook such as {}",
+            path.display()
+        ))
+        .hint("those of a workbook are written as CSV: --rejected refused.csv"));
     }
     let (file, format) = read_file(&options.file, &options.reading, "cast")?;
     let contest = find_contest(client, &name, options).await?;
-    let installation = contest.as_ref().and_then(Contest::installation).unwrap_or_default().to_owned();
-    let expected = ExpectedColumns { contest: contest.as_ref(), ignored: &options.reading.ignored_columns };
+    let installation = contest
+        .as_ref()
+        .and_then(Contest::installation)
+        .unwrap_or_default()
+        .to_owned();
+    let expected = ExpectedColumns {
+        contest: contest.as_ref(),
+        ignored: &options.reading.ignored_columns,
+    };
     let records = Records::open(&file, format, &expected)?;
     records.report_title(&file);
     if options.print {
         rounding::report_rounding(&file, format, &expected)?;
         return print::print_ballots(&file, format, records, &expected, ui);
     }
-    let refused = options.rejected.as_deref().map(|path| RefusedRows::new(path, &records)).transpose()?;
+    let refused = options
+        .rejected
+        .as_deref()
+        .map(|path| RefusedRows::new(path, &records))
+        .transpose()?;
     // After the votes were cleared, the file counts as never cast.
-    let log = contest.as_ref().map_or_else(|| name.clone(), |contest| contest.gate().name_log(&name));
+    let log = contest
+        .as_ref()
+        .map_or_else(|| name.clone(), |contest| contest.gate().name_log(&name));
     let mut journal = Journal::open(&file, &log, &installation)?;
     if options.rows != Some(RowSelection::All)
         && let Some(cast_before) = journal.count_cast_before(&file)?
     {
-        return print_summary(&name, &Summary { cast_before, ..Summary::default() }, ui);
+        return print_summary(
+            &name,
+            &Summary {
+                cast_before,
+                ..Summary::default()
+            },
+            ui,
+        );
     }
     let row_numbers = RowNumbers::find(&file, format, &expected)?;
     if let Some(numbers) = row_numbers.as_ref().filter(|_| !options.keep_ids)
@@ -113,7 +140,15 @@ pub async fn run(client: &Client, options: &CastOptions, ui: &mut Ui) -> Command
     voter_case::warn_about_letter_case(&file, format, &expected)?;
     rounding::report_rounding(&file, format, &expected)?;
     let retrying = client.clone().retry_for(RETRY_TIME);
-    let mut casting = BallotSender::new(retrying, &name, contest.clone(), &file, &records, journal, refused)?;
+    let mut casting = BallotSender::new(
+        retrying,
+        &name,
+        contest.clone(),
+        &file,
+        &records,
+        journal,
+        refused,
+    )?;
     casting.cast_all(records).await?;
     check_installation(client, &name, &installation, &log).await?;
     let summary = casting.finish()?;
@@ -137,17 +172,25 @@ pub(crate) fn read_file(
     participle: &str,
 ) -> Result<(TextFile, FileFormat), Failure> {
     if options.format.is_none() && workbook::is_workbook(path) {
-        return Ok((workbook::read_sheet(path, options, participle)?, FileFormat::Csv));
+        return Ok((
+            workbook::read_sheet(path, options, participle)?,
+            FileFormat::Csv,
+        ));
     }
     if options.sheet.is_some() {
-        return Err(Failure::usage("--sheet needs an .xlsx file, and no --format"));
+        return Err(Failure::usage(
+            "--sheet needs an .xlsx file, and no --format",
+        ));
     }
     // Before the format is checked: a missing file should be reported as missing.
     let file = TextFile::examine(path, options.encoding, participle)?;
-    let format = options.format.or_else(|| find_format(path)).ok_or_else(|| {
-        Failure::usage(format!("the format of {} is not known", path.display()))
-            .hint("name it: --format ndjson, csv (any table) or json")
-    })?;
+    let format = options
+        .format
+        .or_else(|| find_format(path))
+        .ok_or_else(|| {
+            Failure::usage(format!("the format of {} is not known", path.display()))
+                .hint("name it: --format ndjson, csv (any table) or json")
+        })?;
     Ok((file, format))
 }
 
@@ -161,9 +204,12 @@ fn continues_last_cast(
     match journal.compare_with_last_cast(file)? {
         PreviousCast::Nothing => Ok(false),
         PreviousCast::SameText => Ok(true),
-        PreviousCast::OtherText => {
-            changed::keeps_accepted_rows(file.path(), Records::open(file, format, expected)?, expected.contest, journal)
-        }
+        PreviousCast::OtherText => changed::keeps_accepted_rows(
+            file.path(),
+            Records::open(file, format, expected)?,
+            expected.contest,
+            journal,
+        ),
     }
 }
 
@@ -173,7 +219,11 @@ fn stdin_failure() -> Failure {
 }
 
 pub(crate) fn empty_file(path: &Path, format: FileFormat) -> Failure {
-    let heading = if format == FileFormat::Csv { " below its header row, the names of the fields" } else { "" };
+    let heading = if format == FileFormat::Csv {
+        " below its header row, the names of the fields"
+    } else {
+        ""
+    };
     Failure::usage(format!("{} holds no ballots{heading}", path.display()))
 }
 
@@ -192,36 +242,65 @@ fn begin_cast(
         PreviousCast::Nothing => {
             let accepted = journal.count_accepted_elsewhere(file)?;
             if accepted > 0 {
-                let ballots = format_phrase(accepted, "ballot of this file was", "ballots of this file were");
+                let ballots = format_phrase(
+                    accepted,
+                    "ballot of this file was",
+                    "ballots of this file were",
+                );
                 report!(
                     "note: starting from the first row: {ballots} cast before, on another server, or on \
                      this one before its data was deleted (installation ids differ)"
                 );
             }
             if options.rows == Some(RowSelection::New) {
-                report!("note: no earlier cast of {} is known here: every row is new", options.file.display());
+                report!(
+                    "note: no earlier cast of {} is known here: every row is new",
+                    options.file.display()
+                );
             }
             journal.begin(file, options.rows.unwrap_or(RowSelection::All))
         }
         PreviousCast::SameText | PreviousCast::OtherText => {
             let records = Records::open(file, format, expected)?;
-            let rows = changed::choose_rows(file.path(), records, expected.contest, journal, options.rows)?;
+            let rows = changed::choose_rows(
+                file.path(),
+                records,
+                expected.contest,
+                journal,
+                options.rows,
+            )?;
             journal.begin(file, rows)
         }
     }
 }
 
 fn print_summary(contest: &str, summary: &Summary, ui: &mut Ui) -> CommandResult {
-    let Summary { accepted, rejected, cast_before, resumed_at, .. } = summary;
+    let Summary {
+        accepted,
+        rejected,
+        cast_before,
+        resumed_at,
+        ..
+    } = summary;
     let value = json!({
         "contest": contest, "accepted": accepted, "rejected": rejected, "resumed_at": resumed_at, "cast_before": cast_before,
     });
     if !ui.print_json_or_yaml(&value)? {
-        let resumed = if *resumed_at > 0 { format!(" (resumed after {resumed_at})") } else { String::new() };
+        let resumed = if *resumed_at > 0 {
+            format!(" (resumed after {resumed_at})")
+        } else {
+            String::new()
+        };
         let were = choose_form(*cast_before, "was", "were");
-        let before = if *cast_before > 0 { format!(" ({cast_before} {were} cast before)") } else { String::new() };
+        let before = if *cast_before > 0 {
+            format!(" ({cast_before} {were} cast before)")
+        } else {
+            String::new()
+        };
         ui.print_line(match accepted + rejected {
-            0 => format!("nothing was sent: this file was cast before (ballots accepted then: {cast_before})"),
+            0 => format!(
+                "nothing was sent: this file was cast before (ballots accepted then: {cast_before})"
+            ),
             _ => format!("accepted {accepted}, rejected {rejected}{resumed}{before}"),
         })?;
     }
@@ -229,7 +308,12 @@ fn print_summary(contest: &str, summary: &Summary, ui: &mut Ui) -> CommandResult
 }
 
 /// Explains how to cast the refused rows after their correction.
-fn suggest_correction(summary: &Summary, contest: &str, format: FileFormat, options: &CastOptions) -> Failure {
+fn suggest_correction(
+    summary: &Summary,
+    contest: &str,
+    format: FileFormat,
+    options: &CastOptions,
+) -> Failure {
     let failure = Failure::reported();
     if let Some(path) = &summary.rejected_file {
         let mut command = format!("cast {} --contest {contest}", quote_path(path));
@@ -242,8 +326,9 @@ fn suggest_correction(summary: &Summary, contest: &str, format: FileFormat, opti
         command.extend(ignored.map(|name| format!(" --ignore-column {}", quote_text(name))));
         command.extend(options.keep_ids.then_some(" --keep-ids"));
         let shown = path.display();
-        return failure
-            .hint(format_args!("correct the refused rows in {shown}, then cast them with `{{marea}} {command}`"));
+        return failure.hint(format_args!(
+            "correct the refused rows in {shown}, then cast them with `{{marea}} {command}`"
+        ));
     }
     if summary.accepted + summary.cast_before > 0 && summary.gave_ids {
         return failure.hint(
@@ -254,7 +339,12 @@ fn suggest_correction(summary: &Summary, contest: &str, format: FileFormat, opti
 }
 
 /// Fails if another installation answers now: each of the two has only a part of the file.
-async fn check_installation(client: &Client, name: &str, installation: &str, log: &str) -> CommandResult {
+async fn check_installation(
+    client: &Client,
+    name: &str,
+    installation: &str,
+    log: &str,
+) -> CommandResult {
     match client.contest(name).await {
         Ok(contest) if contest.installation().unwrap_or_default() != installation => {
             Err(Failure::failed("the server lost its records, or is another one, since the cast began")
@@ -270,17 +360,28 @@ async fn check_installation(client: &Client, name: &str, installation: &str, log
 }
 
 fn contest_name(options: &CastOptions) -> Result<String, Failure> {
-    let stem = options.file.file_name().unwrap_or_default().to_string_lossy();
+    let stem = options
+        .file
+        .file_name()
+        .unwrap_or_default()
+        .to_string_lossy();
     let stem = stem.split('.').next().unwrap_or_default().to_owned();
     let name = options.contest.clone().unwrap_or(stem);
     if contests::definition::is_contest_name(&name) {
         return Ok(name);
     }
-    Err(Failure::usage(format!("`{name}` cannot be a contest's name")).hint("name it: --contest NAME"))
+    Err(
+        Failure::usage(format!("`{name}` cannot be a contest's name"))
+            .hint("name it: --contest NAME"),
+    )
 }
 
 /// Reads the contest. If it does not exist and its name came from the file's name, the hint says so.
-async fn find_contest(client: &Client, name: &str, options: &CastOptions) -> Result<Option<Contest>, Failure> {
+async fn find_contest(
+    client: &Client,
+    name: &str,
+    options: &CastOptions,
+) -> Result<Option<Contest>, Failure> {
     let error = match read_contest(client, name).await {
         Err(error) if error.status() == Some(404) && options.contest.is_none() => error,
         answer => return check_answer(client, name, answer).await,
@@ -296,7 +397,11 @@ async fn find_contest(client: &Client, name: &str, options: &CastOptions) -> Res
 
 /// Returns the format that the extension of a file stands for.
 fn find_format(path: &Path) -> Option<FileFormat> {
-    let extension = path.extension().unwrap_or_default().to_string_lossy().to_lowercase();
+    let extension = path
+        .extension()
+        .unwrap_or_default()
+        .to_string_lossy()
+        .to_lowercase();
     match extension.as_str() {
         "ndjson" | "jsonl" => Some(FileFormat::Ndjson),
         "csv" | "tsv" | "tab" => Some(FileFormat::Csv),

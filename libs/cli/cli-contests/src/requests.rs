@@ -14,7 +14,11 @@ pub async fn read_contest(client: &Client, contest: &str) -> Result<Option<Conte
 }
 
 /// Returns the answer to a request about a contest, or converts its error. `contest` is the name that the user gave.
-pub async fn check_answer<T>(client: &Client, contest: &str, answer: Result<T, Error>) -> Result<T, Failure> {
+pub async fn check_answer<T>(
+    client: &Client,
+    contest: &str,
+    answer: Result<T, Error>,
+) -> Result<T, Failure> {
     match answer {
         Ok(answer) => Ok(answer),
         Err(error) => Err(contest_failure(client, contest, error).await),
@@ -29,10 +33,16 @@ pub async fn contest_failure(client: &Client, contest: &str, error: Error) -> Fa
             "an administrator creates a token for organizers with `{marea} token create --tenant NAME --scope contests`",
         );
     }
-    let similar = if error.status() == Some(404) { find_similar_contest(client, contest).await } else { None };
+    let similar = if error.status() == Some(404) {
+        find_similar_contest(client, contest).await
+    } else {
+        None
+    };
     let failure = Failure::with_list_hint(error, "contest list");
     match similar {
-        Some(name) => failure.hint(format_args!("did you mean `{name}`? List contests with `{{marea}} contest list`")),
+        Some(name) => failure.hint(format_args!(
+            "did you mean `{name}`? List contests with `{{marea}} contest list`"
+        )),
         None => failure,
     }
 }
@@ -41,7 +51,8 @@ pub async fn contest_failure(client: &Client, contest: &str, error: Error) -> Fa
 /// server does not list its contests.
 pub async fn find_similar_contest(client: &Client, name: &str) -> Option<String> {
     let contests = client.contests().await.ok()?;
-    let nearest = document::find_nearest(name, contests.iter().map(|contest| contest.name.as_str()))?;
+    let nearest =
+        document::find_nearest(name, contests.iter().map(|contest| contest.name.as_str()))?;
     // Requests about an existing contest also get status 404, for example if it has no such tally.
     (nearest != name).then(|| escape_controls(nearest))
 }

@@ -16,7 +16,8 @@ use manifests::Defaults;
 use schema::kinds::ALLOWED_KINDS;
 use serde_json::Value;
 use task_model::{
-    ExtraKind, Problem, Provenance, Rendered, Revision, SourceFile, State, TaskName, Tenant, access::Policy,
+    ExtraKind, Problem, Provenance, Rendered, Revision, SourceFile, State, TaskName, Tenant,
+    access::Policy,
 };
 
 use crate::{
@@ -31,22 +32,43 @@ use crate::{
 
 /// Codes of errors that the server may not report: a newer version knows more kinds and fields, and an administrator
 /// may have allowed extra kinds.
-const SERVER_DEPENDENT_PROBLEMS: [&str; 4] = ["api_version", "kind_not_allowed", "unknown_field", "unknown_value"];
+const SERVER_DEPENDENT_PROBLEMS: [&str; 4] = [
+    "api_version",
+    "kind_not_allowed",
+    "unknown_field",
+    "unknown_value",
+];
 
 /// Runs the command `apply`.
 pub async fn run(client: &Client, options: ApplyOptions, ui: &mut Ui) -> CommandResult {
     let input = ManifestInput::new(&options.files, options.recursive, &options.chart)?;
-    let name = options.name.or_else(|| input.find_default_name().map(accept_default_name));
+    let name = options
+        .name
+        .or_else(|| input.find_default_name().map(accept_default_name));
     let namespace = options.chart.namespace.clone();
-    let revision_options =
-        RevisionOptions { delete_after: options.delete_after, namespace, ..options.revision_options.into() };
+    let revision_options = RevisionOptions {
+        delete_after: options.delete_after,
+        namespace,
+        ..options.revision_options.into()
+    };
     let paths = input.list_paths();
-    let reading = Box::pin(input.read_for_task(client, name.as_ref().map(TaskName::as_str), &revision_options));
+    let reading = Box::pin(input.read_for_task(
+        client,
+        name.as_ref().map(TaskName::as_str),
+        &revision_options,
+    ));
     let (sources, commit) = tokio::join!(reading, find_commit(&paths));
     let mut sources = sources?;
-    let provenance = Provenance { message: options.message.unwrap_or_default(), ..commit };
+    let provenance = Provenance {
+        message: options.message.unwrap_or_default(),
+        ..commit
+    };
     check::require_text(&sources, ui)?;
-    let rendered = if options.no_check { None } else { check_manifests(&sources, &options.chart, ui)? };
+    let rendered = if options.no_check {
+        None
+    } else {
+        check_manifests(&sources, &options.chart, ui)?
+    };
     check::print_warnings(&sources, ui);
     let (client, found) = match &name {
         Some(name) => {
@@ -61,16 +83,29 @@ pub async fn run(client: &Client, options: ApplyOptions, ui: &mut Ui) -> Command
         return Err(missing_revision(name.as_ref(), revision));
     }
     let files = std::mem::take(&mut sources.files);
-    let mut upload = Upload { files, name, options: revision_options, if_match: options.if_revision };
+    let mut upload = Upload {
+        files,
+        name,
+        options: revision_options,
+        if_match: options.if_revision,
+    };
     if options.dry_run {
         let mut plan = client.plan_changes(id.as_deref(), &upload).await?;
-        plan.problems = plan.problems.into_iter().map(|problem| sources.locate(problem)).collect();
+        plan.problems = plan
+            .problems
+            .into_iter()
+            .map(|problem| sources.locate(problem))
+            .collect();
         return show_plan(&plan, ui);
     }
     if let Some(task) = &live {
         prune_guard::check_upload(&client, task, rendered.as_ref(), &upload).await?;
     }
-    let lifetime = upload.options.delete_after.as_deref().and_then(|text| parse_duration(text).ok());
+    let lifetime = upload
+        .options
+        .delete_after
+        .as_deref()
+        .and_then(|text| parse_duration(text).ok());
     upload.options.provenance = provenance;
     let accepted = send_manifests(&client, id.as_deref(), &upload).await?;
     match lifetime {
@@ -87,14 +122,20 @@ pub async fn run(client: &Client, options: ApplyOptions, ui: &mut Ui) -> Command
         return wait::print_accepted(&accepted, ui);
     }
     let objects = rendered.as_ref().map(KnownObjects::of_revision);
-    let what = wait::Wait { objects, ..wait::Wait::new(&accepted, options.waiting.timeout) };
+    let what = wait::Wait {
+        objects,
+        ..wait::Wait::new(&accepted, options.waiting.timeout)
+    };
     wait::run_until_interrupt(&client, &what, ui).await
 }
 
 /// Returns the default name. Says if it lacks a part of the folder's name, because it may be that of another folder's
 /// task.
 fn accept_default_name(default: DefaultName) -> TaskName {
-    let DefaultName { name, incomplete_form_of } = default;
+    let DefaultName {
+        name,
+        incomplete_form_of,
+    } = default;
     if let Some(original) = incomplete_form_of {
         report!(
             "note: the task of `{}` is named `{name}`, because names begin with a letter and contain only a to z, digits \
@@ -107,7 +148,11 @@ fn accept_default_name(default: DefaultName) -> TaskName {
 
 /// Sends a new revision of the task with this id. Without an id, sends a new task, or a revision if somebody has
 /// created a task of this name in the meantime.
-async fn send_manifests(client: &Client, id: Option<&str>, upload: &Upload) -> Result<Accepted, client::Error> {
+async fn send_manifests(
+    client: &Client,
+    id: Option<&str>,
+    upload: &Upload,
+) -> Result<Accepted, client::Error> {
     if let Some(id) = id {
         return client.replace_task(id, upload).await;
     }
@@ -124,13 +169,19 @@ async fn send_manifests(client: &Client, id: Option<&str>, upload: &Upload) -> R
 fn missing_revision(name: Option<&TaskName>, revision: Revision) -> Failure {
     match name {
         None => Failure::usage("--if-revision needs the task's name: --name NAME"),
-        Some(name) => Failure::failed(format!("there is no task `{name}` whose revision {revision} could be replaced"))
-            .hint("list tasks with `{marea} list`; to create the task, leave out --if-revision"),
+        Some(name) => Failure::failed(format!(
+            "there is no task `{name}` whose revision {revision} could be replaced"
+        ))
+        .hint("list tasks with `{marea} list`; to create the task, leave out --if-revision"),
     }
 }
 
 /// Checks everything that does not depend on the tenant, and returns the objects. Prints errors to stderr.
-fn check_manifests(sources: &Sources, options: &ChartOptions, ui: &Ui) -> Result<Option<Rendered>, Failure> {
+fn check_manifests(
+    sources: &Sources,
+    options: &ChartOptions,
+    ui: &Ui,
+) -> Result<Option<Rendered>, Failure> {
     let tenant = options.place_tenant(unrestricted_tenant(&sources.files));
     let checked = check::check_sources(sources, &tenant, Defaults::Add);
     let errors: Vec<&Problem> = checked.problems.iter().filter(|p| p.is_error()).collect();
@@ -140,12 +191,18 @@ fn check_manifests(sources: &Sources, options: &ChartOptions, ui: &Ui) -> Result
     for problem in &errors {
         report!("{}", problems::format_problem(problem, ui));
     }
-    let failure = Failure::failed(format!("nothing was sent: {}", cli_base::ui::format_count(errors.len(), "problem")))
-        .with_problems(errors.iter().copied().cloned().collect());
-    match errors.iter().all(|problem| SERVER_DEPENDENT_PROBLEMS.contains(&problem.code.as_str())) {
-        true => {
-            Err(failure.hint("the server may accept more than this program knows; to let it decide, add --no-check"))
-        }
+    let failure = Failure::failed(format!(
+        "nothing was sent: {}",
+        cli_base::ui::format_count(errors.len(), "problem")
+    ))
+    .with_problems(errors.iter().copied().cloned().collect());
+    match errors
+        .iter()
+        .all(|problem| SERVER_DEPENDENT_PROBLEMS.contains(&problem.code.as_str()))
+    {
+        true => Err(failure.hint(
+            "the server may accept more than this program knows; to let it decide, add --no-check",
+        )),
         false => Err(failure),
     }
 }
@@ -153,8 +210,8 @@ fn check_manifests(sources: &Sources, options: &ChartOptions, ui: &Ui) -> Result
 /// Returns a tenant with every permission that these files could need. Problems that remain concern every tenant.
 fn unrestricted_tenant(files: &[SourceFile]) -> Tenant {
     use task_model::access::Capability::{
-        AnyIngressHost, ControlPlaneTolerations, ExternalIps, ExternalName, IngressSnippets, LoadBalancer, NodeName,
-        NodePort, PriorityClassName, SchedulerName,
+        AnyIngressHost, ControlPlaneTolerations, ExternalIps, ExternalName, IngressSnippets,
+        LoadBalancer, NodeName, NodePort, PriorityClassName, SchedulerName,
     };
     let allow = [
         AnyIngressHost,
@@ -168,7 +225,12 @@ fn unrestricted_tenant(files: &[SourceFile]) -> Tenant {
         PriorityClassName,
         SchedulerName,
     ];
-    Tenant { policy: Policy::Privileged, allow: allow.into(), extra_kinds: find_custom_kinds(files), ..Tenant::local() }
+    Tenant {
+        policy: Policy::Privileged,
+        allow: allow.into(),
+        extra_kinds: find_custom_kinds(files),
+        ..Tenant::local()
+    }
 }
 
 /// Returns the custom resources in the files. Only the server knows which of them the tenant may use.
@@ -183,7 +245,15 @@ fn find_custom_kinds(files: &[SourceFile]) -> Vec<ExtraKind> {
             return None;
         }
         let name = format!("{}s.{group}", kind.to_lowercase()).parse().ok()?;
-        Some(ExtraKind { name, kind: kind.to_owned(), api_versions: vec![api_version.to_owned()] })
+        Some(ExtraKind {
+            name,
+            kind: kind.to_owned(),
+            api_versions: vec![api_version.to_owned()],
+        })
     };
-    files.iter().flat_map(|file| manifests::parse_objects(file).objects).filter_map(define).collect()
+    files
+        .iter()
+        .flat_map(|file| manifests::parse_objects(file).objects)
+        .filter_map(define)
+        .collect()
 }

@@ -37,7 +37,10 @@ pub struct SourceSettings {
 
 /// Returns the files that override the source of an application, in the order in which Argo CD applies them.
 pub fn list_override_files(folder: &Path, name: &str) -> [PathBuf; 2] {
-    [folder.join(".argocd-source.yaml"), folder.join(format!(".argocd-source-{name}.yaml"))]
+    [
+        folder.join(".argocd-source.yaml"),
+        folder.join(format!(".argocd-source-{name}.yaml")),
+    ]
 }
 
 /// Returns the settings of a source after the files in its folder have overridden it.
@@ -46,8 +49,13 @@ pub fn list_override_files(folder: &Path, name: &str) -> [PathBuf; 2] {
 /// If such a file is not valid, or has a field that Marea cannot honor.
 pub fn read_settings(folder: &Path, name: &str, source: &Value) -> Result<SourceSettings, Failure> {
     let mut source = source.clone();
-    for file in list_override_files(folder, name).iter().filter(|file| file.is_file()) {
-        let Some(patch) = read_documents(file)?.into_iter().next() else { continue };
+    for file in list_override_files(folder, name)
+        .iter()
+        .filter(|file| file.is_file())
+    {
+        let Some(patch) = read_documents(file)?.into_iter().next() else {
+            continue;
+        };
         if let Some(field) = parse_source(&patch).unsupported.first() {
             return Err(Failure::failed(format!(
                 "{} overrides `{field}`, which Marea cannot honor; move that into the manifests, and delete the file",
@@ -90,7 +98,10 @@ fn parse_source(source: &Value) -> SourceSettings {
     }
 
     // Even an empty one selects a plugin.
-    if source["plugin"].as_object().is_some_and(|plugin| plugin.is_empty()) {
+    if source["plugin"]
+        .as_object()
+        .is_some_and(|plugin| plugin.is_empty())
+    {
         settings.unsupported.push("plugin".to_owned());
     }
     settings
@@ -126,8 +137,11 @@ impl SourceSettings {
             }
             "fileparameters" => {
                 for parameter in value.as_array()? {
-                    let name = parameter["name"].as_str().filter(|name| !name.contains([',', '=']))?;
-                    self.file_parameters.push((name.to_owned(), parse_path(&parameter["path"])?));
+                    let name = parameter["name"]
+                        .as_str()
+                        .filter(|name| !name.contains([',', '=']))?;
+                    self.file_parameters
+                        .push((name.to_owned(), parse_path(&parameter["path"])?));
                 }
             }
             "skipcrds" | "skiptests" => {}
@@ -141,7 +155,10 @@ impl SourceSettings {
 
 /// Returns `None` for an address, a pattern, or a path in another source.
 fn parse_path(value: &Value) -> Option<PathBuf> {
-    value.as_str().filter(|path| !path.contains("://") && !path.contains(['$', '*'])).map(PathBuf::from)
+    value
+        .as_str()
+        .filter(|path| !path.contains("://") && !path.contains(['$', '*']))
+        .map(PathBuf::from)
 }
 
 /// Returns the option for Helm; `None` if the value needs a variable of Argo CD.
@@ -153,7 +170,9 @@ fn format_parameter(parameter: &Value) -> Option<String> {
     };
 
     let has_variable = |part: &str| {
-        part.split('$').skip(1).any(|rest| rest.starts_with(|c: char| c == '{' || c == '_' || c.is_alphanumeric()))
+        part.split('$')
+            .skip(1)
+            .any(|rest| rest.starts_with(|c: char| c == '{' || c == '_' || c.is_alphanumeric()))
     };
     if value.split("$$").any(has_variable) {
         return None;
@@ -164,8 +183,12 @@ fn format_parameter(parameter: &Value) -> Option<String> {
         value = value.replace("\\,", ",").replace(',', "\\,");
     }
 
-    let is_string = list_fields(parameter).any(|(key, flag)| key.eq_ignore_ascii_case("forceString") && flag == true);
-    Some(format!("--set{}={name}={value}", if is_string { "-string" } else { "" }))
+    let is_string = list_fields(parameter)
+        .any(|(key, flag)| key.eq_ignore_ascii_case("forceString") && flag == true);
+    Some(format!(
+        "--set{}={name}={value}",
+        if is_string { "-string" } else { "" }
+    ))
 }
 
 /// Returns the fields of a map, without those that are empty or false.

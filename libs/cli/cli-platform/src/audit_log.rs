@@ -14,7 +14,12 @@ pub async fn run(client: &Client, options: &AuditLogOptions, ui: &mut Ui) -> Com
     let mut entries = vec![];
     let mut cursor = None;
     loop {
-        let page = client.get_audit_log(cursor.as_deref(), (options.limit - entries.len()).min(PAGE_SIZE)).await?;
+        let page = client
+            .get_audit_log(
+                cursor.as_deref(),
+                (options.limit - entries.len()).min(PAGE_SIZE),
+            )
+            .await?;
         entries.extend(page.entries);
         cursor = page.next;
         if cursor.is_none() || entries.len() >= options.limit {
@@ -28,7 +33,17 @@ pub async fn run(client: &Client, options: &AuditLogOptions, ui: &mut Ui) -> Com
         let mut table = Table::new(&["TIME", "WHO", "ACTION", "SUBJECT", "DETAIL"]);
         for entry in &entries {
             let time = format_time(entry.time);
-            table.row([&time, &entry.actor, &entry.action, &entry.subject, &entry.detail].map(Into::into).into());
+            table.row(
+                [
+                    &time,
+                    &entry.actor,
+                    &entry.action,
+                    &entry.subject,
+                    &entry.detail,
+                ]
+                .map(Into::into)
+                .into(),
+            );
         }
         table.print(ui)?;
     }

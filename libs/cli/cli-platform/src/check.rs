@@ -44,7 +44,10 @@ pub fn check_sources(sources: &Sources, tenant: &Tenant, defaults: Defaults) -> 
         rendered = rendering.rendered;
     }
     let located = problems.into_iter().map(|p| sources.locate(p));
-    CheckResult { problems: sources.warnings.iter().cloned().chain(located).collect(), rendered }
+    CheckResult {
+        problems: sources.warnings.iter().cloned().chain(located).collect(),
+        rendered,
+    }
 }
 
 /// Fails if a file is not readable as text. If `apply` left such a file out, the new revision would delete its objects.
@@ -55,7 +58,10 @@ pub fn require_text(sources: &Sources, ui: &Ui) -> Result<(), Failure> {
     for problem in &sources.problems {
         report!("{}", format_problem(&sources.locate(problem.clone()), ui));
     }
-    Err(Failure::failed(format!("nothing was sent: {}", format_count(sources.problems.len(), "problem"))))
+    Err(Failure::failed(format!(
+        "nothing was sent: {}",
+        format_count(sources.problems.len(), "problem")
+    )))
 }
 
 /// Prints the warnings about charts, which the server cannot repeat, to stderr.
@@ -67,43 +73,85 @@ pub fn print_warnings(sources: &Sources, ui: &Ui) {
 
 /// Runs the command `check`.
 pub async fn run(options: &CheckOptions, ui: &mut Ui) -> CommandResult {
-    let sources = ManifestInput::new(&options.files, options.recursive, &options.chart)?.read_for_check().await?;
-    let tenant = options.chart.place_tenant(Tenant { policy: options.policy.into(), ..Tenant::local() });
-    let defaults = if options.no_defaults { Defaults::Omit } else { Defaults::Add };
+    let sources = ManifestInput::new(&options.files, options.recursive, &options.chart)?
+        .read_for_check()
+        .await?;
+    let tenant = options.chart.place_tenant(Tenant {
+        policy: options.policy.into(),
+        ..Tenant::local()
+    });
+    let defaults = if options.no_defaults {
+        Defaults::Omit
+    } else {
+        Defaults::Add
+    };
     let checked = check_sources(&sources, &tenant, defaults);
     let errors = checked.problems.iter().filter(|p| p.is_error()).count();
-    let added = options.diff.then(|| diff_defaults(&sources, &tenant, &checked)).flatten();
+    let added = options
+        .diff
+        .then(|| diff_defaults(&sources, &tenant, &checked))
+        .flatten();
     if matches!(ui.format, OutputFormat::Json | OutputFormat::Yaml) {
         let objects = checked.count_objects();
         ui.print_json_or_yaml(
             &json!({ "ok": errors == 0, "objects": objects, "problems": checked.problems, "diff": added }),
         )?;
     } else {
-        print_manifest_verdict(&checked, added.as_deref(), sources.files.len() + sources.problems.len(), ui)?;
+        print_manifest_verdict(
+            &checked,
+            added.as_deref(),
+            sources.files.len() + sources.problems.len(),
+            ui,
+        )?;
     }
-    if errors == 0 { Ok(()) } else { Err(Failure::reported()) }
+    if errors == 0 {
+        Ok(())
+    } else {
+        Err(Failure::reported())
+    }
 }
 
 /// Returns the defaults that the server would add, as a unified diff.
 fn diff_defaults(sources: &Sources, tenant: &Tenant, checked: &CheckResult) -> Option<String> {
     // Without defaults, the tenant's policy would refuse files that lack a setting that it requires.
-    let unrestricted = Tenant { policy: Policy::Privileged, ..tenant.clone() };
+    let unrestricted = Tenant {
+        policy: Policy::Privileged,
+        ..tenant.clone()
+    };
     let plain = check_sources(sources, &unrestricted, Defaults::Omit).rendered?;
-    Some(revision_diff::join_diffs(&revision_diff::compare_revisions(&plain, checked.rendered.as_ref()?)))
+    Some(revision_diff::join_diffs(
+        &revision_diff::compare_revisions(&plain, checked.rendered.as_ref()?),
+    ))
 }
 
 /// Prints the result of `marea check`. Unlike [`print_verdict`], always gives the numbers of errors and warnings.
-fn print_manifest_verdict(checked: &CheckResult, added: Option<&str>, files: usize, ui: &mut Ui) -> CommandResult {
+fn print_manifest_verdict(
+    checked: &CheckResult,
+    added: Option<&str>,
+    files: usize,
+    ui: &mut Ui,
+) -> CommandResult {
     print_problems(&checked.problems, ui)?;
     if let Some(added) = added {
         revision_diff::print_diff("", added, ui)?;
     }
     let errors = checked.problems.iter().filter(|p| p.is_error()).count();
     let warnings = checked.problems.len() - errors;
-    let counted = format!("{}, {}", format_count(errors, "error"), format_count(warnings, "warning"));
-    let read = format!("{}, {}", format_count(files, "file"), format_count(checked.count_objects(), "object"));
+    let counted = format!(
+        "{}, {}",
+        format_count(errors, "error"),
+        format_count(warnings, "warning")
+    );
+    let read = format!(
+        "{}, {}",
+        format_count(files, "file"),
+        format_count(checked.count_objects(), "object")
+    );
     match errors {
-        0 => ui.print_line(format_args!("{}: {read}; {counted}", ui.paint(Tone::Good, "ok")))?,
+        0 => ui.print_line(format_args!(
+            "{}: {read}; {counted}",
+            ui.paint(Tone::Good, "ok")
+        ))?,
         _ => ui.print_line(format_args!(
             "{}: {}; {counted}",
             ui.paint(Tone::Bad, "refused"),
@@ -124,7 +172,12 @@ fn print_problems(problems: &[Problem], ui: &mut Ui) -> CommandResult {
 
 /// Prints the problems of checked contests or scaling rules, and a last line with the verdict. `files` and `content`
 /// describe the input.
-pub fn print_verdict(problems: &[Problem], files: &str, content: &str, ui: &mut Ui) -> CommandResult {
+pub fn print_verdict(
+    problems: &[Problem],
+    files: &str,
+    content: &str,
+    ui: &mut Ui,
+) -> CommandResult {
     print_problems(problems, ui)?;
     let verdict = format_verdict(problems, files, content, ui);
     Ok(ui.print_line(verdict)?)
@@ -137,7 +190,11 @@ pub fn format_verdict(problems: &[Problem], files: &str, content: &str, ui: &Ui)
     let counted = match (errors, problems.len() - errors) {
         (0, 0) => String::new(),
         (_, 0) => format!("; {}", format_count(errors, "error")),
-        (_, warnings) => format!("; {}, {}", format_count(errors, "error"), format_count(warnings, "warning")),
+        (_, warnings) => format!(
+            "; {}, {}",
+            format_count(errors, "error"),
+            format_count(warnings, "warning")
+        ),
     };
     match errors {
         0 => format!("{}: {files}{content}{counted}", ui.paint(Tone::Good, "ok")),

@@ -13,25 +13,54 @@ const INPUT_EXTENSIONS: [&str; 4] = [".yaml", ".yml", ".json", ".env"];
 /// Returns the commit of the repository with the first input. Is empty without a repository or a commit, and with a
 /// warning if Git cannot read the repository.
 pub async fn find_commit(inputs: &[PathBuf]) -> Provenance {
-    let resolved: Vec<_> = inputs.iter().filter_map(|input| input.canonicalize().ok()).collect();
-    let Some(root) = resolved.first().and_then(|first| find_root(first)) else { return Provenance::default() };
+    let resolved: Vec<_> = inputs
+        .iter()
+        .filter_map(|input| input.canonicalize().ok())
+        .collect();
+    let Some(root) = resolved.first().and_then(|first| find_root(first)) else {
+        return Provenance::default();
+    };
     let is_own = |input: &&PathBuf| find_root(input) == Some(root);
-    let own: Vec<_> = resolved.iter().filter(is_own).filter_map(|input| input.strip_prefix(root).ok()).collect();
+    let own: Vec<_> = resolved
+        .iter()
+        .filter(is_own)
+        .filter_map(|input| input.strip_prefix(root).ok())
+        .collect();
     let mut git = prepare_program("git");
-    git.current_dir(root).args(["--literal-pathspecs", "status", "--porcelain=v2", "-z", "--branch"]);
-    git.args(["--no-ahead-behind", "--no-renames", "--untracked-files=normal", "--ignored=matching", "--"]);
+    git.current_dir(root).args([
+        "--literal-pathspecs",
+        "status",
+        "--porcelain=v2",
+        "-z",
+        "--branch",
+    ]);
+    git.args([
+        "--no-ahead-behind",
+        "--no-renames",
+        "--untracked-files=normal",
+        "--ignored=matching",
+        "--",
+    ]);
     git.args(own.iter().map(|input| Path::new(".").join(input)));
     let status = match run_program(&mut git, &format!("read {}", root.display())).await {
         Ok(status) => status,
         Err(failure) => {
-            report!("warning: the revision gets no commit; {}", failure.message());
+            report!(
+                "warning: the revision gets no commit; {}",
+                failure.message()
+            );
             return Provenance::default();
         }
     };
 
     let mut entries = status.split_terminator('\0');
-    let commit = entries.clone().find_map(|entry| entry.strip_prefix("# branch.oid ")).filter(|id| is_commit_id(id));
-    let Some(commit) = commit else { return Provenance::default() };
+    let commit = entries
+        .clone()
+        .find_map(|entry| entry.strip_prefix("# branch.oid "))
+        .filter(|id| is_commit_id(id));
+    let Some(commit) = commit else {
+        return Provenance::default();
+    };
     let is_change = |entry: &str| match entry.strip_prefix("! ") {
         Some(ignored) => {
             INPUT_EXTENSIONS.iter().any(|end| ignored.ends_with(end))
@@ -40,7 +69,11 @@ pub async fn find_commit(inputs: &[PathBuf]) -> Provenance {
         None => !entry.starts_with('#'),
     };
     let uncommitted = own.len() < inputs.len() || entries.any(is_change);
-    Provenance { commit: commit.to_owned(), uncommitted, ..Provenance::default() }
+    Provenance {
+        commit: commit.to_owned(),
+        uncommitted,
+        ..Provenance::default()
+    }
 }
 
 /// Returns the top folder of the repository that has a path.

@@ -24,8 +24,12 @@ pub async fn run(client: &Client, command: DeadLetterCommand, ui: &mut Ui) -> Co
     match command {
         DeadLetterCommand::List { limit } => list_letters(client, limit, ui).await,
         DeadLetterCommand::Show { id } => show_letter(client, &id, ui).await,
-        DeadLetterCommand::Requeue { ids } => apply_action(client, &ids, LetterAction::Requeued, ui).await,
-        DeadLetterCommand::Drop { ids } => apply_action(client, &ids, LetterAction::Dropped, ui).await,
+        DeadLetterCommand::Requeue { ids } => {
+            apply_action(client, &ids, LetterAction::Requeued, ui).await
+        }
+        DeadLetterCommand::Drop { ids } => {
+            apply_action(client, &ids, LetterAction::Dropped, ui).await
+        }
     }
 }
 
@@ -38,7 +42,12 @@ enum LetterAction {
 
 /// Requeues or drops messages in groups of [`CONCURRENT_REQUESTS`]. If one fails, the rest of its group is still
 /// handled, but no further group. Reports those that succeeded.
-async fn apply_action(client: &Client, ids: &[String], action: LetterAction, ui: &mut Ui) -> CommandResult {
+async fn apply_action(
+    client: &Client,
+    ids: &[String],
+    action: LetterAction,
+    ui: &mut Ui,
+) -> CommandResult {
     let word = match action {
         LetterAction::Requeued => "requeued",
         LetterAction::Dropped => "dropped",
@@ -59,7 +68,9 @@ async fn apply_action(client: &Client, ids: &[String], action: LetterAction, ui:
             }
             done.push(id);
             match ui.format {
-                OutputFormat::Table | OutputFormat::Wide => ui.print_line(format_args!("{word} {id}"))?,
+                OutputFormat::Table | OutputFormat::Wide => {
+                    ui.print_line(format_args!("{word} {id}"))?
+                }
                 OutputFormat::Name => ui.print_line(id)?,
                 OutputFormat::Json | OutputFormat::Yaml => {}
             }
@@ -92,15 +103,28 @@ fn print_letters(letters: &[DeadLetter], ui: &mut Ui) -> CommandResult {
         return Ok(());
     }
     if ui.format == OutputFormat::Name {
-        return Ok(letters.iter().try_for_each(|letter| ui.print_line(&letter.id))?);
+        return Ok(letters
+            .iter()
+            .try_for_each(|letter| ui.print_line(&letter.id))?);
     }
     if letters.is_empty() {
         return Ok(ui.print_line("no dead letters")?);
     }
     let mut table = Table::new(&["ID", "QUEUE", "TYPE", "TIME", "REASON"]);
     for letter in letters {
-        let DeadLetter { id, kind, queue, reason, time, .. } = letter;
-        table.row([id, queue, kind, &time.to_string(), reason].map(Into::into).into());
+        let DeadLetter {
+            id,
+            kind,
+            queue,
+            reason,
+            time,
+            ..
+        } = letter;
+        table.row(
+            [id, queue, kind, &time.to_string(), reason]
+                .map(Into::into)
+                .into(),
+        );
     }
     Ok(table.print(ui)?)
 }

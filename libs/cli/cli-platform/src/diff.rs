@@ -26,20 +26,39 @@ pub async fn run(client: &Client, options: DiffOptions, ui: &mut Ui) -> CommandR
         (Some(revision), Some(name)) => diff_revisions(client, name, revision, ui).await?,
         _ => diff_cluster(client, options, ui).await?,
     };
-    if exit_code && differs { Err(Failure::reported()) } else { Ok(()) }
+    if exit_code && differs {
+        Err(Failure::reported())
+    } else {
+        Ok(())
+    }
 }
 
 /// Compares an earlier revision with the latest one. Returns true if they differ.
-async fn diff_revisions(client: &Client, task: &str, revision: u32, ui: &mut Ui) -> Result<bool, Failure> {
+async fn diff_revisions(
+    client: &Client,
+    task: &str,
+    revision: u32,
+    ui: &mut Ui,
+) -> Result<bool, Failure> {
     let old = client.get_rendered(task, Some(revision)).await?;
     let new = client.get_rendered(task, None).await?;
     let objects = revision_diff::compare_revisions(&old, &new);
-    let has_secrets = [old, new].iter().all(|all| all.objects.iter().any(|object| object.manifest["kind"] == "Secret"));
+    let has_secrets = [old, new].iter().all(|all| {
+        all.objects
+            .iter()
+            .any(|object| object.manifest["kind"] == "Secret")
+    });
     if !ui.print_json_or_yaml(&json!({ "objects": objects }))? {
         match ui.format {
-            OutputFormat::Name => objects.iter().try_for_each(|one| ui.print_line(&one.object))?,
-            _ if objects.is_empty() && has_secrets => report!("no visible part differs from revision {revision}"),
-            _ if objects.is_empty() => report!("revision {revision} and the latest one are the same"),
+            OutputFormat::Name => objects
+                .iter()
+                .try_for_each(|one| ui.print_line(&one.object))?,
+            _ if objects.is_empty() && has_secrets => {
+                report!("no visible part differs from revision {revision}")
+            }
+            _ if objects.is_empty() => {
+                report!("revision {revision} and the latest one are the same")
+            }
             _ => revision_diff::print_diff("", &revision_diff::join_diffs(&objects), ui)?,
         }
     }
@@ -54,8 +73,15 @@ async fn diff_cluster(client: &Client, options: DiffOptions, ui: &mut Ui) -> Res
     let input = ManifestInput::new(&options.files, options.recursive, &options.chart)?;
     let default_name = input.find_default_name();
     let namespace = options.chart.namespace.clone();
-    let revision_options = RevisionOptions { namespace, ..options.revision_options.into() };
-    let mut name = options.name.clone().or_else(|| default_name.as_ref().map(|default| default.name.to_string()));
+    let revision_options = RevisionOptions {
+        namespace,
+        ..options.revision_options.into()
+    };
+    let mut name = options.name.clone().or_else(|| {
+        default_name
+            .as_ref()
+            .map(|default| default.name.to_string())
+    });
     // The release of a chart is named after the task, not after its id.
     if input.may_run_helm()
         && let Some(given) = &options.name
@@ -63,7 +89,8 @@ async fn diff_cluster(client: &Client, options: DiffOptions, ui: &mut Ui) -> Res
     {
         name = Some(task.name.to_string());
     }
-    let mut sources = Box::pin(input.read_for_task(client, name.as_deref(), &revision_options)).await?;
+    let mut sources =
+        Box::pin(input.read_for_task(client, name.as_deref(), &revision_options)).await?;
     check::require_text(&sources, ui)?;
     let found = match (&options.name, default_name) {
         (Some(name), _) => match client.get_status(name).await {
@@ -76,10 +103,18 @@ async fn diff_cluster(client: &Client, options: DiffOptions, ui: &mut Ui) -> Res
     let live = found.filter(|task| task.state != State::RolledBack);
     let id = live.map(|task| task.id.to_string());
     let files = std::mem::take(&mut sources.files);
-    let upload = Upload { files, options: revision_options, ..Upload::default() };
+    let upload = Upload {
+        files,
+        options: revision_options,
+        ..Upload::default()
+    };
     let mut plan = client.plan_changes(id.as_deref(), &upload).await?;
-    plan.problems =
-        sources.warnings.iter().cloned().chain(plan.problems.into_iter().map(|p| sources.locate(p))).collect();
+    plan.problems = sources
+        .warnings
+        .iter()
+        .cloned()
+        .chain(plan.problems.into_iter().map(|p| sources.locate(p)))
+        .collect();
     show_plan(&plan, ui)?;
     Ok(plan.changes.iter().any(is_change))
 }
@@ -90,7 +125,10 @@ pub fn show_plan(plan: &DryRunResult, ui: &mut Ui) -> CommandResult {
     if matches!(ui.format, OutputFormat::Table | OutputFormat::Wide) && !plan.changes.is_empty() {
         let mut lines = summary::summarize_plan(&plan);
         if plan.problems.iter().any(Problem::is_error) {
-            lines = vec![("refused", "the revision would fail; the errors are at the end".to_owned())];
+            lines = vec![(
+                "refused",
+                "the revision would fail; the errors are at the end".to_owned(),
+            )];
         }
         for (label, text) in lines {
             ui.print_line(format_args!(
@@ -109,10 +147,13 @@ pub fn show_plan(plan: &DryRunResult, ui: &mut Ui) -> CommandResult {
 
 /// Prints short values on one line, and long ones as a unified diff.
 fn print_field(field: &FieldChange, ui: &mut Ui) -> CommandResult {
-    let shown = |value: &Option<Value>| value.as_ref().map_or("(none)".to_owned(), Value::to_string);
+    let shown =
+        |value: &Option<Value>| value.as_ref().map_or("(none)".to_owned(), Value::to_string);
     let from = shown(&field.from);
     let to = shown(&field.to);
-    let has_lines = [&field.from, &field.to].iter().any(|v| v.as_ref().is_some_and(has_lines));
+    let has_lines = [&field.from, &field.to]
+        .iter()
+        .any(|v| v.as_ref().is_some_and(has_lines));
     if !has_lines && from.len().max(to.len()) <= MAX_INLINE_VALUE {
         let line = format!("    {}: {from} → {to}", field.field);
         return Ok(ui.print_line(escape_controls(&line))?);
@@ -128,7 +169,9 @@ fn print_field(field: &FieldChange, ui: &mut Ui) -> CommandResult {
 }
 
 fn has_lines(value: &Value) -> bool {
-    value.as_str().is_some_and(|text| text.trim_end().contains('\n'))
+    value
+        .as_str()
+        .is_some_and(|text| text.trim_end().contains('\n'))
 }
 
 /// Formats a value as text with several lines.
@@ -138,5 +181,9 @@ fn value_lines(value: Option<&Value>) -> String {
         Some(Value::String(text)) => text.clone(),
         Some(other) => manifests::to_yaml(other),
     };
-    if text.ends_with('\n') { text } else { text + "\n" }
+    if text.ends_with('\n') {
+        text
+    } else {
+        text + "\n"
+    }
 }

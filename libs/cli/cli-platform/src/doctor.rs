@@ -17,9 +17,11 @@ use crate::time_limit::limit_time;
 /// Advice for errors whose cause is not in the response.
 const SEE_LOGS: &str = "see the server's logs";
 /// Advice for a store that refuses writes.
-const MAKE_ROOM: &str = "make room in it, or raise its limit; see docs/runbooks/store-refuses-writes.md";
+const MAKE_ROOM: &str =
+    "make room in it, or raise its limit; see docs/runbooks/store-refuses-writes.md";
 /// Advice for a broker whose queues may drop messages when they are full.
-const SET_POLICY: &str = "unless you have, set Marea's policy; see docs/operation/deploy.md#the-brokers-policy";
+const SET_POLICY: &str =
+    "unless you have, set Marea's policy; see docs/operation/deploy.md#the-brokers-policy";
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Outcome {
@@ -38,11 +40,21 @@ struct Finding {
 
 impl Finding {
     fn passed(what: &'static str, text: impl Into<String>) -> Self {
-        Self { outcome: Outcome::Passed, what, text: text.into(), advice: "" }
+        Self {
+            outcome: Outcome::Passed,
+            what,
+            text: text.into(),
+            advice: "",
+        }
     }
 
     fn failed(what: &'static str, text: impl Into<String>, advice: &'static str) -> Self {
-        Self { outcome: Outcome::Failed, what, text: text.into(), advice }
+        Self {
+            outcome: Outcome::Failed,
+            what,
+            text: text.into(),
+            advice,
+        }
     }
 }
 
@@ -50,7 +62,11 @@ impl Finding {
 pub async fn run(client: &Client, ui: &mut Ui) -> CommandResult {
     let findings = run_checks(client).await;
     print_findings(&findings, ui)?;
-    let failed: Vec<_> = findings.iter().filter(|f| f.outcome == Outcome::Failed).map(|f| f.what).collect();
+    let failed: Vec<_> = findings
+        .iter()
+        .filter(|f| f.outcome == Outcome::Failed)
+        .map(|f| f.what)
+        .collect();
     match failed.is_empty() {
         true => Ok(()),
         false if failed.contains(&"server") => Err(Failure::new(Exit::Unreachable, "")),
@@ -59,11 +75,18 @@ pub async fn run(client: &Client, ui: &mut Ui) -> CommandResult {
 }
 
 async fn run_checks(client: &Client) -> Vec<Finding> {
-    let mut findings = vec![Finding::passed("client", format!("marea {}", env!("CARGO_PKG_VERSION")))];
+    let mut findings = vec![Finding::passed(
+        "client",
+        format!("marea {}", env!("CARGO_PKG_VERSION")),
+    )];
     let (is_ready, report) = match client.readiness().await {
-        Ok((is_ready, text)) => (is_ready, serde_json::from_str::<Value>(&text).unwrap_or_default()),
+        Ok((is_ready, text)) => (
+            is_ready,
+            serde_json::from_str::<Value>(&text).unwrap_or_default(),
+        ),
         Err(error) => {
-            let advice = "start one with `{marea} up`, or name one: --server URL or MAREA_SERVER=URL";
+            let advice =
+                "start one with `{marea} up`, or name one: --server URL or MAREA_SERVER=URL";
             findings.push(Finding::failed("server", error.to_string(), advice));
             return findings;
         }
@@ -74,15 +97,29 @@ async fn run_checks(client: &Client) -> Vec<Finding> {
         limit_time(client, client.list_tasks(TaskFilter::default(), None, 1)),
         limit_time(client, client.contests()),
     );
-    if let Some(error) = document.as_ref().err().filter(|error| error.is_wrong_version()) {
+    if let Some(error) = document
+        .as_ref()
+        .err()
+        .filter(|error| error.is_wrong_version())
+    {
         findings.push(Finding::failed("version", error.to_string(), ""));
         return findings;
     }
 
-    let is_documented = document.as_ref().is_ok_and(|document| document["info"]["title"] == "Marea");
-    if !(report["service"].is_string() || is_documented || is_from_marea(&tasks) || is_from_marea(&contests)) {
+    let is_documented = document
+        .as_ref()
+        .is_ok_and(|document| document["info"]["title"] == "Marea");
+    if !(report["service"].is_string()
+        || is_documented
+        || is_from_marea(&tasks)
+        || is_from_marea(&contests))
+    {
         let advice = "check the address; if it is that of a proxy, check the server behind it";
-        findings.push(Finding::failed("ready", "something other than Marea answers", advice));
+        findings.push(Finding::failed(
+            "ready",
+            "something other than Marea answers",
+            advice,
+        ));
         return findings;
     }
     // Only the report of `marea up` covers all services.
@@ -95,14 +132,21 @@ async fn run_checks(client: &Client) -> Vec<Finding> {
     findings.extend(describe_contests(&contests, &report));
     // The fault of the data folder says the same, with the remedy.
     if describe_data_folder(&report).is_none() {
-        let refusing = STORES.iter().filter_map(|store| Some((store, find_refusal(&report, store)?)));
+        let refusing = STORES
+            .iter()
+            .filter_map(|store| Some((store, find_refusal(&report, store)?)));
         findings.extend(refusing.map(|(store, answer)| describe_refusal(store, Some(answer))));
     }
     findings.extend(check_flow(client, &report, is_complete).await);
     // Only a process with a broker knows the age of its queues, and none can read its policies.
     if !is_complete || report.pointer("/details/bus/queues").is_some() {
         let text = "not checked: queues from before 0.6.0 drop messages when they are full, unless a policy forbids it";
-        findings.push(Finding { outcome: Outcome::Skipped, what: "policy", text: text.to_owned(), advice: SET_POLICY });
+        findings.push(Finding {
+            outcome: Outcome::Skipped,
+            what: "policy",
+            text: text.to_owned(),
+            advice: SET_POLICY,
+        });
     }
     if !is_complete {
         findings.extend(services::check_services(client, &report, &contests).await);
@@ -125,42 +169,71 @@ fn describe_readiness(is_ready: bool, report: &Value) -> Vec<Finding> {
     match (is_ready, outages.is_empty()) {
         (true, true) => vec![Finding::passed("ready", "every part answers")],
         (true, false) => {
-            let advice = "votes are counted later; everything else works again once these parts answer";
-            vec![Finding::passed("ready", "votes are taken"), Finding::failed("parts", outages, advice)]
+            let advice =
+                "votes are counted later; everything else works again once these parts answer";
+            vec![
+                Finding::passed("ready", "votes are taken"),
+                Finding::failed("parts", outages, advice),
+            ]
         }
-        (false, _) => vec![Finding::failed("ready", outages, "restore these parts; commands wait until then")],
+        (false, _) => vec![Finding::failed(
+            "ready",
+            outages,
+            "restore these parts; commands wait until then",
+        )],
     }
 }
 
 /// Returns the parts that do not answer, each with the reason. Even a ready server may have some.
 fn describe_outages(report: &Value) -> String {
     let parts = report["not_ready"].as_object().into_iter().flatten();
-    let shown: Vec<_> = parts.map(|(part, why)| format!("{part}: {}", why.as_str().unwrap_or("no answer"))).collect();
+    let shown: Vec<_> = parts
+        .map(|(part, why)| format!("{part}: {}", why.as_str().unwrap_or("no answer")))
+        .collect();
     escape_controls(&shown.join("; "))
 }
 
 /// Returns a store's answer if it refuses the writes of the process that made the report.
 fn find_refusal<'a>(report: &'a Value, store: &Store) -> Option<&'a str> {
-    store.checks.iter().find_map(|check| report["refuses_writes"][check].as_str())
+    store
+        .checks
+        .iter()
+        .find_map(|check| report["refuses_writes"][check].as_str())
 }
 
 fn describe_refusal(store: &Store, answer: Option<&str>) -> Finding {
-    let answer = answer.map(|answer| format!(": {answer}")).unwrap_or_default();
-    let text = format!("{} refuses writes, so {}{answer}", store.server, store.outage);
+    let answer = answer
+        .map(|answer| format!(": {answer}"))
+        .unwrap_or_default();
+    let text = format!(
+        "{} refuses writes, so {}{answer}",
+        store.server, store.outage
+    );
     Finding::failed("writes", escape_controls(&text), MAKE_ROOM)
 }
 
 /// Returns lost ballots. Unless the report is complete, also returns stores that refuse only the writes of other
 /// processes.
 async fn check_flow(client: &Client, report: &Value, is_complete: bool) -> Vec<Finding> {
-    let Ok(flow) = limit_time(client, client.get_flow(false)).await else { return vec![] };
+    let Ok(flow) = limit_time(client, client.get_flow(false)).await else {
+        return vec![];
+    };
     let refusing = flow.stores.iter().zip(&STORES).filter(|(figures, store)| {
-        !is_complete && figures.refuses_writes == Some(true) && find_refusal(report, store).is_none()
+        !is_complete
+            && figures.refuses_writes == Some(true)
+            && find_refusal(report, store).is_none()
     });
     let refusals = refusing.map(|(_, store)| describe_refusal(store, None));
-    let losses =
-        flow.findings.iter().filter(|finding| finding.part == BALLOTS).map(|finding| {
-            Finding::failed("ballots", escape_controls(&finding.text), "see docs/runbooks/ballots-lost.md")
+    let losses = flow
+        .findings
+        .iter()
+        .filter(|finding| finding.part == BALLOTS)
+        .map(|finding| {
+            Finding::failed(
+                "ballots",
+                escape_controls(&finding.text),
+                "see docs/runbooks/ballots-lost.md",
+            )
         });
     refusals.chain(losses).collect()
 }
@@ -172,10 +245,15 @@ fn describe_data_folder(report: &Value) -> Option<Finding> {
 }
 
 fn describe_version(document: &Result<Value, Error>) -> Finding {
-    match document.as_ref().map(|document| document["info"]["version"].as_str()) {
+    match document
+        .as_ref()
+        .map(|document| document["info"]["version"].as_str())
+    {
         Err(error) => Finding::failed("version", describe_error(error), SEE_LOGS),
         // The server would have refused a command line that does not work with it.
-        Ok(Some(version)) => Finding::passed("version", format!("marea {}", escape_controls(version))),
+        Ok(Some(version)) => {
+            Finding::passed("version", format!("marea {}", escape_controls(version)))
+        }
         Ok(None) => Finding::failed("version", "the server is not Marea", "check the address"),
     }
 }
@@ -187,10 +265,15 @@ fn describe_access(tasks: &Result<TaskPage, Error>) -> Finding {
         Err(error) if error.has_code("missing-scope") => Finding {
             outcome: Outcome::Skipped,
             what: "access",
-            text: "not checked: the token is valid, but needs the scope `read` to read tasks".to_owned(),
+            text: "not checked: the token is valid, but needs the scope `read` to read tasks"
+                .to_owned(),
             advice: suggest_token(error).unwrap_or_default(),
         },
-        Err(error) => Finding::failed("access", describe_error(error), suggest_token(error).unwrap_or(SEE_LOGS)),
+        Err(error) => Finding::failed(
+            "access",
+            describe_error(error),
+            suggest_token(error).unwrap_or(SEE_LOGS),
+        ),
     }
 }
 
@@ -198,9 +281,15 @@ fn describe_access(tasks: &Result<TaskPage, Error>) -> Finding {
 fn describe_contests(contests: &Result<Vec<Contest>, Error>, report: &Value) -> Option<Finding> {
     if let Some(Value::Object(broken)) = report.pointer("/details/contests") {
         let advice = "the last valid version of each file is used; check the files with `{marea} contest check DIR`";
-        let broken: Vec<_> =
-            broken.iter().map(|(file, why)| format!("{file}: {}", why.as_str().unwrap_or("broken"))).collect();
-        return Some(Finding::failed("contests", escape_controls(&broken.join("; ")), advice));
+        let broken: Vec<_> = broken
+            .iter()
+            .map(|(file, why)| format!("{file}: {}", why.as_str().unwrap_or("broken")))
+            .collect();
+        return Some(Finding::failed(
+            "contests",
+            escape_controls(&broken.join("; ")),
+            advice,
+        ));
     }
     let all = match contests {
         Ok(all) => all,
@@ -208,10 +297,17 @@ fn describe_contests(contests: &Result<Vec<Contest>, Error>, report: &Value) -> 
         Err(error) if is_refusal(error) => return None,
         Err(error) => return Some(Finding::failed("contests", describe_error(error), SEE_LOGS)),
     };
-    let shown: Vec<_> = all.iter().map(|one| format!("{} ({})", one.name, one.state.as_str())).collect();
+    let shown: Vec<_> = all
+        .iter()
+        .map(|one| format!("{} ({})", one.name, one.state.as_str()))
+        .collect();
     Some(Finding::passed(
         "contests",
-        escape_controls(&if shown.is_empty() { "none".to_owned() } else { shown.join(", ") }),
+        escape_controls(&if shown.is_empty() {
+            "none".to_owned()
+        } else {
+            shown.join(", ")
+        }),
     ))
 }
 

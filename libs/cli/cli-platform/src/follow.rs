@@ -59,17 +59,35 @@ pub async fn run(client: &Client, options: &FollowOptions, ui: &mut Ui) -> Comma
     repository::require_git().await?;
     let mut printer = Printer::default();
     printer.names_tasks = options.apps.is_some();
-    let mut follower = Follower { client, options, rounds: Rounds::new(client, options).await?, printer };
+    let mut follower = Follower {
+        client,
+        options,
+        rounds: Rounds::new(client, options).await?,
+        printer,
+    };
 
     // As the first process of a container, the program would ignore a signal without a handler.
     let mut terminate = signal(SignalKind::terminate())?;
-    let follow = async { if options.once { follower.follow_once(ui).await } else { follower.follow_always(ui).await } };
+    let follow = async {
+        if options.once {
+            follower.follow_once(ui).await
+        } else {
+            follower.follow_always(ui).await
+        }
+    };
     let signal = tokio::select! {
         ended = Box::pin(follow) => return ended,
         _ = terminate.recv() => "SIGTERM",
         Ok(()) = tokio::signal::ctrl_c() => "Ctrl-C",
     };
-    if options.once { Err(Failure::new(Exit::Interrupted, format!("ended by {signal}"))) } else { Ok(()) }
+    if options.once {
+        Err(Failure::new(
+            Exit::Interrupted,
+            format!("ended by {signal}"),
+        ))
+    } else {
+        Ok(())
+    }
 }
 
 struct Follower<'a> {
@@ -85,7 +103,9 @@ impl Follower<'_> {
         let mut results = Box::pin(self.check_all()).await;
         let Some(folder) = &self.options.apps else {
             let (name, result) = results.pop_first().expect("the options define a task");
-            return self.conclude(&name, result?, self.options.timeout, ui).await;
+            return self
+                .conclude(&name, result?, self.options.timeout, ui)
+                .await;
         };
         if let Some(failure) = self.rounds.failure.take() {
             return Err(failure);
@@ -102,12 +122,23 @@ impl Follower<'_> {
         let mut exits = vec![];
         for (name, result) in results {
             let concluded = match result {
-                Ok(check) => self.conclude(&name, check, deadline.saturating_duration_since(Instant::now()), ui).await,
+                Ok(check) => {
+                    self.conclude(
+                        &name,
+                        check,
+                        deadline.saturating_duration_since(Instant::now()),
+                        ui,
+                    )
+                    .await
+                }
                 Err(failure) => Err(failure),
             };
             let Err(failure) = concluded else { continue };
             if !failure.message().is_empty() {
-                self.printer.report(name.as_str(), &format!("error: {name}: {}", failure.message()));
+                self.printer.report(
+                    name.as_str(),
+                    &format!("error: {name}: {}", failure.message()),
+                );
             }
             exits.extend(failure.exit());
             failures += 1;
@@ -116,9 +147,18 @@ impl Follower<'_> {
             return Ok(());
         }
 
-        let exit =
-            if exits.len() == failures && exits.iter().all(|exit| *exit == exits[0]) { exits[0] } else { Exit::Failed };
-        Err(Failure::new(exit, format!("not current: {failures} of {}", format_count(total, "application"))))
+        let exit = if exits.len() == failures && exits.iter().all(|exit| *exit == exits[0]) {
+            exits[0]
+        } else {
+            Exit::Failed
+        };
+        Err(Failure::new(
+            exit,
+            format!(
+                "not current: {failures} of {}",
+                format_count(total, "application")
+            ),
+        ))
     }
 
     /// Checks each task, and again while others change it.
@@ -132,7 +172,13 @@ impl Follower<'_> {
             for (follower, result) in join_all(checks.into_iter().map(run_check)).await {
                 let name = follower.subject().name.clone();
                 self.rounds.end_check(follower);
-                if matches!(result, Ok(HeadCheck { state: HeadState::Contended, .. })) {
+                if matches!(
+                    result,
+                    Ok(HeadCheck {
+                        state: HeadState::Contended,
+                        ..
+                    })
+                ) {
                     is_contended = true;
                 } else {
                     done.insert(name.clone());
@@ -148,18 +194,30 @@ impl Follower<'_> {
     }
 
     /// Prints the result of the only check of a task, or fails with it.
-    async fn conclude(&mut self, name: &TaskName, check: HeadCheck, timeout: Duration, ui: &mut Ui) -> CommandResult {
+    async fn conclude(
+        &mut self,
+        name: &TaskName,
+        check: HeadCheck,
+        timeout: Duration,
+        ui: &mut Ui,
+    ) -> CommandResult {
         match &check.state {
             HeadState::Contended => Err(Failure::new(Exit::TimedOut, check.describe())),
             HeadState::Refused | HeadState::Unreadable => Err(Failure::failed(check.describe())),
-            HeadState::Held(_) => {
-                Err(Failure::failed(check.describe()).hint(format_args!("see `{{marea}} history {name}`")))
-            }
+            HeadState::Held(_) => Err(Failure::failed(check.describe())
+                .hint(format_args!("see `{{marea}} history {name}`"))),
             HeadState::Current(revision) if self.options.wait && !revision.state.is_final() => {
                 print_warnings(&check, ui);
-                let prefix = if self.printer.names_tasks { format!("{name}: ") } else { String::new() };
+                let prefix = if self.printer.names_tasks {
+                    format!("{name}: ")
+                } else {
+                    String::new()
+                };
                 report!("{prefix}{}", escape_controls(&check.describe()));
-                let what = wait::Wait { can_undo: false, ..wait::Wait::new(revision, timeout) };
+                let what = wait::Wait {
+                    can_undo: false,
+                    ..wait::Wait::new(revision, timeout)
+                };
                 wait::run(self.client, &what, ui).await
             }
             HeadState::Current(_) => self.printer.print_result(name, &Ok(check), ui),
@@ -196,7 +254,13 @@ impl Follower<'_> {
                     let name = &follower.subject().name;
                     // An error about all Applications was printed once.
                     if self.rounds.failure.is_some()
-                        && matches!(result, Ok(HeadCheck { state: HeadState::Unreadable, .. }))
+                        && matches!(
+                            result,
+                            Ok(HeadCheck {
+                                state: HeadState::Unreadable,
+                                ..
+                            })
+                        )
                     {
                         self.printer.forget(name.as_str());
                     } else {

@@ -15,7 +15,9 @@ pub async fn run(client: &Client, options: &GetOptions, ui: &mut Ui) -> CommandR
         (_, true) => Form::Report,
         _ => Form::Source,
     };
-    let value = client.get_revision(&options.task, options.revision, form).await?;
+    let value = client
+        .get_revision(&options.task, options.revision, form)
+        .await?;
     if ui.print_json_or_yaml(&value)? {
         return Ok(());
     }
@@ -32,8 +34,10 @@ fn parse_rendered(value: Value) -> Result<Rendered, Failure> {
 }
 
 fn unexpected_answer(form: &str, error: &serde_json::Error) -> Failure {
-    Failure::failed(format!("unexpected answer from the server for the form `{form}`: {error}"))
-        .hint("compare the versions of this program and the server with `{marea} doctor`")
+    Failure::failed(format!(
+        "unexpected answer from the server for the form `{form}`: {error}"
+    ))
+    .hint("compare the versions of this program and the server with `{marea} doctor`")
 }
 
 fn print_objects(rendered: &Rendered, ui: &mut Ui) -> CommandResult {
@@ -49,16 +53,26 @@ fn print_objects(rendered: &Rendered, ui: &mut Ui) -> CommandResult {
 
 /// Returns `Kind/name` of a manifest.
 fn object_name(manifest: &Value) -> String {
-    let text = |pointer| manifest.pointer(pointer).and_then(Value::as_str).unwrap_or("?");
+    let text = |pointer| {
+        manifest
+            .pointer(pointer)
+            .and_then(Value::as_str)
+            .unwrap_or("?")
+    };
     format!("{}/{}", text("/kind"), text("/metadata/name"))
 }
 
 /// Prints the files as sent: a single file unchanged, several with their names.
 fn print_files(value: &Value, ui: &mut Ui) -> CommandResult {
     let sources = value.get("files").unwrap_or(value).clone();
-    let files: Vec<SourceFile> = serde_json::from_value(sources).map_err(|e| unexpected_answer("source", &e))?;
+    let files: Vec<SourceFile> =
+        serde_json::from_value(sources).map_err(|e| unexpected_answer("source", &e))?;
     for file in &files {
-        let end = if file.content.ends_with('\n') { "" } else { "\n" };
+        let end = if file.content.ends_with('\n') {
+            ""
+        } else {
+            "\n"
+        };
         // kubectl rejects a byte-order mark within a document.
         let joined = encoding::strip_byte_order_mark(&file.content);
         let text = match (ui.format, files.len()) {
@@ -79,5 +93,9 @@ fn print_report(value: Value, ui: &mut Ui) -> CommandResult {
         let line = problems::format_problem(problem, ui);
         ui.print_line(line)?;
     }
-    Ok(ui.print_line(if report.rejected { "rejected" } else { "accepted" })?)
+    Ok(ui.print_line(if report.rejected {
+        "rejected"
+    } else {
+        "accepted"
+    })?)
 }

@@ -23,11 +23,17 @@ const MAX_IMAGES: usize = 3;
 /// Runs the command `history`.
 pub async fn run(client: &Client, options: &HistoryOptions, ui: &mut Ui) -> CommandResult {
     let id = require_task(client, &options.task).await?.id.to_string();
-    let limit = if options.limit == 0 { usize::MAX } else { options.limit };
+    let limit = if options.limit == 0 {
+        usize::MAX
+    } else {
+        options.limit
+    };
     let mut revisions = Vec::new();
     let mut before = None;
     while revisions.len() < limit {
-        let page = client.get_history(&id, before, (limit - revisions.len()).min(PAGE_SIZE)).await?;
+        let page = client
+            .get_history(&id, before, (limit - revisions.len()).min(PAGE_SIZE))
+            .await?;
         revisions.extend(page.revisions);
         before = page.next;
         if before.is_none() {
@@ -36,7 +42,9 @@ pub async fn run(client: &Client, options: &HistoryOptions, ui: &mut Ui) -> Comm
     }
     let follows = client.find_follow(&id).await?;
     if ui.format == OutputFormat::Name {
-        revisions.iter().try_for_each(|entry| ui.print_line(entry.revision))?;
+        revisions
+            .iter()
+            .try_for_each(|entry| ui.print_line(entry.revision))?;
     } else if !ui.print_json_or_yaml(&json!({ "revisions": revisions, "follows": follows }))? {
         print_revisions(&revisions, ui)?;
         if let Some(follows) = &follows {
@@ -51,7 +59,9 @@ pub async fn run(client: &Client, options: &HistoryOptions, ui: &mut Ui) -> Comm
 }
 
 fn print_revisions(revisions: &[HistoryEntry], ui: &mut Ui) -> CommandResult {
-    let mut table = Table::new(&["REVISION", "TIME", "WHO", "OUTCOME", "IMAGES", "COMMIT", "MESSAGE"]);
+    let mut table = Table::new(&[
+        "REVISION", "TIME", "WHO", "OUTCOME", "IMAGES", "COMMIT", "MESSAGE",
+    ]);
     for entry in revisions {
         let mut images = entry.describe_images();
         if images.len() > MAX_IMAGES && ui.format != OutputFormat::Wide {
@@ -60,12 +70,24 @@ fn print_revisions(revisions: &[HistoryEntry], ui: &mut Ui) -> CommandResult {
         }
         let outcome = match entry.reverted_to {
             Some(to) => format!("{}, reverted to {to}", entry.state.as_str()),
-            None => format!("{}{}", entry.state.as_str(), if entry.live { ", live" } else { "" }),
+            None => format!(
+                "{}{}",
+                entry.state.as_str(),
+                if entry.live { ", live" } else { "" }
+            ),
         };
         let author = &entry.provenance.author;
         let action = Some(entry.action.as_str()).filter(|action| *action != "apply");
-        let message = action.into_iter().chain(Some(entry.provenance.message.as_str()).filter(|text| !text.is_empty()));
-        let or_dash = |text: String| if text.is_empty() { cell(Tone::Dim, "-") } else { text.into() };
+        let message = action
+            .into_iter()
+            .chain(Some(entry.provenance.message.as_str()).filter(|text| !text.is_empty()));
+        let or_dash = |text: String| {
+            if text.is_empty() {
+                cell(Tone::Dim, "-")
+            } else {
+                text.into()
+            }
+        };
         table.row(vec![
             entry.revision.to_string().into(),
             format_time(entry.time).into(),

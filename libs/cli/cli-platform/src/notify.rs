@@ -33,26 +33,59 @@ pub async fn run(client: &Client, command: NotifyCommand, ui: &mut Ui) -> Comman
                     "receiver {id} has not accepted the event: {}",
                     escape_controls(problem)
                 ))),
-                None => Ok(ui.print_result(&attempt, &id, format_args!("receiver {id} has accepted a test event"))?),
+                None => Ok(ui.print_result(
+                    &attempt,
+                    &id,
+                    format_args!("receiver {id} has accepted a test event"),
+                )?),
             }
         }
         NotifyCommand::Remove { id } => {
             client.remove_receiver(&id).await.map_err(add_list_hint)?;
-            Ok(ui.print_result(&json!({ "removed": id }), &id, format_args!("removed receiver {id}"))?)
+            Ok(ui.print_result(
+                &json!({ "removed": id }),
+                &id,
+                format_args!("removed receiver {id}"),
+            )?)
         }
     }
 }
 
 async fn add_receiver(client: &Client, options: ReceiverOptions, ui: &mut Ui) -> CommandResult {
-    let ReceiverOptions { mut url, format, events, note, page_url } = options;
+    let ReceiverOptions {
+        mut url,
+        format,
+        events,
+        note,
+        page_url,
+    } = options;
     if url == "-" {
         let line = std::io::stdin().lines().next().and_then(Result::ok);
-        url = line.ok_or_else(|| Failure::usage("expected the address on stdin"))?.trim().to_owned();
+        url = line
+            .ok_or_else(|| Failure::usage("expected the address on stdin"))?
+            .trim()
+            .to_owned();
     }
     let page_url = Some(page_url.unwrap_or_else(|| client.server()));
-    let created = client.add_receiver(&ReceiverRequest { url, format: format.into(), events, note, page_url }).await?;
-    let CreatedReceiver { receiver: Receiver { id, origin, format, .. }, key } = &created;
-    let mut sentence = format!("added receiver {id} at {origin}; try it: {} notify test {id}", ui.program);
+    let created = client
+        .add_receiver(&ReceiverRequest {
+            url,
+            format: format.into(),
+            events,
+            note,
+            page_url,
+        })
+        .await?;
+    let CreatedReceiver {
+        receiver: Receiver {
+            id, origin, format, ..
+        },
+        key,
+    } = &created;
+    let mut sentence = format!(
+        "added receiver {id} at {origin}; try it: {} notify test {id}",
+        ui.program
+    );
     // A chat checks no signatures.
     if *format == EventFormat::CloudEvents {
         sentence.push_str(&format!("\nkey of its signatures, shown only once: {key}"));
@@ -63,11 +96,10 @@ async fn add_receiver(client: &Client, options: ReceiverOptions, ui: &mut Ui) ->
 async fn find_only_receiver(client: &Client) -> Result<String, Failure> {
     match client.list_receivers().await?.as_slice() {
         [only] => Ok(only.id.clone()),
-        [] => Err(Failure::failed("the tenant has no receiver").hint("add one with `{marea} notify add URL`")),
-        _ => {
-            Err(Failure::usage("the tenant has several receivers; name one")
-                .hint("list them with `{marea} notify list`"))
-        }
+        [] => Err(Failure::failed("the tenant has no receiver")
+            .hint("add one with `{marea} notify add URL`")),
+        _ => Err(Failure::usage("the tenant has several receivers; name one")
+            .hint("list them with `{marea} notify list`")),
     }
 }
 
@@ -76,7 +108,9 @@ fn print_receivers(receivers: &[Receiver], ui: &mut Ui) -> CommandResult {
         return Ok(());
     }
     if ui.format == OutputFormat::Name {
-        return Ok(receivers.iter().try_for_each(|receiver| ui.print_line(&receiver.id))?);
+        return Ok(receivers
+            .iter()
+            .try_for_each(|receiver| ui.print_line(&receiver.id))?);
     }
     if receivers.is_empty() {
         report!("no receivers; add one with `{} notify add URL`", ui.program);
@@ -94,8 +128,18 @@ fn print_receivers(receivers: &[Receiver], ui: &mut Ui) -> CommandResult {
                 }
             },
         );
-        let events = if receiver.events.is_empty() { "all".to_owned() } else { receiver.events.join(", ") };
-        let texts = [receiver.id.as_str(), &receiver.origin, &receiver.note, receiver.format.as_str(), &events];
+        let events = if receiver.events.is_empty() {
+            "all".to_owned()
+        } else {
+            receiver.events.join(", ")
+        };
+        let texts = [
+            receiver.id.as_str(),
+            &receiver.origin,
+            &receiver.note,
+            receiver.format.as_str(),
+            &events,
+        ];
         table.row(texts.map(Into::into).into_iter().chain([last]).collect());
     }
     Ok(table.print(ui)?)

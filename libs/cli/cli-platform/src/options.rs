@@ -7,13 +7,15 @@ mod team;
 mod versions;
 
 pub use admin::{
-    AuditLogOptions, DeadLetterCommand, ScopeName, SystemOptions, TenantCommand, TenantOptions, TokenCommand,
-    WITHDRAW_ALL,
+    AuditLogOptions, DeadLetterCommand, ScopeName, SystemOptions, TenantCommand, TenantOptions,
+    TokenCommand, WITHDRAW_ALL,
 };
 pub use manifests::{
-    ApplyOptions, ApproveOptions, ChartOptions, CheckOptions, DiffOptions, GetOptions, PolicyName, PromoteOptions,
-    RerunOptions, RestartOptions, RevertOptions, RotateOptions,
+    ApplyOptions, ApproveOptions, ChartOptions, CheckOptions, DiffOptions, GetOptions, PolicyName,
+    PromoteOptions, RerunOptions, RestartOptions, RevertOptions, RotateOptions,
 };
 pub use scaling::{CheckRulesOptions, ExplainOptions, PauseOptions, ReplayOptions, ScalingCommand};
-pub use team::{FollowOptions, FormatName, HistoryOptions, NotifyCommand, ReceiverOptions, parse_inner_path};
+pub use team::{
+    FollowOptions, FormatName, HistoryOptions, NotifyCommand, ReceiverOptions, parse_inner_path,
+};
 pub use versions::{RecordOptions, VersionsCommand, VersionsOptions};

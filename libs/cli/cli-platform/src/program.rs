@@ -18,7 +18,10 @@ const TIMEOUT: Duration = Duration::from_mins(5);
 /// Maximum number of lines of an error that are shown.
 const MAX_ERROR_LINES: usize = 20;
 /// Beginnings of lines that explain nothing. `marea` has no flag `--debug`.
-const NOISE: [&str; 2] = ["Use --debug flag", "warning: filtering not recognized by server"];
+const NOISE: [&str; 2] = [
+    "Use --debug flag",
+    "warning: filtering not recognized by server",
+];
 /// Variables that no such program needs: Marea's token, and those by which a Git hook selects its own repository.
 const HIDDEN_VARIABLES: [&str; 4] = ["MAREA_TOKEN", "GIT_DIR", "GIT_WORK_TREE", "GIT_INDEX_FILE"];
 
@@ -28,16 +31,26 @@ pub fn prepare_program(name: &str) -> Command {
     for variable in HIDDEN_VARIABLES {
         command.env_remove(variable);
     }
-    command.env("GIT_TERMINAL_PROMPT", "0").env("GIT_OPTIONAL_LOCKS", "0").stdin(Stdio::null()).kill_on_drop(true);
+    command
+        .env("GIT_TERMINAL_PROMPT", "0")
+        .env("GIT_OPTIONAL_LOCKS", "0")
+        .stdin(Stdio::null())
+        .kill_on_drop(true);
     command
 }
 
 /// Creates a temporary folder that only this user can read. Its path has no links.
 pub fn create_private_folder() -> Result<TempDir, Failure> {
-    let parent = std::env::temp_dir().canonicalize().map_err(describe_file_error)?;
+    let parent = std::env::temp_dir()
+        .canonicalize()
+        .map_err(describe_file_error)?;
 
     let mut builder = tempfile::Builder::new();
-    builder.prefix("marea-").permissions(Permissions::from_mode(0o700)).tempdir_in(parent).map_err(describe_file_error)
+    builder
+        .prefix("marea-")
+        .permissions(Permissions::from_mode(0o700))
+        .tempdir_in(parent)
+        .map_err(describe_file_error)
 }
 
 /// Writes a file into such a folder. The owner may also run it.
@@ -67,34 +80,56 @@ pub async fn run_program(command: &mut Command, purpose: &str) -> Result<String,
 }
 
 /// Like [`run_program`], but sends `input` to the program, and returns bytes.
-pub async fn run_with_input(command: &mut Command, input: &[u8], purpose: &str) -> Result<Vec<u8>, Failure> {
+pub async fn run_with_input(
+    command: &mut Command,
+    input: &[u8],
+    purpose: &str,
+) -> Result<Vec<u8>, Failure> {
     let summary = describe_call(command, purpose);
     let output = match tokio::time::timeout(TIMEOUT, collect_output(command, input)).await {
         Ok(Ok(output)) => output,
         Ok(Err(error)) if error.kind() == io::ErrorKind::NotFound => {
             let name = command.as_std().get_program().display();
-            return Err(Failure::usage(format!("cannot {purpose}: the program `{name}` is missing"))
-                .hint(format_args!("install {name}, or add its folder to PATH")));
+            return Err(Failure::usage(format!(
+                "cannot {purpose}: the program `{name}` is missing"
+            ))
+            .hint(format_args!("install {name}, or add its folder to PATH")));
         }
         Ok(Err(error)) => return Err(Failure::failed(format!("{summary}: {error}"))),
-        Err(_) => return Err(Failure::failed(format!("{summary}: it has not ended within {} s", TIMEOUT.as_secs()))),
+        Err(_) => {
+            return Err(Failure::failed(format!(
+                "{summary}: it has not ended within {} s",
+                TIMEOUT.as_secs()
+            )));
+        }
     };
     if output.status.success() {
         return Ok(output.stdout);
     }
 
     let errors = String::from_utf8_lossy(&output.stderr);
-    let lines =
-        errors.lines().filter(|line| !line.trim().is_empty() && !NOISE.iter().any(|text| line.starts_with(text)));
-    let lines = lines
-        .map(|line| ["Error: ", "error: ", "fatal: "].iter().fold(line, |rest, label| rest.trim_start_matches(label)));
+    let lines = errors
+        .lines()
+        .filter(|line| !line.trim().is_empty() && !NOISE.iter().any(|text| line.starts_with(text)));
+    let lines = lines.map(|line| {
+        ["Error: ", "error: ", "fatal: "]
+            .iter()
+            .fold(line, |rest, label| rest.trim_start_matches(label))
+    });
     let lines: Vec<_> = lines.take(MAX_ERROR_LINES).map(escape_controls).collect();
-    let cause = if lines.is_empty() { output.status.to_string() } else { lines.join("\n") };
+    let cause = if lines.is_empty() {
+        output.status.to_string()
+    } else {
+        lines.join("\n")
+    };
     Err(Failure::failed(format!("{summary}: {cause}")).with_summary(summary))
 }
 
 fn describe_call(command: &Command, purpose: &str) -> String {
-    format!("{} cannot {purpose}", command.as_std().get_program().display())
+    format!(
+        "{} cannot {purpose}",
+        command.as_std().get_program().display()
+    )
 }
 
 async fn collect_output(command: &mut Command, input: &[u8]) -> io::Result<Output> {
@@ -102,9 +137,16 @@ async fn collect_output(command: &mut Command, input: &[u8]) -> io::Result<Outpu
         return command.output().await;
     }
 
-    let mut child = command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn()?;
+    let mut child = command
+        .stdin(Stdio::piped())
+        .stdout(Stdio::piped())
+        .stderr(Stdio::piped())
+        .spawn()?;
     let mut stdin = child.stdin.take().expect("it is piped");
     // A program that stops reading has failed, and its output says why.
-    let (_written, output) = tokio::join!(async move { stdin.write_all(input).await }, child.wait_with_output());
+    let (_written, output) = tokio::join!(
+        async move { stdin.write_all(input).await },
+        child.wait_with_output()
+    );
     output
 }

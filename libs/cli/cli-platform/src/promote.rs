@@ -23,30 +23,52 @@ use crate::{
 const FROM_TOKEN: &str = "MAREA_FROM_TOKEN";
 
 /// Runs the command `promote`.
-pub async fn promote_images(client: &Client, options: PromoteOptions, ui: &mut Ui) -> CommandResult {
-    let has_own_access =
-        options.from_server.is_some() || env::var_os(FROM_TOKEN).is_some_and(|token| !token.is_empty());
+pub async fn promote_images(
+    client: &Client,
+    options: PromoteOptions,
+    ui: &mut Ui,
+) -> CommandResult {
+    let has_own_access = options.from_server.is_some()
+        || env::var_os(FROM_TOKEN).is_some_and(|token| !token.is_empty());
     // `MAREA_TOKEN` is never sent to another server.
     let source = match has_own_access {
-        true => create_client_for(&options.from_server.unwrap_or_else(|| client.server()), FROM_TOKEN)?,
+        true => create_client_for(
+            &options.from_server.unwrap_or_else(|| client.server()),
+            FROM_TOKEN,
+        )?,
         false => client.clone(),
     };
     let (client, target) = find::find_task_to_change(client, &options.to).await?;
     if !target.state.is_final() {
-        return Err(describe_unsettled(&target, target.desired_revision, target.state));
+        return Err(describe_unsettled(
+            &target,
+            target.desired_revision,
+            target.state,
+        ));
     }
-    let (source, origin) =
-        find::find_task_to_change(&source, &options.from).await.map_err(|failure| match has_own_access {
-            true => failure
-                .hint(format_args!("check the source's name on {}, and its token in {FROM_TOKEN}", source.server())),
+    let (source, origin) = find::find_task_to_change(&source, &options.from)
+        .await
+        .map_err(|failure| match has_own_access {
+            true => failure.hint(format_args!(
+                "check the source's name on {}, and its token in {FROM_TOKEN}",
+                source.server()
+            )),
             false => failure,
         })?;
     let images = read_healthy_images(&source, &origin).await?;
     let id = target.id.to_string();
     let own = manifests::list_images(client.get_rendered(&id, target.live_revision).await?);
     let images = select_images(images, &own, &options.only)?;
-    if let Some(live) = origin.live_revision.filter(|live| *live != origin.desired_revision) {
-        let TaskStatus { name, desired_revision, state, .. } = &origin;
+    if let Some(live) = origin
+        .live_revision
+        .filter(|live| *live != origin.desired_revision)
+    {
+        let TaskStatus {
+            name,
+            desired_revision,
+            state,
+            ..
+        } = &origin;
         report!(
             "warning: task {name} runs revision {live}, because its newest, {desired_revision}, is {}",
             state.as_str()
@@ -63,7 +85,9 @@ pub async fn promote_images(client: &Client, options: PromoteOptions, ui: &mut U
         describe();
         return show_plan(&plan, ui);
     }
-    let accepted = client.replace_images(&id, &images, target.desired_revision, &revision_options).await?;
+    let accepted = client
+        .replace_images(&id, &images, target.desired_revision, &revision_options)
+        .await?;
     describe();
     follow_revision(&client, &accepted, &options.waiting, ui).await
 }
@@ -75,63 +99,126 @@ fn select_images(
     only: &[String],
 ) -> Result<Vec<ContainerImage>, Failure> {
     let is_named = |source: &ContainerImage, wanted: &String| {
-        let is_wanted = |name: &str| name.eq_ignore_ascii_case(wanted) || name.rsplit('/').next() == Some(wanted);
-        let gets_image = |target: &ContainerImage| manifests::choose_image(target, &offered) == Ok(Some(&source.image));
+        let is_wanted = |name: &str| {
+            name.eq_ignore_ascii_case(wanted) || name.rsplit('/').next() == Some(wanted)
+        };
+        let gets_image = |target: &ContainerImage| {
+            manifests::choose_image(target, &offered) == Ok(Some(&source.image))
+        };
         is_wanted(&source.object)
             || is_wanted(&source.image)
             || is_wanted(manifests::strip_version(&source.image))
-            || own.iter().any(|target| is_wanted(&target.object) && gets_image(target))
+            || own
+                .iter()
+                .any(|target| is_wanted(&target.object) && gets_image(target))
     };
-    if let Some(unknown) = only.iter().find(|wanted| !offered.iter().any(|source| is_named(source, wanted))) {
-        let known: Vec<_> = offered.iter().map(|source| format!("{} ({})", source.object, source.image)).collect();
-        let failure =
-            Failure::failed(format!("nothing was promoted: `{unknown}` names no object and no image of the source"));
+    if let Some(unknown) = only
+        .iter()
+        .find(|wanted| !offered.iter().any(|source| is_named(source, wanted)))
+    {
+        let known: Vec<_> = offered
+            .iter()
+            .map(|source| format!("{} ({})", source.object, source.image))
+            .collect();
+        let failure = Failure::failed(format!(
+            "nothing was promoted: `{unknown}` names no object and no image of the source"
+        ));
         return Err(failure.hint(escape_controls(&format!("it has {}", known.join(", ")))));
     }
-    let is_selected = |source: &&ContainerImage| only.is_empty() || only.iter().any(|wanted| is_named(source, wanted));
+    let is_selected = |source: &&ContainerImage| {
+        only.is_empty() || only.iter().any(|wanted| is_named(source, wanted))
+    };
     Ok(offered.iter().filter(is_selected).cloned().collect())
 }
 
 /// Returns a line for each container of the target, and warnings about StatefulSets and unused images.
-fn describe_promotion(own: &[ContainerImage], offered: &[ContainerImage], offers_all: bool) -> Vec<String> {
-    let cause = if offers_all { "no image matches" } else { "--only chooses no image for it" };
-    let chosen: Vec<_> =
-        own.iter().map(|container| manifests::choose_image(container, offered).ok().flatten()).collect();
-    let changes = own.iter().zip(&chosen).map(|(ContainerImage { object, container, image }, new)| match new {
-        Some(new) if new != image => format!("{object}, container {container}: {image} → {new}"),
-        Some(_) => format!("{object}, container {container}: already has {image}"),
-        None => format!("{object}, container {container}: keeps {image}, because {cause}"),
-    });
-    let unused = offered.iter().filter(|source| !chosen.contains(&Some(source.image.as_str())));
-    let warn = |source: &ContainerImage| {
-        format!("warning: {} of {} matches no container, and was not promoted", source.image, source.object)
+fn describe_promotion(
+    own: &[ContainerImage],
+    offered: &[ContainerImage],
+    offers_all: bool,
+) -> Vec<String> {
+    let cause = if offers_all {
+        "no image matches"
+    } else {
+        "--only chooses no image for it"
     };
-    let stateful = own
+    let chosen: Vec<_> = own
         .iter()
-        .zip(&chosen)
-        .filter(|(own, new)| own.object.starts_with("StatefulSet/") && new.is_some_and(|new| new != own.image));
+        .map(|container| manifests::choose_image(container, offered).ok().flatten())
+        .collect();
+    let changes = own.iter().zip(&chosen).map(
+        |(
+            ContainerImage {
+                object,
+                container,
+                image,
+            },
+            new,
+        )| match new {
+            Some(new) if new != image => {
+                format!("{object}, container {container}: {image} → {new}")
+            }
+            Some(_) => format!("{object}, container {container}: already has {image}"),
+            None => format!("{object}, container {container}: keeps {image}, because {cause}"),
+        },
+    );
+    let unused = offered
+        .iter()
+        .filter(|source| !chosen.contains(&Some(source.image.as_str())));
+    let warn = |source: &ContainerImage| {
+        format!(
+            "warning: {} of {} matches no container, and was not promoted",
+            source.image, source.object
+        )
+    };
+    let stateful = own.iter().zip(&chosen).filter(|(own, new)| {
+        own.object.starts_with("StatefulSet/") && new.is_some_and(|new| new != own.image)
+    });
     let warn_of_data = |(own, _): (&ContainerImage, _)| {
         format!(
             "warning: {} has data, which a new image may change beyond any revert; to leave it out, use --only",
             own.object
         )
     };
-    changes.chain(stateful.map(warn_of_data)).chain(unused.map(warn)).collect()
+    changes
+        .chain(stateful.map(warn_of_data))
+        .chain(unused.map(warn))
+        .collect()
 }
 
 /// Returns the images of a task if the cluster, not only the last report, shows that it is healthy.
-async fn read_healthy_images(client: &Client, status: &TaskStatus) -> Result<Vec<ContainerImage>, Failure> {
+async fn read_healthy_images(
+    client: &Client,
+    status: &TaskStatus,
+) -> Result<Vec<ContainerImage>, Failure> {
     let task = &status.name;
     let id = status.id.to_string();
-    let rendered = client.get_rendered(&id, Some(find_running_revision(status)?)).await?;
-    let refuse = |cause: &str| Failure::failed(escape_controls(&format!("nothing was promoted: task {task} {cause}")));
+    let rendered = client
+        .get_rendered(&id, Some(find_running_revision(status)?))
+        .await?;
+    let refuse = |cause: &str| {
+        Failure::failed(escape_controls(&format!(
+            "nothing was promoted: task {task} {cause}"
+        )))
+    };
     // A paused Deployment counts as healthy, but its pods may have earlier images.
-    let mut objects = client.get_pods(&id).await?.into_iter().map(|found| found.status);
-    if let Some(bad) = objects.find(|object| object.health != Health::Healthy || object.reason == "Paused") {
-        return Err(refuse(&format!("is not healthy: {}: {}", bad.object, bad.message)));
+    let mut objects = client
+        .get_pods(&id)
+        .await?
+        .into_iter()
+        .map(|found| found.status);
+    if let Some(bad) =
+        objects.find(|object| object.health != Health::Healthy || object.reason == "Paused")
+    {
+        return Err(refuse(&format!(
+            "is not healthy: {}: {}",
+            bad.object, bad.message
+        )));
     }
     if client.get_status(&id).await?.desired_revision != status.desired_revision {
-        return Err(refuse("has just got a new revision; try again when it has ended"));
+        return Err(refuse(
+            "has just got a new revision; try again when it has ended",
+        ));
     }
     Ok(manifests::list_images(rendered))
 }

@@ -27,7 +27,11 @@ pub async fn check_upload(
         return Ok(());
     }
     let client = client.clone().retry_for(Duration::ZERO);
-    require_confirmation(client.plan_changes(Some(&task.id.to_string()), upload).await)
+    require_confirmation(
+        client
+            .plan_changes(Some(&task.id.to_string()), upload)
+            .await,
+    )
 }
 
 /// Checks a revert, like [`check_upload`].
@@ -57,13 +61,23 @@ pub async fn check_revert(
 fn keeps_most_objects(task: &TaskStatus, revision: &Rendered, has_namespaces: bool) -> bool {
     let mut sent = BTreeSet::new();
     for RenderedObject { manifest, .. } in &revision.objects {
-        let parts = [&manifest["kind"], &manifest["metadata"]["name"], &manifest["metadata"]["namespace"]];
+        let parts = [
+            &manifest["kind"],
+            &manifest["metadata"]["name"],
+            &manifest["metadata"]["namespace"],
+        ];
         let [kind, name, namespace] = parts.map(|part| part.as_str().unwrap_or_default());
         sent.insert((kind, name, has_namespaces.then_some(namespace)));
     }
 
     let existing = task.objects.iter().map(|known| &known.object);
-    let kept = existing.filter(|old| sent.contains(&(&old.kind, &old.name, has_namespaces.then_some(&old.namespace))));
+    let kept = existing.filter(|old| {
+        sent.contains(&(
+            &old.kind,
+            &old.name,
+            has_namespaces.then_some(&old.namespace),
+        ))
+    });
     kept.count() * 2 >= task.objects.len()
 }
 
@@ -71,10 +85,15 @@ fn keeps_most_objects(task: &TaskStatus, revision: &Rendered, has_namespaces: bo
 /// checks the revision itself before it applies it.
 fn require_confirmation(plan: Result<DryRunResult, Error>) -> CommandResult {
     let problems = plan.map(|plan| plan.problems).unwrap_or_default();
-    match problems.into_iter().find(|problem| problem.code == UNCONFIRMED) {
-        Some(problem) => {
-            Err(Failure::failed(format!("nothing was sent: this {}", problem.message)).with_problems(vec![problem]))
-        }
+    match problems
+        .into_iter()
+        .find(|problem| problem.code == UNCONFIRMED)
+    {
+        Some(problem) => Err(Failure::failed(format!(
+            "nothing was sent: this {}",
+            problem.message
+        ))
+        .with_problems(vec![problem])),
         None => Ok(()),
     }
 }

@@ -13,33 +13,66 @@ pub async fn restart_task(client: &Client, options: RestartOptions, ui: &mut Ui)
     let (client, status) = find::find_task_to_change(client, &options.task).await?;
     let id = status.id.to_string();
     let revision = find_running_revision(&status)?;
-    if !status.objects.iter().any(|known| Kind::named(&known.object.kind).has_rollouts()) {
-        return Err(Failure::failed(format!("task {} has no Deployment or StatefulSet to restart", status.name)));
+    if !status
+        .objects
+        .iter()
+        .any(|known| Kind::named(&known.object.kind).has_rollouts())
+    {
+        return Err(Failure::failed(format!(
+            "task {} has no Deployment or StatefulSet to restart",
+            status.name
+        )));
     }
-    let accepted =
-        client.restart_task(&id, revision, status.desired_revision, &options.revision_options.into()).await?;
+    let accepted = client
+        .restart_task(
+            &id,
+            revision,
+            status.desired_revision,
+            &options.revision_options.into(),
+        )
+        .await?;
     if !options.waiting.wait {
         return wait::print_accepted(&accepted, ui);
     }
-    let what = wait::Wait { can_undo: false, ..wait::Wait::new(&accepted, options.waiting.timeout) };
+    let what = wait::Wait {
+        can_undo: false,
+        ..wait::Wait::new(&accepted, options.waiting.timeout)
+    };
     wait::run_until_interrupt(&client, &what, ui).await
 }
 
 /// Runs the command `approve`.
-pub async fn approve_canary(client: &Client, options: &ApproveOptions, ui: &mut Ui) -> CommandResult {
+pub async fn approve_canary(
+    client: &Client,
+    options: &ApproveOptions,
+    ui: &mut Ui,
+) -> CommandResult {
     let (client, status) = find::find_task_to_change(client, &options.task).await?;
-    let applying = status.revisions.iter().find(|revision| revision.state == State::ApplyingInCluster);
-    let revision = options.revision.or(applying.map(|found| found.revision)).unwrap_or(status.desired_revision);
-    let accepted = client.approve_canary(&status.id.to_string(), revision).await.map_err(|error| {
-        let may_come =
-            error.has_code("no-canary") && !status.state.is_final() && status.trial_step < Some(TrialStep::Canary);
-        let failure = Failure::from(error);
-        if may_come {
-            failure.hint(format_args!("wait for it: `{{marea}} wait {} --for canary`", status.name))
-        } else {
-            failure
-        }
-    })?;
+    let applying = status
+        .revisions
+        .iter()
+        .find(|revision| revision.state == State::ApplyingInCluster);
+    let revision = options
+        .revision
+        .or(applying.map(|found| found.revision))
+        .unwrap_or(status.desired_revision);
+    let accepted = client
+        .approve_canary(&status.id.to_string(), revision)
+        .await
+        .map_err(|error| {
+            let may_come = error.has_code("no-canary")
+                && !status.state.is_final()
+                && status.trial_step < Some(TrialStep::Canary);
+            let failure = Failure::from(error);
+            if may_come {
+                failure.hint(format_args!(
+                    "wait for it: `{{marea}} wait {} --for canary`",
+                    status.name
+                ))
+            } else {
+                failure
+            }
+        })?;
     follow_revision(&client, &accepted, &options.waiting, ui).await
 }
 
@@ -47,35 +80,72 @@ pub async fn approve_canary(client: &Client, options: &ApproveOptions, ui: &mut 
 pub async fn rerun_job(client: &Client, options: RerunOptions, ui: &mut Ui) -> CommandResult {
     let (client, status) = find::find_task_to_change(client, &options.task).await?;
     let job = &options.job;
-    let newest = status.revisions.iter().find(|revision| revision.state != State::Rejected);
+    let newest = status
+        .revisions
+        .iter()
+        .find(|revision| revision.state != State::Rejected);
     let is_cause = |problem: &Problem| problem.is_error() && problem.object == *job;
-    let failed = newest.filter(|newest| newest.state == State::Failed && newest.problems.iter().any(is_cause));
-    let revision = failed.map_or_else(|| find_running_revision(&status), |failed| Ok(failed.revision))?;
+    let failed = newest
+        .filter(|newest| newest.state == State::Failed && newest.problems.iter().any(is_cause));
+    let revision = failed.map_or_else(
+        || find_running_revision(&status),
+        |failed| Ok(failed.revision),
+    )?;
     let latest = status.desired_revision;
-    let accepted =
-        client.rerun_job(&status.id.to_string(), job, revision, latest, &options.revision_options.into()).await?;
+    let accepted = client
+        .rerun_job(
+            &status.id.to_string(),
+            job,
+            revision,
+            latest,
+            &options.revision_options.into(),
+        )
+        .await?;
     if failed.is_some() {
-        report!("note: {job} has failed revision {revision}, which continues if the Job now succeeds");
+        report!(
+            "note: {job} has failed revision {revision}, which continues if the Job now succeeds"
+        );
     }
     if !options.waiting.wait {
         return wait::print_accepted(&accepted, ui);
     }
-    let what = wait::Wait { can_undo: false, ..wait::Wait::new(&accepted, options.waiting.timeout) };
+    let what = wait::Wait {
+        can_undo: false,
+        ..wait::Wait::new(&accepted, options.waiting.timeout)
+    };
     wait::run_until_interrupt(&client, &what, ui).await
 }
 
 /// Returns the live revision, unless a later one may have changed its objects.
 pub(crate) fn find_running_revision(status: &TaskStatus) -> Result<Revision, Failure> {
-    let newest = status.revisions.iter().find(|revision| revision.state != State::Rejected);
-    let Some(newest) = newest else { return Err(describe_unsettled(status, status.desired_revision, status.state)) };
-    let runs = newest.state == State::Done || newest.problems.iter().any(|problem| problem.code == REVERTED);
-    status.live_revision.filter(|_| runs).ok_or_else(|| describe_unsettled(status, newest.revision, newest.state))
+    let newest = status
+        .revisions
+        .iter()
+        .find(|revision| revision.state != State::Rejected);
+    let Some(newest) = newest else {
+        return Err(describe_unsettled(
+            status,
+            status.desired_revision,
+            status.state,
+        ));
+    };
+    let runs = newest.state == State::Done
+        || newest
+            .problems
+            .iter()
+            .any(|problem| problem.code == REVERTED);
+    status
+        .live_revision
+        .filter(|_| runs)
+        .ok_or_else(|| describe_unsettled(status, newest.revision, newest.state))
 }
 
 pub(crate) fn describe_unsettled(status: &TaskStatus, revision: Revision, state: State) -> Failure {
     let name = &status.name;
-    let failure =
-        Failure::failed(format!("nothing was sent: revision {revision} of task {name} is {}", state.as_str()));
+    let failure = Failure::failed(format!(
+        "nothing was sent: revision {revision} of task {name} is {}",
+        state.as_str()
+    ));
     match state {
         State::ApplyingInCluster if status.trial_step == Some(TrialStep::Canary) => failure.hint(format_args!(
             "its canary is running; end that with `{{marea}} approve {name}` or `{{marea}} revert {name}`"

@@ -22,7 +22,10 @@ use serde_json::Value;
 use task_model::{Problem, SourceFile, State, Tenant, limits::MAX_FILES};
 
 pub use self::overlay::FileAccess;
-use self::{cluster::ClusterView, helm::Release, usage::ChartUsage, values::ChartValues, variation::Variation};
+use self::{
+    cluster::ClusterView, helm::Release, usage::ChartUsage, values::ChartValues,
+    variation::Variation,
+};
 use crate::{
     argo::{self, SourceSettings},
     options::ChartOptions,
@@ -73,27 +76,53 @@ pub struct ManifestInput<'a> {
 
 /// Returns the folder of `Chart.yaml` or `kustomization.yaml`, which stands for it.
 pub fn find_rendered_folder(file: &Path) -> Option<&Path> {
-    let is_main_file = kustomization::FILE_NAMES.iter().chain([&chart::FILE_NAME]).any(|name| file.ends_with(name));
+    let is_main_file = kustomization::FILE_NAMES
+        .iter()
+        .chain([&chart::FILE_NAME])
+        .any(|name| file.ends_with(name));
     if is_main_file { file.parent() } else { None }
 }
 
 impl<'a> ManifestInput<'a> {
-    pub fn new(arguments: &[PathBuf], recursive: bool, chart_options: &'a ChartOptions) -> Result<Self, Failure> {
+    pub fn new(
+        arguments: &[PathBuf],
+        recursive: bool,
+        chart_options: &'a ChartOptions,
+    ) -> Result<Self, Failure> {
         let widen = |path: &PathBuf| match find_rendered_folder(path) {
             Some(folder) if path.is_file() && folder.as_os_str().is_empty() => PathBuf::from("."),
             Some(folder) if path.is_file() => folder.to_owned(),
             _ => path.clone(),
         };
         let arguments = arguments.iter().map(widen).collect();
-        let input = Self { arguments, recursive, chart_options, checkout: CheckoutContext::default() };
+        let input = Self {
+            arguments,
+            recursive,
+            chart_options,
+            checkout: CheckoutContext::default(),
+        };
 
         let has_values = !chart_options.values.is_empty() || !chart_options.set.is_empty();
-        match input.arguments.iter().filter(|path| chart::is_chart(path)).count() {
+        match input
+            .arguments
+            .iter()
+            .filter(|path| chart::is_chart(path))
+            .count()
+        {
             // A missing path gets an error of its own.
-            0 if has_values && input.arguments.iter().all(|path| path.exists() || path == Path::new("-")) => {
-                Err(Failure::usage("--values and --set need a chart: a folder with Chart.yaml, or a .tgz file"))
+            0 if has_values
+                && input
+                    .arguments
+                    .iter()
+                    .all(|path| path.exists() || path == Path::new("-")) =>
+            {
+                Err(Failure::usage(
+                    "--values and --set need a chart: a folder with Chart.yaml, or a .tgz file",
+                ))
             }
-            2.. => Err(Failure::usage("expected one chart; apply each as a task of its own")),
+            2.. => Err(Failure::usage(
+                "expected one chart; apply each as a task of its own",
+            )),
             _ => Ok(input),
         }
     }
@@ -105,13 +134,16 @@ impl<'a> ManifestInput<'a> {
 
     /// Returns the name of the only folder or file. An archive has none, because its name changes with each version.
     pub fn find_default_name(&self) -> Option<DefaultName> {
-        DefaultName::from_arguments(&self.arguments).filter(|_| self.find_chart().is_none_or(|chart| chart.is_dir()))
+        DefaultName::from_arguments(&self.arguments)
+            .filter(|_| self.find_chart().is_none_or(|chart| chart.is_dir()))
     }
 
     /// Returns the files and folders on which the manifests depend.
     pub fn list_paths(&self) -> Vec<PathBuf> {
         let mut paths = self.arguments.clone();
-        self.arguments.iter().for_each(|path| kustomization::add_local_inputs(path, &mut paths));
+        self.arguments
+            .iter()
+            .for_each(|path| kustomization::add_local_inputs(path, &mut paths));
         paths.extend(self.chart_options.values.iter().cloned());
         paths
     }
@@ -122,10 +154,18 @@ impl<'a> ManifestInput<'a> {
             Some(chart) => DefaultName::from_arguments(&[chart.to_owned()]),
             None => self.find_default_name(),
         };
-        let name = name.as_ref().map_or("release", |default| default.name.as_str());
+        let name = name
+            .as_ref()
+            .map_or("release", |default| default.name.as_str());
         let tenant = self.chart_options.place_tenant(Tenant::local());
 
-        self.read(&Release { name, namespace: tenant.default_namespace(), is_upgrade: false, cluster: None }).await
+        self.read(&Release {
+            name,
+            namespace: tenant.default_namespace(),
+            is_upgrade: false,
+            cluster: None,
+        })
+        .await
     }
 
     /// Reads the manifests for the next revision of a task. Asks the server only if Helm may run.
@@ -136,31 +176,69 @@ impl<'a> ManifestInput<'a> {
         options: &RevisionOptions,
     ) -> Result<Sources, Failure> {
         if name.is_none() && self.has_chart() {
-            return Err(Failure::usage("a chart needs the name of its release: --name NAME"));
+            return Err(Failure::usage(
+                "a chart needs the name of its release: --name NAME",
+            ));
         }
         let name = name.unwrap_or("release");
         if !self.may_run_helm() {
-            return self.read(&Release { name, namespace: "", is_upgrade: false, cluster: None }).await;
+            return self
+                .read(&Release {
+                    name,
+                    namespace: "",
+                    is_upgrade: false,
+                    cluster: None,
+                })
+                .await;
         }
 
         let (task, session) = tokio::join!(find_task_by_name(client, name), client.get_session());
         let task = task?.filter(|task| task.state != State::RolledBack);
-        let namespace = self.chart_options.namespace.clone().unwrap_or(session?.namespace);
-        let is_upgrade = task.as_ref().is_some_and(|task| task.live_revision.is_some());
-        let cluster =
-            ClusterView::new(client.clone().retry_for(RETRY_TIME), name, options.target.as_deref(), &namespace);
-        let release = Release { name, namespace: &namespace, is_upgrade, cluster: Some(&cluster) };
+        let namespace = self
+            .chart_options
+            .namespace
+            .clone()
+            .unwrap_or(session?.namespace);
+        let is_upgrade = task
+            .as_ref()
+            .is_some_and(|task| task.live_revision.is_some());
+        let cluster = ClusterView::new(
+            client.clone().retry_for(RETRY_TIME),
+            name,
+            options.target.as_deref(),
+            &namespace,
+        );
+        let release = Release {
+            name,
+            namespace: &namespace,
+            is_upgrade,
+            cluster: Some(&cluster),
+        };
         let sources = self.read(&release).await?;
 
-        let takes_over = options.take_over || task.iter().flat_map(|task| &task.revisions).any(|known| known.take_over);
+        let takes_over = options.take_over
+            || task
+                .iter()
+                .flat_map(|task| &task.revisions)
+                .any(|known| known.take_over);
         if is_upgrade || !takes_over || !self.has_chart() {
             return Ok(sources);
         }
         // Only the cluster shows whether the task takes over a workload, which makes the revision an upgrade.
-        let upload = Upload { files: sources.files.clone(), options: options.clone(), ..Upload::default() };
-        let plan = client.plan_changes(task.map(|task| task.id.to_string()).as_deref(), &upload).await?;
+        let upload = Upload {
+            files: sources.files.clone(),
+            options: options.clone(),
+            ..Upload::default()
+        };
+        let plan = client
+            .plan_changes(task.map(|task| task.id.to_string()).as_deref(), &upload)
+            .await?;
         if plan.summary.is_some_and(|summary| summary.upgrade) {
-            self.read(&Release { is_upgrade: true, ..release }).await
+            self.read(&Release {
+                is_upgrade: true,
+                ..release
+            })
+            .await
         } else {
             Ok(sources)
         }
@@ -168,7 +246,11 @@ impl<'a> ManifestInput<'a> {
 
     /// Returns true if one of the arguments is a chart, or an overlay, which may contain charts.
     pub fn may_run_helm(&self) -> bool {
-        self.has_chart() || self.arguments.iter().any(|path| kustomization::find_main_file(path).is_some())
+        self.has_chart()
+            || self
+                .arguments
+                .iter()
+                .any(|path| kustomization::find_main_file(path).is_some())
     }
 
     fn has_chart(&self) -> bool {
@@ -176,7 +258,10 @@ impl<'a> ManifestInput<'a> {
     }
 
     fn find_chart(&self) -> Option<&Path> {
-        self.arguments.iter().map(PathBuf::as_path).find(|path| chart::is_chart(path))
+        self.arguments
+            .iter()
+            .map(PathBuf::as_path)
+            .find(|path| chart::is_chart(path))
     }
 
     async fn read(&self, release: &Release<'_>) -> Result<Sources, Failure> {
@@ -184,7 +269,9 @@ impl<'a> ManifestInput<'a> {
         for argument in &self.arguments {
             let settings = argo::read_settings(argument, release.name, &self.checkout.source)?;
             if chart::is_chart(argument) {
-                sources.warnings.extend(values::describe_overrides(argument, release.name));
+                sources
+                    .warnings
+                    .extend(values::describe_overrides(argument, release.name));
             } else if kustomization::find_main_file(argument).is_none() {
                 sources.read_path(argument, self.recursive || settings.recursive)?;
                 continue;
@@ -213,11 +300,25 @@ impl<'a> ManifestInput<'a> {
         if !chart::is_chart(argument)
             && let Some(main_file) = kustomization::find_main_file(argument)
         {
-            return Box::pin(overlay::render_overlay(argument, &main_file, release, self.checkout.access)).await;
+            return Box::pin(overlay::render_overlay(
+                argument,
+                &main_file,
+                release,
+                self.checkout.access,
+            ))
+            .await;
         }
 
-        let values = ChartValues::new(argument, settings, self.chart_options, self.checkout.root.as_deref())?;
-        let named = Release { name: settings.release_name.as_deref().unwrap_or(release.name), ..*release };
+        let values = ChartValues::new(
+            argument,
+            settings,
+            self.chart_options,
+            self.checkout.root.as_deref(),
+        )?;
+        let named = Release {
+            name: settings.release_name.as_deref().unwrap_or(release.name),
+            ..*release
+        };
         Box::pin(chart::render_chart(argument, &named, &values)).await
     }
 }
@@ -229,13 +330,24 @@ fn add_output(
     output: Result<ProgramOutput, Failure>,
     cluster: Option<&ClusterView>,
 ) -> Result<(), Failure> {
-    let lookups = cluster.map(ClusterView::take_lookups).transpose()?.unwrap_or_default();
+    let lookups = cluster
+        .map(ClusterView::take_lookups)
+        .transpose()?
+        .unwrap_or_default();
     let output = output.map_err(|failure| lookups.explain_failure(failure))?;
     lookups.refuse_copies(argument, &output)?;
-    let ProgramOutput { mut files, again, with_other_stand_in, warnings } = output;
+    let ProgramOutput {
+        mut files,
+        again,
+        with_other_stand_in,
+        warnings,
+    } = output;
     if files.iter().all(|file| is_blank(&file.content)) {
-        return Err(Failure::failed(format!("{} renders no object, so nothing was sent", argument.display()))
-            .hint("to remove all objects of a task, use `{marea} delete`"));
+        return Err(Failure::failed(format!(
+            "{} renders no object, so nothing was sent",
+            argument.display()
+        ))
+        .hint("to remove all objects of a task, use `{marea} delete`"));
     }
 
     let variation = match with_other_stand_in.or(again) {
@@ -244,7 +356,9 @@ fn add_output(
     };
     sources.varies |= variation.exists();
     sources.warnings.extend(warnings);
-    sources.warnings.extend(lookups.judge_output(argument, &files, variation.exists())?);
+    sources
+        .warnings
+        .extend(lookups.judge_output(argument, &files, variation.exists())?);
     // Without a cluster, nobody knows whether the chart finds its values again.
     if cluster.is_some() || !ChartUsage::scan(&[argument.to_owned()], &[]).looks_up {
         sources.warnings.extend(variation.list_warnings(&lookups));
@@ -253,9 +367,18 @@ fn add_output(
     let room = MAX_FILES.saturating_sub(sources.files.len()).max(1);
     if files.len() > room {
         let content = files.drain(room - 1..).map(|file| file.content).collect();
-        files.push(RenderedFile { name: SURPLUS_FILE.to_owned(), path: argument.to_owned(), content });
+        files.push(RenderedFile {
+            name: SURPLUS_FILE.to_owned(),
+            path: argument.to_owned(),
+            content,
+        });
     }
-    for RenderedFile { name, path, content } in files {
+    for RenderedFile {
+        name,
+        path,
+        content,
+    } in files
+    {
         sources.add_rendered(&name, &path, &content);
     }
     Ok(())
@@ -263,20 +386,32 @@ fn add_output(
 
 /// Adds a document to the file that it comes from.
 fn add_document(files: &mut Vec<RenderedFile>, name: &str, path: PathBuf, document: &str) {
-    let content = format!("---\n{document}{}", if document.ends_with('\n') { "" } else { "\n" });
+    let content = format!(
+        "---\n{document}{}",
+        if document.ends_with('\n') { "" } else { "\n" }
+    );
     match files.iter_mut().find(|file| file.path == path) {
         Some(file) => file.content.push_str(&content),
-        None => files.push(RenderedFile { name: name.to_owned(), path, content }),
+        None => files.push(RenderedFile {
+            name: name.to_owned(),
+            path,
+            content,
+        }),
     }
 }
 
 /// Returns true for YAML with nothing but comments and separators.
 fn is_blank(text: &str) -> bool {
-    text.lines().map(str::trim).all(|line| line.is_empty() || line == "---" || line.starts_with('#'))
+    text.lines()
+        .map(str::trim)
+        .all(|line| line.is_empty() || line == "---" || line.starts_with('#'))
 }
 
 fn parse_text(text: &str) -> manifests::ParsedObjects {
-    manifests::parse_objects(&SourceFile { name: "rendered.yaml".to_owned(), content: text.to_owned() })
+    manifests::parse_objects(&SourceFile {
+        name: "rendered.yaml".to_owned(),
+        content: text.to_owned(),
+    })
 }
 
 /// Returns the valid documents of a text.
@@ -286,22 +421,37 @@ pub fn parse_documents(text: &str) -> Vec<Value> {
 
 /// Returns the first document of a file, such as `Chart.yaml`; null if it cannot be read.
 fn read_main_file(path: &Path) -> Value {
-    crate::sources::read_documents(path).ok().and_then(|documents| documents.into_iter().next()).unwrap_or_default()
+    crate::sources::read_documents(path)
+        .ok()
+        .and_then(|documents| documents.into_iter().next())
+        .unwrap_or_default()
 }
 
 /// Returns the values of a map's fields with this key. Helm and kustomize ignore the case of keys.
 fn find_fields<'a>(map: &'a Value, key: &str) -> Vec<&'a Value> {
     let fields = map.as_object().into_iter().flatten();
-    fields.filter(|(own, _)| own.to_uppercase().to_lowercase() == key.to_lowercase()).map(|(_, value)| value).collect()
+    fields
+        .filter(|(own, _)| own.to_uppercase().to_lowercase() == key.to_lowercase())
+        .map(|(_, value)| value)
+        .collect()
 }
 
 /// Like [`find_fields`], but returns the items of lists.
 fn find_items<'a>(map: &'a Value, key: &str) -> Vec<&'a Value> {
     let lists = find_fields(map, key).into_iter();
-    lists.flat_map(|value| value.as_array().map_or(std::slice::from_ref(value), Vec::as_slice)).collect()
+    lists
+        .flat_map(|value| {
+            value
+                .as_array()
+                .map_or(std::slice::from_ref(value), Vec::as_slice)
+        })
+        .collect()
 }
 
 /// Like [`find_items`], but returns only texts.
 fn find_texts<'a>(map: &'a Value, key: &str) -> Vec<&'a str> {
-    find_items(map, key).into_iter().filter_map(Value::as_str).collect()
+    find_items(map, key)
+        .into_iter()
+        .filter_map(Value::as_str)
+        .collect()
 }

@@ -25,9 +25,15 @@ pub struct DifferingObject {
 pub fn compare_revisions(old: &Rendered, new: &Rendered) -> Vec<DifferingObject> {
     let old = format_objects(old);
     let new = format_objects(new);
-    let names = old.keys().chain(new.keys()).collect::<std::collections::BTreeSet<_>>();
+    let names = old
+        .keys()
+        .chain(new.keys())
+        .collect::<std::collections::BTreeSet<_>>();
     let diff = |name| diff_object(name, old.get(name), new.get(name));
-    let differs = names.into_iter().map(|name| DifferingObject { object: name.clone(), diff: diff(name) });
+    let differs = names.into_iter().map(|name| DifferingObject {
+        object: name.clone(),
+        diff: diff(name),
+    });
     differs.filter(|one| !one.diff.is_empty()).collect()
 }
 
@@ -37,12 +43,23 @@ pub fn join_diffs(objects: &[DifferingObject]) -> String {
 }
 
 fn format_objects(rendered: &Rendered) -> BTreeMap<ObjectRef, String> {
-    let one = |o: &task_model::record::RenderedObject| (object_reference(&o.manifest), manifests::to_yaml(&o.manifest));
+    let one = |o: &task_model::record::RenderedObject| {
+        (
+            object_reference(&o.manifest),
+            manifests::to_yaml(&o.manifest),
+        )
+    };
     rendered.objects.iter().map(one).collect()
 }
 
 fn object_reference(manifest: &Value) -> ObjectRef {
-    let text = |pointer| manifest.pointer(pointer).and_then(Value::as_str).unwrap_or_default().to_owned();
+    let text = |pointer| {
+        manifest
+            .pointer(pointer)
+            .and_then(Value::as_str)
+            .unwrap_or_default()
+            .to_owned()
+    };
     ObjectRef {
         namespace: text("/metadata/namespace"),
         api_version: text("/apiVersion"),
@@ -57,7 +74,13 @@ fn diff_object(name: &ObjectRef, old: Option<&String>, new: Option<&String>) -> 
     if before == after {
         return String::new();
     }
-    let side = |text: Option<&String>| if text.is_some() { name.to_string() } else { "/dev/null".to_owned() };
+    let side = |text: Option<&String>| {
+        if text.is_some() {
+            name.to_string()
+        } else {
+            "/dev/null".to_owned()
+        }
+    };
     text_diff::format_diff(before, after, Some((&side(old), &side(new))))
 }
 

@@ -20,29 +20,48 @@ use crate::options::{PauseOptions, ScalingCommand};
 pub async fn run(command: ScalingCommand, global: &GlobalOptions, ui: &mut Ui) -> CommandResult {
     match command {
         ScalingCommand::List => list::run(&create_client(global)?, ui).await,
-        ScalingCommand::Explain(options) => explain::run(&create_client(global)?, &options, ui).await,
+        ScalingCommand::Explain(options) => {
+            explain::run(&create_client(global)?, &options, ui).await
+        }
         ScalingCommand::Check(options) => files::check(&options, ui),
         ScalingCommand::Pause(options) => pause(&create_client(global)?, &options, ui).await,
         ScalingCommand::Resume { rule } => resume(&create_client(global)?, &rule, ui).await,
-        ScalingCommand::Replay(options) => files::replay(&create_client(global)?, &options, ui).await,
+        ScalingCommand::Replay(options) => {
+            files::replay(&create_client(global)?, &options, ui).await
+        }
     }
 }
 
 async fn pause(client: &Client, options: &PauseOptions, ui: &mut Ui) -> CommandResult {
-    let PauseOptions { rule, until, down_only } = options;
-    let status = client.pause_scaling(rule, *until, *down_only).await.map_err(rule_failure)?;
+    let PauseOptions {
+        rule,
+        until,
+        down_only,
+    } = options;
+    let status = client
+        .pause_scaling(rule, *until, *down_only)
+        .await
+        .map_err(rule_failure)?;
     let what = if *down_only { "steps down of " } else { "" };
     let name = &status.name;
     let end = match until {
         Some(until) => until.strftime("%Y-%m-%d %H:%M:%S UTC").to_string(),
         None => format!("you run `{} scaling resume {name}`", ui.program),
     };
-    Ok(ui.print_result(&status, name, format_args!("paused {what}{name} until {end}"))?)
+    Ok(ui.print_result(
+        &status,
+        name,
+        format_args!("paused {what}{name} until {end}"),
+    )?)
 }
 
 async fn resume(client: &Client, rule: &str, ui: &mut Ui) -> CommandResult {
     let status = client.resume_scaling(rule).await.map_err(rule_failure)?;
-    Ok(ui.print_result(&status, &status.name, format_args!("resumed {}", status.name))?)
+    Ok(ui.print_result(
+        &status,
+        &status.name,
+        format_args!("resumed {}", status.name),
+    )?)
 }
 
 /// Converts a failed request about a rule. If the rule does not exist, the hint names the command that lists all rules.
@@ -62,5 +81,8 @@ fn condition_tone(rule: &RuleStatus) -> Tone {
 
 /// Returns the number of replicas, as far as the rule has seen it.
 fn format_replicas(rule: &RuleStatus) -> String {
-    rule.last_decision.as_ref().map_or_else(|| "-".to_owned(), |recorded| recorded.replicas().to_string())
+    rule.last_decision.as_ref().map_or_else(
+        || "-".to_owned(),
+        |recorded| recorded.replicas().to_string(),
+    )
 }

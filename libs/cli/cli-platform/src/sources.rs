@@ -45,7 +45,9 @@ impl Sources {
     /// Reads files, folders (with subfolders if `recursive`) and `-` for stdin.
     pub fn read(arguments: &[PathBuf], recursive: bool) -> Result<Self, Failure> {
         let mut sources = Self::default();
-        arguments.iter().try_for_each(|argument| sources.read_path(argument, recursive))?;
+        arguments
+            .iter()
+            .try_for_each(|argument| sources.read_path(argument, recursive))?;
         Ok(sources)
     }
 
@@ -55,8 +57,11 @@ impl Sources {
         self.read_argument(argument, recursive)?;
         // An empty folder is probably a mistake, even next to others.
         if self.paths.len() == before {
-            return Err(Failure::usage(format!("no .yaml, .yml or .json file in {}", argument.display()))
-                .hint("give a file, or include subfolders with --recursive"));
+            return Err(Failure::usage(format!(
+                "no .yaml, .yml or .json file in {}",
+                argument.display()
+            ))
+            .hint("give a file, or include subfolders with --recursive"));
         }
         Ok(())
     }
@@ -67,7 +72,10 @@ impl Sources {
         self.rendered.insert(path.clone());
         // The server refuses the names of kustomize's own file, whose generators also define objects.
         let mut name = PathBuf::from(name);
-        if name.file_stem().is_some_and(|stem| stem.eq_ignore_ascii_case(KUSTOMIZATION)) {
+        if name
+            .file_stem()
+            .is_some_and(|stem| stem.eq_ignore_ascii_case(KUSTOMIZATION))
+        {
             name.set_file_name("generated-by-kustomize.yaml");
         }
         self.add(&name.to_string_lossy(), path, content.as_bytes());
@@ -78,12 +86,20 @@ impl Sources {
             let mut bytes = Vec::new();
             // Enough to report that the input is too large. UTF-16 needs up to twice as many bytes as UTF-8.
             let bound = 2 * limits::MAX_BODY_BYTES as u64 + 4;
-            std::io::stdin().lock().take(bound).read_to_end(&mut bytes).map_err(|e| read_failure(argument, &e))?;
+            std::io::stdin()
+                .lock()
+                .take(bound)
+                .read_to_end(&mut bytes)
+                .map_err(|e| read_failure(argument, &e))?;
             self.add("stdin.yaml", "stdin".to_owned(), &bytes);
             return Ok(());
         }
         if !argument.is_dir() {
-            let name = argument.file_name().unwrap_or_default().to_string_lossy().into_owned();
+            let name = argument
+                .file_name()
+                .unwrap_or_default()
+                .to_string_lossy()
+                .into_owned();
             return self.add_file(&name, argument);
         }
         let mut found = Vec::new();
@@ -129,9 +145,15 @@ impl Sources {
         }
         if problem.code == manifests::DUPLICATE_OBJECT {
             // The message names the other file as `name:line`. One name may be the end of another, so the longest counts.
-            let named = self.paths.iter().filter(|(name, _)| problem.message.contains(&format!(" {name}:")));
+            let named = self
+                .paths
+                .iter()
+                .filter(|(name, _)| problem.message.contains(&format!(" {name}:")));
             if let Some((name, path)) = named.max_by_key(|(name, _)| name.len()) {
-                problem.message = problem.message.replacen(&format!(" {name}:"), &format!(" {path}:"), 1);
+                problem.message =
+                    problem
+                        .message
+                        .replacen(&format!(" {name}:"), &format!(" {path}:"), 1);
             }
         }
         problem
@@ -144,12 +166,19 @@ impl Sources {
 /// If it cannot be read or parsed. The message names the line, but quotes nothing.
 pub(crate) fn read_documents(path: &Path) -> Result<Vec<Value>, Failure> {
     let bytes = fs::read(path).map_err(|error| read_failure(path, &error))?;
-    let locate = |problem| Failure::failed(Problem { file: path.display().to_string(), ..problem });
+    let locate = |problem| {
+        Failure::failed(Problem {
+            file: path.display().to_string(),
+            ..problem
+        })
+    };
 
     let file = manifests::decode_source("file.yaml", &bytes).map_err(|problem| locate(*problem))?;
     let parsed = manifests::parse_objects(&file);
     if !parsed.is_complete
-        && let Some(problem) = manifests::check_syntax(&[file]).into_iter().find(Problem::is_error)
+        && let Some(problem) = manifests::check_syntax(&[file])
+            .into_iter()
+            .find(Problem::is_error)
     {
         return Err(locate(problem));
     }
@@ -162,13 +191,18 @@ fn read_failure(path: &Path, error: &std::io::Error) -> Failure {
 
 /// Returns true for a file that is read from a folder, unless it is hidden.
 pub(crate) fn has_known_name(path: &Path) -> bool {
-    path.ends_with(KUSTOMIZATION) || path.extension().is_some_and(|e| EXTENSIONS.iter().any(|known| e == *known))
+    path.ends_with(KUSTOMIZATION)
+        || path
+            .extension()
+            .is_some_and(|e| EXTENSIONS.iter().any(|known| e == *known))
 }
 
 fn collect_files(folder: &Path, recursive: bool, found: &mut Vec<PathBuf>) -> std::io::Result<()> {
     for entry in fs::read_dir(folder)? {
         let path = entry?.path();
-        let hidden = path.file_name().is_some_and(|n| n.to_string_lossy().starts_with('.'));
+        let hidden = path
+            .file_name()
+            .is_some_and(|n| n.to_string_lossy().starts_with('.'));
         if hidden {
             continue;
         }

@@ -32,14 +32,20 @@ pub async fn run(client: &Client, options: &SystemOptions, ui: &mut Ui) -> Comma
         return watch_flow(client, ui).await;
     }
 
-    let flow = limit_time(client, client.get_flow(false)).await.map_err(explain_error)?;
+    let flow = limit_time(client, client.get_flow(false))
+        .await
+        .map_err(explain_error)?;
     let is_printed = ui.print_json_or_yaml(&flow)?;
     if let Some(problem) = &flow.problem {
         let hint = "the figures come from Prometheus; see docs/scaling/system-page.md";
         return Err(Failure::failed(escape_controls(problem)).hint(hint));
     }
 
-    if is_printed { Ok(()) } else { print_flow(&flow, None, ui) }
+    if is_printed {
+        Ok(())
+    } else {
+        print_flow(&flow, None, ui)
+    }
 }
 
 /// Prints the figures until the user interrupts. Once the server has answered, waits for the end of every outage.
@@ -53,7 +59,9 @@ async fn watch_flow(client: &Client, ui: &mut Ui) -> CommandResult {
                 has_answered = true;
                 print_update(&flow, ui)?;
             }
-            Err(error) if error.is_temporary() && (has_answered || start.elapsed() < RETRY_TIME) => {
+            Err(error)
+                if error.is_temporary() && (has_answered || start.elapsed() < RETRY_TIME) =>
+            {
                 print_outage(&error, ui)?;
             }
             Err(error) => return Err(explain_error(error)),
@@ -130,13 +138,19 @@ fn fit_sections(sections: &mut Vec<Table>, screen: ScreenSize) -> bool {
 /// Replaces the usual hints, which are about tasks.
 fn explain_error(error: Error) -> Failure {
     let hint = match (&error, error.status()) {
-        (Error::Unreachable { .. }, _) => "start a server with `{marea} up`, or name one with --server or MAREA_SERVER",
+        (Error::Unreachable { .. }, _) => {
+            "start a server with `{marea} up`, or name one with --server or MAREA_SERVER"
+        }
         (_, Some(401 | 403)) => {
             "the figures cover all tenants; set MAREA_TOKEN to a token with the scope\n      \
              `admin`. After k8s/install, the Secret marea-admin has one"
         }
-        (_, Some(404)) => "name the gateway, which must send /system/flow to the service autoscaler",
-        (_, Some(502..=504)) => "the service autoscaler serves the figures; check it with `{marea} doctor`",
+        (_, Some(404)) => {
+            "name the gateway, which must send /system/flow to the service autoscaler"
+        }
+        (_, Some(502..=504)) => {
+            "the service autoscaler serves the figures; check it with `{marea} doctor`"
+        }
         _ => return error.into(),
     };
     Failure::from(error).hint(hint)

@@ -3,7 +3,9 @@
 mod deletion;
 mod uses;
 
-use cli_base::{CommandResult, failure::Failure, options::OutputFormat, report, table::Table, ui::Ui};
+use cli_base::{
+    CommandResult, failure::Failure, options::OutputFormat, report, table::Table, ui::Ui,
+};
 use client::Client;
 use serde_json::json;
 use task_model::{ExtraKind, Tenant, TenantName, access::Policy};
@@ -33,7 +35,9 @@ fn list(tenants: &[Tenant], ui: &mut Ui) -> CommandResult {
         return Ok(());
     }
     if ui.format == OutputFormat::Name {
-        return Ok(tenants.iter().try_for_each(|tenant| ui.print_line(&tenant.name))?);
+        return Ok(tenants
+            .iter()
+            .try_for_each(|tenant| ui.print_line(&tenant.name))?);
     }
     if tenants.is_empty() {
         return Ok(ui.print_line("no tenants")?);
@@ -43,7 +47,12 @@ fn list(tenants: &[Tenant], ui: &mut Ui) -> CommandResult {
         let policy = tenant.policy.to_string();
         let namespaces = tenant.namespaces.join(",");
         let allowed = list_permissions(tenant);
-        table.row(vec![tenant.name.as_str().into(), policy.into(), namespaces.into(), allowed.into()]);
+        table.row(vec![
+            tenant.name.as_str().into(),
+            policy.into(),
+            namespaces.into(),
+            allowed.into(),
+        ]);
     }
     Ok(table.print(ui)?)
 }
@@ -51,13 +60,20 @@ fn list(tenants: &[Tenant], ui: &mut Ui) -> CommandResult {
 /// Returns the features and extra kinds that a tenant may use, separated by commas.
 fn list_permissions(tenant: &Tenant) -> String {
     let features = serde_json::to_value(&tenant.allow).unwrap_or_default();
-    let features = features.as_array().into_iter().flatten().filter_map(|feature| feature.as_str());
+    let features = features
+        .as_array()
+        .into_iter()
+        .flatten()
+        .filter_map(|feature| feature.as_str());
     let kinds = tenant.extra_kinds.iter().map(|kind| kind.name.as_str());
     features.chain(kinds).collect::<Vec<_>>().join(",")
 }
 
 async fn show_tenant(client: &Client, name: &TenantName, ui: &mut Ui) -> CommandResult {
-    let tenant = client.tenant(name.as_str()).await.map_err(|e| Failure::with_list_hint(e, "tenant list"))?;
+    let tenant = client
+        .tenant(name.as_str())
+        .await
+        .map_err(|e| Failure::with_list_hint(e, "tenant list"))?;
     if ui.format == OutputFormat::Name {
         return Ok(ui.print_line(&tenant.name)?);
     }
@@ -65,12 +81,22 @@ async fn show_tenant(client: &Client, name: &TenantName, ui: &mut Ui) -> Command
     if ui.print_json_or_yaml(&tenant)? {
         return Ok(());
     }
-    ui.print_text(&manifests::to_yaml(&serde_json::to_value(&tenant).map_err(std::io::Error::other)?))?;
-    Ok(ui.print_text(&uses::describe_use(&tenant, &client.get_tenant_use(name.as_str()).await))?)
+    ui.print_text(&manifests::to_yaml(
+        &serde_json::to_value(&tenant).map_err(std::io::Error::other)?,
+    ))?;
+    Ok(ui.print_text(&uses::describe_use(
+        &tenant,
+        &client.get_tenant_use(name.as_str()).await,
+    ))?)
 }
 
 /// Creates a tenant, or changes the given settings of an existing one.
-async fn set_tenant(client: &Client, name: TenantName, fields: TenantOptions, ui: &mut Ui) -> CommandResult {
+async fn set_tenant(
+    client: &Client,
+    name: TenantName,
+    fields: TenantOptions,
+    ui: &mut Ui,
+) -> CommandResult {
     let (mut tenant, is_new) = match client.tenant(name.as_str()).await {
         Ok(tenant) => (tenant, false),
         Err(error) if error.status() == Some(404) => (new_tenant(name), true),
@@ -95,7 +121,11 @@ async fn set_tenant(client: &Client, name: TenantName, fields: TenantOptions, ui
     }
     uses::warn_about_namespaces(client, &tenant.name).await;
     let word = if is_new { "created" } else { "changed" };
-    Ok(ui.print_result(&tenant, &tenant.name, format_args!("{word} tenant {}", tenant.name))?)
+    Ok(ui.print_result(
+        &tenant,
+        &tenant.name,
+        format_args!("{word} tenant {}", tenant.name),
+    )?)
 }
 
 fn new_tenant(name: TenantName) -> Tenant {
@@ -117,11 +147,18 @@ fn apply_options(tenant: &mut Tenant, fields: TenantOptions) {
         tenant.allow = fields.allow.into_iter().flatten().collect();
     }
     if !fields.allow_kinds.is_empty() {
-        let named = fields.allow_kinds.into_iter().filter(|name| name.as_str() != WITHDRAW_ALL);
+        let named = fields
+            .allow_kinds
+            .into_iter()
+            .filter(|name| name.as_str() != WITHDRAW_ALL);
         tenant.extra_kinds = named.map(ExtraKind::from).collect();
     }
     if !fields.domains.is_empty() {
-        tenant.domains = fields.domains.into_iter().filter(|domain| !domain.is_empty()).collect();
+        tenant.domains = fields
+            .domains
+            .into_iter()
+            .filter(|domain| !domain.is_empty())
+            .collect();
     }
     tenant.policy = fields.policy.map_or(tenant.policy, Policy::from);
     tenant.max_replicas = fields.max_replicas.unwrap_or(tenant.max_replicas);
@@ -129,13 +166,17 @@ fn apply_options(tenant: &mut Tenant, fields: TenantOptions) {
     tenant.max_queues = fields.max_queues.unwrap_or(tenant.max_queues);
     tenant.max_queue_bytes = fields.max_queue_bytes.unwrap_or(tenant.max_queue_bytes);
     tenant.max_storage_bytes = fields.max_storage_bytes.unwrap_or(tenant.max_storage_bytes);
-    tenant.monthly_budget = fields.monthly_budget.map_or(tenant.monthly_budget, |budget| budget.0);
+    tenant.monthly_budget = fields
+        .monthly_budget
+        .map_or(tenant.monthly_budget, |budget| budget.0);
     if let Some(account) = fields.service_account {
         tenant.service_account = Some(account).filter(|name| name != WITHDRAW_ALL);
     }
     let requests = &mut tenant.default_requests;
     requests.cpu = fields.cpu.unwrap_or(std::mem::take(&mut requests.cpu));
-    requests.memory = fields.memory.unwrap_or(std::mem::take(&mut requests.memory));
+    requests.memory = fields
+        .memory
+        .unwrap_or(std::mem::take(&mut requests.memory));
 }
 
 #[cfg(test)]
@@ -152,15 +193,35 @@ mod tests {
 
     #[test]
     fn features_kinds_domains_and_the_service_account_can_be_withdrawn() {
-        let kind = ExtraKind::from("jobsets.jobset.x-k8s.io".parse::<task_model::ResourceName>().expect("a name"));
+        let kind = ExtraKind::from(
+            "jobsets.jobset.x-k8s.io"
+                .parse::<task_model::ResourceName>()
+                .expect("a name"),
+        );
         let domains = vec!["shop.example.org".to_owned()];
         let service_account = Some("runner".to_owned());
-        let mut tenant = Tenant { extra_kinds: vec![kind], domains, service_account, ..Tenant::local() };
-        let arguments = ["--allow=none", "--allow-kind=none", "--domain=", "--service-account=none"];
-        let cli = Cli::try_parse_from(["tenant", "set", "shop"].into_iter().chain(arguments)).expect("valid");
-        let TenantCommand::Set { fields, .. } = cli.command else { panic!("another command") };
+        let mut tenant = Tenant {
+            extra_kinds: vec![kind],
+            domains,
+            service_account,
+            ..Tenant::local()
+        };
+        let arguments = [
+            "--allow=none",
+            "--allow-kind=none",
+            "--domain=",
+            "--service-account=none",
+        ];
+        let cli = Cli::try_parse_from(["tenant", "set", "shop"].into_iter().chain(arguments))
+            .expect("valid");
+        let TenantCommand::Set { fields, .. } = cli.command else {
+            panic!("another command")
+        };
         apply_options(&mut tenant, *fields);
-        assert!(tenant.allow.is_empty() && tenant.extra_kinds.is_empty() && tenant.domains.is_empty(), "{tenant:?}");
+        assert!(
+            tenant.allow.is_empty() && tenant.extra_kinds.is_empty() && tenant.domains.is_empty(),
+            "{tenant:?}"
+        );
         assert_eq!(tenant.service_account, None);
     }
 }

@@ -66,8 +66,18 @@ impl ChangedLines<'_> {
             old.push(cut_line(removed, of_removed));
             new.push(cut_line(added, of_added));
         }
-        old.extend(self.removed.drain(..).skip(pairs).map(|line| cut_line(line, 0..MAX_LINE_LENGTH)));
-        new.extend(self.added.drain(..).skip(pairs).map(|line| cut_line(line, 0..MAX_LINE_LENGTH)));
+        old.extend(
+            self.removed
+                .drain(..)
+                .skip(pairs)
+                .map(|line| cut_line(line, 0..MAX_LINE_LENGTH)),
+        );
+        new.extend(
+            self.added
+                .drain(..)
+                .skip(pairs)
+                .map(|line| cut_line(line, 0..MAX_LINE_LENGTH)),
+        );
         shown.extend(old.into_iter().chain(new));
     }
 }
@@ -75,13 +85,28 @@ impl ChangedLines<'_> {
 /// Returns the range of characters in which each line differs from the other, with some context on both sides.
 fn differing_ranges(old: &str, new: &str) -> (Range<usize>, Range<usize>) {
     // The first character is the sign of the diff.
-    let before = old.chars().zip(new.chars()).skip(1).take_while(|(a, b)| a == b).count() + 1;
+    let before = old
+        .chars()
+        .zip(new.chars())
+        .skip(1)
+        .take_while(|(a, b)| a == b)
+        .count()
+        + 1;
     let old_length = old.chars().count();
     let new_length = new.chars().count();
     let rest = old_length.min(new_length) - before;
-    let after = old.chars().rev().zip(new.chars().rev()).take(rest).take_while(|(a, b)| a == b).count();
+    let after = old
+        .chars()
+        .rev()
+        .zip(new.chars().rev())
+        .take(rest)
+        .take_while(|(a, b)| a == b)
+        .count();
     let start = before.saturating_sub(CONTEXT_IN_LINE);
-    (start..old_length - after + CONTEXT_IN_LINE, start..new_length - after + CONTEXT_IN_LINE)
+    (
+        start..old_length - after + CONTEXT_IN_LINE,
+        start..new_length - after + CONTEXT_IN_LINE,
+    )
 }
 
 /// Returns the given part of a long line with the sign of the diff, or the whole of a short line.

@@ -19,7 +19,10 @@ pub fn limit_time<T>(
         let response = tokio::time::timeout(REQUEST_TIMEOUT, request).await;
         response.unwrap_or_else(|_elapsed| {
             let reason = format!("no response within {} s", REQUEST_TIMEOUT.as_secs());
-            Err(Error::Unreachable { server: client.server(), reason })
+            Err(Error::Unreachable {
+                server: client.server(),
+                reason,
+            })
         })
     }
 }

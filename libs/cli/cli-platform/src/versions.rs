@@ -43,10 +43,21 @@ pub async fn run(client: &Client, options: VersionsOptions, ui: &mut Ui) -> Comm
 
 /// Refuses names without a column. Otherwise, a misspelled environment would pass every check.
 fn refuse_unknown_environments(wanted: &[String], board: &VersionBoard) -> CommandResult {
-    let is_known = |name: &str| board.environments.iter().any(|one| one.name.as_str().eq_ignore_ascii_case(name));
-    match wanted.iter().map(|name| name.trim()).find(|name| !name.is_empty() && !is_known(name)) {
-        Some(unknown) => Err(Failure::failed(format!("the board has no environment `{unknown}`"))
-            .hint("see all environments with `{marea} versions`")),
+    let is_known = |name: &str| {
+        board
+            .environments
+            .iter()
+            .any(|one| one.name.as_str().eq_ignore_ascii_case(name))
+    };
+    match wanted
+        .iter()
+        .map(|name| name.trim())
+        .find(|name| !name.is_empty() && !is_known(name))
+    {
+        Some(unknown) => Err(
+            Failure::failed(format!("the board has no environment `{unknown}`"))
+                .hint("see all environments with `{marea} versions`"),
+        ),
         None => Ok(()),
     }
 }
@@ -66,17 +77,46 @@ async fn watch(client: &Client, selection: &BoardSelection, ui: &mut Ui) -> Comm
 }
 
 async fn record(client: &Client, options: RecordOptions, ui: &mut Ui) -> CommandResult {
-    let RecordOptions { service, environment, release, commit, image, by, link, repository, at, removed } = options;
+    let RecordOptions {
+        service,
+        environment,
+        release,
+        commit,
+        image,
+        by,
+        link,
+        repository,
+        at,
+        removed,
+    } = options;
     // A repeated request must have the same time.
     let at = Some(at.unwrap_or_else(Timestamp::now));
-    let report =
-        ReportBody { service, environment, version: release, commit, image, by, at, link, repository, removed };
-    let receipt = client.clone().retry_for(RETRY_TIME).record_version(&report).await?;
+    let report = ReportBody {
+        service,
+        environment,
+        version: release,
+        commit,
+        image,
+        by,
+        at,
+        link,
+        repository,
+        removed,
+    };
+    let receipt = client
+        .clone()
+        .retry_for(RETRY_TIME)
+        .record_version(&report)
+        .await?;
     let effect = match receipt.outcome {
         ReportEffect::Current => "recorded",
         ReportEffect::Late => "recorded in the history; a newer deployment is known",
         ReportEffect::Repeated => "already known",
     };
     let name = &receipt.service;
-    Ok(ui.print_result(&receipt, name, format_args!("{name} in {}: {effect}", receipt.environment))?)
+    Ok(ui.print_result(
+        &receipt,
+        name,
+        format_args!("{name} in {}: {effect}", receipt.environment),
+    )?)
 }

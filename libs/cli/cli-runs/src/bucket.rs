@@ -8,13 +8,20 @@ use pieces::sources::BucketAddress;
 
 /// Returns the address if the argument of an option is one, instead of a path.
 pub fn parse_address(option: &str, path: &Path) -> Result<Option<BucketAddress>, Failure> {
-    let parse = || path.to_string_lossy().parse().map_err(|message| Failure::usage(format!("{option}: {message}")));
+    let parse = || {
+        path.to_string_lossy()
+            .parse()
+            .map_err(|message| Failure::usage(format!("{option}: {message}")))
+    };
     BucketAddress::is_meant(path).then(parse).transpose()
 }
 
 /// Returns the value of a variable: that of `--set`, or else the user's.
 pub fn read_variable(name: &str, set: &[(String, String)]) -> Option<String> {
-    set.iter().rfind(|(own, _)| own == name).map(|(_, value)| value.clone()).or_else(|| std::env::var(name).ok())
+    set.iter()
+        .rfind(|(own, _)| own == name)
+        .map(|(_, value)| value.clone())
+        .or_else(|| std::env::var(name).ok())
 }
 
 /// Opens a bucket with the variables of the user and of `--set`.

@@ -34,18 +34,35 @@ pub async fn run(client: &Client, options: &DeleteOptions, ui: &mut Ui) -> Comma
         }
     }
     let several = sent.len() > 1;
-    for SentDeletion { client, accepted, objects, resumed } in sent {
+    for SentDeletion {
+        client,
+        accepted,
+        objects,
+        resumed,
+    } in sent
+    {
         if several && matches!(ui.format, OutputFormat::Table | OutputFormat::Wide) {
             ui.print_line(format_args!("task {}", accepted.name))?;
         }
-        let what = wait::Wait { objects, resumed, ..wait::Wait::new(&accepted, options.waiting.timeout) };
+        let what = wait::Wait {
+            objects,
+            resumed,
+            ..wait::Wait::new(&accepted, options.waiting.timeout)
+        };
         let mut failure = wait::run_until_interrupt(&client, &what, ui).await.err();
         if options.purge && failure.is_none() {
-            failure = client.purge_task(&accepted.id.to_string()).await.err().map(Failure::from);
+            failure = client
+                .purge_task(&accepted.id.to_string())
+                .await
+                .err()
+                .map(Failure::from);
         }
         match (options.purge, &failure) {
             (true, None) => report!("purged task {}", accepted.name),
-            (true, Some(_)) => report!("note: task {} is not purged; repeat this command", accepted.name),
+            (true, Some(_)) => report!(
+                "note: task {} is not purged; repeat this command",
+                accepted.name
+            ),
             (false, _) => {}
         }
         let is_interrupted = failure.as_ref().is_some_and(Failure::is_interrupt);
@@ -84,17 +101,26 @@ async fn request_deletion(
     let id = status.id.to_string();
     if status.state == State::RolledBack {
         let text = match options.purge {
-            true => client.purge_task(&id).await.map(|()| format!("purged task {name}"))?,
+            true => client
+                .purge_task(&id)
+                .await
+                .map(|()| format!("purged task {name}"))?,
             false => format!("task {name} was deleted already"),
         };
         ui.print_result(&accepted_deletion(&status), name, text)?;
         return Ok(None);
     }
     if options.dry_run {
-        if options.tasks.len() > 1 && matches!(ui.format, OutputFormat::Table | OutputFormat::Wide) {
+        if options.tasks.len() > 1 && matches!(ui.format, OutputFormat::Table | OutputFormat::Wide)
+        {
             ui.print_line(format_args!("task {name}"))?;
         }
-        return show_plan(&client.plan_deletion(&id, options.keep_objects).await?, |_, _| Ok(()), ui).map(|()| None);
+        return show_plan(
+            &client.plan_deletion(&id, options.keep_objects).await?,
+            |_, _| Ok(()),
+            ui,
+        )
+        .map(|()| None);
     }
     let accepted = if options.keep_objects {
         client.delete_task_without_objects(&id).await?
@@ -104,20 +130,36 @@ async fn request_deletion(
     if options.waiting.wait || options.purge {
         // Only in the state DONE does the status list all objects of the task. After a failure, for example, those of
         // earlier revisions may be missing.
-        let objects =
-            (status.state == State::Done && !options.keep_objects).then(|| KnownObjects::of_status(&status.objects));
+        let objects = (status.state == State::Done && !options.keep_objects)
+            .then(|| KnownObjects::of_status(&status.objects));
         let blocked = wait::find_end(&status, accepted.revision).cloned();
         let resumed = blocked.map(|blocked| wait::ResumedDeletion::new(blocked, Instant::now()));
-        return Ok(Some(SentDeletion { client, accepted, objects, resumed }));
+        return Ok(Some(SentDeletion {
+            client,
+            accepted,
+            objects,
+            resumed,
+        }));
     }
     let state = ui.paint(Tone::from(accepted.state), accepted.state.as_str());
-    let message = format!("task {name} ({}) revision {} {state}", accepted.id, accepted.revision);
+    let message = format!(
+        "task {name} ({}) revision {} {state}",
+        accepted.id, accepted.revision
+    );
     ui.print_result(&accepted, name, message)?;
-    let mut objects = status.objects.iter().map(|known| &known.object).chain(&status.kept);
+    let mut objects = status
+        .objects
+        .iter()
+        .map(|known| &known.object)
+        .chain(&status.kept);
     if !options.keep_objects
-        && objects.any(|object| ["PersistentVolumeClaim", "StatefulSet"].contains(&object.kind.as_str()))
+        && objects
+            .any(|object| ["PersistentVolumeClaim", "StatefulSet"].contains(&object.kind.as_str()))
     {
-        report!("note: `{} status {name}` will name the volume claims that were deleted or kept", ui.program);
+        report!(
+            "note: `{} status {name}` will name the volume claims that were deleted or kept",
+            ui.program
+        );
     }
     Ok(None)
 }
@@ -128,5 +170,11 @@ fn accepted_deletion(status: &TaskStatus) -> Accepted {
     let name = status.name.clone();
     let revision = status.desired_revision;
     let state = status.state;
-    Accepted { id, name, revision, state, links: BTreeMap::new() }
+    Accepted {
+        id,
+        name,
+        revision,
+        state,
+        links: BTreeMap::new(),
+    }
 }

@@ -21,10 +21,11 @@ impl CopyError {
     /// Returns the failure; `describe_write` converts an error of the output.
     pub fn describe(self, describe_write: impl Fn(io::Error) -> Failure) -> Failure {
         match self {
-            Self::Read(Error::Unreachable { reason, .. }) => {
-                Failure::new(Exit::Unreachable, format!("the connection broke before the end of the result: {reason}"))
-                    .hint("try again; nothing incomplete was saved")
-            }
+            Self::Read(Error::Unreachable { reason, .. }) => Failure::new(
+                Exit::Unreachable,
+                format!("the connection broke before the end of the result: {reason}"),
+            )
+            .hint("try again; nothing incomplete was saved"),
             Self::Read(error) => error.into(),
             Self::Write(error) => describe_write(error),
         }
@@ -33,7 +34,9 @@ impl CopyError {
 
 /// Writes a result as it arrives.
 pub async fn copy_result(result: ComputationResult, output: &mut dyn Write) -> CommandResult {
-    copy(result, output).await.map_err(|error| error.describe(Failure::from))
+    copy(result, output)
+        .await
+        .map_err(|error| error.describe(Failure::from))
 }
 
 /// Does the same, and leaves the wording of an error to the caller.

@@ -33,9 +33,15 @@ type Follows = BTreeMap<TaskId, FollowedTask>;
 /// Runs the command `list`.
 pub async fn run(client: &Client, options: &ListOptions, ui: &mut Ui) -> CommandResult {
     let (tasks, more) = read_tasks(client, options).await?;
-    let follows = if ui.format == OutputFormat::Name { Follows::new() } else { read_follows(client, &tasks).await };
-    let stalls: BTreeMap<_, _> =
-        follows.iter().filter_map(|(id, followed)| Some((id, followed.stalled.as_ref()?))).collect();
+    let follows = if ui.format == OutputFormat::Name {
+        Follows::new()
+    } else {
+        read_follows(client, &tasks).await
+    };
+    let stalls: BTreeMap<_, _> = follows
+        .iter()
+        .filter_map(|(id, followed)| Some((id, followed.stalled.as_ref()?)))
+        .collect();
 
     if ui.print_json_or_yaml(&json!({ "tasks": tasks, "more": more, "stalled": stalls }))? {
         return Ok(());
@@ -80,7 +86,9 @@ fn explain_deleted(options: &ListOptions, program: &str) -> String {
 fn empty_message(options: &ListOptions, program: &str) -> String {
     match (&options.name, options.state) {
         (None, None) => format!("no tasks; create one: {program} apply -f DIR --wait"),
-        (Some(name), None) if options.hide_deleted => format!("no existing task has `{name}` in its name"),
+        (Some(name), None) if options.hide_deleted => {
+            format!("no existing task has `{name}` in its name")
+        }
         (Some(name), None) => format!("no task has `{name}` in its name"),
         (None, Some(state)) => format!("no task is {state}"),
         (Some(name), Some(state)) => format!("no task with `{name}` in its name is {state}"),
@@ -88,35 +96,60 @@ fn empty_message(options: &ListOptions, program: &str) -> String {
 }
 
 /// Returns arguments for other commands: the name of each task, or its id if a newer task has the same name.
-async fn list_names(client: &Client, tasks: &[TaskStatus], only_one_state: bool) -> Result<Vec<String>, Failure> {
+async fn list_names(
+    client: &Client,
+    tasks: &[TaskStatus],
+    only_one_state: bool,
+) -> Result<Vec<String>, Failure> {
     // Id of the task that each name refers to.
     let mut id_by_name = BTreeMap::new();
     let mut names = Vec::with_capacity(tasks.len());
     for task in tasks {
         // Only a deleted task can share its name with a newer one. The newer task comes first in the list. A list of
         // one state may lack it, so the server is asked.
-        if only_one_state && task.state == State::RolledBack && !id_by_name.contains_key(&task.name) {
+        if only_one_state && task.state == State::RolledBack && !id_by_name.contains_key(&task.name)
+        {
             let named = find::find_task_by_name(client, task.name.as_str()).await?;
             id_by_name.extend(named.map(|named| (named.name, named.id)));
         }
         let named_id = *id_by_name.entry(task.name.clone()).or_insert(task.id);
-        names.push(if named_id == task.id { task.name.to_string() } else { task.id.to_string() });
+        names.push(if named_id == task.id {
+            task.name.to_string()
+        } else {
+            task.id.to_string()
+        });
     }
     Ok(names)
 }
 
 /// Returns the tasks, and whether there are more.
-async fn read_tasks(client: &Client, options: &ListOptions) -> Result<(Vec<TaskStatus>, bool), Failure> {
+async fn read_tasks(
+    client: &Client,
+    options: &ListOptions,
+) -> Result<(Vec<TaskStatus>, bool), Failure> {
     let limit = options.limit;
-    let wanted = TaskFilter { state: options.state, name: options.name.as_deref() };
+    let wanted = TaskFilter {
+        state: options.state,
+        name: options.name.as_deref(),
+    };
     let is_shown = |task: &TaskStatus| !options.hide_deleted || task.state != State::RolledBack;
     // With `--hide-deleted`, most tasks of a page may be left out, so each request asks for `MAX_TASKS_PER_REQUEST`.
     // Without it, one task more than the limit shows that there are more.
-    let page_size = if options.hide_deleted { MAX_TASKS_PER_REQUEST } else { limit.saturating_add(1) };
+    let page_size = if options.hide_deleted {
+        MAX_TASKS_PER_REQUEST
+    } else {
+        limit.saturating_add(1)
+    };
     let mut tasks = Vec::new();
     let mut cursor = None;
     loop {
-        let page = client.list_tasks(wanted, cursor.as_deref(), page_size.min(MAX_TASKS_PER_REQUEST)).await?;
+        let page = client
+            .list_tasks(
+                wanted,
+                cursor.as_deref(),
+                page_size.min(MAX_TASKS_PER_REQUEST),
+            )
+            .await?;
         tasks.extend(page.tasks.into_iter().filter(is_shown));
         cursor = page.next;
         let more = tasks.len() > limit;
@@ -136,7 +169,10 @@ async fn read_follows(client: &Client, tasks: &[TaskStatus]) -> Follows {
     match client.list_follows().await {
         Ok(mut follows) => {
             follows.retain(|followed| tasks.iter().any(|task| task.id == followed.task));
-            follows.into_iter().map(|followed| (followed.task, followed)).collect()
+            follows
+                .into_iter()
+                .map(|followed| (followed.task, followed))
+                .collect()
         }
         Err(error) => {
             report!("warning: cannot show whether `marea follow` has stalled: {error}");
@@ -150,7 +186,9 @@ fn task_table(tasks: &[TaskStatus], follows: &Follows, wide: bool) -> Table {
     if wide {
         columns.extend(["ID", "LIVE", "CREATED"]);
     }
-    let has_notes = tasks.iter().any(|task| describe_note(task, follows).is_some());
+    let has_notes = tasks
+        .iter()
+        .any(|task| describe_note(task, follows).is_some());
     columns.extend(has_notes.then_some("NOTE"));
     let mut table = Table::new(&columns);
     let now = Timestamp::now();
@@ -161,12 +199,18 @@ fn task_table(tasks: &[TaskStatus], follows: &Follows, wide: bool) -> Table {
             cell(task.health, health(task)),
             task.desired_revision.to_string().into(),
             // Healthy objects and all objects, for example `2 of 3 objects`.
-            progress::describe_healthy(&task.objects).replace(" healthy", "").into(),
+            progress::describe_healthy(&task.objects)
+                .replace(" healthy", "")
+                .into(),
             format_age(task.created, now).into(),
         ];
         if wide {
             let live = task.live_revision.map_or("-".to_owned(), |n| n.to_string());
-            row.extend([task.id.to_string().into(), live.into(), task.created.to_string().into()]);
+            row.extend([
+                task.id.to_string().into(),
+                live.into(),
+                task.created.to_string().into(),
+            ]);
         }
         row.extend(has_notes.then(|| describe_note(task, follows).unwrap_or_default().into()));
         table.row(row);
@@ -191,7 +235,8 @@ fn describe_note(task: &TaskStatus, follows: &Follows) -> Option<String> {
     }
 
     let mut problems = task.revisions.first()?.problems.iter();
-    let ending = problems.find(|problem| [RUN_FAILED, RUN_STOPPED].contains(&problem.code.as_str()))?;
+    let ending =
+        problems.find(|problem| [RUN_FAILED, RUN_STOPPED].contains(&problem.code.as_str()))?;
     Some(shorten_note(&ending.message))
 }
 

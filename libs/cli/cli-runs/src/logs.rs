@@ -19,8 +19,10 @@ use crate::{
 /// Runs the command `logs`.
 pub async fn run(options: &LogsOptions, global: &GlobalOptions, ui: &mut Ui) -> CommandResult {
     let log = RunOutput::Log(options.piece.as_deref());
-    let has_pod_options =
-        options.object.is_some() || options.container.is_some() || options.tail.is_some() || options.follow;
+    let has_pod_options = options.object.is_some()
+        || options.container.is_some()
+        || options.tail.is_some()
+        || options.follow;
     let is_plain = options.piece.is_none() && !options.local;
     if is_plain
         && has_pod_options
@@ -39,8 +41,12 @@ pub async fn run(options: &LogsOptions, global: &GlobalOptions, ui: &mut Ui) -> 
     };
     match (&options.piece, options.follow) {
         (Some(piece), true) => run.follow_piece(piece, ui).await,
-        (None, true) => Err(Failure::usage("--follow needs --piece for a run on this computer")
-            .hint(format_args!("`{{marea}} status {} --local` shows the pieces that run", options.task))),
+        (None, true) => Err(
+            Failure::usage("--follow needs --piece for a run on this computer").hint(format_args!(
+                "`{{marea}} status {} --local` shows the pieces that run",
+                options.task
+            )),
+        ),
         (_, false) => run.print(log, ui).await,
     }
 }
@@ -48,10 +54,14 @@ pub async fn run(options: &LogsOptions, global: &GlobalOptions, ui: &mut Ui) -> 
 /// Prints the logs of the pods, and then that of the pieces if some have failed or written errors. Their workers may be gone.
 async fn print_task_logs(client: Client, options: &LogsOptions, ui: &mut Ui) -> CommandResult {
     let printed = print_pod_logs(&client, options, ui).await;
-    let Ok(task) = client.get_status(&options.task).await else { return printed };
+    let Ok(task) = client.get_status(&options.task).await else {
+        return printed;
+    };
     match client.find_progress(&task).await {
         Ok(Some(run)) if run.failed > 0 || run.error_output.is_some() => {
-            Run::Remote(client, task.id.to_string()).print(RunOutput::Log(None), ui).await
+            Run::Remote(client, task.id.to_string())
+                .print(RunOutput::Log(None), ui)
+                .await
         }
         _ => printed,
     }
@@ -63,30 +73,50 @@ async fn print_pod_logs(client: &Client, options: &LogsOptions, ui: &mut Ui) -> 
             "expected an object as Kind/name, for example Job/{object}, found `{object}`"
         )));
     }
-    let LogsOptions { task, object, container, tail, follow, .. } = options;
-    let wanted =
-        LogSelection { object: object.as_deref(), container: container.as_deref(), tail: *tail, follow: *follow };
-    let mut lines = client.get_logs(task, wanted).await.map_err(|error| logs_failure(error, task))?;
+    let LogsOptions {
+        task,
+        object,
+        container,
+        tail,
+        follow,
+        ..
+    } = options;
+    let wanted = LogSelection {
+        object: object.as_deref(),
+        container: container.as_deref(),
+        tail: *tail,
+        follow: *follow,
+    };
+    let mut lines = client
+        .get_logs(task, wanted)
+        .await
+        .map_err(|error| logs_failure(error, task))?;
     while let Some(line) = lines.next().await.map_err(interruption_failure)? {
-        split_log_line(&line).iter().try_for_each(|part| ui.print_line(escape_controls(part)))?;
+        split_log_line(&line)
+            .iter()
+            .try_for_each(|part| ui.print_line(escape_controls(part)))?;
     }
     Ok(())
 }
 
 /// Converts the loss of the connection, for example because the server stopped.
 fn interruption_failure(error: Error) -> Failure {
-    Failure::new(Exit::Unreachable, format_args!("the log was interrupted: {error}"))
-        .hint("run the command again to see the rest")
+    Failure::new(
+        Exit::Unreachable,
+        format_args!("the log was interrupted: {error}"),
+    )
+    .hint("run the command again to see the rest")
 }
 
 /// Converts a failed request for logs. If the task exists but the object does not, the hint names the command that
 /// lists the task's objects. Only then does a 404 contain `errors`.
 fn logs_failure(error: Error, task: &str) -> Failure {
-    let is_object_missing =
-        matches!(&error, Error::Refused(refusal) if refusal.body.status == 404 && !refusal.body.errors.is_empty());
+    let is_object_missing = matches!(&error, Error::Refused(refusal) if refusal.body.status == 404 && !refusal.body.errors.is_empty());
     let failure = Failure::from(error);
     if is_object_missing {
-        failure.hint(format_args!("list its objects with `{{marea}} status {task}`"))
+        failure.hint(format_args!(
+            "list its objects with `{{marea}} status {task}`"
+        ))
     } else {
         failure
     }

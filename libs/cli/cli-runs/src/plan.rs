@@ -40,24 +40,46 @@ struct ChangeReport<'a> {
 
 impl<'a> PlanReport<'a> {
     fn new(plan: &'a DryRunResult) -> Self {
-        let objects =
-            plan.changes.iter().map(|Change { object, change, fields }| ChangeReport { object, change, fields });
-        Self { objects: objects.collect(), problems: &plan.problems, summary: plan.summary.as_ref() }
+        let objects = plan.changes.iter().map(
+            |Change {
+                 object,
+                 change,
+                 fields,
+             }| ChangeReport {
+                object,
+                change,
+                fields,
+            },
+        );
+        Self {
+            objects: objects.collect(),
+            problems: &plan.problems,
+            summary: plan.summary.as_ref(),
+        }
     }
 }
 
 /// Prints the result of a dry run. Fails if applying would fail.
 pub fn show_plan(plan: &DryRunResult, print_field: PrintField, ui: &mut Ui) -> CommandResult {
     if ui.format == OutputFormat::Name {
-        plan.changes.iter().filter(|change| is_change(change)).try_for_each(|change| ui.print_line(&change.object))?;
+        plan.changes
+            .iter()
+            .filter(|change| is_change(change))
+            .try_for_each(|change| ui.print_line(&change.object))?;
     } else if !ui.print_json_or_yaml(&PlanReport::new(plan))? {
-        plan.changes.iter().try_for_each(|change| print_change(change, print_field, ui))?;
+        plan.changes
+            .iter()
+            .try_for_each(|change| print_change(change, print_field, ui))?;
         for problem in &plan.problems {
             let line = problems::format_problem(problem, ui);
             ui.print_line(line)?;
         }
     }
-    if plan.problems.iter().any(Problem::is_error) { Err(Failure::reported()) } else { Ok(()) }
+    if plan.problems.iter().any(Problem::is_error) {
+        Err(Failure::reported())
+    } else {
+        Ok(())
+    }
 }
 
 fn print_change(change: &Change, print_field: PrintField, ui: &mut Ui) -> CommandResult {
@@ -67,10 +89,17 @@ fn print_change(change: &Change, print_field: PrintField, ui: &mut Ui) -> Comman
         "unchanged" | "keep" => (" ", Tone::Dim),
         _ => ("~", Tone::Busy),
     };
-    let head = format!("{mark} {:<9} {}  {}", change.change, change.object, change.object.namespace);
+    let head = format!(
+        "{mark} {:<9} {}  {}",
+        change.change, change.object, change.object.namespace
+    );
     let head = ui.paint(tone, escape_controls(head.trim_end()));
     ui.print_line(head)?;
     // A created or deleted object is not listed field by field.
-    let fields = if tone == Tone::Busy { change.fields.as_slice() } else { &[] };
+    let fields = if tone == Tone::Busy {
+        change.fields.as_slice()
+    } else {
+        &[]
+    };
     fields.iter().try_for_each(|field| print_field(field, ui))
 }

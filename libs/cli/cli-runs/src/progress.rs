@@ -59,7 +59,9 @@ impl ProgressLine {
             false => " ".to_owned(),
         };
         let subject = ui.paint(self.tone, pad_text(&subject, width));
-        format!("  {:<7} {subject}{gap}{text}", self.after).trim_end().to_owned()
+        format!("  {:<7} {subject}{gap}{text}", self.after)
+            .trim_end()
+            .to_owned()
     }
 }
 
@@ -99,45 +101,68 @@ impl Progress {
 
     /// Returns the width of the column with states and objects.
     pub fn subject_width(&self) -> usize {
-        self.longest_name.clamp(MIN_SUBJECT_WIDTH, MAX_SUBJECT_WIDTH)
+        self.longest_name
+            .clamp(MIN_SUBJECT_WIDTH, MAX_SUBJECT_WIDTH)
     }
 
     /// Returns the changes since the last call, in the order in which they happened.
     pub fn take_lines(&mut self, status: &TaskStatus) -> Vec<ProgressLine> {
-        self.longest_name = self.longest_name.max(KnownObjects::of_status(&status.objects).longest_name);
+        self.longest_name = self
+            .longest_name
+            .max(KnownObjects::of_status(&status.objects).longest_name);
         let Some(revision) = status.find_revision(self.revision) else {
             return vec![];
         };
-        let start = revision.transitions.first().map_or(status.created, |t| t.time);
+        let start = revision
+            .transitions
+            .first()
+            .map_or(status.created, |t| t.time);
         // The final state is reported last, because it counts the objects.
         let ended = has_ended(revision.state);
         // Facts arrive in any order: wait for the first one.
-        if !ended && !revision.transitions.iter().any(|t| FIRST_EVENTS.contains(&t.event.as_str())) {
+        if !ended
+            && !revision
+                .transitions
+                .iter()
+                .any(|t| FIRST_EVENTS.contains(&t.event.as_str()))
+        {
             return vec![];
         }
         // While the revision is pending, and at the first report about it, the objects may still be those of the
         // earlier one. They are then remembered, but not reported.
-        let earlier =
-            revision.state == State::Pending || (self.reported_transitions == 0 && self.revision > 1 && !ended);
+        let earlier = revision.state == State::Pending
+            || (self.reported_transitions == 0 && self.revision > 1 && !ended);
         let mut lines = self.report_states(status, revision, start, ended);
         // During a deletion, the number in the status falls.
-        let object_count = status.objects.len().max(self.known.map_or(0, |known| known.count));
+        let object_count = status
+            .objects
+            .len()
+            .max(self.known.map_or(0, |known| known.count));
         if status.desired_revision == self.revision && object_count > MANY_OBJECTS {
             let after = format_elapsed(status.updated.duration_since(start));
             match earlier {
                 true => self.object_summary.skip(&status.objects),
-                false => {
-                    lines.extend(self.object_summary.report(&status.objects, &after, revision.state, Instant::now()))
-                }
+                false => lines.extend(self.object_summary.report(
+                    &status.objects,
+                    &after,
+                    revision.state,
+                    Instant::now(),
+                )),
             }
         } else if status.desired_revision == self.revision {
-            let fresh: Vec<ProgressLine> =
-                status.objects.iter().filter_map(|o| self.report_object(o, status, start)).collect();
+            let fresh: Vec<ProgressLine> = status
+                .objects
+                .iter()
+                .filter_map(|o| self.report_object(o, status, start))
+                .collect();
             lines.extend(fresh.into_iter().filter(|_| !earlier));
         }
         if ended && self.reported_state != Some(revision.state) {
             lines.extend(
-                revision.transitions.last().map(|t| self.report_state(status, revision, t.state, start, t.time)),
+                revision
+                    .transitions
+                    .last()
+                    .map(|t| self.report_state(status, revision, t.state, start, t.time)),
             );
         }
         lines
@@ -145,8 +170,13 @@ impl Progress {
 
     /// Returns the last lines of crashed containers, once per object, while the revision has not ended.
     pub fn take_excerpts<'s>(&mut self, status: &'s TaskStatus) -> Vec<&'s LogExcerpt> {
-        let is_applying = status.desired_revision == self.revision && status.state == State::ApplyingInCluster;
-        status.logs.iter().filter(|excerpt| is_applying && self.with_excerpt.insert(excerpt.object.clone())).collect()
+        let is_applying =
+            status.desired_revision == self.revision && status.state == State::ApplyingInCluster;
+        status
+            .logs
+            .iter()
+            .filter(|excerpt| is_applying && self.with_excerpt.insert(excerpt.object.clone()))
+            .collect()
     }
 
     fn report_states(
@@ -156,12 +186,24 @@ impl Progress {
         start: Timestamp,
         ended: bool,
     ) -> Vec<ProgressLine> {
-        let end = revision.transitions.len().saturating_sub(usize::from(ended));
-        let fresh = revision.transitions.get(self.reported_transitions..end).unwrap_or_default();
+        let end = revision
+            .transitions
+            .len()
+            .saturating_sub(usize::from(ended));
+        let fresh = revision
+            .transitions
+            .get(self.reported_transitions..end)
+            .unwrap_or_default();
         let mut lines = Vec::new();
         for transition in fresh {
             if self.reported_state != Some(transition.state) {
-                lines.push(self.report_state(status, revision, transition.state, start, transition.time));
+                lines.push(self.report_state(
+                    status,
+                    revision,
+                    transition.state,
+                    start,
+                    transition.time,
+                ));
             }
         }
         self.reported_transitions = self.reported_transitions.max(end);
@@ -182,32 +224,56 @@ impl Progress {
             State::ApplyingInCluster => shorten_added(&describe_added(&of.added)),
             State::Done => describe_healthy(&status.objects),
             State::Failed | State::Rejected | State::RollbackBlocked => {
-                let reverted = status.describe_automatic_revert().filter(|_| of.revision == status.desired_revision);
+                let reverted = status
+                    .describe_automatic_revert()
+                    .filter(|_| of.revision == status.desired_revision);
                 format_count(count_errors(of), "problem")
                     + &reverted.map(|text| format!("; {text}")).unwrap_or_default()
             }
             // All objects that the task had: the status may already lack deleted ones, and does not say which ones will
             // be kept.
-            State::RollingBack => {
-                self.known.map_or(String::new(), |known| format_count(known.count, "object") + " in the cluster")
-            }
+            State::RollingBack => self.known.map_or(String::new(), |known| {
+                format_count(known.count, "object") + " in the cluster"
+            }),
             State::RolledBack => describe_kept(status),
-            State::Superseded => of.superseded_by.map(|by| format!("by revision {by}")).unwrap_or_default(),
+            State::Superseded => of
+                .superseded_by
+                .map(|by| format!("by revision {by}"))
+                .unwrap_or_default(),
         };
         let after = format_elapsed(at.duration_since(start));
-        ProgressLine { after, subject: state.as_str().to_owned(), text, tone: state.into() }
+        ProgressLine {
+            after,
+            subject: state.as_str().to_owned(),
+            text,
+            tone: state.into(),
+        }
     }
 
     fn describe_sent(&self, revision: &RevisionStatus) -> String {
         let files = (revision.files > 0).then(|| format_count(revision.files as usize, "file"));
         let objects = self.known.map(|known| format_count(known.count, "object"));
-        files.or_else(|| revision.describe_revert()).into_iter().chain(objects).collect::<Vec<_>>().join(", ")
+        files
+            .or_else(|| revision.describe_revert())
+            .into_iter()
+            .chain(objects)
+            .collect::<Vec<_>>()
+            .join(", ")
     }
 
     /// Reports an object when its health or the reason for it changes.
-    fn report_object(&mut self, object: &ObjectStatus, status: &TaskStatus, start: Timestamp) -> Option<ProgressLine> {
+    fn report_object(
+        &mut self,
+        object: &ObjectStatus,
+        status: &TaskStatus,
+        start: Timestamp,
+    ) -> Option<ProgressLine> {
         // A start has several steps, each with its own message.
-        let detail = if object.reason == task_model::object::STARTING { &object.message } else { &object.reason };
+        let detail = if object.reason == task_model::object::STARTING {
+            &object.message
+        } else {
+            &object.reason
+        };
         let now = (object.health, detail.clone());
         let before = self.objects.insert(object.object.clone(), now.clone());
         // A kind that is healthy at once is reported only if it was not, for example while it waited for others.
@@ -215,18 +281,28 @@ impl Progress {
             && object.reason.is_empty()
             && !schema::kinds::Kind::named(&object.object.kind).is_active();
         // Expected progress is not reported, but a reason is, for example that an image cannot be pulled.
-        let on_its_way = object.health == Health::Progressing && matches!(object.reason.as_str(), "" | "Running");
+        let on_its_way = object.health == Health::Progressing
+            && matches!(object.reason.as_str(), "" | "Running");
         if before.as_ref() == Some(&now) || on_its_way || (before.is_none() && passive) {
             return None;
         }
         let namespace = &object.object.namespace;
-        let text = match status.objects.iter().all(|other| other.object.namespace == *namespace) {
+        let text = match status
+            .objects
+            .iter()
+            .all(|other| other.object.namespace == *namespace)
+        {
             true => describe_object(object),
             false => format!("in {namespace}: {}", describe_object(object)),
         };
         // The times of Kubernetes have whole seconds; the time of the fact is more precise.
         let after = format_elapsed(status.updated.duration_since(start));
-        Some(ProgressLine { after, subject: object.object.to_string(), text, tone: object.health.into() })
+        Some(ProgressLine {
+            after,
+            subject: object.object.to_string(),
+            text,
+            tone: object.health.into(),
+        })
     }
 }
 
@@ -236,7 +312,11 @@ pub fn has_ended(state: State) -> bool {
 }
 
 fn describe_object(object: &ObjectStatus) -> String {
-    match (object.reason.as_str(), object.message.as_str(), object.health) {
+    match (
+        object.reason.as_str(),
+        object.message.as_str(),
+        object.health,
+    ) {
         ("", "", Health::Healthy) => "healthy".to_owned(),
         ("", "", Health::Progressing) => "progressing".to_owned(),
         ("", "", Health::Degraded) => "degraded".to_owned(),
@@ -270,14 +350,25 @@ fn count_errors(revision: &RevisionStatus) -> usize {
 
 /// Returns for example `6 of 6 objects healthy`.
 pub fn describe_healthy(objects: &[ObjectStatus]) -> String {
-    let healthy = objects.iter().filter(|o| o.health == Health::Healthy).count();
-    format!("{healthy} of {} healthy", format_count(objects.len(), "object"))
+    let healthy = objects
+        .iter()
+        .filter(|o| o.health == Health::Healthy)
+        .count();
+    format!(
+        "{healthy} of {} healthy",
+        format_count(objects.len(), "object")
+    )
 }
 
 fn describe_kept(status: &TaskStatus) -> String {
     if status.kept.is_empty() {
         return "all objects deleted".to_owned();
     }
-    let names = status.kept.iter().map(ToString::to_string).collect::<Vec<_>>().join(", ");
+    let names = status
+        .kept
+        .iter()
+        .map(ToString::to_string)
+        .collect::<Vec<_>>()
+        .join(", ");
     format!("all objects deleted except {names}")
 }

@@ -41,7 +41,13 @@ const MAX_GROUPS: usize = 20;
 /// Runs the command `status`.
 pub async fn run(options: &StatusOptions, global: &GlobalOptions, ui: &mut Ui) -> CommandResult {
     let Some(task) = &options.task else {
-        let all = ListOptions { name: None, state: None, hide_deleted: false, limit: 50, local: options.local };
+        let all = ListOptions {
+            name: None,
+            state: None,
+            hide_deleted: false,
+            limit: 50,
+            local: options.local,
+        };
         return if all.local {
             runs::list_local_runs(&all, ui)
         } else {
@@ -49,22 +55,36 @@ pub async fn run(options: &StatusOptions, global: &GlobalOptions, ui: &mut Ui) -
         };
     };
     match find_task_or_run(task, options.local, global).await? {
-        Found::Local(_) if options.events || options.why => {
-            Err(Failure::usage(format!("`{task}` is a run on this computer, which has no events and no objects")))
-        }
+        Found::Local(_) if options.events || options.why => Err(Failure::usage(format!(
+            "`{task}` is a run on this computer, which has no events and no objects"
+        ))),
         Found::Local(run) => runs::show_local_run(&run, options.watch, ui).await,
         Found::Task(client, status) => show_task(&client, *status, options, ui).await,
     }
 }
 
-async fn show_task(client: &Client, mut status: TaskStatus, options: &StatusOptions, ui: &mut Ui) -> CommandResult {
-    let is_for_people =
-        matches!(ui.format, OutputFormat::Table | OutputFormat::Wide) && !options.events && !options.why;
+async fn show_task(
+    client: &Client,
+    mut status: TaskStatus,
+    options: &StatusOptions,
+    ui: &mut Ui,
+) -> CommandResult {
+    let is_for_people = matches!(ui.format, OutputFormat::Table | OutputFormat::Wide)
+        && !options.events
+        && !options.why;
     // The task is shown even if its progress cannot be read.
-    let mut run = if is_for_people { client.find_progress(&status).await.ok().flatten() } else { None };
+    let mut run = if is_for_people {
+        client.find_progress(&status).await.ok().flatten()
+    } else {
+        None
+    };
     if options.watch && run.is_some() {
-        let task =
-            FollowedTask { id: status.id, name: &status.name, revision: status.desired_revision, ends_with_run: false };
+        let task = FollowedTask {
+            id: status.id,
+            name: &status.name,
+            revision: status.desired_revision,
+            ends_with_run: false,
+        };
         run = Some(runs::follow_task(client, task, None, None).await?);
         status = client.get_status(&status.id.to_string()).await?;
     } else if options.watch {
@@ -85,7 +105,11 @@ async fn show_task(client: &Client, mut status: TaskStatus, options: &StatusOpti
         (_, true) => print_history(&status, ui),
         _ => {
             // The task is shown even if this cannot be read.
-            let follows = client.find_follow(&status.id.to_string()).await.ok().flatten();
+            let follows = client
+                .find_follow(&status.id.to_string())
+                .await
+                .ok()
+                .flatten();
             print_task(&status, run.as_ref(), follows.as_ref(), ui)
         }
     }
@@ -94,11 +118,22 @@ async fn show_task(client: &Client, mut status: TaskStatus, options: &StatusOpti
 /// Prints the repository that a task follows, with its last check.
 pub fn print_follow(follows: &FollowStatus, ui: &mut Ui) -> CommandResult {
     let now = Timestamp::now();
-    let overdue = if follows.is_overdue(now) { "; `marea follow` seems to have stopped" } else { "" };
+    let overdue = if follows.is_overdue(now) {
+        "; `marea follow` seems to have stopped"
+    } else {
+        ""
+    };
     let source = escape_controls(&follows.report.describe_source());
-    ui.print_line(format_args!("follows   {source}; checked {} ago{overdue}", format_age(follows.checked, now)))?;
+    ui.print_line(format_args!(
+        "follows   {source}; checked {} ago{overdue}",
+        format_age(follows.checked, now)
+    ))?;
     if let Some(problem) = follows.report.describe_problem() {
-        ui.print_line(format_args!("{:10}{}", "", ui.paint(Tone::Bad, escape_controls(&problem))))?;
+        ui.print_line(format_args!(
+            "{:10}{}",
+            "",
+            ui.paint(Tone::Bad, escape_controls(&problem))
+        ))?;
     }
     Ok(())
 }
@@ -118,15 +153,24 @@ async fn watch_task(client: &Client, mut status: TaskStatus, ui: &mut Ui) -> Com
         match ui.format {
             OutputFormat::Json | OutputFormat::Yaml if printed == Some(status.version) => {}
             OutputFormat::Json | OutputFormat::Yaml => ui.print_next_value(&status).map(drop)?,
-            _ => wait::print_progress(&mut progress, &status, wait::has_changed_objects(&client, &status).await, ui)?,
+            _ => wait::print_progress(
+                &mut progress,
+                &status,
+                wait::has_changed_objects(&client, &status).await,
+                ui,
+            )?,
         }
         printed = Some(status.version);
         if wait::find_end(&status, revision).is_some() {
             return wait::note_simulation(&client, &status, Ok(()), ui);
         }
-        let poll = progress.until_next().map_or(POLL_TIME, |soon| POLL_TIME.min(soon));
-        let (answer, ()) =
-            tokio::join!(client.wait_for_status(&id, status.version, poll), tokio::time::sleep(MIN_PAUSE));
+        let poll = progress
+            .until_next()
+            .map_or(POLL_TIME, |soon| POLL_TIME.min(soon));
+        let (answer, ()) = tokio::join!(
+            client.wait_for_status(&id, status.version, poll),
+            tokio::time::sleep(MIN_PAUSE)
+        );
         status = answer?;
     }
 }
@@ -135,7 +179,10 @@ async fn watch_task(client: &Client, mut status: TaskStatus, ui: &mut Ui) -> Com
 fn print_history(status: &TaskStatus, ui: &mut Ui) -> CommandResult {
     let mut table = Table::new(&["REVISION", "AFTER", "STATE", "EVENT", "TIME"]);
     for revision in status.revisions.iter().rev() {
-        let start = revision.transitions.first().map_or(status.created, |t| t.time);
+        let start = revision
+            .transitions
+            .first()
+            .map_or(status.created, |t| t.time);
         for step in &revision.transitions {
             table.row(vec![
                 revision.revision.to_string().into(),
@@ -171,7 +218,12 @@ fn print_task(
         object_table(&status.objects.iter().collect::<Vec<_>>(), wide).print(ui)?;
     }
     if !status.kept.is_empty() {
-        let kept = status.kept.iter().map(ToString::to_string).collect::<Vec<_>>().join(", ");
+        let kept = status
+            .kept
+            .iter()
+            .map(ToString::to_string)
+            .collect::<Vec<_>>()
+            .join(", ");
         ui.print_line(format_args!("\nkept: {kept}"))?;
     }
     match status.revisions.first() {
@@ -196,27 +248,47 @@ fn print_head(status: &TaskStatus, ui: &mut Ui) -> CommandResult {
     };
     let age = format_age(state_since(status), Timestamp::now());
     ui.print_line(format_args!("task      {} ({})", status.name, status.id))?;
-    let reverted = status.describe_automatic_revert().map(|text| format!("; {text}")).unwrap_or_default();
+    let reverted = status
+        .describe_automatic_revert()
+        .map(|text| format!("; {text}"))
+        .unwrap_or_default();
     ui.print_line(format_args!("state     {state} for {age}{reverted}"))?;
     if let Some(step) = status.trial_step {
         ui.print_line(format_args!("trial     {}", step.describe()))?;
     }
-    let late = if status.find_late_revision().is_some() { "; the errors below are from its deadline" } else { "" };
+    let late = if status.find_late_revision().is_some() {
+        "; the errors below are from its deadline"
+    } else {
+        ""
+    };
     ui.print_line(format_args!("health    {health}{late}"))?;
     ui.print_line(format_args!("revision  {}{live}", status.desired_revision))?;
-    if let Some(actor) =
-        status.revisions.first().and_then(|revision| revision.actor.as_ref()).filter(|actor| *actor != "local")
+    if let Some(actor) = status
+        .revisions
+        .first()
+        .and_then(|revision| revision.actor.as_ref())
+        .filter(|actor| *actor != "local")
     {
         ui.print_line(format_args!("sent by   {}", escape_controls(actor)))?;
     }
-    let provenance = status.revisions.first().map(|latest| status.find_provenance(latest)).unwrap_or_default();
-    for (label, text) in [("commit", provenance.format_commit()), ("message", provenance.message)] {
+    let provenance = status
+        .revisions
+        .first()
+        .map(|latest| status.find_provenance(latest))
+        .unwrap_or_default();
+    for (label, text) in [
+        ("commit", provenance.format_commit()),
+        ("message", provenance.message),
+    ] {
         if !text.is_empty() {
             ui.print_line(format_args!("{label:<10}{}", escape_controls(&text)))?;
         }
     }
     if let Some(time) = status.delete_at {
-        ui.print_line(format_args!("expires   {time}, in {}", format_age(Timestamp::now(), time)))?;
+        ui.print_line(format_args!(
+            "expires   {time}, in {}",
+            format_age(Timestamp::now(), time)
+        ))?;
     }
     Ok(())
 }
@@ -226,7 +298,10 @@ fn print_head(status: &TaskStatus, ui: &mut Ui) -> CommandResult {
 fn state_since(status: &TaskStatus) -> Timestamp {
     let own = status.find_revision(status.desired_revision);
     let transitions = own.map_or(&[][..], |revision| &revision.transitions);
-    let same = transitions.iter().rev().take_while(|step| step.state == status.state);
+    let same = transitions
+        .iter()
+        .rev()
+        .take_while(|step| step.state == status.state);
     same.last().map_or(status.updated, |step| step.time)
 }
 
@@ -240,7 +315,13 @@ fn print_grouped_objects(status: &TaskStatus, ui: &mut Ui) -> CommandResult {
     let mut table = Table::new(&["KIND", "HEALTHY", "PROGRESSING", "DEGRADED"]);
     for (kind, counts) in kinds {
         let tones = [Tone::Good, Tone::Busy, Tone::Bad].into_iter().zip(counts);
-        let count = |(tone, n): (Tone, usize)| if n == 0 { cell(Tone::Dim, "-") } else { cell(tone, n.to_string()) };
+        let count = |(tone, n): (Tone, usize)| {
+            if n == 0 {
+                cell(Tone::Dim, "-")
+            } else {
+                cell(tone, n.to_string())
+            }
+        };
         let mut row = vec![kind.into()];
         row.extend(tones.map(count));
         table.row(row);
@@ -259,7 +340,11 @@ fn print_grouped_objects(status: &TaskStatus, ui: &mut Ui) -> CommandResult {
 fn print_unhealthy_groups(groups: &[(&ObjectStatus, usize)], ui: &mut Ui) -> CommandResult {
     let mut table = Table::new(&["OBJECT", "HEALTH", "REASON", "MESSAGE"]);
     for (first, n) in groups.iter().take(MAX_GROUPS) {
-        let more = if *n > 1 { format!(" and {} more", n - 1) } else { String::new() };
+        let more = if *n > 1 {
+            format!(" and {} more", n - 1)
+        } else {
+            String::new()
+        };
         table.row(vec![
             format!("{}{more}", first.object).into(),
             cell(first.health, health_word(first.health)),
@@ -299,7 +384,10 @@ fn object_table(shown: &[&ObjectStatus], wide: bool) -> Table {
             object.object.to_string().into(),
             cell(object.health, health),
             or_dash(&object.reason).into(),
-            object.since.map_or("-".to_owned(), |since| format_age(since, now)).into(),
+            object
+                .since
+                .map_or("-".to_owned(), |since| format_age(since, now))
+                .into(),
             object.message.as_str().into(),
         ];
         if wide {
@@ -315,12 +403,29 @@ fn or_dash(text: &str) -> &str {
 }
 
 /// Prints the errors; with `-o wide` also the warnings and the added defaults.
-fn print_problems(revision: &RevisionStatus, task: &TaskName, wide: bool, ui: &mut Ui) -> CommandResult {
+fn print_problems(
+    revision: &RevisionStatus,
+    task: &TaskName,
+    wide: bool,
+    ui: &mut Ui,
+) -> CommandResult {
     let shown: Vec<String> = match wide {
-        true => revision.problems.iter().map(|problem| problems::format_problem(problem, ui)).collect(),
+        true => revision
+            .problems
+            .iter()
+            .map(|problem| problems::format_problem(problem, ui))
+            .collect(),
         false => {
-            let errors = revision.problems.iter().filter(|p| p.is_error()).cloned().collect::<Vec<_>>();
-            let changed = revision.problems.iter().filter(|problem| problem.code == GENERATED_VALUE_CHANGED);
+            let errors = revision
+                .problems
+                .iter()
+                .filter(|p| p.is_error())
+                .cloned()
+                .collect::<Vec<_>>();
+            let changed = revision
+                .problems
+                .iter()
+                .filter(|problem| problem.code == GENERATED_VALUE_CHANGED);
             let mut lines = problems::summarize(&errors, task, ui);
             lines.extend(changed.map(|problem| problems::format_problem(problem, ui)));
             lines
@@ -333,10 +438,18 @@ fn print_problems(revision: &RevisionStatus, task: &TaskName, wide: bool, ui: &m
     if wide && !revision.added.is_empty() {
         ui.print_line(format_args!("\nadded: {}", describe_added(&revision.added)))?;
     }
-    let is_shown = |problem: &Problem| [REVERTED, GENERATED_VALUE_CHANGED].contains(&problem.code.as_str());
-    let warnings = revision.problems.iter().filter(|p| !p.is_error() && !is_shown(p)).count();
+    let is_shown =
+        |problem: &Problem| [REVERTED, GENERATED_VALUE_CHANGED].contains(&problem.code.as_str());
+    let warnings = revision
+        .problems
+        .iter()
+        .filter(|p| !p.is_error() && !is_shown(p))
+        .count();
     if !wide && warnings > 0 {
-        let text = format!("\n{}; show them: -o wide", cli_base::ui::format_count(warnings, "warning"));
+        let text = format!(
+            "\n{}; show them: -o wide",
+            cli_base::ui::format_count(warnings, "warning")
+        );
         let text = ui.paint(Tone::Dim, text);
         ui.print_line(text)?;
     }
@@ -362,7 +475,12 @@ mod tests {
             stamps: Default::default(),
             body,
         };
-        let applied = FactBody::Applied { observed_version: 1, objects: vec![], kept: vec![], warnings: vec![] };
+        let applied = FactBody::Applied {
+            observed_version: 1,
+            objects: vec![],
+            kept: vec![],
+            warnings: vec![],
+        };
         let mut facts = vec![
             fact(
                 0,
@@ -389,6 +507,9 @@ mod tests {
             },
         ));
         let status = compute_status(&facts).expect("facts");
-        assert_eq!((status.state, status.updated, state_since(&status)), (State::Done, at(900), at(5)));
+        assert_eq!(
+            (status.state, status.updated, state_since(&status)),
+            (State::Done, at(900), at(5))
+        );
     }
 }

@@ -27,21 +27,31 @@ pub async fn run(options: &StopOptions, global: &GlobalOptions, ui: &mut Ui) -> 
             if !before.phase.has_ended() {
                 folder.request_stop()?;
             }
-            (before, await_end(async || Ok(Some(folder.read_status()?))).await?)
+            (
+                before,
+                await_end(async || Ok(Some(folder.read_status()?))).await?,
+            )
         }
         Found::Task(client, _) => {
             let (client, task) = find::find_task_to_change(&client, &options.task).await?;
             if client.find_progress(&task).await?.is_none() {
-                let message = format!("the task {} runs no command over pieces, so it cannot be stopped", task.name);
-                return Err(Failure::failed(message).hint(format_args!("end it with `{{marea}} delete {}`", task.name)));
+                let message = format!(
+                    "the task {} runs no command over pieces, so it cannot be stopped",
+                    task.name
+                );
+                return Err(Failure::failed(message)
+                    .hint(format_args!("end it with `{{marea}} delete {}`", task.name)));
             }
             let id = task.id.to_string();
             let before = client.stop_run(&id).await?;
             // The task ends when its pods have been told to.
             let read = async || match client.get_status(&id).await?.state.is_final() {
-                true => {
-                    Ok(Some(client.get_progress(&id).await?.ok_or_else(|| Failure::failed("the task was deleted"))?))
-                }
+                true => Ok(Some(
+                    client
+                        .get_progress(&id)
+                        .await?
+                        .ok_or_else(|| Failure::failed("the task was deleted"))?,
+                )),
                 false => Ok(None),
             };
             (before, await_end(read).await?)
@@ -51,14 +61,22 @@ pub async fn run(options: &StopOptions, global: &GlobalOptions, ui: &mut Ui) -> 
     let counts = after.describe_counts();
     let text = match after.phase {
         Phase::Interrupted if !before.phase.has_ended() => {
-            format!("stopped {name}: {counts}; the same `{} run` continues it", ui.program)
+            format!(
+                "stopped {name}: {counts}; the same `{} run` continues it",
+                ui.program
+            )
         }
-        phase => format!("the run {name} had ended already ({}): {counts}", phase.as_str()),
+        phase => format!(
+            "the run {name} had ended already ({}): {counts}",
+            phase.as_str()
+        ),
     };
     Ok(ui.print_result(&after, name, text)?)
 }
 
-async fn await_end(read: impl AsyncFn() -> Result<Option<RunStatus>, Failure>) -> Result<RunStatus, Failure> {
+async fn await_end(
+    read: impl AsyncFn() -> Result<Option<RunStatus>, Failure>,
+) -> Result<RunStatus, Failure> {
     let began = Instant::now();
     while began.elapsed() < TIMEOUT {
         if let Some(status) = read().await?.filter(|status| status.phase.has_ended()) {
@@ -66,5 +84,8 @@ async fn await_end(read: impl AsyncFn() -> Result<Option<RunStatus>, Failure>) -
         }
         tokio::time::sleep(POLL_INTERVAL).await;
     }
-    Err(Failure::new(Exit::TimedOut, "the run was asked to stop, but has not ended yet"))
+    Err(Failure::new(
+        Exit::TimedOut,
+        "the run was asked to stop, but has not ended yet",
+    ))
 }

@@ -84,9 +84,14 @@ impl ResumedDeletion {
     /// as much time as the first one.
     pub fn new(earlier: RevisionStatus, resumed_at: Instant) -> Self {
         let times = earlier.transitions.first().zip(earlier.transitions.last());
-        let needed = times.and_then(|(first, last)| Duration::try_from(last.time.duration_since(first.time)).ok());
+        let needed = times.and_then(|(first, last)| {
+            Duration::try_from(last.time.duration_since(first.time)).ok()
+        });
         let blocked_again = resumed_at + needed.unwrap_or_default() + MAX_REPORT_DELAY;
-        Self { earlier, blocked_again }
+        Self {
+            earlier,
+            blocked_again,
+        }
     }
 
     /// Returns true if a status is the earlier one, and not a result of the resumed deletion.
@@ -99,14 +104,32 @@ impl ResumedDeletion {
 pub async fn run_command(client: &Client, options: &WaitForOptions, ui: &mut Ui) -> CommandResult {
     let status = client.get_status(&options.task).await?;
     let revision = options.revision.unwrap_or(status.desired_revision);
-    if status.revisions.iter().all(|known| known.revision != revision) {
-        let TaskStatus { name, desired_revision, .. } = status;
+    if status
+        .revisions
+        .iter()
+        .all(|known| known.revision != revision)
+    {
+        let TaskStatus {
+            name,
+            desired_revision,
+            ..
+        } = status;
         return Err(Failure::failed(format!(
             "task {name} has no revision {revision}; the latest is {desired_revision}"
         )));
     }
-    let accepted = Accepted { id: status.id, name: status.name, revision, state: status.state, links: BTreeMap::new() };
-    let what = Wait { goal: options.goal, can_undo: false, ..Wait::new(&accepted, options.timeout) };
+    let accepted = Accepted {
+        id: status.id,
+        name: status.name,
+        revision,
+        state: status.state,
+        links: BTreeMap::new(),
+    };
+    let what = Wait {
+        goal: options.goal,
+        can_undo: false,
+        ..Wait::new(&accepted, options.timeout)
+    };
     run_until_interrupt(client, &what, ui).await
 }
 
@@ -127,17 +150,30 @@ pub async fn run(client: &Client, what: &Wait<'_>, ui: &mut Ui) -> CommandResult
     let client = client.clone().retry_for(RETRY_TIME);
     let accepted = what.accepted;
     let until = Instant::now() + what.timeout;
-    let is_outdated =
-        |end: &RevisionStatus| what.resumed.as_ref().is_some_and(|resumed| resumed.is_outdated(end, Instant::now()));
+    let is_outdated = |end: &RevisionStatus| {
+        what.resumed
+            .as_ref()
+            .is_some_and(|resumed| resumed.is_outdated(end, Instant::now()))
+    };
     let mut progress = Progress::new(accepted.revision, what.objects);
     let mut status = client.get_status(&accepted.id.to_string()).await?;
     loop {
-        print_progress(&mut progress, &status, what.can_undo && has_changed_objects(&client, &status).await, ui)?;
-        let is_applying =
-            |own: &RevisionStatus| own.revision == accepted.revision && own.state == State::ApplyingInCluster;
-        let has_canary = status.trial_step == Some(TrialStep::Canary) && status.revisions.iter().any(is_applying);
+        print_progress(
+            &mut progress,
+            &status,
+            what.can_undo && has_changed_objects(&client, &status).await,
+            ui,
+        )?;
+        let is_applying = |own: &RevisionStatus| {
+            own.revision == accepted.revision && own.state == State::ApplyingInCluster
+        };
+        let has_canary = status.trial_step == Some(TrialStep::Canary)
+            && status.revisions.iter().any(is_applying);
         if what.goal == WaitGoal::Canary && has_canary {
-            let sentence = format!("the canary of task {} revision {} runs", status.name, accepted.revision);
+            let sentence = format!(
+                "the canary of task {} revision {} runs",
+                status.name, accepted.revision
+            );
             ui.print_result(&status, &status.name, sentence)?;
             return note_simulation(&client, &status, Ok(()), ui);
         }
@@ -156,22 +192,34 @@ pub async fn run(client: &Client, what: &Wait<'_>, ui: &mut Ui) -> CommandResult
 
 /// Returns false if a revision that is `DONE` only repeats the one before, so that a revert would undo more than it.
 pub async fn has_changed_objects(client: &Client, status: &TaskStatus) -> bool {
-    let Some(healthy) = undo::find_last_healthy_revision(status).filter(|_| status.state == State::Done) else {
+    let Some(healthy) =
+        undo::find_last_healthy_revision(status).filter(|_| status.state == State::Done)
+    else {
         return true;
     };
     let client = client.clone().retry_for(Duration::ZERO);
-    client.find_previous_revision(&status.id.to_string()).await.is_ok_and(|previous| previous == Some(healthy))
+    client
+        .find_previous_revision(&status.id.to_string())
+        .await
+        .is_ok_and(|previous| previous == Some(healthy))
 }
 
 /// Ends the output with a line that says that no container ran, if the cluster is simulated.
-pub fn note_simulation(client: &Client, status: &TaskStatus, ended: CommandResult, ui: &mut Ui) -> CommandResult {
+pub fn note_simulation(
+    client: &Client,
+    status: &TaskStatus,
+    ended: CommandResult,
+    ui: &mut Ui,
+) -> CommandResult {
     if !client.is_simulated() || status.state.is_deletion() {
         return ended;
     }
     let note = "the cluster is simulated, so no container ran; for a real one: marea up --kube-context NAME";
     match (ended, ui.format) {
         (Err(failure), _) => return Err(failure.note(note)),
-        (Ok(()), OutputFormat::Table | OutputFormat::Wide) => ui.print_line(ui.paint(Tone::Busy, note))?,
+        (Ok(()), OutputFormat::Table | OutputFormat::Wide) => {
+            ui.print_line(ui.paint(Tone::Busy, note))?
+        }
         (Ok(()), _) => report!("note: {note}"),
     }
     Ok(())
@@ -184,7 +232,9 @@ async fn next_status(
     left: Duration,
 ) -> Result<TaskStatus, Failure> {
     let next_request = Instant::now() + MIN_PAUSE;
-    let status = client.wait_for_status(&last.id.to_string(), last.version, POLL_TIME.min(left)).await?;
+    let status = client
+        .wait_for_status(&last.id.to_string(), last.version, POLL_TIME.min(left))
+        .await?;
     // A server that answers at once must not be asked in a tight loop, but the end is reported without delay.
     if find_end(last, revision).is_some() || find_end(&status, revision).is_none() {
         tokio::time::sleep_until(next_request).await;
@@ -234,16 +284,27 @@ pub fn find_end(status: &TaskStatus, revision: Revision) -> Option<&RevisionStat
 
 /// Returns true if the revert of a revision has arrived before the failure that says why.
 fn lacks_cause(revision: &RevisionStatus) -> bool {
-    let has_event = |event: &str| revision.transitions.iter().any(|transition| transition.event == event);
+    let has_event = |event: &str| {
+        revision
+            .transitions
+            .iter()
+            .any(|transition| transition.event == event)
+    };
     revision.state == State::Failed && has_event("task.reverted") && !has_event("task.failed")
 }
 
-fn print_end(status: &TaskStatus, end: &RevisionStatus, expected_warning: &str, ui: &mut Ui) -> CommandResult {
+fn print_end(
+    status: &TaskStatus,
+    end: &RevisionStatus,
+    expected_warning: &str,
+    ui: &mut Ui,
+) -> CommandResult {
     if !ui.print_json_or_yaml(status)? && ui.format == OutputFormat::Name {
         ui.print_line(&status.name)?;
     }
     let is_news = |problem: &&Problem| {
-        problem.is_error() || ![expected_warning, REVERTED, CLAIM_DELETED].contains(&problem.code.as_str())
+        problem.is_error()
+            || ![expected_warning, REVERTED, CLAIM_DELETED].contains(&problem.code.as_str())
     };
     let news: Vec<Problem> = end.problems.iter().filter(is_news).cloned().collect();
     let name = &status.name;
@@ -251,28 +312,45 @@ fn print_end(status: &TaskStatus, end: &RevisionStatus, expected_warning: &str, 
         report!("{line}");
     }
     let is_newest = end.revision == status.desired_revision;
-    for excerpt in status.logs.iter().filter(|_| is_newest && end.state == State::Failed) {
+    for excerpt in status
+        .logs
+        .iter()
+        .filter(|_| is_newest && end.state == State::Failed)
+    {
         report!("{}", problems::format_excerpt(excerpt, ui));
     }
     match (end.state, end.superseded_by) {
         (State::Done, _) => Ok(()),
         (State::RolledBack, _) => kept_claims::print_explanation(&status.kept, &end.problems, ui),
-        (_, Some(other)) => Err(Failure::failed(format!("revision {other} replaced this one before it had ended"))
-            .hint(format_args!("follow it with `{{marea}} wait {name}`"))),
+        (_, Some(other)) => Err(Failure::failed(format!(
+            "revision {other} replaced this one before it had ended"
+        ))
+        .hint(format_args!("follow it with `{{marea}} wait {name}`"))),
         (state, None) => {
             let reverted = status.describe_automatic_revert().filter(|_| is_newest);
             // Without objects there are no pods, and after a revert none of this revision.
             let has_logs = !status.objects.is_empty() && reverted.is_none();
-            let logs = if has_logs { format!(" and `{{marea}} logs {name}`") } else { String::new() };
-            let stays = has_logs && is_newest && state == State::Failed && status.live_revision.is_some();
+            let logs = if has_logs {
+                format!(" and `{{marea}} logs {name}`")
+            } else {
+                String::new()
+            };
+            let stays =
+                has_logs && is_newest && state == State::Failed && status.live_revision.is_some();
             let way_back = if stays {
                 format!("; its objects stay in the cluster until `{{marea}} revert {name}`")
             } else {
                 String::new()
             };
             let reverted = reverted.map(|text| format!("; {text}")).unwrap_or_default();
-            Err(Failure::failed(format!("task {name} revision {} is {}{reverted}", end.revision, state.as_str()))
-                .hint(format_args!("see `{{marea}} status {name} --events`{logs}{way_back}")))
+            Err(Failure::failed(format!(
+                "task {name} revision {} is {}{reverted}",
+                end.revision,
+                state.as_str()
+            ))
+            .hint(format_args!(
+                "see `{{marea}} status {name} --events`{logs}{way_back}"
+            )))
         }
     }
 }
@@ -284,8 +362,10 @@ fn timeout_failure(status: &TaskStatus, timeout: Duration) -> Failure {
         status.state.as_str(),
         timeout.as_secs()
     );
-    let failure =
-        Failure::new(Exit::TimedOut, message).hint(format_args!("follow it with `{{marea}} wait {}`", status.name));
+    let failure = Failure::new(Exit::TimedOut, message).hint(format_args!(
+        "follow it with `{{marea}} wait {}`",
+        status.name
+    ));
     match status.state {
         State::ApplyingInCluster if status.trial_step == Some(TrialStep::Canary) => failure
             .note("its canary is running; `marea approve` lets the revision continue, and `marea revert` removes it"),
@@ -302,12 +382,16 @@ pub fn print_accepted(accepted: &Accepted, ui: &mut Ui) -> CommandResult {
     if ui.print_json_or_yaml(accepted)? {
         return Ok(());
     }
-    let Accepted { id, name, revision, .. } = accepted;
+    let Accepted {
+        id, name, revision, ..
+    } = accepted;
     if ui.format == OutputFormat::Name {
         return Ok(ui.print_line(name)?);
     }
     let state = ui.paint(Tone::from(accepted.state), accepted.state.as_str());
-    ui.print_line(format_args!("task {name} ({id}) revision {revision} {state}"))?;
+    ui.print_line(format_args!(
+        "task {name} ({id}) revision {revision} {state}"
+    ))?;
     let next = format!("{} wait {name}", ui.program);
     Ok(ui.print_line(ui.paint(Tone::Dim, format_args!("follow it: {next}")))?)
 }

@@ -21,7 +21,8 @@ const TRANSFER_RETRY_TIME: Duration = Duration::from_secs(120);
 const CONNECTED_TIME: Duration = Duration::from_secs(10);
 /// An upload that fails sooner has not been held up by the others.
 const SHORT_UPLOAD_TIME: Duration = Duration::from_secs(1);
-const BACKOFF: Backoff = Backoff::new(Duration::from_millis(100), Duration::from_secs(2)).with_jitter();
+const BACKOFF: Backoff =
+    Backoff::new(Duration::from_millis(100), Duration::from_secs(2)).with_jitter();
 
 /// The attempts of one request.
 pub(crate) struct Attempts {
@@ -33,12 +34,20 @@ pub(crate) struct Attempts {
 
 impl Attempts {
     pub fn new() -> Self {
-        Self { limit: RETRY_TIME, used: Duration::ZERO, began: Instant::now(), backoff: BACKOFF }
+        Self {
+            limit: RETRY_TIME,
+            used: Duration::ZERO,
+            began: Instant::now(),
+            backoff: BACKOFF,
+        }
     }
 
     /// Returns the attempts of a request that continues a transfer.
     pub fn for_transfer() -> Self {
-        Self { limit: TRANSFER_RETRY_TIME, ..Self::new() }
+        Self {
+            limit: TRANSFER_RETRY_TIME,
+            ..Self::new()
+        }
     }
 
     /// Waits for the next attempt. Returns the error if there is none.
@@ -50,8 +59,14 @@ impl Attempts {
         }
         let was_silent = lasted >= MAX_SILENCE && explanation.reason.contains("timed out");
         let pause = self.backoff.next_pause();
-        self.used += pause + if was_silent { TRANSFER_RETRY_TIME / 2 } else { lasted.min(CONNECTED_TIME) };
-        if self.used > self.limit || !matches!(explanation.reach, Reach::Connection | Reach::Moment) {
+        self.used += pause
+            + if was_silent {
+                TRANSFER_RETRY_TIME / 2
+            } else {
+                lasted.min(CONNECTED_TIME)
+            };
+        if self.used > self.limit || !matches!(explanation.reach, Reach::Connection | Reach::Moment)
+        {
             return Err(error);
         }
         tokio::time::sleep(pause).await;

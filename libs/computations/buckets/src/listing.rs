@@ -30,7 +30,11 @@ pub(crate) fn take_odd_keys(page: &str) -> (String, OddKeys) {
     let mut odd = OddKeys::default();
     for part in parts {
         let (entry, rest) = part.split_once("</Contents>").unwrap_or((part, ""));
-        let escaped = entry.split_once("<Key>").and_then(|(_, key)| key.split_once("</Key>")).unwrap_or_default().0;
+        let escaped = entry
+            .split_once("<Key>")
+            .and_then(|(_, key)| key.split_once("</Key>"))
+            .unwrap_or_default()
+            .0;
         let key = quick_xml::escape::unescape(escaped).ok();
         match key.as_deref() {
             Some(key) if Path::parse(key).is_ok_and(|path| path.as_ref() == key) => {
@@ -64,18 +68,32 @@ impl Bucket {
 
     /// Returns an error that all requests for this bucket would get. A key need not have the permission to list.
     pub(crate) async fn find_fault(&self) -> Option<object_store::Error> {
-        let options = PaginatedListOptions { max_keys: Some(1), ..PaginatedListOptions::default() };
-        let error = self.read_page(&self.address.to_folder(), options).await.err()?;
+        let options = PaginatedListOptions {
+            max_keys: Some(1),
+            ..PaginatedListOptions::default()
+        };
+        let error = self
+            .read_page(&self.address.to_folder(), options)
+            .await
+            .err()?;
         (explain_error(&error, self).reach != Reach::Request).then_some(error)
     }
 
     fn list_prefix(&self, prefix: &str, lister: &mut ObjectLister<'_>) -> Result<()> {
         let mut page_token = None;
         loop {
-            let options = PaginatedListOptions { page_token, ..PaginatedListOptions::default() };
+            let options = PaginatedListOptions {
+                page_token,
+                ..PaginatedListOptions::default()
+            };
             let page = self.runtime.block_on(self.read_page(prefix, options));
             let page = page.map_err(|error| self.refuse("list", &error))?;
-            page.result.extensions.get().into_iter().flat_map(|OddKeys(keys)| keys).for_each(|key| lister.add_odd(key));
+            page.result
+                .extensions
+                .get()
+                .into_iter()
+                .flat_map(|OddKeys(keys)| keys)
+                .for_each(|key| lister.add_odd(key));
             for object in &page.result.objects {
                 if !lister.add(object.location.as_ref(), read_version(object))? {
                     return Ok(());
@@ -94,7 +112,11 @@ impl Bucket {
         mut options: PaginatedListOptions,
     ) -> object_store::Result<PaginatedListResult> {
         options.extensions.insert(ListRequest);
-        Attempts::new().repeat(self, || self.store.list_paginated(Some(prefix), options.clone())).await
+        Attempts::new()
+            .repeat(self, || {
+                self.store.list_paginated(Some(prefix), options.clone())
+            })
+            .await
     }
 }
 

@@ -6,10 +6,13 @@ use std::io::{self, Read, Seek as _, Write as _};
 
 use futures::{StreamExt as _, TryStreamExt as _, stream};
 use object_store::{
-    Attribute, Attributes, Error, GetOptions, ObjectStore as _, PutMode, PutMultipartOptions, PutOptions, PutPayload,
-    multipart::MultipartStore as _, path::Path,
+    Attribute, Attributes, Error, GetOptions, ObjectStore as _, PutMode, PutMultipartOptions,
+    PutOptions, PutPayload, multipart::MultipartStore as _, path::Path,
 };
-use pieces::{Extent, FileSink, IoContext as _, ObjectVersion, Permissions, RawText, Result, SaveReport, hash_value};
+use pieces::{
+    Extent, FileSink, IoContext as _, ObjectVersion, Permissions, RawText, Result, SaveReport,
+    hash_value,
+};
 use tempfile::SpooledTempFile;
 use tokio::task::JoinSet;
 use xxhash_rust::xxh3::Xxh3Default;
@@ -59,7 +62,13 @@ impl BucketSaver {
     /// Opens a place for the files of the run `name`. With `overwrites`, any object may be replaced.
     pub fn new(bucket: Bucket, name: &str, overwrites: bool) -> Self {
         let run = format!("{:016x}", hash_value(&name));
-        Self { bucket, run, overwrites, uploads: JoinSet::new(), report: SaveReport::default() }
+        Self {
+            bucket,
+            run,
+            overwrites,
+            uploads: JoinSet::new(),
+            report: SaveReport::default(),
+        }
     }
 
     /// Waits for the last files, and returns the report.
@@ -72,7 +81,9 @@ impl BucketSaver {
     /// Waits until at most this many files are on their way.
     fn await_uploads(&mut self, remaining: usize) -> Result<()> {
         while self.uploads.len() > remaining {
-            let Some(ended) = self.bucket.runtime.block_on(self.uploads.join_next()) else { break };
+            let Some(ended) = self.bucket.runtime.block_on(self.uploads.join_next()) else {
+                break;
+            };
             match ended.map_err(io::Error::other).during("save a file")?? {
                 Ok(()) => self.report.saved += 1,
                 Err(reason) => self.report.refuse(reason),
@@ -91,17 +102,30 @@ impl FileSink for BucketSaver {
         open: impl FnOnce() -> io::Result<R>,
     ) -> Result<()> {
         let folder = self.bucket.address.to_folder();
-        let key = std::str::from_utf8(&path.0).ok().and_then(|path| Path::parse(format!("{folder}{path}")).ok());
+        let key = std::str::from_utf8(&path.0)
+            .ok()
+            .and_then(|path| Path::parse(format!("{folder}{path}")).ok());
         let Some(key) = key else {
-            self.report
-                .refuse(format!("{path} cannot be the key of an object, which is UTF-8 without control characters"));
+            self.report.refuse(format!(
+                "{path} cannot be the key of an object, which is UTF-8 without control characters"
+            ));
             return Ok(());
         };
         let mut content = SpooledTempFile::new(PART_BYTES as usize);
-        let (bytes, hash) = open().and_then(|file| copy_and_hash(file, &mut content)).during("copy the result")?;
+        let (bytes, hash) = open()
+            .and_then(|file| copy_and_hash(file, &mut content))
+            .during("copy the result")?;
         let bucket = self.bucket.clone();
         let run = self.run.clone();
-        let upload = Upload { bucket, key, content, bytes, hash, run, overwrites: self.overwrites };
+        let upload = Upload {
+            bucket,
+            key,
+            content,
+            bytes,
+            hash,
+            run,
+            overwrites: self.overwrites,
+        };
         self.uploads.spawn_on(upload.send(), &self.bucket.runtime);
         self.await_uploads(if bytes > PART_BYTES { 0 } else { MAX_REQUESTS })
     }
@@ -128,7 +152,10 @@ impl Upload {
     async fn send(mut self) -> Saved {
         let mut sent = self.replace_if_allowed().await;
         // If the answer to a request was lost, its repetition has found the work done.
-        if matches!(sent, Err(Error::AlreadyExists { .. } | Error::NotFound { .. })) {
+        if matches!(
+            sent,
+            Err(Error::AlreadyExists { .. } | Error::NotFound { .. })
+        ) {
             self.content.rewind().during("read a temporary file")?;
             sent = self.replace_if_allowed().await;
         }
@@ -136,35 +163,58 @@ impl Upload {
             Ok(true) => Ok(Ok(())),
             Ok(false) | Err(Error::AlreadyExists { .. }) => {
                 let bucket = &self.bucket.address.bucket;
-                Ok(Err(format!("s3://{bucket}/{} exists with other content, which this run did not write", self.key)))
+                Ok(Err(format!(
+                    "s3://{bucket}/{} exists with other content, which this run did not write",
+                    self.key
+                )))
             }
             // The answer to `HEAD` has no body that would name the cause.
-            Err(error) if explain_error(&error, &self.bucket).reach == Reach::Request => {
-                Err(self.bucket.refuse("write to", &self.bucket.find_fault().await.unwrap_or(error)))
-            }
+            Err(error) if explain_error(&error, &self.bucket).reach == Reach::Request => Err(self
+                .bucket
+                .refuse("write to", &self.bucket.find_fault().await.unwrap_or(error))),
             Err(error) => Err(self.bucket.refuse("write to", &error)),
         }
     }
 
     /// Returns true if the object has the content afterwards.
     async fn replace_if_allowed(&mut self) -> object_store::Result<bool> {
-        let head = || self.bucket.store.get_opts(&self.key, GetOptions { head: true, ..GetOptions::default() });
+        let head = || {
+            self.bucket.store.get_opts(
+                &self.key,
+                GetOptions {
+                    head: true,
+                    ..GetOptions::default()
+                },
+            )
+        };
         let existing = match Attempts::new().repeat(&self.bucket, head).await {
             Ok(existing) => existing,
             // Without the permission to list, AWS denies a missing key.
             Err(Error::NotFound { .. } | Error::PermissionDenied { .. }) => {
-                return self.write(if self.overwrites { PutMode::Overwrite } else { PutMode::Create }).await;
+                return self
+                    .write(if self.overwrites {
+                        PutMode::Overwrite
+                    } else {
+                        PutMode::Create
+                    })
+                    .await;
             }
             Err(error) => return Err(error),
         };
-        let has = |key, value: &str| existing.attributes.get(key).is_some_and(|own| own.as_ref() == value);
+        let has = |key, value: &str| {
+            existing
+                .attributes
+                .get(key)
+                .is_some_and(|own| own.as_ref() == value)
+        };
         let is_own = has(&RUN_KEY, &self.run);
         if is_own && has(&CONTENT_KEY, &format!("{:032x}", self.hash)) {
             Ok(true)
         } else if is_own || self.overwrites {
             self.write(PutMode::Overwrite).await
         } else {
-            Ok(existing.meta.size == self.bytes && self.has_same_content(&read_version(&existing.meta)).await?)
+            Ok(existing.meta.size == self.bytes
+                && self.has_same_content(&read_version(&existing.meta)).await?)
         }
     }
 
@@ -179,38 +229,72 @@ impl Upload {
     }
 
     async fn write(&mut self, mode: PutMode) -> object_store::Result<bool> {
-        let Self { bucket, key, content, bytes, hash, run, .. } = self;
+        let Self {
+            bucket,
+            key,
+            content,
+            bytes,
+            hash,
+            run,
+            ..
+        } = self;
         let bucket = &*bucket;
         let key = &*key;
-        let attributes = Attributes::from_iter([(RUN_KEY, run.clone()), (CONTENT_KEY, format!("{hash:032x}"))]);
+        let attributes = Attributes::from_iter([
+            (RUN_KEY, run.clone()),
+            (CONTENT_KEY, format!("{hash:032x}")),
+        ]);
         let part_bytes = PART_BYTES.max(bytes.div_ceil(MAX_PARTS));
         let mut read_part = || {
             let mut part = vec![];
             let read = content.take(part_bytes).read_to_end(&mut part);
             read.map(|_| PutPayload::from(part))
-                .map_err(|error| Error::Generic { store: "a temporary file", source: error.into() })
+                .map_err(|error| Error::Generic {
+                    store: "a temporary file",
+                    source: error.into(),
+                })
         };
         if *bytes <= PART_BYTES {
-            return put_object(bucket, key, read_part()?, mode, attributes).await.map(|()| true);
+            return put_object(bucket, key, read_part()?, mode, attributes)
+                .await
+                .map(|()| true);
         }
         // Such an upload has no condition. So an empty object takes the key first, if it is still free.
         if mode == PutMode::Create {
-            put_object(bucket, key, PutPayload::new(), mode, Attributes::from_iter([(RUN_KEY, run.clone())])).await?;
+            put_object(
+                bucket,
+                key,
+                PutPayload::new(),
+                mode,
+                Attributes::from_iter([(RUN_KEY, run.clone())]),
+            )
+            .await?;
         }
-        let options = PutMultipartOptions { attributes, ..PutMultipartOptions::default() };
+        let options = PutMultipartOptions {
+            attributes,
+            ..PutMultipartOptions::default()
+        };
         let store = &bucket.store;
-        let id = &Attempts::new().repeat(bucket, || store.create_multipart_opts(key, options.clone())).await?;
+        let id = &Attempts::new()
+            .repeat(bucket, || store.create_multipart_opts(key, options.clone()))
+            .await?;
         let send_part = |number| {
             let part = read_part();
             async move {
                 let part = part?;
-                Attempts::for_transfer().upload(bucket, || store.put_part(key, id, number, part.clone())).await
+                Attempts::for_transfer()
+                    .upload(bucket, || store.put_part(key, id, number, part.clone()))
+                    .await
             }
         };
-        let parts = stream::iter(0..bytes.div_ceil(part_bytes) as usize).map(send_part).buffered(MAX_REQUESTS);
+        let parts = stream::iter(0..bytes.div_ceil(part_bytes) as usize)
+            .map(send_part)
+            .buffered(MAX_REQUESTS);
         let complete = async {
             let parts: Vec<_> = parts.try_collect().await?;
-            Attempts::for_transfer().repeat(bucket, || store.complete_multipart(key, id, parts.clone())).await
+            Attempts::for_transfer()
+                .repeat(bucket, || store.complete_multipart(key, id, parts.clone()))
+                .await
         };
         let completed = complete.await;
         if completed.is_err() {
@@ -229,9 +313,15 @@ async fn put_object(
     attributes: Attributes,
 ) -> object_store::Result<()> {
     let put = |mode| {
-        let options = PutOptions { mode, attributes: attributes.clone(), ..PutOptions::default() };
+        let options = PutOptions {
+            mode,
+            attributes: attributes.clone(),
+            ..PutOptions::default()
+        };
         let content = &content;
-        Attempts::new().upload(bucket, move || bucket.store.put_opts(key, content.clone(), options.clone()))
+        Attempts::new().upload(bucket, move || {
+            bucket.store.put_opts(key, content.clone(), options.clone())
+        })
     };
     match put(mode).await {
         // Some stores know no conditions. `HEAD` has not found the object a moment ago.

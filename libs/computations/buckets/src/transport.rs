@@ -6,7 +6,8 @@ use std::time::Duration;
 use object_store::{
     ClientOptions, HeaderValue,
     client::{
-        HttpClient, HttpConnector, HttpError, HttpErrorKind, HttpRequest, HttpResponse, HttpService, ReqwestConnector,
+        HttpClient, HttpConnector, HttpError, HttpErrorKind, HttpRequest, HttpResponse,
+        HttpService, ReqwestConnector,
     },
 };
 
@@ -26,7 +27,10 @@ impl HttpConnector for Connector {
     fn connect(&self, options: &ClientOptions) -> object_store::Result<HttpClient> {
         let connect = |options: &ClientOptions| ReqwestConnector::default().connect(options);
         let reader = connect(&options.clone().with_read_timeout(MAX_SILENCE))?;
-        Ok(HttpClient::new(Transport { reader, writer: connect(options)? }))
+        Ok(HttpClient::new(Transport {
+            reader,
+            writer: connect(options)?,
+        }))
     }
 }
 
@@ -41,8 +45,14 @@ struct Transport {
 impl HttpService for Transport {
     async fn call(&self, request: HttpRequest) -> Result<HttpResponse, HttpError> {
         if request.method() == "PUT" {
-            let limit = MAX_SILENCE + Duration::from_secs(request.body().content_length() as u64 / MIN_UPLOAD_RATE);
-            let late = |_| HttpError::new(HttpErrorKind::Timeout, std::io::Error::from(std::io::ErrorKind::TimedOut));
+            let limit = MAX_SILENCE
+                + Duration::from_secs(request.body().content_length() as u64 / MIN_UPLOAD_RATE);
+            let late = |_| {
+                HttpError::new(
+                    HttpErrorKind::Timeout,
+                    std::io::Error::from(std::io::ErrorKind::TimedOut),
+                )
+            };
             let sent = async { read_whole(self.writer.execute(request).await?).await };
             let response = tokio::time::timeout(limit, sent).await.map_err(late)??;
             return Ok(response.map(Into::into));
@@ -55,11 +65,15 @@ impl HttpService for Transport {
             return Ok(HttpResponse::from_parts(head, page.into()));
         }
         // Google unpacks such an object unless it is asked not to. It would then differ from its listing.
-        let is_stored_packed =
-            response.headers().get("x-goog-stored-content-encoding").is_some_and(|name| name == "gzip");
+        let is_stored_packed = response
+            .headers()
+            .get("x-goog-stored-content-encoding")
+            .is_some_and(|name| name == "gzip");
         if is_stored_packed && !response.headers().contains_key("content-encoding") {
             let mut request = request;
-            request.headers_mut().insert("accept-encoding", HeaderValue::from_static("gzip"));
+            request
+                .headers_mut()
+                .insert("accept-encoding", HeaderValue::from_static("gzip"));
             return self.reader.execute(request).await;
         }
         Ok(response)
@@ -68,5 +82,8 @@ impl HttpService for Transport {
 
 async fn read_whole(response: HttpResponse) -> Result<http::Response<String>, HttpError> {
     let (head, body) = response.into_parts();
-    Ok(http::Response::from_parts(head, String::from_utf8_lossy(&body.bytes().await?).into_owned()))
+    Ok(http::Response::from_parts(
+        head,
+        String::from_utf8_lossy(&body.bytes().await?).into_owned(),
+    ))
 }

@@ -25,7 +25,14 @@ const MIN_MEMORY_BYTES: f64 = 1_048_576.0;
 
 /// Returns the problems of everything except the parts.
 pub(crate) fn find_problems(computation: &Computation) -> Vec<Problem> {
-    let Computation { set, cpu, memory, time_limit, inputs, .. } = computation;
+    let Computation {
+        set,
+        cpu,
+        memory,
+        time_limit,
+        inputs,
+        ..
+    } = computation;
     let mut problems = find_setting_problems(set, cpu.as_deref(), memory.as_deref());
     problems.extend(find_duration_problem("time_limit", time_limit.as_deref()));
     problems.extend(find_input_problems(inputs));
@@ -38,10 +45,16 @@ pub(crate) fn find_setting_problems(
     cpu: Option<&str>,
     memory: Option<&str>,
 ) -> Vec<Problem> {
-    let variables = set.iter().filter_map(|(name, value)| find_variable_problem(name, value));
+    let variables = set
+        .iter()
+        .filter_map(|(name, value)| find_variable_problem(name, value));
     let cpu = cpu.and_then(|text| find_amount_problem("cpu", text, "2 or 500m"));
     let memory = memory.and_then(|text| find_amount_problem("memory", text, "512Mi or 4Gi"));
-    variables.chain(find_size_problem(set)).chain(cpu).chain(memory).collect()
+    variables
+        .chain(find_size_problem(set))
+        .chain(cpu)
+        .chain(memory)
+        .collect()
 }
 
 pub(crate) fn find_duration_problem(field: &str, text: Option<&str>) -> Option<Problem> {
@@ -51,7 +64,10 @@ pub(crate) fn find_duration_problem(field: &str, text: Option<&str>) -> Option<P
 }
 
 fn find_size_problem(settings: &BTreeMap<String, String>) -> Option<Problem> {
-    let bytes: usize = settings.iter().map(|(name, value)| name.len() + value.len()).sum();
+    let bytes: usize = settings
+        .iter()
+        .map(|(name, value)| name.len() + value.len())
+        .sum();
     let message = format!(
         "the settings have more than {} in total; pass long values in an input file",
         format_bytes(MAX_SETTINGS_BYTES)
@@ -61,7 +77,8 @@ fn find_size_problem(settings: &BTreeMap<String, String>) -> Option<Problem> {
 
 fn find_amount_problem(field: &str, text: &str, example: &str) -> Option<Problem> {
     let amount = Quantity::parse(text).filter(|amount| !amount.is_negative() && !amount.is_zero());
-    let is_valid = amount.is_some_and(|amount| field != "memory" || amount.to_f64() >= MIN_MEMORY_BYTES);
+    let is_valid =
+        amount.is_some_and(|amount| field != "memory" || amount.to_f64() >= MIN_MEMORY_BYTES);
     let message = format!("`{text}` is not an amount of {field}; expected for example {example}");
     (!is_valid).then(|| Problem::error("quantity", message).at(field))
 }
@@ -70,17 +87,28 @@ fn find_amount_problem(field: &str, text: &str, example: &str) -> Option<Problem
 pub(crate) fn find_image_problem(image: &str) -> Option<Problem> {
     let expected = "expected for example ghcr.io/acme/pi:1.0";
     if image.is_empty() {
-        return Some(Problem::error("missing_field", format!("the name of a container image is missing; {expected}")));
+        return Some(Problem::error(
+            "missing_field",
+            format!("the name of a container image is missing; {expected}"),
+        ));
     }
     let fault = find_image_fault(image)?;
-    Some(Problem::error("image", format!("`{image}` {fault}; {expected}")))
+    Some(Problem::error(
+        "image",
+        format!("`{image}` {fault}; {expected}"),
+    ))
 }
 
 /// Returns the problem of an environment variable.
 pub fn find_variable_problem(name: &str, value: &str) -> Option<Problem> {
     let is_name = |c: char| c.is_ascii_alphanumeric() || c == '_';
-    let message = if name.is_empty() || name.starts_with(|c: char| c.is_ascii_digit()) || !name.chars().all(is_name) {
-        format!("`{name}` is not the name of a variable; expected letters, digits and `_`, not beginning with a digit")
+    let message = if name.is_empty()
+        || name.starts_with(|c: char| c.is_ascii_digit())
+        || !name.chars().all(is_name)
+    {
+        format!(
+            "`{name}` is not the name of a variable; expected letters, digits and `_`, not beginning with a digit"
+        )
     } else if [RUN_VARIABLE, START_VARIABLE].contains(&name) {
         format!("Marea sets the variable {name}; choose another name")
     } else if value.contains('\0') {
@@ -97,10 +125,15 @@ fn find_input_problems(inputs: &[InputFile]) -> Vec<Problem> {
     for InputFile { name, .. } in inputs {
         if !is_file_name(name) {
             let expected = "expected up to 253 letters, digits, `-`, `_` and `.`; rename the file";
-            problems
-                .push(Problem::error("file_name", format!("`{name}` cannot be the name of an input file: {expected}")));
+            problems.push(Problem::error(
+                "file_name",
+                format!("`{name}` cannot be the name of an input file: {expected}"),
+            ));
         } else if !names.insert(name) {
-            problems.push(Problem::error("duplicate_file", format!("two input files are named `{name}`; rename one")));
+            problems.push(Problem::error(
+                "duplicate_file",
+                format!("two input files are named `{name}`; rename one"),
+            ));
         }
     }
     let bytes: usize = inputs.iter().map(|input| input.content.len()).sum();
@@ -112,11 +145,17 @@ fn find_input_problems(inputs: &[InputFile]) -> Vec<Problem> {
         );
         problems.push(Problem::error("too_large", message));
     }
-    problems.into_iter().map(|problem| problem.at("inputs")).collect()
+    problems
+        .into_iter()
+        .map(|problem| problem.at("inputs"))
+        .collect()
 }
 
 /// Returns true if a file in a ConfigMap can have this name.
 fn is_file_name(name: &str) -> bool {
     let inner = |c: char| c.is_ascii_alphanumeric() || "-_.".contains(c);
-    (1..=253).contains(&name.len()) && name.chars().all(inner) && name != "." && !name.starts_with("..")
+    (1..=253).contains(&name.len())
+        && name.chars().all(inner)
+        && name != "."
+        && !name.starts_with("..")
 }

@@ -23,8 +23,8 @@ use task_model::{SourceFile, TaskId, TaskName, access::DefaultRequests, api::Pod
 
 pub use self::{
     manifests::{
-        PROGRAM_FOLDER, QUEUE_VARIABLE, RUNNER_FOLDER, SIZE_VARIABLE, SPEC_VARIABLE, find_run_spec, is_repetition,
-        read_pod_spec, read_run_spec,
+        PROGRAM_FOLDER, QUEUE_VARIABLE, RUNNER_FOLDER, SIZE_VARIABLE, SPEC_VARIABLE, find_run_spec,
+        is_repetition, read_pod_spec, read_run_spec,
     },
     piece_files::{PieceFiles, PiecePath, PiecePathFinder, list_seen_paths},
     resources::list_memories,
@@ -92,20 +92,31 @@ pub struct Installation {
 impl CommandRun {
     /// Returns true if a start has the result of the last one whenever their fields and files are equal.
     pub fn is_repeatable(&self) -> bool {
-        let has_other_input =
-            self.options.split.is_some() || self.options.from.is_some() || self.options.each.is_some();
-        !(has_other_input || self.options.again || self.options.save.is_some() || !self.options.mount.is_empty())
+        let has_other_input = self.options.split.is_some()
+            || self.options.from.is_some()
+            || self.options.each.is_some();
+        !(has_other_input
+            || self.options.again
+            || self.options.save.is_some()
+            || !self.options.mount.is_empty())
     }
 
     /// Returns true if two computations differ at most in how they were started.
     pub fn is_like(&self, other: &Self) -> bool {
-        let options = RunOptions { origin: other.options.origin.clone(), ..self.options.clone() };
+        let options = RunOptions {
+            origin: other.options.origin.clone(),
+            ..self.options.clone()
+        };
         self.name == other.name && self.image == other.image && options == other.options
     }
 
     /// Returns the number of cores that a worker asks for, rounded up.
     pub fn count_cores(&self) -> usize {
-        self.options.cpu.as_deref().and_then(Quantity::parse).map_or(1, |cpu| cpu.to_f64().ceil() as usize)
+        self.options
+            .cpu
+            .as_deref()
+            .and_then(Quantity::parse)
+            .map_or(1, |cpu| cpu.to_f64().ceil() as usize)
     }
 }
 
@@ -123,7 +134,10 @@ impl RunSpec {
     /// Returns the memory that the workers of a size ask for, if they name it.
     pub fn find_memory(&self, size: u8) -> Option<&str> {
         match size.checked_sub(1) {
-            Some(larger) => self.larger_memories.get(usize::from(larger)).map(String::as_str),
+            Some(larger) => self
+                .larger_memories
+                .get(usize::from(larger))
+                .map(String::as_str),
             None => self.run.options.memory.as_deref()?.split("..").next(),
         }
     }

@@ -24,18 +24,19 @@ use task_model::{ObjectStatus, Problem, SourceFile, TaskName, TaskServer};
 
 pub use check::{MAX_INPUT_BYTES, find_variable_problem};
 pub use command_run::{
-    CommandRun, DEFAULT_MAX_WORKERS, INDEX_VARIABLE, Installation, MAX_CLUSTER_PIECES, MAX_RETRIES, PROGRAM_FOLDER,
-    PieceFiles, PiecePath, PiecePathFinder, QUEUE_VARIABLE, RUN_FAILED, RUN_STOPPED, RUNNER_FOLDER, RunSpec,
-    SECRET_PREFIX, SIZE_VARIABLE, SPEC_VARIABLE, SecretValues, UploadedFiles, find_run_spec, is_repetition,
-    list_memories, list_seen_paths, looks_secret, read_pod_spec, read_run_spec,
+    CommandRun, DEFAULT_MAX_WORKERS, INDEX_VARIABLE, Installation, MAX_CLUSTER_PIECES, MAX_RETRIES,
+    PROGRAM_FOLDER, PieceFiles, PiecePath, PiecePathFinder, QUEUE_VARIABLE, RUN_FAILED,
+    RUN_STOPPED, RUNNER_FOLDER, RunSpec, SECRET_PREFIX, SIZE_VARIABLE, SPEC_VARIABLE, SecretValues,
+    UploadedFiles, find_run_spec, is_repetition, list_memories, list_seen_paths, looks_secret,
+    read_pod_spec, read_run_spec,
 };
 pub use manifest_reader::{is_computation, read_manifests};
 pub use part::{Part, PartContainer, join_arguments, split_arguments};
 pub use pieces::options::{InvalidWorkers, Workers};
 pub use scaling_rule::{IDLE_QUEUE, QUEUE, name_demand_queue, name_work_queue};
 pub use upload::{
-    FileRole, FileUpload, MAX_PARENT_STEPS, MAX_UPLOAD_FILES, PART_BYTES, UploadFile, UploadState, digest_bytes,
-    is_digest,
+    FileRole, FileUpload, MAX_PARENT_STEPS, MAX_UPLOAD_FILES, PART_BYTES, UploadFile, UploadState,
+    digest_bytes, is_digest,
 };
 pub use warnings::{SERVER_VARIABLES, find_argument_warnings, find_setting_warnings};
 
@@ -161,7 +162,10 @@ pub fn write_next_run(
     write_run(computation, |run| match last {
         Some((last_run, last_start)) if last_run == run => last_start,
         // If the last splitter had to wait, an earlier one has completed.
-        Some((_, last_start)) => JobStart { after_workers: start.after_workers || last_start.after_workers, ..start },
+        Some((_, last_start)) => JobStart {
+            after_workers: start.after_workers || last_start.after_workers,
+            ..start
+        },
         None => start,
     })
 }
@@ -174,7 +178,9 @@ fn write_run(
     let mut problems = check::find_problems(computation);
     let parts = part::read_parts(computation, &mut problems);
     match parts {
-        Some(parts) if problems.is_empty() => Ok(ManifestWriter::new(computation, &parts, choose_start).write_files()),
+        Some(parts) if problems.is_empty() => {
+            Ok(ManifestWriter::new(computation, &parts, choose_start).write_files())
+        }
         _ => Err(problems),
     }
 }
@@ -182,12 +188,15 @@ fn write_run(
 /// Returns a problem if the tenant cannot have that many workers.
 pub fn check_worker_limit(workers: Workers, max_replicas: u32) -> Option<Problem> {
     let max = workers.max();
-    let message = format!("{max} workers are more than the tenant's limit of {max_replicas}; ask for fewer");
+    let message =
+        format!("{max} workers are more than the tenant's limit of {max_replicas}; ask for fewer");
     (max > max_replicas).then(|| Problem::error("out_of_range", message).at("workers"))
 }
 
 /// Returns true if the splitter of the task `name` is among the objects and has completed.
 pub fn has_split(name: &TaskName, objects: &[ObjectStatus]) -> bool {
     let splitter = format!("Job/{name}-splitter");
-    objects.iter().any(|status| status.reason == "Complete" && status.object.to_string() == splitter)
+    objects
+        .iter()
+        .any(|status| status.reason == "Complete" && status.object.to_string() == splitter)
 }

@@ -14,7 +14,12 @@ use crate::{
 };
 
 /// Files of every computation.
-pub(crate) const FILE_NAMES: [&str; 4] = ["settings.yaml", "splitter.yaml", "worker.yaml", "joiner.yaml"];
+pub(crate) const FILE_NAMES: [&str; 4] = [
+    "settings.yaml",
+    "splitter.yaml",
+    "worker.yaml",
+    "joiner.yaml",
+];
 /// File with the input files.
 const INPUT_FILE_NAME: &str = "input.yaml";
 /// Value of `progressDeadlineSeconds` that Kubernetes treats as no deadline. Workers may wait for room for any time.
@@ -38,14 +43,32 @@ impl<'c> ManifestWriter<'c> {
         choose_start: impl FnOnce(&str) -> JobStart,
     ) -> Self {
         let run = identify_run(computation, parts);
-        Self { computation, parts, start: choose_start(&run), run }
+        Self {
+            computation,
+            parts,
+            start: choose_start(&run),
+            run,
+        }
     }
 
     /// Returns all files.
     pub(crate) fn write_files(&self) -> Vec<SourceFile> {
-        let contents = [self.write_settings(), self.write_splitter(), self.write_worker(), self.write_joiner()];
-        let files = FILE_NAMES.into_iter().zip(contents).chain(self.write_inputs().map(|text| (INPUT_FILE_NAME, text)));
-        files.map(|(name, content)| SourceFile { name: name.to_owned(), content }).collect()
+        let contents = [
+            self.write_settings(),
+            self.write_splitter(),
+            self.write_worker(),
+            self.write_joiner(),
+        ];
+        let files = FILE_NAMES
+            .into_iter()
+            .zip(contents)
+            .chain(self.write_inputs().map(|text| (INPUT_FILE_NAME, text)));
+        files
+            .map(|(name, content)| SourceFile {
+                name: name.to_owned(),
+                content,
+            })
+            .collect()
     }
 
     fn write_settings(&self) -> String {
@@ -67,10 +90,15 @@ metadata:
         let dependency = format!("{DEPENDS_ON}: Deployment/{}-worker", self.computation.name);
         let (advice, annotation) = if self.start.after_workers {
             let reason = "The splitter waits for new workers, because those of the last run could take its pieces";
-            (String::new(), format!("    # {reason}.\n    {dependency}\n"))
+            (
+                String::new(),
+                format!("    # {reason}.\n    {dependency}\n"),
+            )
         } else {
             let reason = "Otherwise, workers of the last run could take new pieces";
-            let advice = format!("# Before you change these files, add the annotation `{dependency}`.\n# {reason}.\n");
+            let advice = format!(
+                "# Before you change these files, add the annotation `{dependency}`.\n# {reason}.\n"
+            );
             (advice, String::new())
         };
         let job = self.write_job("splitter", &self.parts.split, &annotation);
@@ -90,13 +118,32 @@ metadata:
     }
 
     /// Returns a Job. `annotations` are further lines of its annotations.
-    fn write_job(&self, role: &'static str, container: &PartContainer, annotations: &str) -> String {
-        let Computation { name, retries, time_limit, .. } = self.computation;
-        let seconds = time_limit.as_deref().and_then(document::duration::parse_positive).map(|limit| limit.as_secs());
-        let deadline = seconds.map(|n| format!("  activeDeadlineSeconds: {n}\n")).unwrap_or_default();
+    fn write_job(
+        &self,
+        role: &'static str,
+        container: &PartContainer,
+        annotations: &str,
+    ) -> String {
+        let Computation {
+            name,
+            retries,
+            time_limit,
+            ..
+        } = self.computation;
+        let seconds = time_limit
+            .as_deref()
+            .and_then(document::duration::parse_positive)
+            .map(|limit| limit.as_secs());
+        let deadline = seconds
+            .map(|n| format!("  activeDeadlineSeconds: {n}\n"))
+            .unwrap_or_default();
         // Each attempt gets a new pod, so that the logs of a failed one remain.
         let template = self.template(role, container, "restartPolicy: Never", 0);
-        let pod = PodTemplate { start: self.start.text.as_deref(), ..template }.write_spec();
+        let pod = PodTemplate {
+            start: self.start.text.as_deref(),
+            ..template
+        }
+        .write_spec();
         let needs = self.write_needs();
         format!(
             "apiVersion: batch/v1
@@ -121,7 +168,9 @@ spec:
     }
 
     fn write_worker(&self) -> String {
-        let Computation { name, workers, gpu, .. } = self.computation;
+        let Computation {
+            name, workers, gpu, ..
+        } = self.computation;
         let rule = write_scaling_rule(self.computation);
         let scaling = write_scaling_annotations(self.computation);
         let annotations = self.write_needs() + &scaling;
@@ -129,7 +178,9 @@ spec:
         let grace = "terminationGracePeriodSeconds: 60
       # As process 1, a program without a handler would ignore SIGTERM, and keep its room for the whole grace period.
       shareProcessNamespace: true";
-        let pod = self.template("worker", &self.parts.work, grace, *gpu).write_spec();
+        let pod = self
+            .template("worker", &self.parts.work, grace, *gpu)
+            .write_spec();
         let replicas = workers.min();
         format!(
             "# Workers: take pieces of work, and acknowledge each one when its result is stored. After SIGTERM, a
@@ -165,14 +216,26 @@ metadata:
         setting: &'static str,
         gpus: u16,
     ) -> PodTemplate<'t> {
-        PodTemplate { computation: self.computation, run: &self.run, start: None, role, container, setting, gpus }
+        PodTemplate {
+            computation: self.computation,
+            run: &self.run,
+            start: None,
+            role,
+            container,
+            setting,
+            gpus,
+        }
     }
 
     /// Returns the annotation with the servers that Marea provides.
     fn write_needs(&self) -> String {
         let needs = self.computation.list_needs();
         let names: Vec<&str> = needs.into_iter().map(TaskServer::as_str).collect();
-        if names.is_empty() { String::new() } else { format!("    {NEEDS}: {}\n", names.join(", ")) }
+        if names.is_empty() {
+            String::new()
+        } else {
+            format!("    {NEEDS}: {}\n", names.join(", "))
+        }
     }
 
     /// Returns the ConfigMap with the input files. Text stays readable.
@@ -181,13 +244,20 @@ metadata:
         let mut data = Map::new();
         let mut binary = Map::new();
         for InputFile { name, content } in inputs {
-            match std::str::from_utf8(content).ok().filter(|text| is_readable(text)) {
+            match std::str::from_utf8(content)
+                .ok()
+                .filter(|text| is_readable(text))
+            {
                 Some(text) => data.insert(name.clone(), text.into()),
                 None => binary.insert(name.clone(), STANDARD.encode(content).into()),
             };
         }
-        let maps = [("data", data), ("binaryData", binary)].into_iter().filter(|(_, map)| !map.is_empty());
-        let maps: String = maps.map(|(key, map)| write_lines(&json!({key: map}), 0)).collect();
+        let maps = [("data", data), ("binaryData", binary)]
+            .into_iter()
+            .filter(|(_, map)| !map.is_empty());
+        let maps: String = maps
+            .map(|(key, map)| write_lines(&json!({key: map}), 0))
+            .collect();
         let text = format!(
             "# Input files, which all pods find in the folder /input.
 apiVersion: v1
@@ -201,7 +271,8 @@ metadata:
 }
 
 fn is_readable(text: &str) -> bool {
-    text.chars().all(|c| matches!(c, '\n' | '\r' | '\t') || !is_invisible(c))
+    text.chars()
+        .all(|c| matches!(c, '\n' | '\r' | '\t') || !is_invisible(c))
 }
 
 /// Returns the id of the run: a hash of everything that may change the result.

@@ -34,18 +34,37 @@ fn upgrade_workers(objects: &mut [Value]) {
     let is_old = |object: &&mut Value| {
         object["kind"] == "Deployment" && object["metadata"]["annotations"][COMPUTATION].is_null()
     };
-    let Some(worker) = objects.iter_mut().find(is_old) else { return };
+    let Some(worker) = objects.iter_mut().find(is_old) else {
+        return;
+    };
     let is_map = |value: &Value| value.is_object() || value.is_null();
-    if ![&worker["spec"], &worker["metadata"], &worker["metadata"]["annotations"]].into_iter().all(is_map) {
+    if ![
+        &worker["spec"],
+        &worker["metadata"],
+        &worker["metadata"]["annotations"],
+    ]
+    .into_iter()
+    .all(is_map)
+    {
         return;
     }
     worker["metadata"]["annotations"][COMPUTATION] = "programs".into();
     worker["spec"]["progressDeadlineSeconds"] = NO_PROGRESS_DEADLINE.into();
-    if let Some(pod) = worker.pointer_mut("/spec/template/spec").and_then(Value::as_object_mut) {
+    if let Some(pod) = worker
+        .pointer_mut("/spec/template/spec")
+        .and_then(Value::as_object_mut)
+    {
         pod.insert("shareProcessNamespace".to_owned(), true.into());
     }
-    for rules in objects.iter_mut().filter_map(|object| object.pointer_mut("/data/rules.yaml")) {
-        *rules = rules.as_str().unwrap_or_default().replace("scale_down: {wait: 1m}", &write_pace(IDLE_TIME)).into();
+    for rules in objects
+        .iter_mut()
+        .filter_map(|object| object.pointer_mut("/data/rules.yaml"))
+    {
+        *rules = rules
+            .as_str()
+            .unwrap_or_default()
+            .replace("scale_down: {wait: 1m}", &write_pace(IDLE_TIME))
+            .into();
     }
 }
 
@@ -54,7 +73,9 @@ pub fn is_computation(name: &TaskName, files: &[SourceFile]) -> bool {
     let objects = list_objects(files);
     let has = |kind: &str, role: &str| {
         let name = format!("{name}-{role}");
-        objects.iter().any(|object| object["kind"] == kind && object["metadata"]["name"] == name)
+        objects
+            .iter()
+            .any(|object| object["kind"] == kind && object["metadata"]["name"] == name)
     };
     has("Job", "splitter") && has("Deployment", "worker") && has("Job", "joiner")
 }
@@ -66,22 +87,37 @@ pub(crate) fn read_last_start(files: &[SourceFile]) -> Option<(String, JobStart)
     let splitter = reader.find("splitter")?;
     let container = &splitter["spec"]["template"]["spec"]["containers"][0];
     let read = |name: &str| {
-        let variable = container["env"].as_array()?.iter().find(|variable| variable["name"] == name)?;
+        let variable = container["env"]
+            .as_array()?
+            .iter()
+            .find(|variable| variable["name"] == name)?;
         variable["value"].as_str().map(str::to_owned)
     };
     let dependency = splitter["metadata"]["annotations"][DEPENDS_ON].as_str();
     let after_workers = dependency.is_some_and(|dependency| dependency.ends_with("-worker"));
-    Some((read(RUN_VARIABLE)?, JobStart { text: read(START_VARIABLE), after_workers }))
+    Some((
+        read(RUN_VARIABLE)?,
+        JobStart {
+            text: read(START_VARIABLE),
+            after_workers,
+        },
+    ))
 }
 
 /// Returns the servers that the last run has asked for.
 pub(crate) fn read_last_needs(files: &[SourceFile]) -> Option<BTreeSet<TaskServer>> {
-    ManifestReader { objects: &list_objects(files) }.read_needs()
+    ManifestReader {
+        objects: &list_objects(files),
+    }
+    .read_needs()
 }
 
 /// Returns all objects, sorted by name, because a person may have sorted or joined the files.
 fn list_objects(files: &[SourceFile]) -> Vec<Value> {
-    let mut objects: Vec<Value> = files.iter().flat_map(|file| parse_objects(file).objects).collect();
+    let mut objects: Vec<Value> = files
+        .iter()
+        .flat_map(|file| parse_objects(file).objects)
+        .collect();
     objects.sort_by_cached_key(|object| object["metadata"]["name"].to_string());
     objects
 }
@@ -99,7 +135,11 @@ impl ManifestReader<'_> {
         let text = |value: &Value| value.as_str().map(str::to_owned);
         let seconds = splitter["activeDeadlineSeconds"].as_u64();
         Some(Computation {
-            name: settings["metadata"]["name"].as_str()?.strip_suffix("-settings")?.parse().ok()?,
+            name: settings["metadata"]["name"]
+                .as_str()?
+                .strip_suffix("-settings")?
+                .parse()
+                .ok()?,
             image: image.to_owned(),
             split: self.read_part("splitter", image)?,
             work: self.read_part("worker", image)?,
@@ -112,7 +152,8 @@ impl ManifestReader<'_> {
             time_limit: seconds.map(|seconds| duration::format(Duration::from_secs(seconds))),
             retries: splitter["backoffLimit"].as_u64()?.try_into().ok()?,
             needs: Some(self.read_needs()?),
-            executable_inputs: splitter["template"]["spec"]["volumes"][0]["configMap"]["defaultMode"].is_number(),
+            executable_inputs:
+                splitter["template"]["spec"]["volumes"][0]["configMap"]["defaultMode"].is_number(),
             inputs: self.read_inputs()?,
         })
     }
@@ -121,28 +162,37 @@ impl ManifestReader<'_> {
     fn find(&self, role: &str) -> Option<&Value> {
         let has_role = |object: &&Value| {
             let name = object["metadata"]["name"].as_str();
-            name.and_then(|name| name.rsplit_once('-')).is_some_and(|(_, end)| end == role)
+            name.and_then(|name| name.rsplit_once('-'))
+                .is_some_and(|(_, end)| end == role)
         };
         self.objects.iter().find(has_role)
     }
 
     fn read_part(&self, role: &str, default_image: &str) -> Option<Part> {
         let container = &self.find(role)?["spec"]["template"]["spec"]["containers"][0];
-        let words = |key: &str| serde_json::from_value::<Vec<String>>(container[key].clone()).unwrap_or_default();
+        let words = |key: &str| {
+            serde_json::from_value::<Vec<String>>(container[key].clone()).unwrap_or_default()
+        };
         let image = container["image"].as_str()?;
         let command = words("command");
         let args = words("args");
         if image == default_image && command.is_empty() && !args.is_empty() {
             return join_arguments(&args).map(Part::Arguments);
         }
-        Some(Part::Container(PartContainer { image: image.to_owned(), command, args }))
+        Some(Part::Container(PartContainer {
+            image: image.to_owned(),
+            command,
+            args,
+        }))
     }
 
     /// Returns the minimum, which is in the Deployment, and the maximum, which is in the scaling rule or an annotation.
     fn read_workers(&self) -> Option<Workers> {
         let worker = self.find("worker")?;
         let min = worker["spec"]["replicas"].as_u64()?.try_into().ok()?;
-        let rule = self.find("scaling").and_then(|map| map["data"]["rules.yaml"].as_str());
+        let rule = self
+            .find("scaling")
+            .and_then(|map| map["data"]["rules.yaml"].as_str());
         let max = match rule {
             Some(rule) => rule.split_once(" max: ")?.1.split(',').next(),
             None => worker["metadata"]["annotations"][MAX_REPLICAS].as_str(),
@@ -152,20 +202,42 @@ impl ManifestReader<'_> {
 
     fn read_gpus(&self) -> Option<u16> {
         let container = &self.find("worker")?["spec"]["template"]["spec"]["containers"][0];
-        container["resources"]["limits"]["nvidia.com/gpu"].as_u64().unwrap_or_default().try_into().ok()
+        container["resources"]["limits"]["nvidia.com/gpu"]
+            .as_u64()
+            .unwrap_or_default()
+            .try_into()
+            .ok()
     }
 
     fn read_needs(&self) -> Option<BTreeSet<TaskServer>> {
-        let needs = self.find("splitter")?["metadata"]["annotations"][NEEDS].as_str().unwrap_or_default();
-        needs.split(',').map(str::trim).filter(|need| !need.is_empty()).map(|need| need.parse().ok()).collect()
+        let needs = self.find("splitter")?["metadata"]["annotations"][NEEDS]
+            .as_str()
+            .unwrap_or_default();
+        needs
+            .split(',')
+            .map(str::trim)
+            .filter(|need| !need.is_empty())
+            .map(|need| need.parse().ok())
+            .collect()
     }
 
     fn read_inputs(&self) -> Option<Vec<InputFile>> {
-        let Some(map) = self.find("input") else { return Some(vec![]) };
+        let Some(map) = self.find("input") else {
+            return Some(vec![]);
+        };
         let entries = |key: &str| map[key].as_object().into_iter().flatten();
-        let texts = entries("data").map(|(name, text)| Some((name, text.as_str()?.as_bytes().to_vec())));
-        let binaries = entries("binaryData").map(|(name, text)| Some((name, STANDARD.decode(text.as_str()?).ok()?)));
+        let texts =
+            entries("data").map(|(name, text)| Some((name, text.as_str()?.as_bytes().to_vec())));
+        let binaries = entries("binaryData")
+            .map(|(name, text)| Some((name, STANDARD.decode(text.as_str()?).ok()?)));
         let inputs = texts.chain(binaries);
-        inputs.map(|input| input.map(|(name, content)| InputFile { name: name.clone(), content })).collect()
+        inputs
+            .map(|input| {
+                input.map(|(name, content)| InputFile {
+                    name: name.clone(),
+                    content,
+                })
+            })
+            .collect()
     }
 }

@@ -16,16 +16,26 @@ impl Computation {
     ///
     /// If `last`, the manifests of the last successful run, has the same programs, settings and input files, its
     /// servers stay, because others would make everything run again.
-    pub fn choose_needs(self, offered: impl IntoIterator<Item = TaskServer>, last: &[SourceFile]) -> Self {
+    pub fn choose_needs(
+        self,
+        offered: impl IntoIterator<Item = TaskServer>,
+        last: &[SourceFile],
+    ) -> Self {
         if self.needs.is_some() {
             return self;
         }
         let needs: BTreeSet<TaskServer> = offered.into_iter().chain(DEFAULT_NEEDS).collect();
         let may_stay = |unchanged: &BTreeSet<TaskServer>| {
-            unchanged.is_subset(&needs) && DEFAULT_NEEDS.iter().all(|server| unchanged.contains(server))
+            unchanged.is_subset(&needs)
+                && DEFAULT_NEEDS
+                    .iter()
+                    .all(|server| unchanged.contains(server))
         };
         let unchanged = self.find_unchanged_needs(last).filter(may_stay);
-        Self { needs: Some(unchanged.unwrap_or(needs)), ..self }
+        Self {
+            needs: Some(unchanged.unwrap_or(needs)),
+            ..self
+        }
     }
 
     /// Returns the servers of the last run if this one would have the same result.
@@ -33,6 +43,10 @@ impl Computation {
         let (last_run, _) = read_last_start(last)?;
         // The caller reports the problems when it writes the manifests.
         let parts = read_parts(self, &mut vec![])?;
-        if identify_run(self, &parts) == last_run { read_last_needs(last) } else { None }
+        if identify_run(self, &parts) == last_run {
+            read_last_needs(last)
+        } else {
+            None
+        }
     }
 }

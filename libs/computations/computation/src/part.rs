@@ -50,11 +50,26 @@ pub(crate) struct PartContainers {
 /// Returns a message if a quotation mark is not closed.
 pub fn split_arguments(text: &str) -> Result<Vec<String>, String> {
     // No argument can contain a zero byte, so that can stand in for the sign.
-    let restore = |word: String| if text.contains('\0') { word } else { word.replace('\0', "#") };
+    let restore = |word: String| {
+        if text.contains('\0') {
+            word
+        } else {
+            word.replace('\0', "#")
+        }
+    };
     serde_json::from_str(text)
         .ok()
-        .or_else(|| Some(shlex::split(&text.replace('#', "\0"))?.into_iter().map(restore).collect()))
-        .ok_or_else(|| format!("`{text}` has a quotation mark that is not closed, or ends with a backslash"))
+        .or_else(|| {
+            Some(
+                shlex::split(&text.replace('#', "\0"))?
+                    .into_iter()
+                    .map(restore)
+                    .collect(),
+            )
+        })
+        .ok_or_else(|| {
+            format!("`{text}` has a quotation mark that is not closed, or ends with a backslash")
+        })
 }
 
 /// Returns the text that [`split_arguments`] splits into these arguments; `None` if one contains a zero byte.
@@ -63,23 +78,41 @@ pub fn join_arguments(arguments: &[String]) -> Option<String> {
 }
 
 /// Returns the containers of a computation. Adds their problems, each with the name of the field.
-pub(crate) fn read_parts(computation: &Computation, problems: &mut Vec<Problem>) -> Option<PartContainers> {
-    let parts = [("split", &computation.split), ("work", &computation.work), ("join", &computation.join)];
-    let uses_default = |(_, part): &(&str, &Part)| !matches!(part, Part::Container(own) if !own.image.is_empty());
+pub(crate) fn read_parts(
+    computation: &Computation,
+    problems: &mut Vec<Problem>,
+) -> Option<PartContainers> {
+    let parts = [
+        ("split", &computation.split),
+        ("work", &computation.work),
+        ("join", &computation.join),
+    ];
+    let uses_default =
+        |(_, part): &(&str, &Part)| !matches!(part, Part::Container(own) if !own.image.is_empty());
     if parts.iter().any(uses_default) {
-        problems.extend(check::find_image_problem(&computation.image).map(|problem| problem.at("image")));
+        problems.extend(
+            check::find_image_problem(&computation.image).map(|problem| problem.at("image")),
+        );
     }
     let mut read = |(field, part): (&str, &Part)| match part.read_container(&computation.image) {
         Ok(container) => Some(container),
         Err(problem) => {
-            let place = if problem.field.is_empty() { field.to_owned() } else { format!("{field}.{}", problem.field) };
+            let place = if problem.field.is_empty() {
+                field.to_owned()
+            } else {
+                format!("{field}.{}", problem.field)
+            };
             problems.push(problem.at(place));
             None
         }
     };
     // All parts are read, so that the problems of each are reported.
     let [split, work, join] = parts.map(&mut read);
-    Some(PartContainers { split: split?, work: work?, join: join? })
+    Some(PartContainers {
+        split: split?,
+        work: work?,
+        join: join?,
+    })
 }
 
 impl Part {
@@ -87,14 +120,21 @@ impl Part {
     fn read_container(&self, default_image: &str) -> Result<PartContainer, Box<Problem>> {
         let container = match self {
             Self::Arguments(text) => {
-                let args = split_arguments(text).map_err(|message| Box::new(Problem::error("quotes", message)))?;
-                PartContainer { args, ..PartContainer::default() }
+                let args = split_arguments(text)
+                    .map_err(|message| Box::new(Problem::error("quotes", message)))?;
+                PartContainer {
+                    args,
+                    ..PartContainer::default()
+                }
             }
             Self::Container(container) => container.clone(),
         };
         let words = || container.command.iter().chain(&container.args);
         if words().any(|word| word.contains('\0')) {
-            return Err(Box::new(Problem::error("not_text", "arguments cannot contain a zero byte")));
+            return Err(Box::new(Problem::error(
+                "not_text",
+                "arguments cannot contain a zero byte",
+            )));
         }
         if !container.image.is_empty() {
             return match check::find_image_problem(&container.image) {
@@ -106,7 +146,10 @@ impl Part {
             let message = "the command is empty; expected arguments for the image's program, or an image of its own";
             return Err(Box::new(Problem::error("missing_field", message)));
         }
-        Ok(PartContainer { image: default_image.to_owned(), ..container })
+        Ok(PartContainer {
+            image: default_image.to_owned(),
+            ..container
+        })
     }
 }
 

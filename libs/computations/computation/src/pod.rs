@@ -29,13 +29,22 @@ pub(crate) struct PodTemplate<'c> {
 impl PodTemplate<'_> {
     /// Returns the `spec` of the template as YAML.
     pub(crate) fn write_spec(&self) -> String {
-        let Self { computation, run, role, container, setting, .. } = self;
+        let Self {
+            computation,
+            run,
+            role,
+            container,
+            setting,
+            ..
+        } = self;
         let name = &computation.name;
         let image = write_scalar(&container.image);
         let run = write_scalar(run);
         let words = [("command", &container.command), ("args", &container.args)];
         let words = words.into_iter().filter(|(_, words)| !words.is_empty());
-        let program: String = words.map(|(key, words)| write_lines(&json!({key: words}), 8)).collect();
+        let program: String = words
+            .map(|(key, words)| write_lines(&json!({key: words}), 8))
+            .collect();
         let resources = self.write_resources();
         let (mounts, volumes) = self.write_volumes();
         let start = self.start.map(write_start).unwrap_or_default();
@@ -69,9 +78,16 @@ impl PodTemplate<'_> {
     }
 
     fn write_resources(&self) -> String {
-        let resources =
-            encode_resources(self.computation.cpu.as_deref(), self.computation.memory.as_deref(), self.gpus);
-        if resources.is_empty() { String::new() } else { write_lines(&json!({"resources": resources}), 8) }
+        let resources = encode_resources(
+            self.computation.cpu.as_deref(),
+            self.computation.memory.as_deref(),
+            self.gpus,
+        );
+        if resources.is_empty() {
+            String::new()
+        } else {
+            write_lines(&json!({"resources": resources}), 8)
+        }
     }
 
     /// Returns the mount of the input files, and its volume.
@@ -84,21 +100,37 @@ impl PodTemplate<'_> {
             volume["configMap"]["defaultMode"] = 0o755.into();
         }
         let mount = json!({"name": "input", "mountPath": "/input"});
-        (write_lines(&json!({"volumeMounts": [mount]}), 8), write_lines(&json!({"volumes": [volume]}), 6))
+        (
+            write_lines(&json!({"volumeMounts": [mount]}), 8),
+            write_lines(&json!({"volumes": [volume]}), 6),
+        )
     }
 }
 
 /// Returns the resources of a container. CPU has no limit, so that a pod can use what others leave.
-pub(crate) fn encode_resources(cpu: Option<&str>, memory: Option<&str>, gpus: u16) -> Map<String, Value> {
+pub(crate) fn encode_resources(
+    cpu: Option<&str>,
+    memory: Option<&str>,
+    gpus: u16,
+) -> Map<String, Value> {
     let amounts = [("cpu", cpu), ("memory", memory)];
-    let requests = amounts.into_iter().filter_map(|(key, amount)| Some((key.to_owned(), json!(amount?))));
+    let requests = amounts
+        .into_iter()
+        .filter_map(|(key, amount)| Some((key.to_owned(), json!(amount?))));
     let requests: Map<String, Value> = requests.collect();
-    let mut limits: Map<String, Value> = memory.iter().map(|amount| ("memory".to_owned(), json!(amount))).collect();
+    let mut limits: Map<String, Value> = memory
+        .iter()
+        .map(|amount| ("memory".to_owned(), json!(amount)))
+        .collect();
     if gpus > 0 {
         limits.insert("nvidia.com/gpu".to_owned(), json!(gpus));
     }
-    let groups = [("requests", requests), ("limits", limits)].into_iter().filter(|(_, group)| !group.is_empty());
-    groups.map(|(key, group)| (key.to_owned(), group.into())).collect()
+    let groups = [("requests", requests), ("limits", limits)]
+        .into_iter()
+        .filter(|(_, group)| !group.is_empty());
+    groups
+        .map(|(key, group)| (key.to_owned(), group.into()))
+        .collect()
 }
 
 fn write_start(start: &str) -> String {
@@ -113,8 +145,17 @@ fn write_start(start: &str) -> String {
 
 /// Returns a map as YAML, with this number of spaces in front of each line.
 pub(crate) fn write_lines(map: &Value, indent: usize) -> String {
-    let indent_line = |line: &str| if line.is_empty() { "\n".to_owned() } else { format!("{:indent$}{line}\n", "") };
-    to_yaml(map).split_terminator('\n').map(indent_line).collect()
+    let indent_line = |line: &str| {
+        if line.is_empty() {
+            "\n".to_owned()
+        } else {
+            format!("{:indent$}{line}\n", "")
+        }
+    };
+    to_yaml(map)
+        .split_terminator('\n')
+        .map(indent_line)
+        .collect()
 }
 
 /// Returns a text as YAML on one line.

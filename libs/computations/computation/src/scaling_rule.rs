@@ -16,12 +16,20 @@ pub const IDLE_QUEUE: &str = "idle";
 
 /// Returns the name of the Deployment with the workers of a size.
 pub(crate) fn name_workers(task: &TaskName, size: u8) -> String {
-    if size == 0 { format!("{task}-worker") } else { format!("{task}-worker{}", size + 1) }
+    if size == 0 {
+        format!("{task}-worker")
+    } else {
+        format!("{task}-worker{}", size + 1)
+    }
 }
 
 /// Returns the queue with the pieces for the runners of a size.
 pub fn name_work_queue(size: u8) -> String {
-    if size == 0 { QUEUE.to_owned() } else { format!("{QUEUE}-{}", size + 1) }
+    if size == 0 {
+        QUEUE.to_owned()
+    } else {
+        format!("{QUEUE}-{}", size + 1)
+    }
 }
 
 /// Returns the queue in which a coordinator keeps one message per worker that it needs of a size. It is a classic queue,
@@ -103,7 +111,11 @@ fn write_queue_rule(name: &TaskName, workers: Workers) -> String {
     let pace = write_pace(IDLE_TIME).replace('\n', "\n    ");
     let min = workers.min();
     let max = workers.max();
-    let number = if min == max { min.to_string() } else { format!("{min} to {max}") };
+    let number = if min == max {
+        min.to_string()
+    } else {
+        format!("{min} to {max}")
+    };
     format!(
         "---
 # Scaling rule: {number} workers while the queue `{QUEUE}` has messages, and none afterwards.

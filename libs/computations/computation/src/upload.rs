@@ -108,25 +108,50 @@ pub fn digest_bytes(content: &[u8]) -> String {
 
 /// Returns true if a text could be a result of [`digest_bytes`].
 pub fn is_digest(text: &str) -> bool {
-    text.len() == 64 && text.bytes().all(|byte| matches!(byte, b'0'..=b'9' | b'a'..=b'f'))
+    text.len() == 64
+        && text
+            .bytes()
+            .all(|byte| matches!(byte, b'0'..=b'9' | b'a'..=b'f'))
 }
 
 impl UploadFile {
     /// Returns the number of `..` at the beginning of the path.
     pub fn count_parent_steps(&self) -> usize {
-        self.path.as_path().components().take_while(|part| *part == Component::ParentDir).count()
+        self.path
+            .as_path()
+            .components()
+            .take_while(|part| *part == Component::ParentDir)
+            .count()
     }
 
     fn find_fault(&self) -> Option<String> {
         let steps = self.count_parent_steps();
-        let mut names = self.path.0.split(|byte| *byte == b'/').skip(steps).peekable();
-        let is_plain = names.peek().is_some() && names.all(|name| !matches!(name, b"" | b"." | b".."));
-        if !is_plain || steps > MAX_PARENT_STEPS || self.path.0.contains(&0) || self.path.0.len() > MAX_PATH_BYTES {
-            return Some(format!("is not a relative path of at most {} bytes", format_number(MAX_PATH_BYTES as u64)));
+        let mut names = self
+            .path
+            .0
+            .split(|byte| *byte == b'/')
+            .skip(steps)
+            .peekable();
+        let is_plain =
+            names.peek().is_some() && names.all(|name| !matches!(name, b"" | b"." | b".."));
+        if !is_plain
+            || steps > MAX_PARENT_STEPS
+            || self.path.0.contains(&0)
+            || self.path.0.len() > MAX_PATH_BYTES
+        {
+            return Some(format!(
+                "is not a relative path of at most {} bytes",
+                format_number(MAX_PATH_BYTES as u64)
+            ));
         }
-        let has_parts =
-            self.parts.len() as u64 == self.bytes.div_ceil(PART_BYTES) && self.parts.iter().all(|part| is_digest(part));
-        (!has_parts).then(|| format!("needs the SHA-256 of each {} in `parts`", format_bytes(PART_BYTES)))
+        let has_parts = self.parts.len() as u64 == self.bytes.div_ceil(PART_BYTES)
+            && self.parts.iter().all(|part| is_digest(part));
+        (!has_parts).then(|| {
+            format!(
+                "needs the SHA-256 of each {} in `parts`",
+                format_bytes(PART_BYTES)
+            )
+        })
     }
 }
 
@@ -138,7 +163,10 @@ impl FileUpload {
 
     /// Returns the role of the files that give the pieces.
     pub fn find_source(&self) -> Option<FileRole> {
-        self.files.iter().map(|file| file.role).find(|role| role.gives_pieces())
+        self.files
+            .iter()
+            .map(|file| file.role)
+            .find(|role| role.gives_pieces())
     }
 
     /// Returns the file with the Python packages.
@@ -170,19 +198,24 @@ impl FileUpload {
         }
         let mut seen = HashSet::new();
         for file in &self.files {
-            let twice = || (!seen.insert((&file.path, file.role))).then(|| "is listed twice".to_owned());
+            let twice =
+                || (!seen.insert((&file.path, file.role))).then(|| "is listed twice".to_owned());
             if let Some(fault) = file.find_fault().or_else(twice) {
                 return Some(format!("`{}` {fault}", file.path));
             }
         }
         let count = |role| self.select(role).count();
         if count(FileRole::Requirements) > 1
-            || self.find_requirements().is_some_and(|file| file.bytes > MAX_REQUIREMENTS_BYTES as u64)
+            || self
+                .find_requirements()
+                .is_some_and(|file| file.bytes > MAX_REQUIREMENTS_BYTES as u64)
         {
             return Some("expected one file as `requirements`, of at most 1 MiB".to_owned());
         }
-        let sources =
-            count(FileRole::Each).min(1) + count(FileRole::Lines) + count(FileRole::Rows) + count(FileRole::Chunks);
+        let sources = count(FileRole::Each).min(1)
+            + count(FileRole::Lines)
+            + count(FileRole::Rows)
+            + count(FileRole::Chunks);
         (sources > 1).then(|| {
             "expected one source of pieces: files as `each`, or one file as `lines`, `rows` or `chunks`".to_owned()
         })

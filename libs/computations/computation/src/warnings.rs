@@ -38,7 +38,8 @@ pub const SERVER_VARIABLES: [&str; 27] = [
 /// Returns a warning for each setting that replaces a variable of the task's servers.
 pub fn find_setting_warnings(computation: &Computation) -> Vec<Problem> {
     // S3 libraries read further variables, such as AWS_SESSION_TOKEN, together with the task's key.
-    let is_taken = |name: &&String| SERVER_VARIABLES.contains(&name.as_str()) || name.starts_with("AWS_");
+    let is_taken =
+        |name: &&String| SERVER_VARIABLES.contains(&name.as_str()) || name.starts_with("AWS_");
     let replaced = computation.set.keys().filter(is_taken);
     let warn = |name: &String| {
         let message = format!(
@@ -56,23 +57,38 @@ pub fn find_argument_warnings(text: &str) -> Vec<String> {
     let operator = find_unquoted_operator(text).filter(|_| !text.trim_start().starts_with('[')).map(|operator| {
         format!("no shell runs, so `{operator}` is passed to the program as text; to use a shell, write sh -c '...'")
     });
-    let has_shell =
-        words.windows(2).any(|pair| pair[0].ends_with("sh") && pair[1].starts_with('-') && pair[1].ends_with('c'));
-    let variable = words.iter().filter(|_| !has_shell).find_map(|word| find_variable(word));
-    let variable =
-        variable.map(|name| format!("no shell runs, so ${name} stays as it is; for its value, write $({name})"));
+    let has_shell = words
+        .windows(2)
+        .any(|pair| pair[0].ends_with("sh") && pair[1].starts_with('-') && pair[1].ends_with('c'));
+    let variable = words
+        .iter()
+        .filter(|_| !has_shell)
+        .find_map(|word| find_variable(word));
+    let variable = variable.map(|name| {
+        format!("no shell runs, so ${name} stays as it is; for its value, write $({name})")
+    });
     let has_lost_backslash = |pair: &&[u8]| {
-        let is_kept = words.iter().any(|word| word.as_bytes().windows(2).any(|kept| kept == *pair));
+        let is_kept = words
+            .iter()
+            .any(|word| word.as_bytes().windows(2).any(|kept| kept == *pair));
         pair[0] == b'\\' && (pair[1].is_ascii_alphanumeric() || pair[1] == b'.') && !is_kept
     };
-    let backslash = text.as_bytes().windows(2).find(has_lost_backslash).filter(|_| !text.trim_start().starts_with('['));
+    let backslash = text
+        .as_bytes()
+        .windows(2)
+        .find(has_lost_backslash)
+        .filter(|_| !text.trim_start().starts_with('['));
     let backslash = backslash.map(|pair| {
         format!(
             "the backslash of `{}` is removed, as in a shell; put that argument in quotes",
             String::from_utf8_lossy(pair)
         )
     });
-    operator.into_iter().chain(variable).chain(backslash).collect()
+    operator
+        .into_iter()
+        .chain(variable)
+        .chain(backslash)
+        .collect()
 }
 
 fn find_unquoted_operator(text: &str) -> Option<&str> {
@@ -82,7 +98,9 @@ fn find_unquoted_operator(text: &str) -> Option<&str> {
         match (quote, character) {
             (None | Some('"'), '\\') => drop(characters.next()),
             (None, '\'' | '"') => quote = Some(character),
-            (None, '&' | '|' | ';' | '<' | '>') => return text[at..].split(|c| !"&|;<>".contains(c)).next(),
+            (None, '&' | '|' | ';' | '<' | '>') => {
+                return text[at..].split(|c| !"&|;<>".contains(c)).next();
+            }
             _ if quote == Some(character) => quote = None,
             _ => {}
         }
@@ -93,7 +111,11 @@ fn find_unquoted_operator(text: &str) -> Option<&str> {
 /// Returns the name in the first `$NAME` or `${NAME}`.
 fn find_variable(word: &str) -> Option<&str> {
     word.split('$').skip(1).find_map(|rest| {
-        let name = rest.trim_start_matches('{').split(|c: char| !c.is_ascii_alphanumeric() && c != '_').next()?;
-        name.starts_with(|c: char| c.is_ascii_alphabetic() || c == '_').then_some(name)
+        let name = rest
+            .trim_start_matches('{')
+            .split(|c: char| !c.is_ascii_alphanumeric() && c != '_')
+            .next()?;
+        name.starts_with(|c: char| c.is_ascii_alphabetic() || c == '_')
+            .then_some(name)
     })
 }

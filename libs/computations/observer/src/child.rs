@@ -35,7 +35,12 @@ pub struct ChildUsage {
 impl From<std::process::Child> for Child {
     fn from(mut child: std::process::Child) -> Self {
         let pid = Pid::from_child(&child);
-        Self { pid, stdin: child.stdin.take(), stdout: child.stdout.take(), stderr: child.stderr.take() }
+        Self {
+            pid,
+            stdin: child.stdin.take(),
+            stdout: child.stdout.take(),
+            stderr: child.stderr.take(),
+        }
     }
 }
 
@@ -48,7 +53,8 @@ impl Child {
         // SAFETY: `rusage` consists of integers.
         let mut usage: libc::rusage = unsafe { std::mem::zeroed() };
         // SAFETY: both pointers refer to local variables.
-        while unsafe { libc::wait4(self.pid.as_raw_pid(), &raw mut status, 0, &raw mut usage) } < 0 {
+        while unsafe { libc::wait4(self.pid.as_raw_pid(), &raw mut status, 0, &raw mut usage) } < 0
+        {
             let error = io::Error::last_os_error();
             if error.kind() != io::ErrorKind::Interrupted {
                 return Err(error);

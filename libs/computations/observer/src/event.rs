@@ -112,7 +112,10 @@ impl From<&Metadata> for FileStat {
 impl FileStat {
     /// Returns true if nothing has written or replaced the file between the two states.
     pub fn has_same_content(self, other: Self) -> bool {
-        Self { changed: other.changed, ..self } == other
+        Self {
+            changed: other.changed,
+            ..self
+        } == other
     }
 }
 
@@ -132,7 +135,12 @@ impl FolderEntry {
             name: entry.file_name().into_encoded_bytes(),
             is_file: entry.file_type().is_ok_and(|kind| kind.is_file()),
         };
-        fs::read_dir(folder).into_iter().flatten().flatten().map(describe).collect()
+        fs::read_dir(folder)
+            .into_iter()
+            .flatten()
+            .flatten()
+            .map(describe)
+            .collect()
     }
 }
 
@@ -151,7 +159,13 @@ pub(crate) struct ProcessPipes {
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) enum Event<'e> {
     /// A process is about to use a path, which is in this state.
-    Access { access: Access, path: &'e [u8], is_relative: bool, process: i32, state: Option<FileStat> },
+    Access {
+        access: Access,
+        path: &'e [u8],
+        is_relative: bool,
+        process: i32,
+        state: Option<FileStat>,
+    },
     /// No process has this written file open any more.
     Closed { path: &'e [u8], state: FileStat },
     /// Such a file is about to be written again.
@@ -163,7 +177,10 @@ pub(crate) enum Event<'e> {
     /// That listing was a search for a module.
     Withdrawal(&'e [u8]),
     /// The entries of a folder before its first listing.
-    Entries { folder: &'e [u8], entries: Vec<FolderEntry> },
+    Entries {
+        folder: &'e [u8],
+        entries: Vec<FolderEntry>,
+    },
     /// The tracer has forgotten which folders it has reported.
     ForgottenEntries,
     /// A process reads from this pipe.
@@ -171,7 +188,13 @@ pub(crate) enum Event<'e> {
     /// A process writes to this pipe.
     PipeWriter(u64),
     /// A process that may be within a pipe has failed, by a signal or with an exit code.
-    Failure { program: &'e [u8], pipes: ProcessPipes, signal: Option<i32>, code: i32, message: &'e [u8] },
+    Failure {
+        program: &'e [u8],
+        pipes: ProcessPipes,
+        signal: Option<i32>,
+        code: i32,
+        message: &'e [u8],
+    },
     /// A process connects to a server. Has the port if that is one of this computer.
     Connection { local_port: Option<u16> },
     /// A process binds a socket to this port.

@@ -44,15 +44,29 @@ pub fn run_helper() -> Option<ExitCode> {
     let mut arguments = std::env::args_os();
     arguments.next().filter(|name| name == HELPER_NAME)?;
     let _ = rustix::thread::set_name(c"file-observer");
-    let served = if arguments.next()? == "trace" { tracer::serve() } else { spawner::serve() };
-    Some(if served.is_ok() { ExitCode::SUCCESS } else { ExitCode::FAILURE })
+    let served = if arguments.next()? == "trace" {
+        tracer::serve()
+    } else {
+        spawner::serve()
+    };
+    Some(if served.is_ok() {
+        ExitCode::SUCCESS
+    } else {
+        ExitCode::FAILURE
+    })
 }
 
 /// Returns true if the tracer of another process observes this one.
 pub fn is_observed() -> bool {
     let status = fs::read_to_string("/proc/self/status").unwrap_or_default();
-    let tracer = status.lines().find_map(|line| line.strip_prefix("TracerPid:")).unwrap_or_default().trim();
-    tracer != "0" && fs::read_to_string(format!("/proc/{tracer}/comm")).is_ok_and(|name| name.trim() == HELPER_NAME)
+    let tracer = status
+        .lines()
+        .find_map(|line| line.strip_prefix("TracerPid:"))
+        .unwrap_or_default()
+        .trim();
+    tracer != "0"
+        && fs::read_to_string(format!("/proc/{tracer}/comm"))
+            .is_ok_and(|name| name.trim() == HELPER_NAME)
 }
 
 /// A helper process, and the socket that is its standard input.
@@ -66,10 +80,18 @@ impl Helper {
         let (socket, other_end) = UnixStream::pair()?;
         let mut command = Command::new("/proc/self/exe");
         // Commands can read the environment of a helper, and that of the caller may have secrets.
-        command.env_clear().envs(std::env::var_os("LD_LIBRARY_PATH").map(|path| ("LD_LIBRARY_PATH", path)));
+        command
+            .env_clear()
+            .envs(std::env::var_os("LD_LIBRARY_PATH").map(|path| ("LD_LIBRARY_PATH", path)));
         command.arg0(HELPER_NAME).arg(role).process_group(0);
-        command.stdin(OwnedFd::from(other_end)).stdout(output).stderr(Stdio::null());
-        Ok(Self { process: start(&mut command)?, socket })
+        command
+            .stdin(OwnedFd::from(other_end))
+            .stdout(output)
+            .stderr(Stdio::null());
+        Ok(Self {
+            process: start(&mut command)?,
+            socket,
+        })
     }
 
     /// Sends a number, and returns the answer. A negative one is an error of the system.
@@ -104,24 +126,42 @@ impl Tracer {
     /// Starts the helper processes, and checks that they see a call. Commands get the working folder, the limits and
     /// the inherited files that this process has now. The error says why nothing can be observed.
     pub fn start(start: HelperStarter<'_>) -> Result<Self, String> {
-        let status = fs::read_to_string("/proc/self/status").map_err(|_| "/proc is not available".to_owned())?;
-        let has_field = |name: &str, value: &str| status.lines().any(|line| line.split_whitespace().eq([name, value]));
+        let status = fs::read_to_string("/proc/self/status")
+            .map_err(|_| "/proc is not available".to_owned())?;
+        let has_field = |name: &str, value: &str| {
+            status
+                .lines()
+                .any(|line| line.split_whitespace().eq([name, value]))
+        };
         if !HAS_HELPERS.load(Ordering::Relaxed) {
             return Err("this program has no observer".to_owned());
         } else if status.contains("TracerPid:") && !has_field("TracerPid:", "0") {
             return Err("another Marea or a debugger traces this process".to_owned());
         }
-        let mut tracer =
-            Self::start_helpers(start).map_err(|error| format!("its helper cannot start: {}", error.kind()))?;
-        let refused =
-            |what: &'static str| move |error: io::Error| format!("the system refuses {what} ({})", error.kind());
-        tracer.spawner.ask(tracer.tracer.process.id() as i32).map_err(refused("its helper"))?;
-        tracer.tracer.ask(tracer.spawner.process.id() as i32).map_err(refused("ptrace"))?;
+        let mut tracer = Self::start_helpers(start)
+            .map_err(|error| format!("its helper cannot start: {}", error.kind()))?;
+        let refused = |what: &'static str| {
+            move |error: io::Error| format!("the system refuses {what} ({})", error.kind())
+        };
+        tracer
+            .spawner
+            .ask(tracer.tracer.process.id() as i32)
+            .map_err(refused("its helper"))?;
+        tracer
+            .tracer
+            .ask(tracer.spawner.process.id() as i32)
+            .map_err(refused("ptrace"))?;
         let is_privileged = tracer.spawner.ask(0).map_err(refused("seccomp"))? == 1;
         // A process that cannot gain privileges loses none.
         tracer.keeps_privileges = is_privileged || has_field("NoNewPrivs:", "1");
-        write_number(&tracer.tracer.socket, tracer.keeps_privileges.into()).map_err(refused("its helper"))?;
-        match tracer.take_trace().files.iter().any(|used| used.path == *PROBE_PATH) {
+        write_number(&tracer.tracer.socket, tracer.keeps_privileges.into())
+            .map_err(refused("its helper"))?;
+        match tracer
+            .take_trace()
+            .files
+            .iter()
+            .any(|used| used.path == *PROBE_PATH)
+        {
             true => Ok(tracer),
             false => Err("a sandbox hides the calls of processes".to_owned()),
         }
@@ -133,8 +173,18 @@ impl Tracer {
         let spawner = Helper::start("spawn", Stdio::null(), start).inspect_err(|_| {
             let _ = tracer.process.kill().and_then(|()| tracer.process.wait());
         })?;
-        let events = RefCell::new(EventReader { file, rest: vec![], unfreed_bytes: 0 });
-        Ok(Self { tracer, spawner, events, environment: std::env::vars_os().collect(), keeps_privileges: false })
+        let events = RefCell::new(EventReader {
+            file,
+            rest: vec![],
+            unfreed_bytes: 0,
+        });
+        Ok(Self {
+            tracer,
+            spawner,
+            events,
+            environment: std::env::vars_os().collect(),
+            keeps_privileges: false,
+        })
     }
 
     /// Returns true if setuid programs work as they do without the tracer.
@@ -149,11 +199,19 @@ impl Tracer {
     /// # Errors
     /// That of the system if the program cannot start, or one without a code if a helper process has ended.
     pub fn spawn(&self, command: &Command, arg0: &OsStr, has_input: bool) -> io::Result<Child> {
-        let inherited = self.environment.iter().map(|(name, value)| (&**name, Some(&**value)));
-        let variables: BTreeMap<&OsStr, Option<&OsStr>> = inherited.chain(command.get_envs()).collect();
+        let inherited = self
+            .environment
+            .iter()
+            .map(|(name, value)| (&**name, Some(&**value)));
+        let variables: BTreeMap<&OsStr, Option<&OsStr>> =
+            inherited.chain(command.get_envs()).collect();
         let request = SpawnRequest {
             program: command.get_program().as_bytes(),
-            arguments: [arg0].into_iter().chain(command.get_args()).map(OsStr::as_bytes).collect(),
+            arguments: [arg0]
+                .into_iter()
+                .chain(command.get_args())
+                .map(OsStr::as_bytes)
+                .collect(),
             variables: variables
                 .iter()
                 .filter_map(|(name, value)| Some((name.as_bytes(), (*value)?.as_bytes())))
@@ -163,9 +221,14 @@ impl Tracer {
         let (stderr, child_stderr) = io::pipe()?;
         let (child_stdin, stdin) = has_input.then(io::pipe).transpose()?.unzip();
         let outputs = [child_stdout.as_fd(), child_stderr.as_fd()];
-        let files: Vec<_> = outputs.into_iter().chain(child_stdin.as_ref().map(|pipe| pipe.as_fd())).collect();
+        let files: Vec<_> = outputs
+            .into_iter()
+            .chain(child_stdin.as_ref().map(|pipe| pipe.as_fd()))
+            .collect();
         let socket = &self.spawner.socket;
-        let answer = request.send(socket, &files).and_then(|()| channel::read_answer(socket));
+        let answer = request
+            .send(socket, &files)
+            .and_then(|()| channel::read_answer(socket));
         let (pid, error) = answer.map_err(|_| io::Error::other("the observer has ended"))?;
         let child = Pid::from_raw(pid.max(0)).map(|pid| Child {
             pid,
@@ -175,7 +238,10 @@ impl Tracer {
         });
         match child {
             Some(child) if error == 0 => Ok(child),
-            failed => failed.map(Child::wait).transpose().and(Err(io::Error::from_raw_os_error(error))),
+            failed => failed
+                .map(Child::wait)
+                .transpose()
+                .and(Err(io::Error::from_raw_os_error(error))),
         }
     }
 
@@ -191,20 +257,29 @@ impl Tracer {
         let (mut trace, length) = Trace::decode(&reader.rest);
         reader.rest.drain(..length);
         reader.rest.shrink_to(FREED_BYTES as usize);
-        trace.blind_spot = trace.blind_spot.or(read.err().map(|error| format!("its calls cannot be read: {error}")));
+        trace.blind_spot = trace.blind_spot.or(read
+            .err()
+            .map(|error| format!("its calls cannot be read: {error}")));
         reader.unfreed_bytes += length as u64;
         if reader.unfreed_bytes > FREED_BYTES
             && let Ok(position) = reader.file.stream_position()
         {
             reader.unfreed_bytes = 0;
-            let _ = fallocate(&reader.file, FallocateFlags::PUNCH_HOLE | FallocateFlags::KEEP_SIZE, 0, position);
+            let _ = fallocate(
+                &reader.file,
+                FallocateFlags::PUNCH_HOLE | FallocateFlags::KEEP_SIZE,
+                0,
+                position,
+            );
         }
         trace
     }
 
     /// Returns true if somebody has killed a helper process. With the tracer, all its processes have ended.
     pub fn has_ended(&mut self) -> bool {
-        [&mut self.tracer, &mut self.spawner].into_iter().any(|helper| !matches!(helper.process.try_wait(), Ok(None)))
+        [&mut self.tracer, &mut self.spawner]
+            .into_iter()
+            .any(|helper| !matches!(helper.process.try_wait(), Ok(None)))
     }
 }
 

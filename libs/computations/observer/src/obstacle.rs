@@ -7,9 +7,27 @@ use std::{
 };
 
 /// Programs that use ptrace themselves. A process can have only one tracer.
-const DEBUGGERS: [&str; 8] = ["gdb", "gdbserver", "lldb", "ltrace", "proot", "rr", "strace", "udocker"];
+const DEBUGGERS: [&str; 8] = [
+    "gdb",
+    "gdbserver",
+    "lldb",
+    "ltrace",
+    "proot",
+    "rr",
+    "strace",
+    "udocker",
+];
 /// Programs that have a daemon or another machine do their work.
-const DAEMON_CLIENTS: [&str; 8] = ["docker", "docker-compose", "nerdctl", "podman", "qsub", "sbatch", "srun", "ssh"];
+const DAEMON_CLIENTS: [&str; 8] = [
+    "docker",
+    "docker-compose",
+    "nerdctl",
+    "podman",
+    "qsub",
+    "sbatch",
+    "srun",
+    "ssh",
+];
 /// Names in the dynamic symbols of a program with LeakSanitizer, which stops its threads with ptrace.
 const SANITIZER_MARKS: [&[u8]; 3] = [b"\0__asan_init\0", b"\0__lsan_init\0", b"\0liblsan.so"];
 /// Largest table of a program that is read.
@@ -31,12 +49,17 @@ pub fn find_obstacle(program: &Path, keeps_privileges: bool) -> Option<String> {
 
 /// Returns why some of a program's work would not be seen.
 pub fn find_blind_spot(program: &Path) -> Option<String> {
-    let name = program.file_name().filter(|_| is_daemon_client(program))?.to_string_lossy();
+    let name = program
+        .file_name()
+        .filter(|_| is_daemon_client(program))?
+        .to_string_lossy();
     Some(format!("it runs `{name}`, {WORKS_ELSEWHERE}"))
 }
 
 pub(crate) fn is_daemon_client(program: &Path) -> bool {
-    program.file_name().is_some_and(|name| DAEMON_CLIENTS.iter().any(|client| name == *client))
+    program
+        .file_name()
+        .is_some_and(|name| DAEMON_CLIENTS.iter().any(|client| name == *client))
 }
 
 pub(crate) const WORKS_ELSEWHERE: &str = "whose work is done elsewhere";
@@ -46,8 +69,10 @@ pub(crate) const GAINS_PRIVILEGES: &str = "needs other privileges (setuid)";
 pub(crate) fn gains_privileges(program: &Path, about: &Metadata) -> bool {
     let user = rustix::process::geteuid().as_raw();
     let changes_user = about.mode() & 0o4000 != 0 && about.uid() != user;
-    let changes_group = about.mode() & 0o2010 == 0o2010 && about.gid() != rustix::process::getegid().as_raw();
-    let has_capabilities = || user != 0 && rustix::fs::getxattr(program, "security.capability", &mut [0; 32]).is_ok();
+    let changes_group =
+        about.mode() & 0o2010 == 0o2010 && about.gid() != rustix::process::getegid().as_raw();
+    let has_capabilities =
+        || user != 0 && rustix::fs::getxattr(program, "security.capability", &mut [0; 32]).is_ok();
     about.is_file() && (changes_user || changes_group || has_capabilities())
 }
 
@@ -60,12 +85,26 @@ fn has_sanitizer(program: &Path) -> Option<bool> {
         let mut bytes = vec![0; length.min(MAX_TABLE_BYTES) as usize];
         file.read_exact_at(&mut bytes, offset).ok().map(|()| bytes)
     };
-    let parse = |bytes: &[u8]| bytes.iter().rev().fold(0, |number, byte| number << 8 | u64::from(*byte));
+    let parse = |bytes: &[u8]| {
+        bytes
+            .iter()
+            .rev()
+            .fold(0, |number, byte| number << 8 | u64::from(*byte))
+    };
     let header = read(0, 64).filter(|header| header.starts_with(b"\x7fELF\x02\x01"))?;
-    let sections = read(parse(&header[40..48]), parse(&header[60..62]) * SECTION_BYTES as u64)?;
+    let sections = read(
+        parse(&header[40..48]),
+        parse(&header[60..62]) * SECTION_BYTES as u64,
+    )?;
     let mut sections = sections.chunks_exact(SECTION_BYTES);
-    let symbols = sections.clone().find(|section| parse(&section[4..8]) == DYNAMIC_SYMBOLS)?;
+    let symbols = sections
+        .clone()
+        .find(|section| parse(&section[4..8]) == DYNAMIC_SYMBOLS)?;
     let names = sections.nth(parse(&symbols[40..44]) as usize)?;
     let names = read(parse(&names[24..32]), parse(&names[32..40]))?;
-    Some(SANITIZER_MARKS.iter().any(|mark| memchr::memmem::find(&names, mark).is_some()))
+    Some(
+        SANITIZER_MARKS
+            .iter()
+            .any(|mark| memchr::memmem::find(&names, mark).is_some()),
+    )
 }

@@ -47,10 +47,19 @@ pub struct FileUse {
 impl FileUse {
     /// Describes one access.
     pub fn new(path: PathBuf, access: Access, state: Option<FileStat>) -> Self {
-        let is_read_lock = access == Access::Read && path.as_os_str().as_bytes().ends_with(LOCK_ENDING);
+        let is_read_lock =
+            access == Access::Read && path.as_os_str().as_bytes().ends_with(LOCK_ENDING);
         Self {
-            last_read: if is_read_lock { state.map(Box::new) } else { None },
-            replaced: if access == Access::Replace { state.map(Box::new) } else { None },
+            last_read: if is_read_lock {
+                state.map(Box::new)
+            } else {
+                None
+            },
+            replaced: if access == Access::Replace {
+                state.map(Box::new)
+            } else {
+                None
+            },
             path,
             is_relative: false,
             before: state,
@@ -59,7 +68,8 @@ impl FileUse {
             inspector: None,
             reader: None,
             reads_earlier: state.is_some() && matches!(access, Access::Read | Access::Run),
-            is_sought: state.is_none() && matches!(access, Access::Probe | Access::Stat | Access::Read),
+            is_sought: state.is_none()
+                && matches!(access, Access::Probe | Access::Stat | Access::Read),
             order: 0,
             closed: None,
             accesses: 1 << access as u32 | 1 << access.generalize() as u32,
@@ -68,7 +78,9 @@ impl FileUse {
 
     /// Returns true if any of these accesses has happened.
     pub fn has_any(&self, accesses: &[Access]) -> bool {
-        accesses.iter().any(|access| self.accesses & 1 << *access as u32 != 0)
+        accesses
+            .iter()
+            .any(|access| self.accesses & 1 << *access as u32 != 0)
     }
 
     /// Returns true if the file was emptied, replaced or removed, so that nothing of its earlier content is left.
@@ -84,7 +96,11 @@ impl FileUse {
     fn merge(&mut self, later: &Self) {
         let has_earlier = self.before.is_some() && !self.is_overwritten();
         self.reads_earlier |= later.reads_earlier && has_earlier;
-        self.closed = if later.writer.is_some() { later.closed } else { self.closed };
+        self.closed = if later.writer.is_some() {
+            later.closed
+        } else {
+            self.closed
+        };
         self.accesses |= later.accesses;
         self.is_relative |= later.is_relative;
         self.found = self.found.or(later.found);
@@ -153,13 +169,21 @@ impl Trace {
             self.files = later.files;
         } else {
             let mut builder = TraceBuilder::default();
-            let offset = self.files.iter().map(|used| used.order + 1).max().unwrap_or_default();
+            let offset = self
+                .files
+                .iter()
+                .map(|used| used.order + 1)
+                .max()
+                .unwrap_or_default();
             let shift = |used: FileUse| FileUse {
                 order: used.order + offset,
                 closed: used.closed.map(|(order, state)| (order + offset, state)),
                 ..used
             };
-            self.files.drain(..).chain(later.files.into_iter().map(shift)).for_each(|used| builder.add_use(used));
+            self.files
+                .drain(..)
+                .chain(later.files.into_iter().map(shift))
+                .for_each(|used| builder.add_use(used));
             self.files = builder.trace.files;
         }
         self.folders.extend(later.folders);
@@ -186,7 +210,13 @@ impl Trace {
 impl TraceBuilder {
     fn add_event(&mut self, event: Event<'_>) {
         match event {
-            Event::Access { access, path, is_relative, process, state } => {
+            Event::Access {
+                access,
+                path,
+                is_relative,
+                process,
+                state,
+            } => {
                 self.add_use(FileUse {
                     is_relative,
                     writer: access.opens_for_writing().then_some(process),
@@ -196,24 +226,50 @@ impl TraceBuilder {
                     ..FileUse::new(to_path(path), access, state)
                 });
             }
-            Event::Closed { path, state } => self.set_closed(path, Some((self.trace.files.len() as u32, state))),
+            Event::Closed { path, state } => {
+                self.set_closed(path, Some((self.trace.files.len() as u32, state)))
+            }
             Event::Reopened(path) => self.set_closed(path, None),
             Event::Move { from, to } => self.move_folder(&to_path(from), &to_path(to)),
             Event::DoubtfulListing(folder) => *self.doubts.entry(to_path(folder)).or_default() += 1,
             Event::Withdrawal(folder) => *self.doubts.entry(to_path(folder)).or_default() -= 1,
-            Event::Entries { folder, entries } => self.trace.folders.push((to_path(folder), entries)),
+            Event::Entries { folder, entries } => {
+                self.trace.folders.push((to_path(folder), entries))
+            }
             Event::ForgottenEntries => self.trace.has_forgotten_folders = true,
             Event::PipeReader(pipe) => _ = self.pipe_readers.insert(pipe),
             Event::PipeWriter(pipe) => _ = self.pipe_writers.insert(pipe),
-            Event::Failure { program, pipes, signal, code, message } => {
-                self.failures
-                    .push((pipes, PipeFailure { program: program.into(), signal, code, message: message.into() }));
+            Event::Failure {
+                program,
+                pipes,
+                signal,
+                code,
+                message,
+            } => {
+                self.failures.push((
+                    pipes,
+                    PipeFailure {
+                        program: program.into(),
+                        signal,
+                        code,
+                        message: message.into(),
+                    },
+                ));
             }
-            Event::Connection { local_port: Some(port) } => _ = self.local_ports.insert(port),
+            Event::Connection {
+                local_port: Some(port),
+            } => _ = self.local_ports.insert(port),
             Event::Connection { local_port: None } => self.trace.has_connected = true,
             Event::OwnPort(port) => _ = self.own_ports.insert(port),
-            Event::BlindSpot(reason) => _ = self.trace.blind_spot.get_or_insert_with(|| reason.to_owned()),
-            Event::Obstacle(reason) => _ = self.trace.obstacle.get_or_insert_with(|| reason.to_owned()),
+            Event::BlindSpot(reason) => {
+                _ = self
+                    .trace
+                    .blind_spot
+                    .get_or_insert_with(|| reason.to_owned())
+            }
+            Event::Obstacle(reason) => {
+                _ = self.trace.obstacle.get_or_insert_with(|| reason.to_owned())
+            }
         }
     }
 
@@ -221,7 +277,10 @@ impl TraceBuilder {
         match self.positions.get(used.path.as_os_str().as_bytes()) {
             Some(position) => self.trace.files[*position].merge(&used),
             None => {
-                self.positions.insert(used.path.as_os_str().as_bytes().to_vec(), self.trace.files.len());
+                self.positions.insert(
+                    used.path.as_os_str().as_bytes().to_vec(),
+                    self.trace.files.len(),
+                );
                 self.trace.files.push(used);
             }
         }
@@ -237,27 +296,47 @@ impl TraceBuilder {
     fn move_folder(&mut self, from: &Path, to: &Path) {
         let written = self.trace.files.iter().filter(|used| used.writer.is_some());
         let relocate = |used: &FileUse| {
-            let below = used.path.strip_prefix(from).ok().filter(|below| *below != "")?;
-            Some(FileUse { path: to.join(below), before: None, reads_earlier: false, ..used.clone() })
+            let below = used
+                .path
+                .strip_prefix(from)
+                .ok()
+                .filter(|below| *below != "")?;
+            Some(FileUse {
+                path: to.join(below),
+                before: None,
+                reads_earlier: false,
+                ..used.clone()
+            })
         };
         let moved: Vec<FileUse> = written.filter_map(relocate).collect();
         moved.into_iter().for_each(|used| self.add_use(used));
     }
 
     fn finish(mut self) -> Trace {
-        for (folder, _) in std::mem::take(&mut self.doubts).into_iter().filter(|(_, count)| *count > 0) {
+        for (folder, _) in std::mem::take(&mut self.doubts)
+            .into_iter()
+            .filter(|(_, count)| *count > 0)
+        {
             self.add_use(FileUse::new(folder, Access::List, None));
         }
         self.trace.has_connected |= !self.local_ports.is_subset(&self.own_ports);
         self.trace.has_pipes = !self.pipe_readers.is_disjoint(&self.pipe_writers);
-        let is_read = |pipe: Option<u64>| pipe.is_some_and(|pipe| self.pipe_readers.contains(&pipe));
-        let is_written = |pipe: Option<u64>| pipe.is_some_and(|pipe| self.pipe_writers.contains(&pipe));
+        let is_read =
+            |pipe: Option<u64>| pipe.is_some_and(|pipe| self.pipe_readers.contains(&pipe));
+        let is_written =
+            |pipe: Option<u64>| pipe.is_some_and(|pipe| self.pipe_writers.contains(&pipe));
         // The shell sees the exit code of the last program, and a script may expect errors of its own commands.
         let is_in_pipe = |(pipes, failure): &(ProcessPipes, PipeFailure)| {
             is_read(pipes.output)
-                || (failure.signal.is_some() && (is_read(pipes.shell_output) || is_written(pipes.input)))
+                || (failure.signal.is_some()
+                    && (is_read(pipes.shell_output) || is_written(pipes.input)))
         };
-        self.trace.pipe_failures = self.failures.into_iter().filter(is_in_pipe).map(|(_, failure)| failure).collect();
+        self.trace.pipe_failures = self
+            .failures
+            .into_iter()
+            .filter(is_in_pipe)
+            .map(|(_, failure)| failure)
+            .collect();
         self.trace
     }
 }

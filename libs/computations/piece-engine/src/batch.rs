@@ -38,7 +38,10 @@ impl Batcher {
     /// Sets the maximum number of pieces in a group.
     #[must_use]
     pub fn with_size(self, size: u32) -> Self {
-        Self { size: size as usize, ..self }
+        Self {
+            size: size as usize,
+            ..self
+        }
     }
 
     /// Adds a piece, and returns a batch if one is complete.
@@ -47,16 +50,35 @@ impl Batcher {
             return Some(vec![listed]);
         }
         let (bytes, limit) = match self.is_call {
-            true => (listed.piece.0.iter().map(|value| value.0.len()).sum(), MAX_CALL_BYTES),
-            false => {
-                (self.commands.shared().map_or(0, |template| template.measure_arguments(&listed)), MAX_ARGUMENT_BYTES)
-            }
+            true => (
+                listed.piece.0.iter().map(|value| value.0.len()).sum(),
+                MAX_CALL_BYTES,
+            ),
+            false => (
+                self.commands
+                    .shared()
+                    .map_or(0, |template| template.measure_arguments(&listed)),
+                MAX_ARGUMENT_BYTES,
+            ),
         };
-        let follows = self.pieces.last().is_some_and(|last| self.is_call || last.index + 1 == listed.index);
-        let earlier = if follows && self.bytes + bytes <= limit { None } else { self.finish() };
+        let follows = self
+            .pieces
+            .last()
+            .is_some_and(|last| self.is_call || last.index + 1 == listed.index);
+        let earlier = if follows && self.bytes + bytes <= limit {
+            None
+        } else {
+            self.finish()
+        };
         self.pieces.push(listed);
         self.bytes += bytes;
-        earlier.or_else(|| if self.pieces.len() == self.size { self.finish() } else { None })
+        earlier.or_else(|| {
+            if self.pieces.len() == self.size {
+                self.finish()
+            } else {
+                None
+            }
+        })
     }
 
     /// Returns the pieces that are in no batch yet.

@@ -25,8 +25,8 @@ use std::{
 use observer::{Child, Tracer};
 use parking_lot::Mutex;
 use pieces::{
-    Attempts, BundleWriter, Ending, Extent, Folders, Invocation, IoContext as _, ListedPiece, Masker, PieceId, Record,
-    Result, Template, find_last_lines, is_binary, remove_folder,
+    Attempts, BundleWriter, Ending, Extent, Folders, Invocation, IoContext as _, ListedPiece,
+    Masker, PieceId, Record, Result, Template, find_last_lines, is_binary, remove_folder,
 };
 
 use self::{list_limit::ListCounter, process::Watched, relatives::Relatives};
@@ -109,8 +109,12 @@ impl<'j> Job<'j> {
     }
 }
 
-static NO_PIECE: ListedPiece =
-    ListedPiece { index: 0, id: PieceId::JOIN, piece: pieces::Piece(Vec::new()), input: None };
+static NO_PIECE: ListedPiece = ListedPiece {
+    index: 0,
+    id: PieceId::JOIN,
+    piece: pieces::Piece(Vec::new()),
+    input: None,
+};
 
 /// Runs commands as children of this process, each in a process group of its own. Threads may share it.
 pub struct Executor {
@@ -153,13 +157,23 @@ impl Executor {
     /// Masks the values of these variables in logs and messages.
     #[must_use]
     pub fn hiding<'n>(self, secrets: impl IntoIterator<Item = &'n String>) -> Self {
-        let values = secrets.into_iter().filter_map(|name| self.read_variable(name)).map(OsString::into_encoded_bytes);
-        Self { masker: Masker::new(values), ..self }
+        let values = secrets
+            .into_iter()
+            .filter_map(|name| self.read_variable(name))
+            .map(OsString::into_encoded_bytes);
+        Self {
+            masker: Masker::new(values),
+            ..self
+        }
     }
 
     /// Returns the value that the commands get for a variable.
     pub fn read_variable(&self, name: &str) -> Option<OsString> {
-        let own = self.variables.iter().rfind(|(own, _)| own == name).map(|(_, value)| value.clone());
+        let own = self
+            .variables
+            .iter()
+            .rfind(|(own, _)| own == name)
+            .map(|(_, value)| value.clone());
         own.unwrap_or_else(|| std::env::var_os(name))
     }
 
@@ -176,7 +190,10 @@ impl Executor {
     /// Raises this process's limit of open files if it is too low for that many commands at a time.
     #[must_use]
     pub fn for_workers(self, workers: u32) -> Self {
-        Self { open_files: open_files::raise_limit(workers), ..self }
+        Self {
+            open_files: open_files::raise_limit(workers),
+            ..self
+        }
     }
 
     /// Pauses all commands until a function returns. That time does not count toward their time limits.
@@ -190,7 +207,11 @@ impl Executor {
 
     fn measure_pauses(&self) -> Duration {
         let pauses = self.pauses.lock();
-        pauses.ended + pauses.current.map(|began| began.elapsed()).unwrap_or_default()
+        pauses.ended
+            + pauses
+                .current
+                .map(|began| began.elapsed())
+                .unwrap_or_default()
     }
 
     /// Returns the age of the executor, without its pauses.
@@ -207,7 +228,10 @@ impl Executor {
     #[expect(clippy::disallowed_methods, reason = "this crate blocks")]
     pub fn sleep(&self, time: Duration) {
         let began = Instant::now();
-        while let Some(rest) = time.checked_sub(began.elapsed()).filter(|rest| !rest.is_zero() && !self.is_stopped()) {
+        while let Some(rest) = time
+            .checked_sub(began.elapsed())
+            .filter(|rest| !rest.is_zero() && !self.is_stopped())
+        {
             std::thread::sleep(rest.min(CHECK_INTERVAL));
         }
     }
@@ -242,8 +266,8 @@ impl Executor {
             return Ok(None);
         }
         let begin = bundle.end();
-        let out =
-            Some(job.folders.out).filter(|_| job.template.uses_out() || job.watch.is_some_and(CommandWatch::collects));
+        let out = Some(job.folders.out)
+            .filter(|_| job.template.uses_out() || job.watch.is_some_and(CommandWatch::collects));
         let ran = self.run_attempt(job, out, bundle);
         out.into_iter().for_each(remove_folder);
         if !matches!(ran, Ok(Some(_))) {
@@ -262,22 +286,43 @@ impl Executor {
         bundle: &mut BundleWriter,
     ) -> Result<Option<Record>> {
         let programs = Vec::from_iter(self.locate_program(job.template));
-        let subject = WatchSubject { owner: Some(owner), programs: &programs };
+        let subject = WatchSubject {
+            owner: Some(owner),
+            programs: &programs,
+        };
         let begin = bundle.end();
         watch.choose(self, subject);
         loop {
-            let record = self.run(Job { watch: Some(watch), ..job }, bundle)?;
-            if !record.as_ref().is_some_and(|record| watch.must_repeat(subject, !record.is_success())) {
+            let record = self.run(
+                Job {
+                    watch: Some(watch),
+                    ..job
+                },
+                bundle,
+            )?;
+            if !record
+                .as_ref()
+                .is_some_and(|record| watch.must_repeat(subject, !record.is_success()))
+            {
                 return Ok(record);
             }
             bundle.truncate(begin.offset)?;
         }
     }
 
-    fn run_attempt(&self, job: Job<'_>, out: Option<&Path>, bundle: &mut BundleWriter) -> Result<Option<Record>> {
+    fn run_attempt(
+        &self,
+        job: Job<'_>,
+        out: Option<&Path>,
+        bundle: &mut BundleWriter,
+    ) -> Result<Option<Record>> {
         let begin = bundle.end();
         out.map_or(Ok(()), |out| fs::create_dir(out).on_path("create", out))?;
-        let finished = match job.template.fill(job.pieces, job.folders).and_then(create_folders) {
+        let finished = match job
+            .template
+            .fill(job.pieces, job.folders)
+            .and_then(create_folders)
+        {
             Ok(mut invocation) => {
                 invocation.variables.extend_from_slice(job.variables);
                 let attempt = job.watch.map(CommandWatch::begin_attempt);
@@ -293,7 +338,9 @@ impl Executor {
             }
             Err(reason) => Some(Finished::without_process(reason)),
         };
-        finished.map(|finished| self.store_outputs(finished, begin, out, bundle)).transpose()
+        finished
+            .map(|finished| self.store_outputs(finished, begin, out, bundle))
+            .transpose()
     }
 
     fn run_process(
@@ -302,7 +349,11 @@ impl Executor {
         invocation: &Invocation,
         bundle: &mut BundleWriter,
     ) -> Result<Option<Finished>> {
-        let mut child = match self.spawn(invocation, job.input.is_some(), job.watch.and_then(CommandWatch::tracer)) {
+        let mut child = match self.spawn(
+            invocation,
+            job.input.is_some(),
+            job.watch.and_then(CommandWatch::tracer),
+        ) {
             Ok(child) => child,
             Err(error) => {
                 return self
@@ -313,10 +364,15 @@ impl Executor {
         let input = child.stdin.take().zip(job.input);
         let mut counter = job.list_limit.map(ListCounter::new);
         let mut append = |bytes: &[u8]| {
-            counter.iter_mut().try_for_each(|counter| counter.add(bytes)).and_then(|()| bundle.append(bytes))
+            counter
+                .iter_mut()
+                .try_for_each(|counter| counter.add(bytes))
+                .and_then(|()| bundle.append(bytes))
         };
         let watch = || Watched::new(child, self, job.live).finish(job.attempts, &mut append);
-        let Some((mut pipe, write_input)) = input else { return watch() };
+        let Some((mut pipe, write_input)) = input else {
+            return watch();
+        };
         // A user's pipes have a total limit, beyond which the usual size stays.
         #[cfg(target_os = "linux")]
         let _ = rustix::pipe::fcntl_setpipe_size(&pipe, INPUT_PIPE_BYTES);
@@ -332,23 +388,48 @@ impl Executor {
     }
 
     /// Starts a command with pipes for its outputs.
-    fn spawn(&self, invocation: &Invocation, has_input: bool, tracer: Option<&Tracer>) -> io::Result<Child> {
+    fn spawn(
+        &self,
+        invocation: &Invocation,
+        has_input: bool,
+        tracer: Option<&Tracer>,
+    ) -> io::Result<Child> {
         let mut command = self.create_command(invocation);
         self.relatives.spawn(|| match tracer {
             Some(tracer) => {
-                let name = if self.open_files.is_none() { &invocation.words[0] } else { command.get_program() };
+                let name = if self.open_files.is_none() {
+                    &invocation.words[0]
+                } else {
+                    command.get_program()
+                };
                 tracer.spawn(&command, name, has_input)
             }
             None => {
-                command.stdin(if has_input { Stdio::piped() } else { Stdio::null() });
-                command.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().map(Child::from)
+                command.stdin(if has_input {
+                    Stdio::piped()
+                } else {
+                    Stdio::null()
+                });
+                command
+                    .stdout(Stdio::piped())
+                    .stderr(Stdio::piped())
+                    .spawn()
+                    .map(Child::from)
             }
         })
     }
 
     fn create_command(&self, invocation: &Invocation) -> Command {
-        let (program, arguments) = invocation.words.split_first().expect("a template has a program");
-        let known = self.programs.lock().iter().find(|(name, _)| name == program).map(|(_, path)| path.clone());
+        let (program, arguments) = invocation
+            .words
+            .split_first()
+            .expect("a template has a program");
+        let known = self
+            .programs
+            .lock()
+            .iter()
+            .find(|(name, _)| name == program)
+            .map(|(_, path)| path.clone());
         let path = known.map_or_else(|| program.clone(), PathBuf::into_os_string);
         let mut command = match self.open_files {
             Some(limit) => open_files::create_limited_command(&path, limit),
@@ -364,7 +445,12 @@ impl Executor {
                 None => command.env_remove(name),
             };
         }
-        command.envs(invocation.variables.iter().map(|(name, value)| (name, value)));
+        command.envs(
+            invocation
+                .variables
+                .iter()
+                .map(|(name, value)| (name, value)),
+        );
         command
     }
 
@@ -377,7 +463,10 @@ impl Executor {
         bundle: &mut BundleWriter,
     ) -> Result<Record> {
         let stdout_bytes = bundle.end().offset - begin.offset;
-        record.stdout = Extent { bytes: stdout_bytes, ..begin };
+        record.stdout = Extent {
+            bytes: stdout_bytes,
+            ..begin
+        };
         if let Some(out) = out.filter(|_| record.is_success())
             && let Err(reason) = bundle.append_folder(out, &mut record)?
         {
@@ -393,14 +482,19 @@ impl Executor {
             record.stdout.bytes = stdout.len() as u64;
             // Linters and test runners explain a failure on standard output.
             let uses_stdout = stderr.trim_ascii().is_empty() && !is_binary(&stdout);
-            record.last_lines = find_last_lines(if uses_stdout { &stdout } else { &stderr }, LAST_LINES);
+            record.last_lines =
+                find_last_lines(if uses_stdout { &stdout } else { &stderr }, LAST_LINES);
         }
 
         if let Ending::Other(reason) = &mut record.ending {
             *reason = self.masker.mask_text(std::mem::take(reason));
         }
         bundle.append(&stderr)?;
-        Ok(Record { stderr_bytes: stderr.len() as u64, attempts: 1, ..record })
+        Ok(Record {
+            stderr_bytes: stderr.len() as u64,
+            attempts: 1,
+            ..record
+        })
     }
 }
 
@@ -415,14 +509,23 @@ fn create_folders(invocation: Invocation) -> Result<Invocation, String> {
 /// Removes those of these folders that the command has left empty.
 fn remove_unused_folders(invocation: &Invocation, out: &Path) {
     for folder in &invocation.folders {
-        let mut below_out = folder.ancestors().take_while(|path| path.starts_with(out) && *path != out);
+        let mut below_out = folder
+            .ancestors()
+            .take_while(|path| path.starts_with(out) && *path != out);
         below_out.all(|path| fs::remove_dir(path).is_ok());
     }
 }
 
 /// Returns the variables that give numeric libraries this number of threads; none if the user has set one of them.
-pub fn share_threads(threads: usize, is_set: impl Fn(&str) -> bool) -> Vec<(OsString, Option<OsString>)> {
-    let is_chosen = THREAD_VARIABLES.iter().any(|name| is_set(name) || std::env::var_os(name).is_some());
+pub fn share_threads(
+    threads: usize,
+    is_set: impl Fn(&str) -> bool,
+) -> Vec<(OsString, Option<OsString>)> {
+    let is_chosen = THREAD_VARIABLES
+        .iter()
+        .any(|name| is_set(name) || std::env::var_os(name).is_some());
     let names = THREAD_VARIABLES.iter().filter(|_| !is_chosen);
-    names.map(|name| (name.into(), Some(threads.max(1).to_string().into()))).collect()
+    names
+        .map(|name| (name.into(), Some(threads.max(1).to_string().into())))
+        .collect()
 }

@@ -16,8 +16,8 @@ use std::{
 };
 
 use pieces::{
-    Fingerprint, ListedPiece, Piece, PieceCommands, PieceId, PieceKind, RawText, Record, Result, RunDescription,
-    SeenPath, Signature, Start, Template, Usage, find_seen,
+    Fingerprint, ListedPiece, Piece, PieceCommands, PieceId, PieceKind, RawText, Record, Result,
+    RunDescription, SeenPath, Signature, Start, Template, Usage, find_seen,
     plan::{Basis, Cause, History},
     results::RunData,
     template::names::{Name, NameKind, Names, remove_dots},
@@ -60,8 +60,13 @@ pub(crate) struct SharedFiles {
 impl SharedFiles {
     /// Returns the scripts in the signature, and the programs that the command names by their paths.
     pub fn list_code(&self) -> impl Iterator<Item = (RawText, Fingerprint)> {
-        let is_path = |name: &str| !name.starts_with(INPUT_PREFIX) && !name.as_bytes().starts_with(PROGRAM_PREFIX);
-        self.states.iter().filter(move |(name, _)| is_path(name)).map(|(name, state)| (name.as_str().into(), *state))
+        let is_path = |name: &str| {
+            !name.starts_with(INPUT_PREFIX) && !name.as_bytes().starts_with(PROGRAM_PREFIX)
+        };
+        self.states
+            .iter()
+            .filter(move |(name, _)| is_path(name))
+            .map(|(name, state)| (name.as_str().into(), *state))
     }
 }
 
@@ -103,49 +108,74 @@ impl<'f> Follower<'f> {
             inputs: HashSet::new(),
             lost_outputs: HashMap::new(),
         };
-        follower.names = commands.shared().map(|template| follower.list_names(template)).unwrap_or_default();
+        follower.names = commands
+            .shared()
+            .map(|template| follower.list_names(template))
+            .unwrap_or_default();
         follower
     }
 
     fn list_names(&self, template: &Template) -> Names {
         let names = self.finder.list_names(template);
-        names
-            .unknown
-            .iter()
-            .for_each(|name| self.reader.note_unfollowed(&name.source, "only the shell knows its value"));
+        names.unknown.iter().for_each(|name| {
+            self.reader
+                .note_unfollowed(&name.source, "only the shell knows its value")
+        });
         names
     }
 
     /// Reads what all pieces depend on, and brings `shared` up to date.
-    pub fn read_basis(&mut self, inputs: &[InputFiles], history: &History, shared: &mut SharedFiles) -> Result<Basis> {
+    pub fn read_basis(
+        &mut self,
+        inputs: &[InputFiles],
+        history: &History,
+        shared: &mut SharedFiles,
+    ) -> Result<Basis> {
         let mut signature = self.description.sign(self.commands, &self.kind);
-        let format1 =
-            history.find_format1().map(|stored| format1::sign(signature.clone(), inputs, stored)).transpose()?;
+        let format1 = history
+            .find_format1()
+            .map(|stored| format1::sign(signature.clone(), inputs, stored))
+            .transpose()?;
         let given = self.description.list_followed_variables();
-        let variables = self.names.variables.iter().filter(|(name, _)| !given.contains_key(*name));
+        let variables = self
+            .names
+            .variables
+            .iter()
+            .filter(|(name, _)| !given.contains_key(*name));
         variables.for_each(|(name, value)| signature.add(&format!("the variable {name}"), value));
         let known = std::mem::take(&mut shared.states);
         let mut add =
-            |signature: &mut Signature, name: String, read: &dyn Fn(Option<Fingerprint>) -> Option<Fingerprint>| {
+            |signature: &mut Signature,
+             name: String,
+             read: &dyn Fn(Option<Fingerprint>) -> Option<Fingerprint>| {
                 let state = read(known.get(&name).copied());
-                state.iter().for_each(|state| signature.add(&name, &state.identify()));
+                state
+                    .iter()
+                    .for_each(|state| signature.add(&name, &state.identify()));
                 shared.states.extend(state.map(|state| (name, state)));
                 state
             };
         for (argument, files) in inputs {
             let name = format!("{INPUT_PREFIX}{}", RawText::from(&**argument));
-            add(&mut signature, name, &|known| Some(fingerprint::read_files(files.paths(), Path::new(""), known)));
+            add(&mut signature, name, &|known| {
+                Some(fingerprint::read_files(files.paths(), Path::new(""), known))
+            });
             self.inputs.extend(files.paths().map(remove_dots));
         }
         let settings = Some(pieces::hash_value(&signature));
         for file in self.list_shared_code(history) {
-            let state = add(&mut signature, file.name.to_string(), &|known| fingerprint::read_path(&file.path, known));
+            let state = add(&mut signature, file.name.to_string(), &|known| {
+                fingerprint::read_path(&file.path, known)
+            });
             self.code.push((file, state));
         }
         // An observed result lists the functions itself, so they are no settings.
         let command = self.description.show_command();
-        let is_called =
-            |name: &str| command.match_indices(name).any(|(at, _)| is_word_at(command.as_bytes(), at, name.len()));
+        let is_called = |name: &str| {
+            command
+                .match_indices(name)
+                .any(|(at, _)| is_word_at(command.as_bytes(), at, name.len()))
+        };
         if let Some(name) = shell_functions::find_exported(is_called) {
             signature.add(
                 &format!("the shell function `{name}`, or another exported one,"),
@@ -153,17 +183,27 @@ impl<'f> Follower<'f> {
             );
         }
         self.read_folders(shared);
-        Ok(Basis { signature, format1, settings })
+        Ok(Basis {
+            signature,
+            format1,
+            settings,
+        })
     }
 
     fn list_shared_code(&self, history: &History) -> Vec<CodeFile> {
         // A command may build its own program.
         let is_built = |file: &CodeFile| {
-            let is_output = |name: &&Name| name.kind != NameKind::Data(Usage::Read) || history.is_written(name.word);
-            self.list_shared_data().filter(is_output).any(|name| name.fill_path(&[]) == file.path)
+            let is_output = |name: &&Name| {
+                name.kind != NameKind::Data(Usage::Read) || history.is_written(name.word)
+            };
+            self.list_shared_data()
+                .filter(is_output)
+                .any(|name| name.fill_path(&[]) == file.path)
         };
         let shared = self.names.known.iter().filter(|name| name.is_shared());
-        let mut files: Vec<CodeFile> = shared.flat_map(|name| self.finder.find(name, &[]).to_vec()).collect();
+        let mut files: Vec<CodeFile> = shared
+            .flat_map(|name| self.finder.find(name, &[]).to_vec())
+            .collect();
         files.retain(|file| !is_built(file));
         files.sort_by(|a, b| a.name.cmp(&b.name));
         files.dedup_by(|a, b| a.name == b.name);
@@ -171,62 +211,100 @@ impl<'f> Follower<'f> {
     }
 
     fn list_shared_data(&self) -> impl Iterator<Item = &Name> {
-        self.names.known.iter().filter(|name| name.is_shared() && matches!(name.kind, NameKind::Data(_)))
+        self.names
+            .known
+            .iter()
+            .filter(|name| name.is_shared() && matches!(name.kind, NameKind::Data(_)))
     }
 
     fn list_shared_paths(&self) -> impl Iterator<Item = (&Name, RawText)> {
-        let read = self.list_shared_data().filter(|name| name.kind == NameKind::Data(Usage::Read));
+        let read = self
+            .list_shared_data()
+            .filter(|name| name.kind == NameKind::Data(Usage::Read));
         read.map(|name| (name, name.fill_path(&[]).as_path().into()))
     }
 
     fn read_folders(&mut self, shared: &mut SharedFiles) {
-        let paths: Vec<(bool, RawText)> =
-            self.list_shared_paths().map(|(name, path)| (name.may_be_text, path)).collect();
+        let paths: Vec<(bool, RawText)> = self
+            .list_shared_paths()
+            .map(|(name, path)| (name.may_be_text, path))
+            .collect();
         for (may_be_text, path) in paths {
             if !path.as_path().is_dir() && !shared.folders.contains_key(&path) {
                 continue;
             }
             let listing = shared.folders.entry(path.clone()).or_default();
             if let Some(files) = self.reader.list_folder(path.as_path(), may_be_text) {
-                self.lost_outputs.extend(listing.compare(path.as_path(), &files));
+                self.lost_outputs
+                    .extend(listing.compare(path.as_path(), &files));
             }
             self.versions.insert(path, listing.version);
         }
     }
 
     /// Finds the files that the pieces of a start have written into shared folders. Returns remarks about the others.
-    pub fn settle_folders(&self, shared: &mut SharedFiles, data: &dyn RunData, start: Start) -> Result<Vec<String>> {
+    pub fn settle_folders(
+        &self,
+        shared: &mut SharedFiles,
+        data: &dyn RunData,
+        start: Start,
+    ) -> Result<Vec<String>> {
         let mut notes = vec![];
-        for (name, path) in self.list_shared_paths().filter(|(_, path)| path.as_path().is_dir()) {
-            let Some(files) = self.reader.list_folder(path.as_path(), name.may_be_text) else { continue };
-            let changed =
-                shared.folders.entry(path.clone()).or_default().settle(path.as_path(), &files, data, start)?;
-            notes.extend(
-                changed.map(|file| format!("{file} changed while the pieces ran, so the same command runs them again")),
-            );
+        for (name, path) in self
+            .list_shared_paths()
+            .filter(|(_, path)| path.as_path().is_dir())
+        {
+            let Some(files) = self.reader.list_folder(path.as_path(), name.may_be_text) else {
+                continue;
+            };
+            let changed = shared.folders.entry(path.clone()).or_default().settle(
+                path.as_path(),
+                &files,
+                data,
+                start,
+            )?;
+            notes.extend(changed.map(|file| {
+                format!("{file} changed while the pieces ran, so the same command runs them again")
+            }));
         }
         Ok(notes)
     }
 
     /// Notes the files that `--join` has written into shared folders since it began.
     pub fn settle_join(&self, shared: &mut SharedFiles, began: u64) {
-        for (name, path) in self.list_shared_paths().filter(|(_, path)| path.as_path().is_dir()) {
-            let Some(files) = self.reader.list_folder(path.as_path(), name.may_be_text) else { continue };
-            shared.folders.entry(path.clone()).or_default().settle_join(path.as_path(), &files, began);
+        for (name, path) in self
+            .list_shared_paths()
+            .filter(|(_, path)| path.as_path().is_dir())
+        {
+            let Some(files) = self.reader.list_folder(path.as_path(), name.may_be_text) else {
+                continue;
+            };
+            shared.folders.entry(path.clone()).or_default().settle_join(
+                path.as_path(),
+                &files,
+                began,
+            );
         }
     }
 
     /// Returns the code in the signature that has changed since the start.
     pub fn find_changed_code(&self) -> Option<&RawText> {
         let has_changed = |(file, state): &&(CodeFile, Option<Fingerprint>)| {
-            fingerprint::read_path(&file.path, *state).map(Fingerprint::identify) != state.map(Fingerprint::identify)
+            fingerprint::read_path(&file.path, *state).map(Fingerprint::identify)
+                != state.map(Fingerprint::identify)
         };
-        self.code.iter().find(has_changed).map(|(file, _)| &file.name)
+        self.code
+            .iter()
+            .find(has_changed)
+            .map(|(file, _)| &file.name)
     }
 
     /// Returns remarks about what cannot be followed.
     pub fn list_notes(&self) -> Vec<String> {
-        self.finder.take_unfollowed().iter().for_each(|(name, reason)| self.reader.note_unfollowed(name, reason));
+        self.finder
+            .take_unfollowed()
+            .iter()
+            .for_each(|(name, reason)| self.reader.note_unfollowed(name, reason));
         self.reader.list_notes()
     }
 
@@ -237,7 +315,9 @@ impl<'f> Follower<'f> {
         earlier: &[SeenPath],
         is_log: &dyn Fn(&SeenPath) -> bool,
     ) -> Vec<SeenPath> {
-        let Ok(template) = self.commands.select(&listed.piece) else { return vec![] };
+        let Ok(template) = self.commands.select(&listed.piece) else {
+            return vec![];
+        };
         let values = template.list_values(listed.index, &listed.piece);
         let own_names;
         let (names, has_values) = match self.commands {
@@ -248,21 +328,40 @@ impl<'f> Follower<'f> {
             }
         };
         let mut sights = self.list_sights(names, &values, self.commands.shared().is_some());
-        for (column, value) in
-            listed.piece.0.iter().enumerate().filter(|(at, _)| has_values && self.kind.may_be_path(*at))
+        for (column, value) in listed
+            .piece
+            .0
+            .iter()
+            .enumerate()
+            .filter(|(at, _)| has_values && self.kind.may_be_path(*at))
         {
-            let usage = if self.kind.is_file(column) { Usage::Input } else { Usage::Read };
+            let usage = if self.kind.is_file(column) {
+                Usage::Input
+            } else {
+                Usage::Read
+            };
             sights.extend(Sight::of_value(value, usage, column, &sights));
         }
         for (position, text) in self.list_item_texts(&listed.piece).iter().enumerate() {
-            sights.extend(Sight::of_value(text, Usage::Read, listed.piece.0.len() + position, &sights));
+            sights.extend(Sight::of_value(
+                text,
+                Usage::Read,
+                listed.piece.0.len() + position,
+                &sights,
+            ));
         }
         self.read_sights(sights, listed.id, earlier, is_log)
     }
 
     /// Returns the texts in an item of `marea.Pool` or `marea.map`, unless its cell `path` stands for its files.
     fn list_item_texts(&self, piece: &Piece) -> Vec<RawText> {
-        let is_map = || self.description.options.set.iter().any(|(name, _)| name == "MAREA_CALL_JSON");
+        let is_map = || {
+            self.description
+                .options
+                .set
+                .iter()
+                .any(|(name, _)| name == "MAREA_CALL_JSON")
+        };
         match &piece.0[..] {
             [item, path] if path.0.is_empty() && is_map() => pieces::list_texts(item),
             [item, ..] if piece.is_pool_item() => pieces::list_texts(item),
@@ -272,15 +371,24 @@ impl<'f> Follower<'f> {
 
     /// Returns the paths and the code that the command of `--join` names.
     pub fn read_join_paths(&self, template: &Template, earlier: &[SeenPath]) -> Vec<SeenPath> {
-        let sights = self.list_sights(&self.list_names(template), &template.list_values(0, Piece::NONE), false);
+        let sights = self.list_sights(
+            &self.list_names(template),
+            &template.list_values(0, Piece::NONE),
+            false,
+        );
         self.read_sights(sights, PieceId::JOIN, earlier, &|_| false)
     }
 
     /// Returns a hash of the command of `--join` and its variables.
     pub fn sign_join(&self, template: &Template) -> u64 {
         let mut signature = Signature::default();
-        signature
-            .add(Signature::COMMAND, &(&self.description.options.join, self.finder.list_names(template).variables));
+        signature.add(
+            Signature::COMMAND,
+            &(
+                &self.description.options.join,
+                self.finder.list_names(template).variables,
+            ),
+        );
         pieces::hash_value(&signature)
     }
 
@@ -290,9 +398,16 @@ impl<'f> Follower<'f> {
         for name in &names.known {
             let is_shared = has_signature && name.is_shared();
             match name.kind {
-                NameKind::Data(usage) => sights.push(Sight::of_name(name, values, usage, is_shared)),
+                NameKind::Data(usage) => {
+                    sights.push(Sight::of_name(name, values, usage, is_shared))
+                }
                 _ if is_shared => {}
-                _ => sights.extend(self.finder.find(name, values).iter().map(|file| Sight::of_code(file, name.word))),
+                _ => sights.extend(
+                    self.finder
+                        .find(name, values)
+                        .iter()
+                        .map(|file| Sight::of_code(file, name.word)),
+                ),
             }
         }
         sights
@@ -310,8 +425,16 @@ impl<'f> Follower<'f> {
         let read = |sight: Sight| match self.versions.get(&sight.seen.path) {
             // `--join` reads the outputs in such a folder, too.
             Some(version) if piece != PieceId::JOIN && !sight.seen.path.as_path().is_file() => {
-                let state = (*version != 0).then(|| Fingerprint { content: *version, ..Fingerprint::default() });
-                SeenPath { usage: Usage::SharedFolder, is_shared: true, state, ..sight.seen }
+                let state = (*version != 0).then(|| Fingerprint {
+                    content: *version,
+                    ..Fingerprint::default()
+                });
+                SeenPath {
+                    usage: Usage::SharedFolder,
+                    is_shared: true,
+                    state,
+                    ..sight.seen
+                }
             }
             _ if is_log(&sight.seen) => sight.seen,
             _ => {
@@ -335,7 +458,9 @@ impl<'f> Follower<'f> {
     /// Returns the text of the command of a piece or of `--join`, unless it is the one that all pieces share.
     pub fn find_own_command<'c>(&'c self, listed: &'c ListedPiece) -> Option<&'c [u8]> {
         match self.commands {
-            _ if listed.id == PieceId::JOIN => self.description.options.join.as_deref().map(str::as_bytes),
+            _ if listed.id == PieceId::JOIN => {
+                self.description.options.join.as_deref().map(str::as_bytes)
+            }
             PieceCommands::Listed => Some(&listed.piece.value().0),
             PieceCommands::Same(_) => None,
         }
@@ -348,7 +473,11 @@ impl<'f> Follower<'f> {
 
     /// Returns the variables that the signature covers.
     pub fn list_signed_variables(&self) -> impl Iterator<Item = String> {
-        self.description.options.collect_variables().into_keys().chain(self.names.variables.keys().cloned())
+        self.description
+            .options
+            .collect_variables()
+            .into_keys()
+            .chain(self.names.variables.keys().cloned())
     }
 
     pub fn commands(&self) -> &PieceCommands {
@@ -363,6 +492,8 @@ impl<'f> Follower<'f> {
     pub fn is_shared(&self, path: &Path) -> bool {
         self.inputs.contains(path)
             || self.code.iter().any(|(file, _)| file.path == path)
-            || self.list_shared_data().any(|name| name.fill_path(&[]) == path)
+            || self
+                .list_shared_data()
+                .any(|name| name.fill_path(&[]) == path)
     }
 }

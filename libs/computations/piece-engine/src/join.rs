@@ -3,7 +3,8 @@
 use std::{io::Write, path::Path};
 
 use pieces::{
-    BundleWriter, Ending, Folders, PieceId, RawText, Record, Result, Saver, Template, remove_folder,
+    BundleWriter, Ending, Folders, PieceId, RawText, Record, Result, Saver, Template,
+    remove_folder,
     results::{RunData, save_files, write_output},
 };
 
@@ -32,11 +33,24 @@ pub fn run_join(
                 "it would miss a file: {}; give each piece its own names",
                 reason.split(';').next().unwrap_or_default()
             );
-            return Ok(Some(Record { ending: Ending::Other(reason), stdout: bundle.end(), ..Record::default() }));
+            return Ok(Some(Record {
+                ending: Ending::Other(reason),
+                stdout: bundle.end(),
+                ..Record::default()
+            }));
         }
     }
     let input = |pipe: &mut dyn Write| write_output(data, pipe);
-    let job = Job { input: Some(&input), ..Job::once(template, Folders { out: &out, results: &results }) };
+    let job = Job {
+        input: Some(&input),
+        ..Job::once(
+            template,
+            Folders {
+                out: &out,
+                results: &results,
+            },
+        )
+    };
     let record = executor.run_watched(job, watch, PieceId::JOIN, bundle);
     remove_folder(&results);
     record

@@ -25,7 +25,8 @@ mod working_folder;
 
 pub use batch::Batcher;
 pub use execute::{
-    CommandWatch, Executor, InputWriter, Job, ListLimit, PieceTrace, WatchPolicy, WatchSubject, share_threads,
+    CommandWatch, Executor, InputWriter, Job, ListLimit, PieceTrace, WatchPolicy, WatchSubject,
+    share_threads,
 };
 pub use join::run_join;
 pub use live_log::LiveLog;

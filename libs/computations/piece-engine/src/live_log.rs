@@ -32,7 +32,12 @@ impl LiveLog {
     pub(crate) fn begin(&self, pieces: &[ListedPiece], attempt: u32, masker: &Masker) {
         let state = &mut *self.0.lock();
         state.masker.clone_from(masker);
-        state.tail = PieceTail { index: pieces[0].index, pieces: pieces.len() as u32, attempt, ..PieceTail::default() };
+        state.tail = PieceTail {
+            index: pieces[0].index,
+            pieces: pieces.len() as u32,
+            attempt,
+            ..PieceTail::default()
+        };
         state.piece.clone_from(&pieces[0].piece);
         state.began = Timestamp::now();
         state.version += 1;
@@ -45,7 +50,12 @@ impl LiveLog {
 
     pub(crate) fn append(&self, stream: Stream, bytes: &[u8]) {
         let state = &mut *self.0.lock();
-        if stream == Stream::Stdout { &mut state.tail.stdout } else { &mut state.tail.stderr }.append(bytes);
+        if stream == Stream::Stdout {
+            &mut state.tail.stdout
+        } else {
+            &mut state.tail.stderr
+        }
+        .append(bytes);
         state.last_stream = stream;
         state.version += 1;
     }
@@ -57,13 +67,33 @@ impl LiveLog {
     /// Returns the piece that runs.
     pub fn describe(&self) -> Option<RunningPiece> {
         let state = self.0.lock();
-        let PieceTail { index, pieces, stdout, stderr, .. } = &state.tail;
+        let PieceTail {
+            index,
+            pieces,
+            stdout,
+            stderr,
+            ..
+        } = &state.tail;
         let more = pieces.checked_sub(1)?;
-        let text = &if state.last_stream == Stream::Stdout { stdout } else { stderr }.publish(&state.masker).text.0;
+        let text = &if state.last_stream == Stream::Stdout {
+            stdout
+        } else {
+            stderr
+        }
+        .publish(&state.masker)
+        .text
+        .0;
         Some(RunningPiece {
             index: *index,
-            label: if more == 0 { state.piece.label() } else { format!("{} and {more} more", state.piece.label()) },
-            seconds: Timestamp::now().duration_since(state.began).as_secs_f64().max(0.0),
+            label: if more == 0 {
+                state.piece.label()
+            } else {
+                format!("{} and {more} more", state.piece.label())
+            },
+            seconds: Timestamp::now()
+                .duration_since(state.began)
+                .as_secs_f64()
+                .max(0.0),
             last_line: find_last_lines(text, 1).pop().unwrap_or_default(),
         })
     }
@@ -74,7 +104,14 @@ impl LiveLog {
         if state.tail.pieces == 0 || std::mem::replace(version, state.version) == state.version {
             return None;
         }
-        let PieceTail { index, pieces, attempt, stderr, stdout, .. } = &state.tail;
+        let PieceTail {
+            index,
+            pieces,
+            attempt,
+            stderr,
+            stdout,
+            ..
+        } = &state.tail;
         Some(PieceTail {
             index: *index,
             pieces: *pieces,

@@ -31,7 +31,13 @@ pub trait ObjectSource: Sync {
     /// Writes this version of an object. Fails if it has changed, and ends early if the executor is stopped. If
     /// the store cannot be reached, the error is of the kind [`io::ErrorKind::NotConnected`], and if it refuses
     /// all requests, [`io::ErrorKind::ConnectionRefused`].
-    fn download(&self, key: &str, version: &ObjectVersion, file: &File, executor: &Executor) -> io::Result<()>;
+    fn download(
+        &self,
+        key: &str,
+        version: &ObjectVersion,
+        file: &File,
+        executor: &Executor,
+    ) -> io::Result<()>;
 }
 
 /// A copy in use.
@@ -49,23 +55,39 @@ impl ObjectCopy {
         download: impl Fn(&File) -> io::Result<()>,
     ) -> io::Result<Self> {
         // The time identifies the version, and changes if a command writes to the file.
-        let seconds = STAMP_SECONDS.start + hash_value(version) % (STAMP_SECONDS.end - STAMP_SECONDS.start);
+        let seconds =
+            STAMP_SECONDS.start + hash_value(version) % (STAMP_SECONDS.end - STAMP_SECONDS.start);
         let stamp = SystemTime::UNIX_EPOCH + Duration::from_secs(seconds & !1);
         let folder = path.parent().unwrap_or(&path).to_owned();
-        *USERS.lock().unwrap_or_else(PoisonError::into_inner).entry(path.clone()).or_default() += 1;
-        let mut copy = Self { path: path.clone(), file: None };
+        *USERS
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner)
+            .entry(path.clone())
+            .or_default() += 1;
+        let mut copy = Self {
+            path: path.clone(),
+            file: None,
+        };
         for _ in 0..MAX_ATTEMPTS {
             if let Ok(file) = File::open(&path) {
                 share_file(&file)?;
                 let about = file.metadata()?;
-                if about.len() == version.bytes && about.modified()? == stamp && is_at(&file, &path) {
+                if about.len() == version.bytes && about.modified()? == stamp && is_at(&file, &path)
+                {
                     copy.file = Some(file);
                     return Ok(copy);
                 }
                 remove_if_unused(&file, &path, false);
             }
-            let part = match fs::create_dir_all(&folder).and_then(|()| tempfile::NamedTempFile::new_in(&folder)) {
-                Err(error) if matches!(error.kind(), io::ErrorKind::NotFound | io::ErrorKind::AlreadyExists) => {
+            let part = match fs::create_dir_all(&folder)
+                .and_then(|()| tempfile::NamedTempFile::new_in(&folder))
+            {
+                Err(error)
+                    if matches!(
+                        error.kind(),
+                        io::ErrorKind::NotFound | io::ErrorKind::AlreadyExists
+                    ) =>
+                {
                     continue;
                 }
                 part => part?,
@@ -75,9 +97,13 @@ impl ObjectCopy {
             share_file(part.as_file())?;
             copy.file = match part.persist_noclobber(&path) {
                 Ok(file) => Some(file),
-                Err(refused) if refused.error.kind() != io::ErrorKind::AlreadyExists => return Err(refused.error),
+                Err(refused) if refused.error.kind() != io::ErrorKind::AlreadyExists => {
+                    return Err(refused.error);
+                }
                 Err(refused)
-                    if fs::metadata(&path).and_then(|about| about.modified()).is_ok_and(|time| time != stamp) =>
+                    if fs::metadata(&path)
+                        .and_then(|about| about.modified())
+                        .is_ok_and(|time| time != stamp) =>
                 {
                     Some(refused.file.persist(&path)?)
                 }
@@ -95,13 +121,23 @@ fn is_at(file: &File, path: &Path) -> bool {
 }
 
 fn share_file(file: &File) -> io::Result<()> {
-    file.lock_shared().or_else(|error| if lacks_locks(&error) { Ok(()) } else { Err(error) })
+    file.lock_shared().or_else(|error| {
+        if lacks_locks(&error) {
+            Ok(())
+        } else {
+            Err(error)
+        }
+    })
 }
 
 /// Gives up the lock of a copy. `is_last` decides whether to remove it where there are no locks.
 fn remove_if_unused(file: &File, path: &Path, is_last: bool) {
     // Of several users that end at once, at least one gets the exclusive lock.
-    let is_unused = match file.unlock().map_err(TryLockError::Error).and_then(|()| file.try_lock()) {
+    let is_unused = match file
+        .unlock()
+        .map_err(TryLockError::Error)
+        .and_then(|()| file.try_lock())
+    {
         Err(TryLockError::Error(error)) if lacks_locks(&error) => is_last,
         locked => locked.is_ok(),
     };
@@ -119,6 +155,9 @@ impl Drop for ObjectCopy {
             remove_if_unused(&file, &self.path, others == 0);
         }
         drop(users);
-        self.path.ancestors().skip(1).all(|folder| fs::remove_dir(folder).is_ok());
+        self.path
+            .ancestors()
+            .skip(1)
+            .all(|folder| fs::remove_dir(folder).is_ok());
     }
 }

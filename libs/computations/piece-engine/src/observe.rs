@@ -160,7 +160,10 @@ impl ObservedFiles {
             command: surroundings.command,
         };
 
-        let edited = files.writes.lock().note_edited_logs(|path| files.states.read_path(path));
+        let edited = files
+            .writes
+            .lock()
+            .note_edited_logs(|path| files.states.read_path(path));
         if let Some(path) = edited {
             files.add_file_note("edited log", &path, || {
                 format!("warning: {path} has changed, but no piece runs again, because several pieces read and write it; if their results depend on the change, use --again")
@@ -175,7 +178,8 @@ impl ObservedFiles {
     }
 
     fn origins(&self) -> &Origins {
-        self.origins.get_or_init(|| Origins::read(&self.folder, Arc::clone(&self.places)))
+        self.origins
+            .get_or_init(|| Origins::read(&self.folder, Arc::clone(&self.places)))
     }
 
     /// Stores the sets that are new. Also fails if an origin could not be stored.
@@ -203,7 +207,10 @@ impl ObservedFiles {
         if paths.is_empty() {
             return observation;
         }
-        paths.sort_by(|a, b| a.0.cmp(&b.0).then_with(|| hash_quickly(&a.1).cmp(&hash_quickly(&b.1))));
+        paths.sort_by(|a, b| {
+            a.0.cmp(&b.0)
+                .then_with(|| hash_quickly(&a.1).cmp(&hash_quickly(&b.1)))
+        });
         paths.dedup();
         let mut groups: BTreeMap<u32, Vec<ObservedPath>> = BTreeMap::new();
         let first_pieces = &mut self.first_pieces.lock().first_pieces;
@@ -211,7 +218,11 @@ impl ObservedFiles {
             first_pieces.clear();
         }
         for path in paths {
-            match if path.1.is_write() { piece } else { *first_pieces.entry(hash_quickly(&path)).or_insert(piece) } {
+            match if path.1.is_write() {
+                piece
+            } else {
+                *first_pieces.entry(hash_quickly(&path)).or_insert(piece)
+            } {
                 first if first == piece => observation.paths.push(path),
                 first => groups.entry(first).or_default().push(path),
             }
@@ -219,7 +230,10 @@ impl ObservedFiles {
         for paths in groups.into_values() {
             match paths.len() < MIN_SET_PATHS {
                 true => observation.paths.extend(paths),
-                false => observation.sets.push(self.sets.lock().add(PathSet { parent: None, paths })),
+                false => observation.sets.push(self.sets.lock().add(PathSet {
+                    parent: None,
+                    paths,
+                })),
             }
         }
         observation
@@ -235,7 +249,10 @@ impl ObservedFiles {
         observation.paths.iter().for_each(&mut visit);
         for id in &observation.sets {
             let mut next = Some(*id);
-            while let Some(set) = next.filter(|id| is_new(*id)).and_then(|id| self.sets.lock().find(id)) {
+            while let Some(set) = next
+                .filter(|id| is_new(*id))
+                .and_then(|id| self.sets.lock().find(id))
+            {
                 set.paths.iter().for_each(&mut visit);
                 next = set.parent;
             }
@@ -244,17 +261,27 @@ impl ObservedFiles {
 
     /// Notes the files of a record that counts.
     pub fn note_reuse(&self, record: &Record) {
-        let Some(observation) = &record.observed else { return };
+        let Some(observation) = &record.observed else {
+            return;
+        };
         if self.start.has_lock {
             self.renew_origin(record, observation);
         }
         let mut known = self.reused_sets.lock();
-        self.visit_paths(observation, |id| known.insert(id), |path| self.writes.lock().note_reused(path, record.id));
+        self.visit_paths(
+            observation,
+            |id| known.insert(id),
+            |path| self.writes.lock().note_reused(path, record.id),
+        );
     }
 
     /// Learns from a record of a start that was killed which files it has written.
     pub fn note_unsettled(&self, record: &Record) {
-        let written = record.observed.iter().flat_map(|observed| &observed.paths).filter(|path| path.1.is_write());
+        let written = record
+            .observed
+            .iter()
+            .flat_map(|observed| &observed.paths)
+            .filter(|path| path.1.is_write());
         let mut writes = self.writes.lock();
         written.for_each(|path| _ = writes.note_write(&path.0, record.id, false));
     }
@@ -272,26 +299,37 @@ impl ObservedFiles {
     }
 
     /// Notes files that Marea itself will write, so that they repeat no piece that has listed their folder.
-    pub fn note_saved(&self, folder: &Path, files: impl Iterator<Item = Result<Vec<RawText>>>) -> Result<()> {
+    pub fn note_saved(
+        &self,
+        folder: &Path,
+        files: impl Iterator<Item = Result<Vec<RawText>>>,
+    ) -> Result<()> {
         if !self.writes.lock().has_listings() {
             return Ok(());
         }
         let folder = self.places.locate(folder);
         for file in files.collect::<Result<Vec<_>>>()?.into_iter().flatten() {
             let path = self.places.shorten(&folder.join(file.as_path()));
-            path.as_path().ancestors().for_each(|path| self.writes.lock().note_entry(&path.into()));
+            path.as_path()
+                .ancestors()
+                .for_each(|path| self.writes.lock().note_entry(&path.into()));
         }
         Ok(())
     }
 
     /// Returns what later starts must know about the files that pieces write.
     pub fn settle(&self, start: Start, is_complete: bool) -> WriteMemory {
-        self.writes.lock().settle(start, is_complete, |path| self.states.read_path(path))
+        self.writes
+            .lock()
+            .settle(start, is_complete, |path| self.states.read_path(path))
     }
 
     /// Returns remarks about the reused pieces, and about those that have run so far.
     pub fn list_notes(&self) -> Vec<String> {
-        let changes = self.writes.lock().list_notes(|path| self.is_ignored(path.as_path()));
+        let changes = self
+            .writes
+            .lock()
+            .list_notes(|path| self.is_ignored(path.as_path()));
         let outdated = self.list_outdated();
         self.notes
             .lock()

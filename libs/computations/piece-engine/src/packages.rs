@@ -8,9 +8,12 @@ use std::{
 };
 
 use pieces::{
-    BundleWriter, CommandLine, Error, Folders, IoContext as _, RawText, Result, Template, find_last_lines, hash_value,
-    open_whole,
-    packages::{CONSTRAINT_PREFIX, MAX_REQUIREMENTS_BYTES, OVERRIDE_PREFIX, PYTHON_VERSION_PREFIX, UV_OPTION_PREFIX},
+    BundleWriter, CommandLine, Error, Folders, IoContext as _, RawText, Result, Template,
+    find_last_lines, hash_value, open_whole,
+    packages::{
+        CONSTRAINT_PREFIX, MAX_REQUIREMENTS_BYTES, OVERRIDE_PREFIX, PYTHON_VERSION_PREFIX,
+        UV_OPTION_PREFIX,
+    },
     remove_folder,
 };
 
@@ -43,7 +46,10 @@ impl PythonEnvironment {
     pub fn list_variables(&self, path: Option<OsString>) -> [(OsString, Option<OsString>); 2] {
         let mut folders = self.locate().join("bin").into_os_string();
         folders.extend(path.into_iter().flat_map(|path| [":".into(), path]));
-        [("PATH".into(), Some(folders)), ("VIRTUAL_ENV".into(), Some(self.locate().into()))]
+        [
+            ("PATH".into(), Some(folders)),
+            ("VIRTUAL_ENV".into(), Some(self.locate().into())),
+        ]
     }
 
     /// Returns true if exactly these packages are installed.
@@ -55,7 +61,12 @@ impl PythonEnvironment {
 
     /// Installs the packages in the versions of `pins`, or else in the newest ones that fit. Returns the versions;
     /// `None` if the executor was stopped.
-    pub fn install(&self, executor: &Executor, requirements: &str, pins: Option<&str>) -> Result<Option<String>> {
+    pub fn install(
+        &self,
+        executor: &Executor,
+        requirements: &str,
+        pins: Option<&str>,
+    ) -> Result<Option<String>> {
         if let Some(pins) = pins.filter(|pins| self.has(requirements, pins)) {
             return Ok(Some(pins.to_owned()));
         }
@@ -70,19 +81,43 @@ impl PythonEnvironment {
         remove_folder(&self.locate());
         // Ends uv's search for the settings of a project, which `--project` begins here and not in the working folder.
         write("uv.toml", "")?;
-        let select = |prefix| requirements.lines().filter_map(move |line| line.strip_prefix(prefix));
-        let write_lines =
-            |name, prefix| write(name, &select(prefix).map(|line| format!("{line}\n")).collect::<String>());
-        let call = UvCall { environment: self, executor, requirements };
-        let mut python = select(PYTHON_VERSION_PREFIX).next().unwrap_or("python3").to_owned();
-        let visible = if self.is_in_image { " --system-site-packages" } else { "" };
+        let select = |prefix| {
+            requirements
+                .lines()
+                .filter_map(move |line| line.strip_prefix(prefix))
+        };
+        let write_lines = |name, prefix| {
+            write(
+                name,
+                &select(prefix)
+                    .map(|line| format!("{line}\n"))
+                    .collect::<String>(),
+            )
+        };
+        let call = UvCall {
+            environment: self,
+            executor,
+            requirements,
+        };
+        let mut python = select(PYTHON_VERSION_PREFIX)
+            .next()
+            .unwrap_or("python3")
+            .to_owned();
+        let visible = if self.is_in_image {
+            " --system-site-packages"
+        } else {
+            ""
+        };
         if self.is_in_image {
             // Unlike `uv venv`, this prefers the image's virtual environment to its base.
             let find = "python find --no-project --no-python-downloads";
-            let Some(path) = call.run_uv(find, &[python.as_ref()])? else { return Ok(None) };
+            let Some(path) = call.run_uv(find, &[python.as_ref()])? else {
+                return Ok(None);
+            };
             path.trim().clone_into(&mut python);
         }
-        let create = format!("venv --no-project --relocatable --no-python-downloads{visible} --python");
+        let create =
+            format!("venv --no-project --relocatable --no-python-downloads{visible} --python");
         let folder = self.locate();
         let helper = write("image_packages.py", IMAGE_HELPER)?;
         let run_helper = |step: &str| match self.is_in_image {
@@ -93,11 +128,19 @@ impl PythonEnvironment {
             ("-r", write("requirements.txt", requirements)?),
             ("-c", write_lines("constraints.txt", CONSTRAINT_PREFIX)?),
             ("-c", write("pins.txt", pins.unwrap_or_default())?),
-            ("--overrides", write_lines("overrides.txt", OVERRIDE_PREFIX)?),
+            (
+                "--overrides",
+                write_lines("overrides.txt", OVERRIDE_PREFIX)?,
+            ),
         ];
-        let files = files.iter().flat_map(|(option, file)| [option.as_ref(), file.as_path()]);
-        let arguments: Vec<&Path> =
-            [&*folder].into_iter().chain(files).chain(select(UV_OPTION_PREFIX).map(Path::new)).collect();
+        let files = files
+            .iter()
+            .flat_map(|(option, file)| [option.as_ref(), file.as_path()]);
+        let arguments: Vec<&Path> = [&*folder]
+            .into_iter()
+            .chain(files)
+            .chain(select(UV_OPTION_PREFIX).map(Path::new))
+            .collect();
         if call.run_uv(&create, &[python.as_ref(), &folder])?.is_none()
             || run_helper("announce")?.is_none()
             || call.run_uv("pip install --python", &arguments)?.is_none()
@@ -127,12 +170,26 @@ struct UvCall<'c> {
 impl UvCall<'_> {
     /// Runs uv with words that spaces separate, and further arguments. Returns its output.
     fn run_uv(&self, words: &str, arguments: &[&Path]) -> Result<Option<String>> {
-        let PythonEnvironment { folder, uv, is_in_image, .. } = self.environment;
+        let PythonEnvironment {
+            folder,
+            uv,
+            is_in_image,
+            ..
+        } = self.environment;
         // This option also silences the answers of the other commands.
-        let quiet = (words.starts_with("venv") || words.starts_with("pip install")).then_some("--quiet");
-        let options = ["--color=never"].into_iter().chain(quiet).chain(is_in_image.then_some("--no-cache"));
+        let quiet =
+            (words.starts_with("venv") || words.starts_with("pip install")).then_some("--quiet");
+        let options = ["--color=never"]
+            .into_iter()
+            .chain(quiet)
+            .chain(is_in_image.then_some("--no-cache"));
         let mut command = vec![uv.as_path(), "--project".as_ref(), folder];
-        command.extend(options.chain(words.split(' ')).map(Path::new).chain(arguments.iter().copied()));
+        command.extend(
+            options
+                .chain(words.split(' '))
+                .map(Path::new)
+                .chain(arguments.iter().copied()),
+        );
         self.run_program(&command)
     }
 
@@ -141,37 +198,76 @@ impl UvCall<'_> {
         let command = words.iter().map(|word| RawText::from(*word)).collect();
         let template = Template::for_split(&CommandLine::Words(command))?;
         let variables = self.list_variables();
-        let job = Job { variables: &variables, ..Job::once(&template, Folders { out: folder, results: folder }) };
+        let job = Job {
+            variables: &variables,
+            ..Job::once(
+                &template,
+                Folders {
+                    out: folder,
+                    results: folder,
+                },
+            )
+        };
         let mut bundle = BundleWriter::create(&folder.join("log"), 0)?;
-        let Some(record) = self.executor.run(job, &mut bundle)? else { return Ok(None) };
+        let Some(record) = self.executor.run(job, &mut bundle)? else {
+            return Ok(None);
+        };
         let mut text = vec![];
-        let output = open_whole(bundle.file(), if record.is_success() { record.stdout } else { record.stderr() });
+        let output = open_whole(
+            bundle.file(),
+            if record.is_success() {
+                record.stdout
+            } else {
+                record.stderr()
+            },
+        );
         let limit = MAX_REQUIREMENTS_BYTES as u64 + 1;
-        output.and_then(|output| output.take(limit).read_to_end(&mut text)).during("read the output of uv")?;
+        output
+            .and_then(|output| output.take(limit).read_to_end(&mut text))
+            .during("read the output of uv")?;
         if !record.is_success() {
-            let lines: String =
-                find_last_lines(&text, ERROR_LINES).iter().map(|line| format!("\n    {line}")).collect();
+            let lines: String = find_last_lines(&text, ERROR_LINES)
+                .iter()
+                .map(|line| format!("\n    {line}"))
+                .collect();
             let is_locked = self.requirements.contains(CONSTRAINT_PREFIX);
-            let hint =
-                if is_locked { "if the script has an outdated lock file, run `uv lock --script` for it" } else { "" };
+            let hint = if is_locked {
+                "if the script has an outdated lock file, run `uv lock --script` for it"
+            } else {
+                ""
+            };
             return Err(Error::invalid(
-                format!("the packages cannot be installed (uv: {}){lines}", record.ending),
+                format!(
+                    "the packages cannot be installed (uv: {}){lines}",
+                    record.ending
+                ),
                 hint,
             ));
         }
         if text.len() > MAX_REQUIREMENTS_BYTES {
-            return Err(Error::invalid("the list of packages with their versions exceeds 1 MiB", ""));
+            return Err(Error::invalid(
+                "the list of packages with their versions exceeds 1 MiB",
+                "",
+            ));
         }
         Ok(Some(String::from_utf8_lossy(&text).into_owned()))
     }
 
     fn list_variables(&self) -> Vec<(String, OsString)> {
-        let names_index = |line: &str| ["-i", "--index-url"].iter().any(|option| line.trim_start().starts_with(option));
+        let names_index = |line: &str| {
+            ["-i", "--index-url"]
+                .iter()
+                .any(|option| line.trim_start().starts_with(option))
+        };
         let is_chosen = self.requirements.lines().any(names_index)
-            || INDEX_VARIABLES.iter().any(|name| self.executor.read_variable(name).is_some());
+            || INDEX_VARIABLES
+                .iter()
+                .any(|name| self.executor.read_variable(name).is_some());
         let index = self.environment.default_index.iter().filter(|_| !is_chosen);
         let index = index.map(|index| (INDEX_VARIABLES[0].to_owned(), index.into()));
         // The commands' variable names the environment that does not exist yet.
-        index.chain([("VIRTUAL_ENV".to_owned(), OsString::new())]).collect()
+        index
+            .chain([("VIRTUAL_ENV".to_owned(), OsString::new())])
+            .collect()
     }
 }

@@ -88,30 +88,49 @@ impl Planner {
         reuse: Reuse,
         start: Start,
     ) -> Self {
-        let latest =
-            history.find_latest(with_results, |_| true).map(|latest| (latest.id, latest.explain_change(basis)));
-        let matching = history.find_latest(with_results, |edition| edition.explain_change(basis).is_none());
+        let latest = history
+            .find_latest(with_results, |_| true)
+            .map(|latest| (latest.id, latest.explain_change(basis)));
+        let matching = history.find_latest(with_results, |edition| {
+            edition.explain_change(basis).is_none()
+        });
         let is_complete = matching.is_some_and(|edition| edition.completed.is_some());
         let matching = matching.map(|edition| edition.id);
-        let other =
-            history.find_nearest(with_results, basis).filter(|_| reuse == Reuse::DespiteChanges && !is_complete);
+        let other = history
+            .find_nearest(with_results, basis)
+            .filter(|_| reuse == Reuse::DespiteChanges && !is_complete);
         let other = other.and_then(|other| Some((other.id, other.explain_change(basis)?)));
         let donor = other.as_ref().map(|(id, _)| *id);
         let has_own_results = matching.is_some_and(|id| with_results.contains(&id));
         let (chosen, opening) = match (reuse, matching, other, latest) {
             (_, _, _, None) => (None, None),
-            (Reuse::Nothing, ..) => (None, Some("everything runs again, because of --again".to_owned())),
+            (Reuse::Nothing, ..) => (
+                None,
+                Some("everything runs again, because of --again".to_owned()),
+            ),
             (_, _, Some((other, change)), _) => {
-                let id = matching.filter(|id| with_results.contains(id)).unwrap_or(other);
-                (Some(id), Some(format!("the earlier results count because of --keep-results, although {change}")))
+                let id = matching
+                    .filter(|id| with_results.contains(id))
+                    .unwrap_or(other);
+                (
+                    Some(id),
+                    Some(format!(
+                        "the earlier results count because of --keep-results, although {change}"
+                    )),
+                )
             }
-            (_, Some(id), _, Some((_, Some(_)))) if with_results.contains(&id) => {
-                (Some(id), Some("an earlier start had this command and these scripts, so its results count".to_owned()))
-            }
+            (_, Some(id), _, Some((_, Some(_)))) if with_results.contains(&id) => (
+                Some(id),
+                Some(
+                    "an earlier start had this command and these scripts, so its results count"
+                        .to_owned(),
+                ),
+            ),
             (_, Some(id), _, Some((latest, _))) if id == latest => (Some(id), None),
-            (_, _, _, Some((_, change))) => {
-                (None, change.map(|change| format!("everything runs again, because {change}")))
-            }
+            (_, _, _, Some((_, change))) => (
+                None,
+                change.map(|change| format!("everything runs again, because {change}")),
+            ),
         };
         let edition = history.begin_start(chosen, with_results, basis, start);
         if reuse == Reuse::Nothing {
@@ -157,7 +176,10 @@ impl Planner {
     /// Lets only observed results count, because another Marea observes this one. It would not see the files of the others.
     #[must_use]
     pub fn within_observer(self) -> Self {
-        Self { needs_observation: true, ..self }
+        Self {
+            needs_observation: true,
+            ..self
+        }
     }
 
     /// Decides about the next piece of the list. `earlier` has its records of all editions, the newest first. Returns
@@ -168,9 +190,14 @@ impl Planner {
         earlier: Vec<Record>,
         files: &dyn FileView,
     ) -> Vec<(ListedPiece, Decision)> {
-        self.collisions.iter_mut().for_each(|collisions| collisions.add(&listed));
+        self.collisions
+            .iter_mut()
+            .for_each(|collisions| collisions.add(&listed));
         let decisions = self.decide_with_batch(listed, earlier, files);
-        for record in decisions.iter().filter_map(|(_, decision)| decision.record()) {
+        for record in decisions
+            .iter()
+            .filter_map(|(_, decision)| decision.record())
+        {
             files.note_reuse(record);
         }
         decisions
@@ -182,22 +209,33 @@ impl Planner {
         earlier: Vec<Record>,
         files: &dyn FileView,
     ) -> Vec<(ListedPiece, Decision)> {
-        let newest = earlier.iter().find(|record| record.edition == self.edition && record.is_success());
-        let decision = match newest.is_some_and(|record| self.history.is_discredited(record.start)) {
+        let newest = earlier
+            .iter()
+            .find(|record| record.edition == self.edition && record.is_success());
+        let decision = match newest.is_some_and(|record| self.history.is_discredited(record.start))
+        {
             true => {
                 self.causes.add(Cause::without_path(CauseKind::Failed));
                 Decision::Run
             }
             false => self.decide(&listed, earlier, files),
         };
-        let locate = |decision: &Decision| decision.record().and_then(|record| Some((record.start, record.batch?)));
+        let locate = |decision: &Decision| {
+            decision
+                .record()
+                .and_then(|record| Some((record.start, record.batch?)))
+        };
         let Some((start, place)) = locate(&decision) else {
             let mut decisions = self.end_list();
             decisions.push((listed, decision));
             return decisions;
         };
-        let first = self.open_batch.first().and_then(|(_, decision)| locate(decision));
-        let continues = first.is_some_and(|(other, first)| (other, first.key) == (start, place.key))
+        let first = self
+            .open_batch
+            .first()
+            .and_then(|(_, decision)| locate(decision));
+        let continues = first
+            .is_some_and(|(other, first)| (other, first.key) == (start, place.key))
             && place.position as usize == self.open_batch.len();
         let mut decisions = if continues { vec![] } else { self.end_list() };
         self.open_batch.push((listed, decision));
@@ -211,8 +249,14 @@ impl Planner {
 
     /// Returns the decisions that still wait. These pieces run, because their batch is not complete.
     pub fn end_list(&mut self) -> Vec<(ListedPiece, Decision)> {
-        self.open_batch.iter().for_each(|_| self.causes.add(Cause::without_path(CauseKind::BatchChanged)));
-        self.open_batch.drain(..).map(|(listed, _)| (listed, Decision::Run)).collect()
+        self.open_batch.iter().for_each(|_| {
+            self.causes
+                .add(Cause::without_path(CauseKind::BatchChanged))
+        });
+        self.open_batch
+            .drain(..)
+            .map(|(listed, _)| (listed, Decision::Run))
+            .collect()
     }
 
     /// Decides about all pieces of a list, and visits the decisions in their order.
@@ -228,7 +272,9 @@ impl Planner {
                 .into_iter()
                 .try_for_each(|(listed, decision)| visit(listed, decision))?;
         }
-        self.end_list().into_iter().try_for_each(|(listed, decision)| visit(listed, decision))
+        self.end_list()
+            .into_iter()
+            .try_for_each(|(listed, decision)| visit(listed, decision))
     }
 
     /// Returns the known writers before any piece is decided.
@@ -250,7 +296,11 @@ impl Planner {
     pub fn finish(self, uses_index: bool) -> (Writers, Vec<String>) {
         let mut notes: Vec<String> = self.opening.into_iter().collect();
         notes.extend(self.kept.map(|(count, cause)| {
-            format!("--keep-results keeps {}, although {}", format_count(count, "result"), cause.describe(false))
+            format!(
+                "--keep-results keeps {}, although {}",
+                format_count(count, "result"),
+                cause.describe(false)
+            )
         }));
         if self.kept_earlier > 0 && self.reuse == Reuse::DespiteChanges {
             notes.push(format!(

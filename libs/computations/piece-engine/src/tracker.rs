@@ -9,8 +9,8 @@ use std::{
 
 use jiff::Timestamp;
 use pieces::{
-    FailedPiece, LargePieces, ListedPiece, Phase, PipeErrors, RawText, Record, Result, ResultFile, RunOptions,
-    RunStatus, RunningPiece, Start, Step, WorkerSample,
+    FailedPiece, LargePieces, ListedPiece, Phase, PipeErrors, RawText, Record, Result, ResultFile,
+    RunOptions, RunStatus, RunningPiece, Start, Step, WorkerSample,
     format::{format_count, format_number, format_seconds},
     hash_value,
     results::{RunData, visit_files},
@@ -67,7 +67,12 @@ pub struct Tracker {
 impl Tracker {
     /// Begins the status of a start.
     pub fn new(name: &str, command: String, start: Start) -> Self {
-        let status = RunStatus { name: name.to_owned(), command, start, ..RunStatus::default() };
+        let status = RunStatus {
+            name: name.to_owned(),
+            command,
+            start,
+            ..RunStatus::default()
+        };
         Self {
             status,
             cells: vec![],
@@ -86,13 +91,21 @@ impl Tracker {
     pub fn set_total(&mut self, total: u32) {
         self.status.total = total;
         self.status.earlier = None;
-        let factor = total.div_ceil(self.pieces_per_cell).div_ceil(MAX_CELLS).max(1);
+        let factor = total
+            .div_ceil(self.pieces_per_cell)
+            .div_ceil(MAX_CELLS)
+            .max(1);
         if factor > 1 {
             let add = |sum: (u32, u32), cell: &(u32, u32)| (sum.0 + cell.0, sum.1 + cell.1);
-            self.cells = self.cells.chunks(factor as usize).map(|cells| cells.iter().fold((0, 0), add)).collect();
+            self.cells = self
+                .cells
+                .chunks(factor as usize)
+                .map(|cells| cells.iter().fold((0, 0), add))
+                .collect();
             self.pieces_per_cell *= factor;
         }
-        self.cells.resize(total.div_ceil(self.pieces_per_cell) as usize, (0, 0));
+        self.cells
+            .resize(total.div_ceil(self.pieces_per_cell) as usize, (0, 0));
     }
 
     /// Sets the pieces that run.
@@ -147,7 +160,11 @@ impl Tracker {
             return;
         }
         let output = self.status.error_output.get_or_insert_default();
-        let index = if let Step::Piece(index) = step { Some(index) } else { None };
+        let index = if let Step::Piece(index) = step {
+            Some(index)
+        } else {
+            None
+        };
         output.pieces += u32::from(index.is_some());
         output.has_join |= index.is_none();
         let is_first = output.line.is_empty() || index.is_some_and(|index| index < output.index);
@@ -161,7 +178,11 @@ impl Tracker {
     /// Adds when a result was computed, and what observing it has found.
     fn add_findings(&mut self, step: Step, label: impl FnOnce() -> String, record: &Record) {
         let status = &mut self.status;
-        add_new(&mut status.sought_files, &record.sought_files, MAX_SOUGHT_FILES);
+        add_new(
+            &mut status.sought_files,
+            &record.sought_files,
+            MAX_SOUGHT_FILES,
+        );
         for note in &record.notes {
             if self.record_notes < MAX_RECORD_NOTES && !status.notes.contains(note) {
                 self.record_notes += 1;
@@ -171,12 +192,19 @@ impl Tracker {
         if !record.is_success() {
             return;
         }
-        add_new(&mut status.stray_files, &record.stray_files, MAX_STRAY_FILES);
+        add_new(
+            &mut status.stray_files,
+            &record.stray_files,
+            MAX_STRAY_FILES,
+        );
         // A reused record of `--join` has the start that reuses it.
         if step != Step::Join {
             let time = record.find_computed();
-            status.computed =
-                Some(status.computed.map_or([time; 2], |[first, last]| [first.min(time), last.max(time)]));
+            status.computed = Some(
+                status
+                    .computed
+                    .map_or([time; 2], |[first, last]| [first.min(time), last.max(time)]),
+            );
             self.newest_start = self.newest_start.max(record.start);
         }
         if let Some(reason) = &record.refusal {
@@ -187,19 +215,44 @@ impl Tracker {
                 status.notes.push(note);
             }
         }
-        let Some(error) = record.pipe_error.clone() else { return };
+        let Some(error) = record.pipe_error.clone() else {
+            return;
+        };
         let index = u32::from(step);
-        let pieces = status.pipe_errors.as_ref().map_or(0, |errors| errors.pieces) + 1;
-        let first = status.pipe_errors.take().filter(|first| first.index < index);
-        let first = first.unwrap_or_else(|| PipeErrors { pieces, index, label: label(), error });
+        let pieces = status
+            .pipe_errors
+            .as_ref()
+            .map_or(0, |errors| errors.pieces)
+            + 1;
+        let first = status
+            .pipe_errors
+            .take()
+            .filter(|first| first.index < index);
+        let first = first.unwrap_or_else(|| PipeErrors {
+            pieces,
+            index,
+            label: label(),
+            error,
+        });
         status.pipe_errors = Some(PipeErrors { pieces, ..first });
     }
 
     fn add_size(&mut self, label: impl FnOnce() -> String, record: &Record) {
-        let Some(memory) = &record.worker_memory else { return };
-        match self.status.large_pieces.iter_mut().find(|large| large.memory == *memory) {
+        let Some(memory) = &record.worker_memory else {
+            return;
+        };
+        match self
+            .status
+            .large_pieces
+            .iter_mut()
+            .find(|large| large.memory == *memory)
+        {
             Some(large) => large.pieces += 1,
-            None => self.status.large_pieces.push(LargePieces { memory: memory.clone(), pieces: 1, label: label() }),
+            None => self.status.large_pieces.push(LargePieces {
+                memory: memory.clone(),
+                pieces: 1,
+                label: label(),
+            }),
         }
     }
 
@@ -212,16 +265,24 @@ impl Tracker {
 
     fn add_outputs(&mut self, index: u32, record: &Record) {
         let status = &mut self.status;
-        status.output_bytes += record.stdout.bytes - status.heading_piece.map_or(0, |_| record.heading_bytes);
+        status.output_bytes +=
+            record.stdout.bytes - status.heading_piece.map_or(0, |_| record.heading_bytes);
         if record.heading_bytes > 0 {
-            status.heading_piece = Some(status.heading_piece.map_or(index, |first| first.min(index)));
+            status.heading_piece =
+                Some(status.heading_piece.map_or(index, |first| first.min(index)));
         }
         status.file_count += record.files.len() as u64;
         status.folder_count += record.folders.len() as u64;
-        let files = record.list_files().take(MAX_REPORTED_FILES - status.files.len());
+        let files = record
+            .list_files()
+            .take(MAX_REPORTED_FILES - status.files.len());
         let at = status.files.partition_point(|file| file.index < index);
-        let files =
-            files.map(|(file, place)| ResultFile { path: file.path.to_string(), bytes: file.bytes, index, place });
+        let files = files.map(|(file, place)| ResultFile {
+            path: file.path.to_string(),
+            bytes: file.bytes,
+            index,
+            place,
+        });
         status.files.splice(at..at, files);
     }
 
@@ -230,7 +291,16 @@ impl Tracker {
         let reason = record.ending.to_string();
         let last_lines = record.last_lines.clone();
         let at = failures.partition_point(|failure| failure.index < index);
-        failures.insert(at, FailedPiece { index, label, reason, attempts: record.attempts, last_lines });
+        failures.insert(
+            at,
+            FailedPiece {
+                index,
+                label,
+                reason,
+                attempts: record.attempts,
+                last_lines,
+            },
+        );
         failures.truncate(MAX_REPORTED_FAILURES);
     }
 
@@ -277,7 +347,10 @@ impl Tracker {
 
     /// Ends the run at the first failure, for `--fail-fast`.
     pub fn fail_fast(&mut self) {
-        self.status.end(Phase::Failed, "a piece has failed, and --fail-fast has stopped the others");
+        self.status.end(
+            Phase::Failed,
+            "a piece has failed, and --fail-fast has stopped the others",
+        );
     }
 
     /// Returns true if so many pieces have failed before any success that the others would fail, too.
@@ -288,12 +361,20 @@ impl Tracker {
     /// Ends such a run, and keeps only the failures of the most common kind.
     pub fn give_up(&mut self, options: &RunOptions) {
         let failures = &mut self.status.failures;
-        let count = |failed: &&FailedPiece| failures.iter().filter(|other| other.is_like(failed)).count();
+        let count = |failed: &&FailedPiece| {
+            failures
+                .iter()
+                .filter(|other| other.is_like(failed))
+                .count()
+        };
         if let Some(common) = failures.iter().rev().max_by_key(count).cloned() {
             failures.retain(|other| other.is_like(&common));
         }
         let count = format_number(MAX_EARLY_FAILURES * options.count_calls());
-        self.status.end(Phase::Failed, format!("{count} pieces failed before any succeeded, so the run was stopped"));
+        self.status.end(
+            Phase::Failed,
+            format!("{count} pieces failed before any succeeded, so the run was stopped"),
+        );
     }
 
     /// Ends the run for `marea stop`.
@@ -304,13 +385,20 @@ impl Tracker {
     /// Ends the run at its time limit.
     pub fn time_out(&mut self, limit: Duration) {
         let limit = document::duration::format(limit);
-        self.status.end(Phase::Failed, format!("the run has reached its time limit of {limit}"));
+        self.status.end(
+            Phase::Failed,
+            format!("the run has reached its time limit of {limit}"),
+        );
     }
 
     /// Checks the outcome when no piece runs any more. The run has failed if a piece has, or if two wrote the same file.
     /// Otherwise it is done, or continues with `--join`.
     pub fn end_pieces(&mut self, data: &dyn RunData, has_join: bool) -> Result<()> {
-        let conflicts = if self.status.file_count > 0 { self.list_merged_files(data)? } else { 0 };
+        let conflicts = if self.status.file_count > 0 {
+            self.list_merged_files(data)?
+        } else {
+            0
+        };
         if let Some(time) = self.oldest_answer {
             let age = describe_age(time);
             self.status.notes.push(format!(
@@ -319,18 +407,34 @@ impl Tracker {
         }
 
         let status = &mut self.status;
-        status.notes.extend(std::mem::take(&mut self.seams).list_warnings());
-        let skipped = if has_join { ", so --join did not run" } else { "" };
+        status
+            .notes
+            .extend(std::mem::take(&mut self.seams).list_warnings());
+        let skipped = if has_join {
+            ", so --join did not run"
+        } else {
+            ""
+        };
         if status.failed > 0 {
             let failed = format_number(status.failed);
             let total = format_count(status.total, "piece");
-            status.end(Phase::Failed, format!("{failed} of {total} failed{skipped}"));
+            status.end(
+                Phase::Failed,
+                format!("{failed} of {total} failed{skipped}"),
+            );
         } else if conflicts > 0 {
             let files = format_count(conflicts, "file");
             let advice = "give each piece its own names, for example with {index}, or keep a tree with {out}/{}";
-            status.end(Phase::Failed, format!("{files} had a name that another piece wrote, too{skipped}; {advice}"));
+            status.end(
+                Phase::Failed,
+                format!("{files} had a name that another piece wrote, too{skipped}; {advice}"),
+            );
         } else if !status.phase.has_ended() {
-            status.phase = if has_join { Phase::Joining } else { Phase::Done };
+            status.phase = if has_join {
+                Phase::Joining
+            } else {
+                Phase::Done
+            };
         }
         Ok(())
     }
@@ -342,7 +446,11 @@ impl Tracker {
         let mut count = 0;
         visit_files(data, &mut |file| {
             count += u64::from(file.conflict.is_some());
-            if let Some(conflict) = file.conflict.as_ref().filter(|_| conflicts.len() < MAX_REPORTED_FAILURES) {
+            if let Some(conflict) = file
+                .conflict
+                .as_ref()
+                .filter(|_| conflicts.len() < MAX_REPORTED_FAILURES)
+            {
                 conflicts.push(format!("{conflict}; the second is kept as {}", file.path));
             }
             files.extend((files.len() < MAX_REPORTED_FILES).then(|| file.describe()));
@@ -355,7 +463,10 @@ impl Tracker {
 
     /// Brings time, rate, map and workers up to date, and returns the status.
     pub fn update(&mut self, workers: u32) -> &RunStatus {
-        let seconds = Timestamp::now().duration_since(self.status.started()).as_secs_f64().max(self.status.seconds);
+        let seconds = Timestamp::now()
+            .duration_since(self.status.started())
+            .as_secs_f64()
+            .max(self.status.seconds);
         self.status.seconds = seconds;
         self.update_rate(seconds);
         let size = self.pieces_per_cell;
@@ -384,7 +495,11 @@ impl Tracker {
             return;
         }
         let ended = status.done + status.failed;
-        if self.progress.back().is_none_or(|(_, before)| *before != ended) {
+        if self
+            .progress
+            .back()
+            .is_none_or(|(_, before)| *before != ended)
+        {
             self.progress.push_back((seconds, ended));
         }
         while self
@@ -395,8 +510,11 @@ impl Tracker {
             self.progress.pop_front();
         }
         let (since, before) = self.progress[0];
-        status.rate = (ended > before && seconds > since).then(|| f64::from(ended - before) / (seconds - since));
-        status.seconds_left = status.rate.map(|rate| f64::from(status.count_unfinished()) / rate);
+        status.rate = (ended > before && seconds > since)
+            .then(|| f64::from(ended - before) / (seconds - since));
+        status.seconds_left = status
+            .rate
+            .map(|rate| f64::from(status.count_unfinished()) / rate);
     }
 }
 

@@ -16,9 +16,9 @@ use std::{
 
 use back_off::Backoff;
 use pieces::{
-    Attempts, BatchPlace, BundleWriter, Bundles, Ending, Extent, Folders, IoContext as _, ListedPiece, OutputJoiner,
-    PieceCommands, PieceInput, PieceKind, Record, Result, RunDescription, Template, WORKER_VARIABLE, Work, hash_value,
-    remove_folder,
+    Attempts, BatchPlace, BundleWriter, Bundles, Ending, Extent, Folders, IoContext as _,
+    ListedPiece, OutputJoiner, PieceCommands, PieceInput, PieceKind, Record, Result,
+    RunDescription, Template, WORKER_VARIABLE, Work, hash_value, remove_folder,
 };
 
 use self::{calls::CallState, objects::ObjectFetcher, outputs::inspect_output};
@@ -75,12 +75,19 @@ struct WorkerFolders {
 
 impl WorkerFolders {
     fn describe(&self) -> Folders<'_> {
-        Folders { out: &self.out, results: &self.inputs }
+        Folders {
+            out: &self.out,
+            results: &self.inputs,
+        }
     }
 
     /// Removes the content of `out`. The folder itself stays, because a resident process may have opened it.
     fn empty_out(&self) -> Result<()> {
-        fs::read_dir(&self.out).into_iter().flatten().flatten().for_each(|entry| remove_folder(&entry.path()));
+        fs::read_dir(&self.out)
+            .into_iter()
+            .flatten()
+            .flatten()
+            .for_each(|entry| remove_folder(&entry.path()));
         fs::create_dir_all(&self.out).on_path("create", &self.out)
     }
 }
@@ -137,7 +144,11 @@ impl PieceWorker {
         context: WorkContext<'_>,
         next: Option<&ListedPiece>,
     ) -> Result<Option<String>> {
-        let Some(resident) = self.resident.as_mut().filter(|_| matches!(context.run.work, Work::Persistent(_))) else {
+        let Some(resident) = self
+            .resident
+            .as_mut()
+            .filter(|_| matches!(context.run.work, Work::Persistent(_)))
+        else {
             return Ok(None);
         };
         // With a rate or a download, the rest of the line could follow much later.
@@ -156,13 +167,20 @@ impl PieceWorker {
         remark: Option<String>,
     ) -> Result<Option<String>> {
         let masker = &context.executor.masker;
-        self.remark = self.remark.take().or(remark.map(|remark| masker.mask_text(remark)));
-        fault.map(|fault| fault.map(|fault| masker.mask_text(fault))).map_err(|error| masker.mask_error(error))
+        self.remark = self
+            .remark
+            .take()
+            .or(remark.map(|remark| masker.mask_text(remark)));
+        fault
+            .map(|fault| fault.map(|fault| masker.mask_text(fault)))
+            .map_err(|error| masker.mask_error(error))
     }
 
     /// Ends the process of `--persistent` or `--call`. Returns the same as [`PieceWorker::check_last_answer`].
     pub fn close(&mut self, context: WorkContext<'_>) -> Result<Option<String>> {
-        let Some(mut resident) = self.resident.take() else { return Ok(None) };
+        let Some(mut resident) = self.resident.take() else {
+            return Ok(None);
+        };
         let fault = resident.close(describe_job(context, &self.live));
         self.mask_findings(context, fault, resident.remark)
     }
@@ -185,14 +203,23 @@ impl PieceWorker {
     ) -> Result<Outcome> {
         let begin = bundle.end();
         // The halves of a batch are its retries.
-        let retries = if pieces.len() == 1 { context.run.attempts.retries.into() } else { 0 };
+        let retries = if pieces.len() == 1 {
+            context.run.attempts.retries.into()
+        } else {
+            0
+        };
         let mut cpu_micros = 0;
         let mut attempts = 0;
         let mut record = loop {
-            context.pacer.into_iter().for_each(|pacer| _ = pacer.take_turn(context.executor, true));
+            context
+                .pacer
+                .into_iter()
+                .for_each(|pacer| _ = pacer.take_turn(context.executor, true));
             attempts += 1;
             let ran = self.run_attempt(context, pieces, subject, attempts, bundle);
-            let Some(mut record) = ran.map_err(|error| context.executor.masker.mask_error(error))? else {
+            let Some(mut record) =
+                ran.map_err(|error| context.executor.masker.mask_error(error))?
+            else {
                 return Ok(Outcome::Stopped);
             };
             cpu_micros += record.cpu_micros;
@@ -203,21 +230,36 @@ impl PieceWorker {
                 continue;
             }
             // A shell may report success although a program in its pipe was killed. A resident process has answered.
-            let limit = context.memory_limit.filter(|_| !(record.is_success() && context.run.work.is_resident()));
+            let limit = context
+                .memory_limit
+                .filter(|_| !(record.is_success() && context.run.work.is_resident()));
             if let Some(reason) = limit.and_then(MemoryLimit::take_excess) {
                 record.revoke(String::new());
-                break Record { ending: Ending::OutOfMemory(reason), attempts, cpu_micros, ..record };
+                break Record {
+                    ending: Ending::OutOfMemory(reason),
+                    attempts,
+                    cpu_micros,
+                    ..record
+                };
             }
             if record.is_success() || attempts > retries {
-                break Record { attempts, cpu_micros, ..record };
+                break Record {
+                    attempts,
+                    cpu_micros,
+                    ..record
+                };
             }
             bundle.truncate(begin.offset)?;
-            context.executor.sleep(RETRY_BACKOFF.pause_after(attempts - 1));
+            context
+                .executor
+                .sleep(RETRY_BACKOFF.pause_after(attempts - 1));
         };
         self.live.end();
         if !record.is_success() && pieces.len() > 1 {
             self.watch.discard_trace();
-            return bundle.truncate(begin.offset).map(|()| Outcome::Halved(pieces.len().div_ceil(2)));
+            return bundle
+                .truncate(begin.offset)
+                .map(|()| Outcome::Halved(pieces.len().div_ceil(2)));
         }
         if record.is_success() {
             inspect_output(context, pieces, &mut record, bundle)?;
@@ -226,7 +268,9 @@ impl PieceWorker {
     }
 
     fn kill_resident(&mut self, context: WorkContext<'_>) -> Result<()> {
-        self.resident.take().map_or(Ok(()), |mut resident| resident.kill(describe_job(context, &self.live)))
+        self.resident.take().map_or(Ok(()), |mut resident| {
+            resident.kill(describe_job(context, &self.live))
+        })
     }
 
     fn run_attempt(
@@ -242,18 +286,32 @@ impl PieceWorker {
         }
         let executor = context.executor;
         self.live.begin(pieces, attempt, &executor.masker);
-        let (_copies, pieces) = match self.fetcher.fetch(context, pieces, pieces.len() == 1 && attempt == 1)? {
-            Ok(fetched) => fetched,
-            Err(_) if executor.is_stopped() => return Ok(None),
-            Err(reason) => {
-                return executor.store_outputs(Finished::without_process(reason), bundle.end(), None, bundle).map(Some);
-            }
-        };
+        let (_copies, pieces) =
+            match self
+                .fetcher
+                .fetch(context, pieces, pieces.len() == 1 && attempt == 1)?
+            {
+                Ok(fetched) => fetched,
+                Err(_) if executor.is_stopped() => return Ok(None),
+                Err(reason) => {
+                    return executor
+                        .store_outputs(
+                            Finished::without_process(reason),
+                            bundle.end(),
+                            None,
+                            bundle,
+                        )
+                        .map(Some);
+                }
+            };
         let pieces = &*pieces;
-        let template = context.commands.select(&pieces[0].piece).and_then(|template| match context.commands {
-            PieceCommands::Listed => context.executor.check_shell(&template).map(|()| template),
-            PieceCommands::Same(_) => Ok(template),
-        });
+        let template = context
+            .commands
+            .select(&pieces[0].piece)
+            .and_then(|template| match context.commands {
+                PieceCommands::Listed => context.executor.check_shell(&template).map(|()| template),
+                PieceCommands::Same(_) => Ok(template),
+            });
         let ran = match template {
             Ok(template) if context.run.work.is_resident() => {
                 self.ask_resident(context, &template, &pieces[0], subject, bundle)
@@ -263,10 +321,19 @@ impl PieceWorker {
                 self.run_command(context, &template, pieces, bundle)
             }
             Err(error) => executor
-                .store_outputs(Finished::without_process(error.describe()), bundle.end(), None, bundle)
+                .store_outputs(
+                    Finished::without_process(error.describe()),
+                    bundle.end(),
+                    None,
+                    bundle,
+                )
                 .map(Some),
         };
-        if pieces[0].input.as_ref().is_some_and(|input| !input.list_records().is_empty()) {
+        if pieces[0]
+            .input
+            .as_ref()
+            .is_some_and(|input| !input.list_records().is_empty())
+        {
             remove_folder(&self.folders.inputs);
         }
         ran
@@ -279,7 +346,11 @@ impl PieceWorker {
         pieces: &[ListedPiece],
         bundle: &mut BundleWriter,
     ) -> Result<Option<Record>> {
-        let inputs = || pieces.iter().filter_map(|listed| Some((listed, listed.input.as_ref()?, context.inputs?)));
+        let inputs = || {
+            pieces
+                .iter()
+                .filter_map(|listed| Some((listed, listed.input.as_ref()?, context.inputs?)))
+        };
         for (listed, input, data) in inputs().filter(|_| template.uses_inputs()) {
             input.save_files(data, &self.folders.describe().locate_inputs(listed))?;
         }
@@ -287,12 +358,19 @@ impl PieceWorker {
             let mut joiner = OutputJoiner::default();
             inputs().try_for_each(|(_, input, data)| input.write(data, &mut joiner, pipe))
         };
-        let time_limit = context.run.attempts.time_limit.map(|limit| limit.saturating_mul(pieces.len() as u32));
+        let time_limit = context
+            .run
+            .attempts
+            .time_limit
+            .map(|limit| limit.saturating_mul(pieces.len() as u32));
         let job = Job {
             template,
             pieces,
             folders: self.folders.describe(),
-            attempts: Attempts { time_limit, ..context.run.attempts },
+            attempts: Attempts {
+                time_limit,
+                ..context.run.attempts
+            },
             input: context.inputs.map(|_| &write_input as InputWriter<'_>),
             variables: &self.variables,
             live: Some(&self.live),
@@ -305,21 +383,41 @@ impl PieceWorker {
 }
 
 fn describe_job<'j>(context: WorkContext<'j>, live: &'j LiveLog) -> ResidentJob<'j> {
-    ResidentJob { executor: context.executor, live, time_limit: context.run.attempts.time_limit }
+    ResidentJob {
+        executor: context.executor,
+        live,
+        time_limit: context.run.attempts.time_limit,
+    }
 }
 
 /// Returns the record of each piece of a command. The first has the outputs.
 fn share_record(record: Record, pieces: &[ListedPiece]) -> Vec<Record> {
     let size = pieces.len() as u32;
-    let key = (size > 1).then(|| hash_value(&pieces.iter().map(|listed| listed.id).collect::<Vec<_>>()));
-    let stdout = Extent { bytes: 0, ..record.stdout };
-    let follower = Record { attempts: record.attempts, exit_code: record.exit_code, stdout, ..Record::default() };
+    let key =
+        (size > 1).then(|| hash_value(&pieces.iter().map(|listed| listed.id).collect::<Vec<_>>()));
+    let stdout = Extent {
+        bytes: 0,
+        ..record.stdout
+    };
+    let follower = Record {
+        attempts: record.attempts,
+        exit_code: record.exit_code,
+        stdout,
+        ..Record::default()
+    };
     let records = [record].into_iter().chain(std::iter::repeat(follower));
     let complete = |(position, (listed, record)): (u32, (&ListedPiece, Record))| Record {
         id: listed.id,
         input_version: listed.input.as_ref().map_or(0, PieceInput::version),
-        batch: key.map(|key| BatchPlace { key, size, position }),
+        batch: key.map(|key| BatchPlace {
+            key,
+            size,
+            position,
+        }),
         ..record
     };
-    (0..).zip(pieces.iter().zip(records)).map(complete).collect()
+    (0..)
+        .zip(pieces.iter().zip(records))
+        .map(complete)
+        .collect()
 }

@@ -15,7 +15,12 @@ impl RunStore {
 
     /// Returns true if somebody has asked for the end of a start.
     pub async fn is_stop_requested(&self, start: Start) -> io::Result<bool> {
-        Ok(self.0.list("stops").await?.iter().any(|object| object.name == start.to_string()))
+        Ok(self
+            .0
+            .list("stops")
+            .await?
+            .iter()
+            .any(|object| object.name == start.to_string()))
     }
 
     /// Renews the lease of a coordinator. Returns the other leases that are younger than `max_age` by the storage's
@@ -23,8 +28,14 @@ impl RunStore {
     pub async fn renew_lease(&self, id: &str, max_age: Duration) -> io::Result<Vec<String>> {
         self.0.put(&format!("leases/{id}"), Bytes::new()).await?;
         let leases = self.0.list("leases").await?;
-        let now = leases.iter().map(|lease| lease.modified).max().unwrap_or_default();
-        let others = leases.into_iter().filter(|lease| lease.name != id && lease.modified + max_age > now);
+        let now = leases
+            .iter()
+            .map(|lease| lease.modified)
+            .max()
+            .unwrap_or_default();
+        let others = leases
+            .into_iter()
+            .filter(|lease| lease.name != id && lease.modified + max_age > now);
         Ok(others.map(|lease| lease.name).collect())
     }
 
@@ -41,6 +52,8 @@ impl RunStore {
 
     /// Stores these versions.
     pub async fn write_pins(&self, requirements: u64, pins: Vec<u8>) -> io::Result<()> {
-        self.0.put(&format!("packages/{requirements:016x}"), pins).await
+        self.0
+            .put(&format!("packages/{requirements:016x}"), pins)
+            .await
     }
 }

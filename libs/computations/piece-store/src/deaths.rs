@@ -63,8 +63,18 @@ pub struct Death {
 
 impl fmt::Display for Mark {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Self { start, step, pieces, size, id } = *self;
-        write!(formatter, "{start}-{}-{pieces}-{size}-{id}", u32::from(step))
+        let Self {
+            start,
+            step,
+            pieces,
+            size,
+            id,
+        } = *self;
+        write!(
+            formatter,
+            "{start}-{}-{pieces}-{size}-{id}",
+            u32::from(step)
+        )
     }
 }
 
@@ -87,20 +97,34 @@ impl FromStr for Mark {
 impl RunStore {
     /// Records a death. May be repeated.
     pub async fn write_death(&self, Death { mark, cause }: Death) -> io::Result<()> {
-        let name = CAUSES.iter().find(|(known, _)| *known == cause).map_or("", |(_, name)| name);
-        self.0.put(&format!("deaths/{mark}.{name}"), Bytes::new()).await
+        let name = CAUSES
+            .iter()
+            .find(|(known, _)| *known == cause)
+            .map_or("", |(_, name)| name);
+        self.0
+            .put(&format!("deaths/{mark}.{name}"), Bytes::new())
+            .await
     }
 
     /// Returns the deaths during a start.
     pub async fn list_deaths(&self, start: Start) -> io::Result<Vec<Death>> {
         let parse = |name: &str| {
             let (mark, cause) = name.split_once('.')?;
-            Some(Death { mark: mark.parse().ok()?, cause: CAUSES.iter().find(|(_, name)| *name == cause)?.0 })
+            Some(Death {
+                mark: mark.parse().ok()?,
+                cause: CAUSES.iter().find(|(_, name)| *name == cause)?.0,
+            })
         };
         let mut deaths = HashMap::<(Step, u64), Death>::new();
         let objects = self.0.list("deaths").await?;
-        for death in objects.iter().filter_map(|object| parse(&object.name)).filter(|death| death.mark.start == start) {
-            let known = deaths.entry((death.mark.step, death.mark.id)).or_insert(death);
+        for death in objects
+            .iter()
+            .filter_map(|object| parse(&object.name))
+            .filter(|death| death.mark.start == start)
+        {
+            let known = deaths
+                .entry((death.mark.step, death.mark.id))
+                .or_insert(death);
             known.cause = known.cause.max(death.cause);
         }
         Ok(deaths.into_values().collect())

@@ -13,13 +13,27 @@ impl RunStore {
         let Some(state) = state else { return Ok(file) };
         let mut journal = Journal::resume(&JournalIndex::read(file.try_clone()?)?)?;
         for number in 0..state.spares {
-            let spares: Option<Vec<Record>> = self.get_value(&format!("pieces/{}/spare-{number}", state.start)).await?;
+            let spares: Option<Vec<Record>> = self
+                .get_value(&format!("pieces/{}/spare-{number}", state.start))
+                .await?;
             journal.append(&spares.ok_or_else(|| io::Error::other("earlier results are gone"))?)?;
         }
-        let reports = self.read_reports(&HashSet::new()).await?.into_iter().map(|(_, report)| report);
-        let unfiled = reports.filter(|report| report.start == state.start).flat_map(|report| report.records);
-        let unfiled = unfiled.filter(|(step, record)| matches!(step, Step::Piece(_)) && record.is_success());
-        journal.append_all(unfiled.map(|(_, record)| Ok(Record { edition: state.edition, ..record })))?;
+        let reports = self
+            .read_reports(&HashSet::new())
+            .await?
+            .into_iter()
+            .map(|(_, report)| report);
+        let unfiled = reports
+            .filter(|report| report.start == state.start)
+            .flat_map(|report| report.records);
+        let unfiled =
+            unfiled.filter(|(step, record)| matches!(step, Step::Piece(_)) && record.is_success());
+        journal.append_all(unfiled.map(|(_, record)| {
+            Ok(Record {
+                edition: state.edition,
+                ..record
+            })
+        }))?;
         // Later, so that they replace the second record of a piece that ran twice.
         for number in 0..state.count_chunks() {
             let pieces = self.read_chunk(state.start, number).await?;
@@ -47,7 +61,11 @@ impl RunStore {
                 state.spare_bytes += record.count_bytes();
                 group.push(record);
             }
-            self.put_value(&format!("pieces/{}/spare-{}", state.start, state.spares), &group).await?;
+            self.put_value(
+                &format!("pieces/{}/spare-{}", state.start, state.spares),
+                &group,
+            )
+            .await?;
             state.spares += 1;
         }
         Ok(())

@@ -6,7 +6,8 @@ use bytes::Bytes;
 use futures::{StreamExt as _, TryStreamExt as _, stream};
 use jiff::Timestamp;
 use object_store::{
-    BackoffConfig, ClientOptions, ObjectStore, ObjectStoreExt as _, RetryConfig, aws::AmazonS3Builder, path::Path,
+    BackoffConfig, ClientOptions, ObjectStore, ObjectStoreExt as _, RetryConfig,
+    aws::AmazonS3Builder, path::Path,
 };
 
 use crate::full_storage::{FullStorageConnector, convert_write_error};
@@ -37,7 +38,11 @@ pub struct StoreFolder {
 impl StoreFolder {
     /// Opens a folder of a store. `prefix` is empty or ends with a slash.
     pub fn new(store: Arc<dyn ObjectStore>, prefix: &str) -> Self {
-        Self { store, prefix: prefix.to_owned(), may_list: true }
+        Self {
+            store,
+            prefix: prefix.to_owned(),
+            may_list: true,
+        }
     }
 
     /// Opens a folder in S3. A request that fails for a temporary reason is repeated for `retry_time`.
@@ -47,24 +52,42 @@ impl StoreFolder {
         prefix: &str,
         retry_time: Duration,
     ) -> io::Result<Self> {
-        let backoff = BackoffConfig { max_backoff: Duration::from_secs(2), ..BackoffConfig::default() };
-        let builder = builder.with_retry(RetryConfig { backoff, max_retries: usize::MAX, retry_timeout: retry_time });
+        let backoff = BackoffConfig {
+            max_backoff: Duration::from_secs(2),
+            ..BackoffConfig::default()
+        };
+        let builder = builder.with_retry(RetryConfig {
+            backoff,
+            max_retries: usize::MAX,
+            retry_timeout: retry_time,
+        });
         // Google's storage may refuse a bulk delete.
-        let builder = builder.with_disable_bulk_delete(true).with_http_connector(FullStorageConnector);
+        let builder = builder
+            .with_disable_bulk_delete(true)
+            .with_http_connector(FullStorageConnector);
         let client = client.with_allow_http(true).with_timeout(REQUEST_TIMEOUT);
-        Ok(Self::new(Arc::new(builder.with_client_options(client).build()?), prefix))
+        Ok(Self::new(
+            Arc::new(builder.with_client_options(client).build()?),
+            prefix,
+        ))
     }
 
     /// Returns a folder below this one.
     #[must_use]
     pub fn join(&self, name: &str) -> Self {
-        Self { prefix: format!("{}{name}/", self.prefix), ..self.clone() }
+        Self {
+            prefix: format!("{}{name}/", self.prefix),
+            ..self.clone()
+        }
     }
 
     /// Marks a folder that the login may read, but not list. AWS denies a missing object there.
     #[must_use]
     pub fn without_listing(self) -> Self {
-        Self { may_list: false, ..self }
+        Self {
+            may_list: false,
+            ..self
+        }
     }
 
     pub(crate) fn locate(&self, name: &str) -> Path {
@@ -73,10 +96,14 @@ impl StoreFolder {
 
     pub(crate) async fn get(&self, name: &str) -> io::Result<Option<Bytes>> {
         match self.store.get(&self.locate(name)).await {
-            Ok(object) if object.meta.size > MAX_OBJECT_BYTES => Err(io::Error::other(format!("{name} is too large"))),
+            Ok(object) if object.meta.size > MAX_OBJECT_BYTES => {
+                Err(io::Error::other(format!("{name} is too large")))
+            }
             Ok(object) => Ok(Some(object.bytes().await?)),
             Err(object_store::Error::NotFound { .. }) => Ok(None),
-            Err(error @ object_store::Error::PermissionDenied { .. }) if self.is_missing(name, &error).await => {
+            Err(error @ object_store::Error::PermissionDenied { .. })
+                if self.is_missing(name, &error).await =>
+            {
                 Ok(None)
             }
             Err(error) => Err(error.into()),
@@ -91,7 +118,12 @@ impl StoreFolder {
         }
         let folder = self.locate(name.rsplit_once('/').map_or("", |(folder, _)| folder));
         let listed = self.store.list_with_delimiter(Some(&folder)).await;
-        listed.is_ok_and(|listed| listed.objects.iter().all(|object| object.location != self.locate(name)))
+        listed.is_ok_and(|listed| {
+            listed
+                .objects
+                .iter()
+                .all(|object| object.location != self.locate(name))
+        })
     }
 
     pub(crate) async fn get_range(&self, name: &str, range: Range<u64>) -> io::Result<Bytes> {
@@ -99,7 +131,10 @@ impl StoreFolder {
     }
 
     pub(crate) async fn put(&self, name: &str, content: impl Into<Bytes>) -> io::Result<()> {
-        self.store.put(&self.locate(name), content.into().into()).await.map_err(convert_write_error)?;
+        self.store
+            .put(&self.locate(name), content.into().into())
+            .await
+            .map_err(convert_write_error)?;
         Ok(())
     }
 
@@ -107,16 +142,29 @@ impl StoreFolder {
     pub(crate) async fn list(&self, folder: &str) -> io::Result<Vec<ListedObject>> {
         let path = self.locate(folder);
         let objects = self.store.list(Some(&path)).map_ok(|object| ListedObject {
-            name: object.location.as_ref().get(path.as_ref().len() + 1..).unwrap_or_default().to_owned(),
+            name: object
+                .location
+                .as_ref()
+                .get(path.as_ref().len() + 1..)
+                .unwrap_or_default()
+                .to_owned(),
             bytes: object.size,
-            modified: Timestamp::from_millisecond(object.last_modified.timestamp_millis()).unwrap_or_default(),
+            modified: Timestamp::from_millisecond(object.last_modified.timestamp_millis())
+                .unwrap_or_default(),
         });
         Ok(objects.try_collect().await?)
     }
 
     /// Deletes objects below a folder of this one, if they exist.
-    pub(crate) async fn delete(&self, folder: &str, names: impl IntoIterator<Item = String>) -> io::Result<()> {
-        let paths: Vec<_> = names.into_iter().map(|name| Ok(self.locate(&format!("{folder}/{name}")))).collect();
+    pub(crate) async fn delete(
+        &self,
+        folder: &str,
+        names: impl IntoIterator<Item = String>,
+    ) -> io::Result<()> {
+        let paths: Vec<_> = names
+            .into_iter()
+            .map(|name| Ok(self.locate(&format!("{folder}/{name}"))))
+            .collect();
         let mut deleted = self.store.delete_stream(stream::iter(paths).boxed());
         while let Some(result) = deleted.next().await {
             match result {
@@ -128,8 +176,20 @@ impl StoreFolder {
     }
 
     /// Deletes the objects below a folder of this one for which `is_needed` returns false.
-    pub(crate) async fn retain(&self, folder: &str, is_needed: impl Fn(&str) -> bool) -> io::Result<()> {
-        let names = self.list(folder).await?.into_iter().map(|object| object.name);
-        self.delete(folder, names.filter(|name| !is_needed(name)).collect::<Vec<_>>()).await
+    pub(crate) async fn retain(
+        &self,
+        folder: &str,
+        is_needed: impl Fn(&str) -> bool,
+    ) -> io::Result<()> {
+        let names = self
+            .list(folder)
+            .await?
+            .into_iter()
+            .map(|object| object.name);
+        self.delete(
+            folder,
+            names.filter(|name| !is_needed(name)).collect::<Vec<_>>(),
+        )
+        .await
     }
 }

@@ -5,7 +5,8 @@ use std::io;
 use object_store::{
     ClientOptions,
     client::{
-        HttpClient, HttpConnector, HttpError, HttpErrorKind, HttpRequest, HttpResponse, HttpService, ReqwestConnector,
+        HttpClient, HttpConnector, HttpError, HttpErrorKind, HttpRequest, HttpResponse,
+        HttpService, ReqwestConnector,
     },
 };
 
@@ -25,7 +26,9 @@ struct FullStorageClient(HttpClient);
 
 impl HttpConnector for FullStorageConnector {
     fn connect(&self, options: &ClientOptions) -> object_store::Result<HttpClient> {
-        Ok(HttpClient::new(FullStorageClient(ReqwestConnector::default().connect(options)?)))
+        Ok(HttpClient::new(FullStorageClient(
+            ReqwestConnector::default().connect(options)?,
+        )))
     }
 }
 
@@ -34,7 +37,10 @@ impl HttpService for FullStorageClient {
     async fn call(&self, request: HttpRequest) -> Result<HttpResponse, HttpError> {
         let response = self.0.execute(request).await?;
         match response.status().as_u16() {
-            INSUFFICIENT_STORAGE => Err(HttpError::new(HttpErrorKind::Unknown, io::Error::other(STORAGE_FULL))),
+            INSUFFICIENT_STORAGE => Err(HttpError::new(
+                HttpErrorKind::Unknown,
+                io::Error::other(STORAGE_FULL),
+            )),
             _ => Ok(response),
         }
     }

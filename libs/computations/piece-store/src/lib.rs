@@ -38,8 +38,8 @@ pub use folder::StoreFolder;
 pub use full_storage::{STORAGE_FULL, is_storage_full};
 pub use reader::RemoteData;
 pub use run::{
-    CHUNK_PIECES, Heartbeat, MAX_CHUNK_NAME_BYTES, MAX_CHUNK_VALUE_BYTES, Report, RunState, RunStore, count_name_bytes,
-    refuse_names,
+    CHUNK_PIECES, Heartbeat, MAX_CHUNK_NAME_BYTES, MAX_CHUNK_VALUE_BYTES, Report, RunState,
+    RunStore, count_name_bytes, refuse_names,
 };
 pub use uploaded_file::UploadedFile;
 pub use uploads::{UploadError, UploadStore};

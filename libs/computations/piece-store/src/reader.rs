@@ -42,11 +42,28 @@ struct ReadAhead {
 impl RunStore {
     /// Opens the pieces of a plan, or only the bundles. Must be called within a Tokio runtime.
     pub fn open_data(&self, state: Option<RunState>) -> RemoteData {
-        RemoteData { store: self.clone(), state, runtime: Handle::current(), ahead: Mutex::default() }
+        RemoteData {
+            store: self.clone(),
+            state,
+            runtime: Handle::current(),
+            ahead: Mutex::default(),
+        }
     }
 
-    async fn read_extent(&self, Extent { bundle, offset, bytes }: Extent) -> io::Result<Bytes> {
-        self.0.get_range(&format!("bundles/{bundle}"), offset..offset.saturating_add(bytes)).await
+    async fn read_extent(
+        &self,
+        Extent {
+            bundle,
+            offset,
+            bytes,
+        }: Extent,
+    ) -> io::Result<Bytes> {
+        self.0
+            .get_range(
+                &format!("bundles/{bundle}"),
+                offset..offset.saturating_add(bytes),
+            )
+            .await
     }
 }
 
@@ -62,11 +79,18 @@ impl RemoteData {
     }
 
     fn read_chunk(&self, state: &RunState, number: u32) -> pieces::Result<Vec<PieceState>> {
-        let chunk =
-            self.runtime.block_on(self.store.read_chunk(state.start, number)).during("read the list of pieces")?;
+        let chunk = self
+            .runtime
+            .block_on(self.store.read_chunk(state.start, number))
+            .during("read the list of pieces")?;
         let records = chunk.iter().filter_map(|piece| piece.record.as_ref());
-        let outputs = records.map(|record| Extent { bytes: record.count_bytes(), ..record.stdout });
-        self.ahead.lock().upcoming = outputs.filter(|extent| (1..=SMALL_BYTES).contains(&extent.bytes)).collect();
+        let outputs = records.map(|record| Extent {
+            bytes: record.count_bytes(),
+            ..record.stdout
+        });
+        self.ahead.lock().upcoming = outputs
+            .filter(|extent| (1..=SMALL_BYTES).contains(&extent.bytes))
+            .collect();
         Ok(chunk)
     }
 
@@ -74,16 +98,33 @@ impl RemoteData {
     fn read_small(&self, wanted: Extent) -> io::Result<Option<Bytes>> {
         let mut ahead = self.ahead.lock();
         if !ahead.fetched.iter().any(|(span, _)| contains(span, wanted)) {
-            let Some(at) = ahead.upcoming.iter().position(|extent| contains(extent, wanted)) else { return Ok(None) };
+            let Some(at) = ahead
+                .upcoming
+                .iter()
+                .position(|extent| contains(extent, wanted))
+            else {
+                return Ok(None);
+            };
             ahead.upcoming.drain(..at);
-            let fetch = async |span| self.store.read_extent(span).await.map(|content| (span, content));
-            let fetching = stream::iter(ahead.take_spans()).map(fetch).buffer_unordered(MAX_REQUESTS);
+            let fetch = async |span| {
+                self.store
+                    .read_extent(span)
+                    .await
+                    .map(|content| (span, content))
+            };
+            let fetching = stream::iter(ahead.take_spans())
+                .map(fetch)
+                .buffer_unordered(MAX_REQUESTS);
             ahead.fetched = self.runtime.block_on(fetching.try_collect())?;
         }
-        Ok(ahead.fetched.iter().find(|(span, _)| contains(span, wanted)).map(|(span, content)| {
-            let from = content.len().min((wanted.offset - span.offset) as usize);
-            content.slice(from..content.len().min(from + wanted.bytes as usize))
-        }))
+        Ok(ahead
+            .fetched
+            .iter()
+            .find(|(span, _)| contains(span, wanted))
+            .map(|(span, content)| {
+                let from = content.len().min((wanted.offset - span.offset) as usize);
+                content.slice(from..content.len().min(from + wanted.bytes as usize))
+            }))
     }
 }
 
@@ -97,10 +138,9 @@ impl ReadAhead {
             && let Some(next) = self.upcoming.pop_front()
         {
             bytes += next.bytes;
-            match spans
-                .iter_mut()
-                .find(|span| (span.bundle, span.offset.saturating_add(span.bytes)) == (next.bundle, next.offset))
-            {
+            match spans.iter_mut().find(|span| {
+                (span.bundle, span.offset.saturating_add(span.bytes)) == (next.bundle, next.offset)
+            }) {
                 Some(span) => span.bytes += next.bytes,
                 None => spans.push(next),
             }
@@ -118,19 +158,32 @@ impl RunData for RemoteData {
         self.read_pieces_from(0)
     }
 
-    fn read_pieces_from(&self, first: u32) -> Box<dyn Iterator<Item = pieces::Result<PieceState>> + '_> {
+    fn read_pieces_from(
+        &self,
+        first: u32,
+    ) -> Box<dyn Iterator<Item = pieces::Result<PieceState>> + '_> {
         let numbers = move |state: &RunState| first / CHUNK_PIECES..state.count_chunks();
-        let chunks =
-            self.state.iter().flat_map(move |state| numbers(state).map(|number| self.read_chunk(state, number)));
-        Box::new(chunks.flat_map(move |chunk| match chunk {
-            Ok(pieces) => pieces.into_iter().filter(|piece| piece.listed.index >= first).map(Ok).collect(),
-            Err(error) => vec![Err(error)],
+        let chunks = self
+            .state
+            .iter()
+            .flat_map(move |state| numbers(state).map(|number| self.read_chunk(state, number)));
+        Box::new(chunks.flat_map(move |chunk| {
+            match chunk {
+                Ok(pieces) => pieces
+                    .into_iter()
+                    .filter(|piece| piece.listed.index >= first)
+                    .map(Ok)
+                    .collect(),
+                Err(error) => vec![Err(error)],
+            }
         }))
     }
 
     fn read_tails(&self, wanted: Option<u32>) -> pieces::Result<Vec<PieceTail>> {
         let start = self.state.as_ref().map_or(0, |state| state.start);
-        self.runtime.block_on(self.store.read_tails(start, wanted)).during("read the logs of running pieces")
+        self.runtime
+            .block_on(self.store.read_tails(start, wanted))
+            .during("read the logs of running pieces")
     }
 
     fn joined(&self) -> Option<&Record> {
@@ -142,7 +195,11 @@ impl Bundles for RemoteData {
     fn open_extent(&self, extent: Extent) -> io::Result<Box<dyn Read + '_>> {
         Ok(match self.read_small(extent)? {
             Some(content) => Box::new(Cursor::new(content)),
-            None => Box::new(WindowReader { data: self, rest: extent, window: Bytes::new() }),
+            None => Box::new(WindowReader {
+                data: self,
+                rest: extent,
+                window: Bytes::new(),
+            }),
         })
     }
 }
@@ -157,10 +214,20 @@ struct WindowReader<'d> {
 impl Read for WindowReader<'_> {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
         if self.window.is_empty() && self.rest.bytes > 0 {
-            let next = Extent { bytes: self.rest.bytes.min(WINDOW_BYTES), ..self.rest };
-            self.window = self.data.runtime.block_on(self.data.store.read_extent(next))?;
+            let next = Extent {
+                bytes: self.rest.bytes.min(WINDOW_BYTES),
+                ..self.rest
+            };
+            self.window = self
+                .data
+                .runtime
+                .block_on(self.data.store.read_extent(next))?;
             let fetched = next.bytes.min(self.window.len() as u64);
-            self.rest = Extent { offset: next.offset + fetched, bytes: self.rest.bytes - fetched, ..next };
+            self.rest = Extent {
+                offset: next.offset + fetched,
+                bytes: self.rest.bytes - fetched,
+                ..next
+            };
         }
         (&mut self.window).reader().read(buffer)
     }

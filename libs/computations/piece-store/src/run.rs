@@ -67,7 +67,13 @@ pub struct RunState {
 
 impl RunState {
     /// Creates the state of a plan.
-    pub fn new(start: Start, history: History, edition: EditionId, kind: pieces::PieceKind, total: u32) -> Self {
+    pub fn new(
+        start: Start,
+        history: History,
+        edition: EditionId,
+        kind: pieces::PieceKind,
+        total: u32,
+    ) -> Self {
         Self {
             format: FORMAT,
             start,
@@ -117,13 +123,32 @@ impl Stored for Report {
             records.push((step, record));
             rest = after_record;
         }
-        take_positional(rest).map(|(fatal, rest)| (Self { start, records, fatal, ..Self::default() }, rest))
+        take_positional(rest).map(|(fatal, rest)| {
+            (
+                Self {
+                    start,
+                    records,
+                    fatal,
+                    ..Self::default()
+                },
+                rest,
+            )
+        })
     }
 }
 
 impl Stored for Heartbeat {
     fn take_format1(bytes: &[u8]) -> io::Result<(Self, &[u8])> {
-        take_positional(bytes).map(|((start, held), rest)| (Self { start, held, ..Self::default() }, rest))
+        take_positional(bytes).map(|((start, held), rest)| {
+            (
+                Self {
+                    start,
+                    held,
+                    ..Self::default()
+                },
+                rest,
+            )
+        })
     }
 }
 
@@ -158,21 +183,39 @@ impl RunStore {
     }
 
     async fn get_json<T: DeserializeOwned>(&self, name: &str) -> io::Result<Option<T>> {
-        Ok(self.0.get(name).await?.map(|bytes| serde_json::from_slice(&bytes)).transpose()?)
+        Ok(self
+            .0
+            .get(name)
+            .await?
+            .map(|bytes| serde_json::from_slice(&bytes))
+            .transpose()?)
     }
 
     pub(crate) async fn get_value<T: Stored>(&self, name: &str) -> io::Result<Option<T>> {
-        self.0.get(name).await?.map(|bytes| decode_object(&bytes)).transpose()
+        self.0
+            .get(name)
+            .await?
+            .map(|bytes| decode_object(&bytes))
+            .transpose()
     }
 
-    pub(crate) async fn put_value(&self, name: &str, value: &(impl Serialize + ?Sized)) -> io::Result<()> {
+    pub(crate) async fn put_value(
+        &self,
+        name: &str,
+        value: &(impl Serialize + ?Sized),
+    ) -> io::Result<()> {
         self.0.put(name, encode_object(value)).await
     }
 
     /// Reads the latest plan.
     pub async fn read_state(&self) -> io::Result<Option<RunState>> {
-        let Some(state) = self.get_json::<serde_json::Value>("state.json").await? else { return Ok(None) };
-        if state["format"].as_u64().is_some_and(|format| format > FORMAT.into()) {
+        let Some(state) = self.get_json::<serde_json::Value>("state.json").await? else {
+            return Ok(None);
+        };
+        if state["format"]
+            .as_u64()
+            .is_some_and(|format| format > FORMAT.into())
+        {
             return Err(io::Error::other("a newer version of Marea stored this run"));
         }
         let mut state: RunState = serde_json::from_value(state)?;
@@ -200,40 +243,72 @@ impl RunStore {
     /// Reads the pieces from index `number` × [`CHUNK_PIECES`] on.
     pub async fn read_chunk(&self, start: Start, number: u32) -> io::Result<Vec<PieceState>> {
         let chunk = self.get_value(&format!("pieces/{start}/{number}")).await?;
-        chunk.ok_or_else(|| io::Error::other("the list of pieces is gone; the computation may have been started again"))
+        chunk.ok_or_else(|| {
+            io::Error::other(
+                "the list of pieces is gone; the computation may have been started again",
+            )
+        })
     }
 
     /// Stores a chunk.
-    pub async fn write_chunk(&self, start: Start, number: u32, pieces: &[PieceState]) -> io::Result<()> {
-        self.put_value(&format!("pieces/{start}/{number}"), pieces).await
+    pub async fn write_chunk(
+        &self,
+        start: Start,
+        number: u32,
+        pieces: &[PieceState],
+    ) -> io::Result<()> {
+        self.put_value(&format!("pieces/{start}/{number}"), pieces)
+            .await
     }
 
     /// Deletes what the plan of a start does not need: other plans, reports, deaths, live logs, and all other bundles.
     pub async fn remove_outdated(&self, start: Start, bundles: &HashSet<u64>) -> io::Result<()> {
         let own = format!("{start}/");
-        self.0.retain("pieces", |name| name.starts_with(&own)).await?;
+        self.0
+            .retain("pieces", |name| name.starts_with(&own))
+            .await?;
         self.0.retain("inbox", |_| false).await?;
         let current = format!("{start}-");
-        self.0.retain("deaths", |name| name.starts_with(&current)).await?;
-        self.0.retain("stops", |name| name.parse().is_ok_and(|other: Start| other >= start)).await?;
+        self.0
+            .retain("deaths", |name| name.starts_with(&current))
+            .await?;
+        self.0
+            .retain("stops", |name| {
+                name.parse().is_ok_and(|other: Start| other >= start)
+            })
+            .await?;
         self.0.retain("live", |_| false).await?;
-        self.0.retain("bundles", |name| name.parse().is_ok_and(|number| bundles.contains(&number))).await
+        self.0
+            .retain("bundles", |name| {
+                name.parse().is_ok_and(|number| bundles.contains(&number))
+            })
+            .await
     }
 
     /// Stores a report. The bundles of its records must exist.
     pub async fn write_report(&self, report: &Report) -> io::Result<()> {
-        self.put_value(&format!("inbox/{}", Uuid::now_v7()), report).await
+        self.put_value(&format!("inbox/{}", Uuid::now_v7()), report)
+            .await
     }
 
     /// Reads the reports whose names are not in `known`, oldest first.
     pub async fn read_reports(&self, known: &HashSet<String>) -> io::Result<Vec<(String, Report)>> {
-        let names = self.0.list("inbox").await?.into_iter().map(|object| object.name);
+        let names = self
+            .0
+            .list("inbox")
+            .await?
+            .into_iter()
+            .map(|object| object.name);
         let names: Vec<String> = names.filter(|name| !known.contains(name)).collect();
         let read = async |name: String| {
             let report = self.get_value(&format!("inbox/{name}")).await?;
             io::Result::Ok(report.map(|report| (name, report)))
         };
-        let reports: Vec<_> = stream::iter(names).map(read).buffered(MAX_REQUESTS).try_collect().await?;
+        let reports: Vec<_> = stream::iter(names)
+            .map(read)
+            .buffered(MAX_REQUESTS)
+            .try_collect()
+            .await?;
         Ok(reports.into_iter().flatten().collect())
     }
 
@@ -254,12 +329,18 @@ impl RunStore {
     }
 
     /// Stores the first bytes of a file as a bundle, one part at a time.
-    pub async fn upload_bundle(&self, number: u64, file: &File, place: std::ops::Range<u64>) -> io::Result<()> {
+    pub async fn upload_bundle(
+        &self,
+        number: u64,
+        file: &File,
+        place: std::ops::Range<u64>,
+    ) -> io::Result<()> {
         let bytes = place.end - place.start;
         let part_bytes = MIN_PART_BYTES.max(bytes.div_ceil(MAX_PARTS));
         let read = |offset: u64| {
             let mut part = vec![0; part_bytes.min(bytes - offset) as usize];
-            file.read_exact_at(&mut part, place.start + offset).map(|()| bytes::Bytes::from(part))
+            file.read_exact_at(&mut part, place.start + offset)
+                .map(|()| bytes::Bytes::from(part))
         };
         if bytes <= part_bytes {
             return self.write_bundle(number, read(0)?).await;
@@ -277,7 +358,9 @@ impl RunStore {
                 return Err(convert_write_error(error));
             }
         }
-        let Err(error) = upload.complete().await else { return Ok(()) };
+        let Err(error) = upload.complete().await else {
+            return Ok(());
+        };
         let _ = upload.abort().await;
         Err(convert_write_error(error))
     }
@@ -295,23 +378,45 @@ impl RunStore {
     /// Returns the workers whose sign of life is younger than `max_age`, and deletes the other signs.
     pub async fn list_workers(&self, max_age: Duration) -> io::Result<Vec<String>> {
         let oldest = Timestamp::now() - max_age;
-        let (alive, gone): (Vec<_>, Vec<_>) =
-            self.0.list("workers").await?.into_iter().partition(|sign| sign.modified > oldest);
-        self.delete_heartbeats(gone.into_iter().map(|sign| sign.name).collect()).await?;
+        let (alive, gone): (Vec<_>, Vec<_>) = self
+            .0
+            .list("workers")
+            .await?
+            .into_iter()
+            .partition(|sign| sign.modified > oldest);
+        self.delete_heartbeats(gone.into_iter().map(|sign| sign.name).collect())
+            .await?;
         Ok(alive.into_iter().map(|sign| sign.name).collect())
     }
 
     /// Returns the signs of life that these workers have sent during a start.
-    pub async fn read_heartbeats(&self, pods: &[String], start: Start) -> io::Result<Vec<Heartbeat>> {
-        let read = async |pod: &String| self.get_value::<Heartbeat>(&format!("workers/{pod}")).await;
-        let signs: Vec<_> = stream::iter(pods).map(read).buffer_unordered(MAX_REQUESTS).try_collect().await?;
-        Ok(signs.into_iter().flatten().filter(|sign| sign.start == start).collect())
+    pub async fn read_heartbeats(
+        &self,
+        pods: &[String],
+        start: Start,
+    ) -> io::Result<Vec<Heartbeat>> {
+        let read =
+            async |pod: &String| self.get_value::<Heartbeat>(&format!("workers/{pod}")).await;
+        let signs: Vec<_> = stream::iter(pods)
+            .map(read)
+            .buffer_unordered(MAX_REQUESTS)
+            .try_collect()
+            .await?;
+        Ok(signs
+            .into_iter()
+            .flatten()
+            .filter(|sign| sign.start == start)
+            .collect())
     }
 }
 
 /// Returns the size of the list of files in a record.
 pub fn count_name_bytes(record: &Record) -> usize {
-    let paths = record.files.iter().map(|file| &file.path).chain(record.folders.iter().map(|folder| &folder.path));
+    let paths = record
+        .files
+        .iter()
+        .map(|file| &file.path)
+        .chain(record.folders.iter().map(|folder| &folder.path));
     paths.map(|path| path.0.len() + FILE_BYTES).sum()
 }
 
@@ -319,5 +424,12 @@ pub fn count_name_bytes(record: &Record) -> usize {
 pub fn refuse_names(record: Record) -> Record {
     let reason = "it and its neighbors wrote too many files for a cluster; pack the files of a piece into an archive";
     let ending = pieces::Ending::Other(reason.to_owned());
-    Record { ending, stdout: pieces::Extent::default(), files: vec![], folders: vec![], stderr_bytes: 0, ..record }
+    Record {
+        ending,
+        stdout: pieces::Extent::default(),
+        files: vec![],
+        folders: vec![],
+        stderr_bytes: 0,
+        ..record
+    }
 }

@@ -17,7 +17,8 @@ fn name_tail(start: Start, tail: &PieceTail) -> String {
 impl RunStore {
     /// Stores what a piece has printed so far.
     pub async fn write_tail(&self, start: Start, tail: &PieceTail) -> io::Result<()> {
-        self.put_value(&format!("live/{}", name_tail(start, tail)), tail).await
+        self.put_value(&format!("live/{}", name_tail(start, tail)), tail)
+            .await
     }
 
     /// Deletes that after the piece has ended.
@@ -26,18 +27,33 @@ impl RunStore {
     }
 
     /// Returns the tails of a start, or only those of the piece with one index.
-    pub(crate) async fn read_tails(&self, start: Start, wanted: Option<u32>) -> io::Result<Vec<PieceTail>> {
+    pub(crate) async fn read_tails(
+        &self,
+        start: Start,
+        wanted: Option<u32>,
+    ) -> io::Result<Vec<PieceTail>> {
         let is_wanted = |name: &str| {
             let (index, pieces) = name.strip_prefix(&format!("{start}-"))?.split_once('-')?;
-            let tail = PieceTail { index: index.parse().ok()?, pieces: pieces.parse().ok()?, ..PieceTail::default() };
+            let tail = PieceTail {
+                index: index.parse().ok()?,
+                pieces: pieces.parse().ok()?,
+                ..PieceTail::default()
+            };
             Some(wanted.is_none_or(|wanted| tail.covers(wanted)))
         };
         let mut objects = self.0.list("live").await?;
         // A killed worker leaves its tail behind.
         objects.sort_unstable_by_key(|object| std::cmp::Reverse(object.modified));
-        let names = objects.into_iter().map(|object| object.name).filter(|name| is_wanted(name) == Some(true));
+        let names = objects
+            .into_iter()
+            .map(|object| object.name)
+            .filter(|name| is_wanted(name) == Some(true));
         let read = async |name: String| self.get_value(&format!("live/{name}")).await;
-        let tails: Vec<_> = stream::iter(names.take(MAX_TAILS)).map(read).buffered(MAX_REQUESTS).try_collect().await?;
+        let tails: Vec<_> = stream::iter(names.take(MAX_TAILS))
+            .map(read)
+            .buffered(MAX_REQUESTS)
+            .try_collect()
+            .await?;
         Ok(tails.into_iter().flatten().collect())
     }
 }

@@ -38,11 +38,16 @@ impl UploadedFile {
     /// Returns the bytes from a position to the end of its part.
     fn read_from(&self, offset: u64) -> io::Result<Bytes> {
         let number = (offset / PART_BYTES) as usize;
-        let Some(name) = self.parts.get(number) else { return Ok(Bytes::new()) };
+        let Some(name) = self.parts.get(number) else {
+            return Ok(Bytes::new());
+        };
         let mut kept = self.kept.lock();
         let content = match kept.iter().position(|(known, _)| *known == number) {
             Some(at) => kept.remove(at).1,
-            None => self.runtime.block_on(self.store.read_part(name)).map_err(io::Error::other)?,
+            None => self
+                .runtime
+                .block_on(self.store.read_part(name))
+                .map_err(io::Error::other)?,
         };
         if kept.len() == KEPT_PARTS {
             kept.remove(0);
@@ -55,7 +60,10 @@ impl UploadedFile {
 /// The file is the only bundle for its chunks.
 impl Bundles for UploadedFile {
     fn open_extent(&self, extent: Extent) -> io::Result<Box<dyn Read + '_>> {
-        Ok(Box::new(PartReader { file: self, offset: extent.offset }))
+        Ok(Box::new(PartReader {
+            file: self,
+            offset: extent.offset,
+        }))
     }
 }
 

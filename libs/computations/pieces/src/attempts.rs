@@ -30,8 +30,14 @@ impl ExitCodes {
     /// Returns the set of these codes, or the default one if there is none.
     pub fn new(codes: &[u8]) -> Self {
         let mut bits = [0; 4];
-        codes.iter().for_each(|code| bits[usize::from(code / 64)] |= 1 << (code % 64));
-        if codes.is_empty() { Self::default() } else { Self(bits) }
+        codes
+            .iter()
+            .for_each(|code| bits[usize::from(code / 64)] |= 1 << (code % 64));
+        if codes.is_empty() {
+            Self::default()
+        } else {
+            Self(bits)
+        }
     }
 
     /// Returns true if the set has a code.
@@ -51,7 +57,8 @@ impl FromStr for Rate {
     type Err = String;
 
     fn from_str(text: &str) -> Result<Self, String> {
-        let expected = "expected a number per s, min or h, such as 5/s or 100/min; from 1 per day to 10000/s";
+        let expected =
+            "expected a number per s, min or h, such as 5/s or 100/min; from 1 per day to 10000/s";
         let (count, unit) = text.split_once('/').ok_or(expected)?;
         let seconds = match unit {
             "s" => 1.0,
@@ -59,7 +66,13 @@ impl FromStr for Rate {
             "h" => 3_600.0,
             _ => return Err(expected.to_owned()),
         };
-        let rate = count.parse::<f64>().ok().map(|count| count / seconds).filter(|rate| RATES.contains(rate));
-        Ok(Self { interval: Duration::from_secs_f64(1.0 / rate.ok_or(expected)?) })
+        let rate = count
+            .parse::<f64>()
+            .ok()
+            .map(|count| count / seconds)
+            .filter(|rate| RATES.contains(rate));
+        Ok(Self {
+            interval: Duration::from_secs_f64(1.0 / rate.ok_or(expected)?),
+        })
     }
 }

@@ -11,8 +11,8 @@ use walkdir::WalkDir;
 use xxhash_rust::xxh3::Xxh3Default;
 
 use crate::{
-    Extent, IoContext as _, Masker, OutputFile, OutputFolder, RawText, Record, Result, format::format_number,
-    frames::FileCursor, hash_value,
+    Extent, IoContext as _, Masker, OutputFile, OutputFolder, RawText, Record, Result,
+    format::format_number, frames::FileCursor, hash_value,
 };
 
 /// Maximum number of files in one `{out}` folder. Their names are in one record.
@@ -33,7 +33,10 @@ pub trait Bundles: Sync {
 /// A file is the only bundle for its chunks.
 impl Bundles for File {
     fn open_extent(&self, extent: Extent) -> io::Result<Box<dyn Read + '_>> {
-        Ok(Box::new(FileCursor { file: self, offset: extent.offset }))
+        Ok(Box::new(FileCursor {
+            file: self,
+            offset: extent.offset,
+        }))
     }
 }
 
@@ -43,9 +46,9 @@ pub(crate) struct WholeReader<'r>(pub io::Take<Box<dyn Read + 'r>>);
 impl Read for WholeReader<'_> {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
         match self.0.read(buffer)? {
-            0 if self.0.limit() > 0 && !buffer.is_empty() => {
-                Err(io::Error::other("a stored output is incomplete; run the command with --again"))
-            }
+            0 if self.0.limit() > 0 && !buffer.is_empty() => Err(io::Error::other(
+                "a stored output is incomplete; run the command with --again",
+            )),
             read => Ok(read),
         }
     }
@@ -53,7 +56,11 @@ impl Read for WholeReader<'_> {
 
 /// Opens bytes of a bundle. The reader fails if some are missing.
 pub fn open_whole(data: &dyn Bundles, extent: Extent) -> io::Result<impl Read + '_> {
-    let reader = if extent.bytes == 0 { Box::new(io::empty()) } else { data.open_extent(extent)? };
+    let reader = if extent.bytes == 0 {
+        Box::new(io::empty())
+    } else {
+        data.open_extent(extent)?
+    };
     Ok(WholeReader(reader.take(extent.bytes)))
 }
 
@@ -68,8 +75,18 @@ pub struct BundleWriter {
 impl BundleWriter {
     /// Creates a bundle, or empties it.
     pub fn create(path: &Path, number: u64) -> Result<Self> {
-        let file = File::options().read(true).write(true).create(true).truncate(true).open(path);
-        Ok(Self { number, path: path.to_owned(), file: file.on_path("write", path)?, length: 0 })
+        let file = File::options()
+            .read(true)
+            .write(true)
+            .create(true)
+            .truncate(true)
+            .open(path);
+        Ok(Self {
+            number,
+            path: path.to_owned(),
+            file: file.on_path("write", path)?,
+            length: 0,
+        })
     }
 
     /// Returns the file.
@@ -79,7 +96,11 @@ impl BundleWriter {
 
     /// Returns the empty extent at the end.
     pub fn end(&self) -> Extent {
-        Extent { bundle: self.number, offset: self.length, bytes: 0 }
+        Extent {
+            bundle: self.number,
+            offset: self.length,
+            bytes: 0,
+        }
     }
 
     /// Appends bytes.
@@ -93,9 +114,15 @@ impl BundleWriter {
     pub fn end_line(&mut self, offset: u64) -> Result<()> {
         let mut last = *b"\n";
         if self.length > offset {
-            self.file.read_exact_at(&mut last, self.length - 1).on_path("read", &self.path)?;
+            self.file
+                .read_exact_at(&mut last, self.length - 1)
+                .on_path("read", &self.path)?;
         }
-        if last == *b"\n" { Ok(()) } else { self.append(b"\n") }
+        if last == *b"\n" {
+            Ok(())
+        } else {
+            self.append(b"\n")
+        }
     }
 
     /// Appends what a reader has.
@@ -121,13 +148,20 @@ impl BundleWriter {
         let mut buffer = vec![0; (self.length - offset).min(BUFFER_BYTES) as usize];
         while offset < self.length {
             let part = &mut buffer[..(self.length - offset).min(BUFFER_BYTES) as usize];
-            self.file.read_exact_at(part, offset).on_path("read", &self.path)?;
+            self.file
+                .read_exact_at(part, offset)
+                .on_path("read", &self.path)?;
             hash.update(part);
             offset += part.len() as u64;
         }
 
         if !record.files.is_empty() || !record.folders.is_empty() {
-            let files = Vec::from_iter(record.files.iter().map(|file| (&file.path, file.bytes, file.mode)));
+            let files = Vec::from_iter(
+                record
+                    .files
+                    .iter()
+                    .map(|file| (&file.path, file.bytes, file.mode)),
+            );
             hash.update(&hash_value(&(files, &record.folders)).to_le_bytes());
         }
         Ok(hash.digest().max(1))
@@ -138,7 +172,9 @@ impl BundleWriter {
         // More, because a secret may begin before these bytes.
         let mut end = vec![0; (2 * bytes).min(self.length - offset) as usize];
         let from = self.length - end.len() as u64;
-        self.file.read_exact_at(&mut end, from).on_path("read", &self.path)?;
+        self.file
+            .read_exact_at(&mut end, from)
+            .on_path("read", &self.path)?;
         masker.mask(&mut end);
         end.drain(..end.len().saturating_sub(bytes as usize));
 
@@ -149,38 +185,78 @@ impl BundleWriter {
 
     /// Appends the files in a folder, sorted by name, and lists them in the record. The inner error says why the folder
     /// is no valid output.
-    pub fn append_folder(&mut self, folder: &Path, record: &mut Record) -> Result<Result<(), String>> {
+    pub fn append_folder(
+        &mut self,
+        folder: &Path,
+        record: &mut Record,
+    ) -> Result<Result<(), String>> {
         let mut files = vec![];
         let mut folders = vec![];
-        let usual_mode = folder.metadata().map(|about| about.permissions().mode() & PERMISSION_BITS).ok();
-        for entry in WalkDir::new(folder).follow_root_links(false).sort_by_file_name() {
+        let usual_mode = folder
+            .metadata()
+            .map(|about| about.permissions().mode() & PERMISSION_BITS)
+            .ok();
+        for entry in WalkDir::new(folder)
+            .follow_root_links(false)
+            .sort_by_file_name()
+        {
             let entry = match entry {
                 Ok(entry) if entry.depth() == 0 && entry.file_type().is_dir() => continue,
                 Ok(entry) => entry,
-                Err(error) => return Ok(Err(format!("{{out}} cannot be read: {}", io::Error::from(error).kind()))),
+                Err(error) => {
+                    return Ok(Err(format!(
+                        "{{out}} cannot be read: {}",
+                        io::Error::from(error).kind()
+                    )));
+                }
             };
             let path = RawText::from(entry.path().strip_prefix(folder).unwrap_or(entry.path()));
             if files.len() + folders.len() == MAX_FILES {
-                return Ok(Err(format!("{{out}} has more than {} files", format_number(MAX_FILES as u64))));
+                return Ok(Err(format!(
+                    "{{out}} has more than {} files",
+                    format_number(MAX_FILES as u64)
+                )));
             }
             if entry.file_type().is_dir() {
-                let mode = entry.metadata().map_or(0o755, |about| about.permissions().mode() & PERMISSION_BITS);
-                let is_empty = || entry.path().read_dir().is_ok_and(|mut entries| entries.next().is_none());
-                folders.extend((Some(mode) != usual_mode || is_empty()).then_some(OutputFolder { path, mode }));
+                let mode = entry
+                    .metadata()
+                    .map_or(0o755, |about| about.permissions().mode() & PERMISSION_BITS);
+                let is_empty = || {
+                    entry
+                        .path()
+                        .read_dir()
+                        .is_ok_and(|mut entries| entries.next().is_none())
+                };
+                folders.extend(
+                    (Some(mode) != usual_mode || is_empty()).then_some(OutputFolder { path, mode }),
+                );
                 continue;
             }
             if !entry.file_type().is_file() || path.0.is_empty() {
-                return Ok(Err(format!("{{out}}/{path} is a link or a device; only files and folders are kept")));
+                return Ok(Err(format!(
+                    "{{out}}/{path} is a link or a device; only files and folders are kept"
+                )));
             }
-            let (file, about) = match File::open(entry.path()).and_then(|file| Ok((file.metadata()?, file))) {
-                Ok((about, file)) => (file, about),
-                Err(error) => return Ok(Err(format!("{{out}}/{path} cannot be read: {}", error.kind()))),
-            };
+            let (file, about) =
+                match File::open(entry.path()).and_then(|file| Ok((file.metadata()?, file))) {
+                    Ok((about, file)) => (file, about),
+                    Err(error) => {
+                        return Ok(Err(format!(
+                            "{{out}}/{path} cannot be read: {}",
+                            error.kind()
+                        )));
+                    }
+                };
             let begin = self.length;
             self.append_from(file.take(about.len()))?;
             let bytes = self.length - begin;
             let mode = about.permissions().mode() & PERMISSION_BITS;
-            files.push(OutputFile { path, bytes, executable: mode & 0o100 != 0, mode: Some(mode) });
+            files.push(OutputFile {
+                path,
+                bytes,
+                executable: mode & 0o100 != 0,
+                mode: Some(mode),
+            });
         }
         record.files = files;
         record.folders = folders;
@@ -198,10 +274,28 @@ pub struct OutputJoiner {
 impl OutputJoiner {
     /// Returns the part of the next output that belongs to the result.
     pub fn select(&mut self, record: &Record) -> Extent {
-        let Record { stdout, heading_bytes, heading_hash, .. } = *record;
-        let before = if heading_bytes > 0 { self.heading.replace(heading_hash) } else { None };
-        let is_repeated = before.is_some_and(|before| before == heading_hash || before == 0 || heading_hash == 0);
-        let skipped = if is_repeated { heading_bytes.min(stdout.bytes) } else { 0 };
-        Extent { offset: stdout.offset + skipped, bytes: stdout.bytes - skipped, ..stdout }
+        let Record {
+            stdout,
+            heading_bytes,
+            heading_hash,
+            ..
+        } = *record;
+        let before = if heading_bytes > 0 {
+            self.heading.replace(heading_hash)
+        } else {
+            None
+        };
+        let is_repeated =
+            before.is_some_and(|before| before == heading_hash || before == 0 || heading_hash == 0);
+        let skipped = if is_repeated {
+            heading_bytes.min(stdout.bytes)
+        } else {
+            0
+        };
+        Extent {
+            offset: stdout.offset + skipped,
+            bytes: stdout.bytes - skipped,
+            ..stdout
+        }
     }
 }

@@ -5,7 +5,8 @@ use std::{borrow::Cow, collections::BTreeMap};
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    Attempts, CommandLine, Error, Parsed, Piece, PieceKind, RawText, Result, RunOptions, Signature, Template,
+    Attempts, CommandLine, Error, Parsed, Piece, PieceKind, RawText, Result, RunOptions, Signature,
+    Template,
     sources::{BucketAddress, ChunkRules, Grid, NumberRange, Separator},
 };
 
@@ -84,11 +85,16 @@ impl std::str::FromStr for PythonFunction {
     type Err = String;
 
     fn from_str(text: &str) -> Result<Self, String> {
-        let is_name = |name: &str| !name.is_empty() && name.chars().all(|c| c.is_alphanumeric() || c == '_');
-        let parts =
-            text.rsplit_once(':').filter(|(file, name)| !file.is_empty() && !file.contains('\0') && is_name(name));
+        let is_name =
+            |name: &str| !name.is_empty() && name.chars().all(|c| c.is_alphanumeric() || c == '_');
+        let parts = text
+            .rsplit_once(':')
+            .filter(|(file, name)| !file.is_empty() && !file.contains('\0') && is_name(name));
         let (file, name) = parts.ok_or("expected FILE.py:FUNCTION, such as embed.py:embed")?;
-        Ok(Self { file: file.to_owned(), name: name.to_owned() })
+        Ok(Self {
+            file: file.to_owned(),
+            name: name.to_owned(),
+        })
     }
 }
 
@@ -208,13 +214,42 @@ impl PieceCommands {
 
 impl RunDescription {
     /// Describes a run. `files` is the source that its files give, if the options name no other.
-    pub fn new(name: String, options: RunOptions, command: CommandLine, files: Option<Source>) -> Self {
-        let range = options.range.as_ref().and_then(Parsed::value).copied().map(Source::Range);
-        let split = options.split.as_deref().map(|text| Source::Split(text.into(), options.separator()));
-        let objects = options.each.as_deref().and_then(|address| address.parse().ok()).map(Source::Objects);
-        let earlier = options.from.as_ref().map(|name| Source::Earlier(name.text().to_owned()));
-        let fallback = if options.grid.is_empty() && !options.once { Source::Files } else { Source::Grid };
-        let source = range.or(split).or(objects).or(earlier).or(files).unwrap_or(fallback);
+    pub fn new(
+        name: String,
+        options: RunOptions,
+        command: CommandLine,
+        files: Option<Source>,
+    ) -> Self {
+        let range = options
+            .range
+            .as_ref()
+            .and_then(Parsed::value)
+            .copied()
+            .map(Source::Range);
+        let split = options
+            .split
+            .as_deref()
+            .map(|text| Source::Split(text.into(), options.separator()));
+        let objects = options
+            .each
+            .as_deref()
+            .and_then(|address| address.parse().ok())
+            .map(Source::Objects);
+        let earlier = options
+            .from
+            .as_ref()
+            .map(|name| Source::Earlier(name.text().to_owned()));
+        let fallback = if options.grid.is_empty() && !options.once {
+            Source::Files
+        } else {
+            Source::Grid
+        };
+        let source = range
+            .or(split)
+            .or(objects)
+            .or(earlier)
+            .or(files)
+            .unwrap_or(fallback);
         let work = match (options.call.as_ref().and_then(Parsed::value), options.batch) {
             _ if options.commands => Work::Listed,
             (Some(function), _) => Work::Call(function.clone()),
@@ -222,8 +257,22 @@ impl RunDescription {
             (None, Some(size)) => Work::Batch(command, size),
             (None, None) => Work::Command(command),
         };
-        let grid = Grid(options.grid.iter().filter_map(Parsed::value).cloned().collect());
-        Self { name, source, grid, work, attempts: options.attempts(), options }
+        let grid = Grid(
+            options
+                .grid
+                .iter()
+                .filter_map(Parsed::value)
+                .cloned()
+                .collect(),
+        );
+        Self {
+            name,
+            source,
+            grid,
+            work,
+            attempts: options.attempts(),
+            options,
+        }
     }
 
     /// Returns the maximum number of pieces of one command or call.
@@ -243,9 +292,15 @@ impl RunDescription {
                 Template::for_persistent(command)?
             }
             Work::Call(function) => {
-                let file =
-                    if function.file.starts_with('-') { format!("./{}", function.file) } else { function.file.clone() };
-                Template::for_split(&CommandLine::Words(vec![PYTHON.into(), file.as_str().into()]))?
+                let file = if function.file.starts_with('-') {
+                    format!("./{}", function.file)
+                } else {
+                    function.file.clone()
+                };
+                Template::for_split(&CommandLine::Words(vec![
+                    PYTHON.into(),
+                    file.as_str().into(),
+                ]))?
             }
         };
         Ok(PieceCommands::Same(Box::new(template)))
@@ -255,26 +310,41 @@ impl RunDescription {
     pub fn check_combination(&self) -> Result<()> {
         let options = &self.options;
         if !(1..=MAX_BATCH_PIECES).contains(&self.batch_size()) {
-            return Err(Error::invalid(format!("--batch: expected 1 to {MAX_BATCH_PIECES} pieces"), ""));
+            return Err(Error::invalid(
+                format!("--batch: expected 1 to {MAX_BATCH_PIECES} pieces"),
+                "",
+            ));
         } else if !(1..=MAX_CONCURRENCY).contains(&options.count_calls()) {
-            return Err(Error::invalid(format!("--concurrency: expected 1 to {MAX_CONCURRENCY} calls"), ""));
+            return Err(Error::invalid(
+                format!("--concurrency: expected 1 to {MAX_CONCURRENCY} calls"),
+                "",
+            ));
         }
         let (message, hint) = match (&self.work, &self.source) {
-            (work, _) if options.concurrency.is_some() && !work.is_call() => {
-                ("--concurrency needs --call", "to run more commands at once, use --workers")
-            }
-            (Work::Call(_), _) if options.count_simultaneous_pieces() > 1 && !options.collect.is_empty() => (
-                "--collect does not go with a function that handles several pieces at once, because it cannot tell \
-                 whose files it finds",
-                "give the function a parameter `out`, and write the files there",
+            (work, _) if options.concurrency.is_some() && !work.is_call() => (
+                "--concurrency needs --call",
+                "to run more commands at once, use --workers",
             ),
-            _ if !options.group_by.is_empty() && options.from.is_none() => {
-                ("--group-by needs --from", "it groups the pieces of an earlier run")
+            (Work::Call(_), _)
+                if options.count_simultaneous_pieces() > 1 && !options.collect.is_empty() =>
+            {
+                (
+                    "--collect does not go with a function that handles several pieces at once, because it cannot tell \
+                 whose files it finds",
+                    "give the function a parameter `out`, and write the files there",
+                )
             }
-            _ if options.once && !options.grid.is_empty() => ("--once does not go with --grid", "leave out --once"),
-            (Work::Persistent(_), _) if options.once => {
-                ("--once does not go with --persistent", "leave out --persistent")
+            _ if !options.group_by.is_empty() && options.from.is_none() => (
+                "--group-by needs --from",
+                "it groups the pieces of an earlier run",
+            ),
+            _ if options.once && !options.grid.is_empty() => {
+                ("--once does not go with --grid", "leave out --once")
             }
+            (Work::Persistent(_), _) if options.once => (
+                "--once does not go with --persistent",
+                "leave out --persistent",
+            ),
             (work, Source::Chunks(_)) if work.shares_processes() => (
                 "--chunks does not go with --persistent, --call or --batch, because a chunk is a whole standard input",
                 "to start the command less often, raise --chunk-size",
@@ -283,7 +353,9 @@ impl RunDescription {
                 "--batch does not go with --grid and another source, because a batch would mix the combinations",
                 "use --persistent or --call",
             ),
-            (Work::Listed, _) if !self.grid.0.is_empty() => ("--commands does not go with --grid", "use --shell"),
+            (Work::Listed, _) if !self.grid.0.is_empty() => {
+                ("--commands does not go with --grid", "use --shell")
+            }
             _ => return Ok(()),
         };
         Err(Error::invalid(message, hint))
@@ -291,26 +363,40 @@ impl RunDescription {
 
     /// Checks the command of `--split`, if there is one.
     pub fn check_split(&self) -> Result<Option<Template>> {
-        let Source::Split(text, _) = &self.source else { return Ok(None) };
+        let Source::Split(text, _) = &self.source else {
+            return Ok(None);
+        };
         Template::for_split(&CommandLine::from_text(text.clone())).map(Some)
     }
 
     /// Checks the command of `--join`, if there is one.
     pub fn check_join(&self) -> Result<Option<Template>> {
-        self.options.join.as_deref().map(|text| Template::for_join(&CommandLine::from_text(text.into()))).transpose()
+        self.options
+            .join
+            .as_deref()
+            .map(|text| Template::for_join(&CommandLine::from_text(text.into())))
+            .transpose()
     }
 
     /// Returns the variables as the search for files sees them. It must not depend on a secret, or store one.
     pub fn list_followed_variables(&self) -> BTreeMap<String, String> {
-        let secrets = self.options.secret.iter().map(|name| (name.clone(), format!("${name}")));
+        let secrets = self
+            .options
+            .secret
+            .iter()
+            .map(|name| (name.clone(), format!("${name}")));
         self.options.set.iter().cloned().chain(secrets).collect()
     }
 
     /// Returns the command of the pieces, for people.
     pub fn show_command(&self) -> String {
         match &self.work {
-            Work::Command(command) | Work::Batch(command, _) | Work::Persistent(command) => command.to_string(),
-            Work::Call(function) => format!("--call {}", RawText::from(function.to_string().as_str())),
+            Work::Command(command) | Work::Batch(command, _) | Work::Persistent(command) => {
+                command.to_string()
+            }
+            Work::Call(function) => {
+                format!("--call {}", RawText::from(function.to_string().as_str()))
+            }
             Work::Listed => "each line is a command".to_owned(),
         }
     }
@@ -325,11 +411,16 @@ impl RunDescription {
                 signature.add(Signature::COMMAND, command);
                 signature.add("--batch", size);
             }
-            Work::Persistent(command) => signature.add(Signature::COMMAND, &("persistent", command)),
+            Work::Persistent(command) => {
+                signature.add(Signature::COMMAND, &("persistent", command))
+            }
             Work::Call(function) => {
                 signature.add(Signature::COMMAND, &("call", function.to_string()));
                 // Each piece has its own result, so the size does not count.
-                self.options.batch.iter().for_each(|_| signature.add("--batch", &()));
+                self.options
+                    .batch
+                    .iter()
+                    .for_each(|_| signature.add("--batch", &()));
             }
         }
         // Whether the folder is appended depends on the earlier run.
@@ -345,7 +436,12 @@ impl RunDescription {
         if !self.options.collect.is_empty() {
             signature.add(
                 "--collect",
-                &self.options.collect.iter().map(|pattern| pattern.text().trim_end_matches('/')).collect::<Vec<_>>(),
+                &self
+                    .options
+                    .collect
+                    .iter()
+                    .map(|pattern| pattern.text().trim_end_matches('/'))
+                    .collect::<Vec<_>>(),
             );
         }
         signature.add("a value of --set", &self.options.collect_variables());
@@ -357,7 +453,10 @@ impl RunDescription {
             _ => signature.add("the list of columns", &kind.list_columns()),
         }
         // Results of format 1 come from another reading of such commands.
-        if commands.shared().is_some_and(|template| template.bash_syntax().is_some()) {
+        if commands
+            .shared()
+            .is_some_and(|template| template.bash_syntax().is_some())
+        {
             signature.add("the use of bash", &());
         }
         if commands.shared().is_some_and(Template::uses_path_parts) {
@@ -373,7 +472,8 @@ impl RunDescription {
 /// Fails if a column has the name of a field that Marea adds to the line of a persistent command.
 fn refuse_own_fields(kind: &PieceKind) -> Result<()> {
     let is_taken = |name: &&str| {
-        (kind.has_value() && *name == "value") || (kind.has_standard_input() && ["folder", "input"].contains(name))
+        (kind.has_value() && *name == "value")
+            || (kind.has_standard_input() && ["folder", "input"].contains(name))
     };
     kind.list_columns().into_iter().find(is_taken).map_or(Ok(()), |name| {
         Err(Error::invalid(

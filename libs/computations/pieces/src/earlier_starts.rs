@@ -15,11 +15,22 @@ use crate::{
 impl Stored for History {}
 
 /// Writes all that a planner needs to know about earlier starts: the history, and then a journal.
-pub fn write_earlier_starts(history: &History, journal: &File, output: &mut dyn Write) -> io::Result<()> {
+pub fn write_earlier_starts(
+    history: &History,
+    journal: &File,
+    output: &mut dyn Write,
+) -> io::Result<()> {
     let history = encode_object(history);
     output.write_all(&(history.len() as u32).to_le_bytes())?;
     output.write_all(&history)?;
-    io::copy(&mut FileCursor { file: journal, offset: 0 }, output).map(drop)
+    io::copy(
+        &mut FileCursor {
+            file: journal,
+            offset: 0,
+        },
+        output,
+    )
+    .map(drop)
 }
 
 /// Reads what [`write_earlier_starts`] has written.
@@ -27,7 +38,9 @@ pub fn read_earlier_starts(mut input: impl Read) -> io::Result<(History, Journal
     let mut length = [0; 4];
     input.read_exact(&mut length)?;
     let mut history = vec![];
-    (&mut input).take(u32::from_le_bytes(length).into()).read_to_end(&mut history)?;
+    (&mut input)
+        .take(u32::from_le_bytes(length).into())
+        .read_to_end(&mut history)?;
     let mut journal = tempfile::tempfile()?;
     io::copy(&mut input, &mut journal)?;
     Ok((decode_object(&history)?, JournalIndex::read(journal)?))

@@ -18,7 +18,9 @@ pub enum Error {
     },
     /// A persistent command has printed a line whose piece is unknown or stored already. No result of this start may be
     /// reused.
-    #[error("the command of --persistent is out of step: {0}, so its answers may belong to other pieces")]
+    #[error(
+        "the command of --persistent is out of step: {0}, so its answers may belong to other pieces"
+    )]
     ShiftedAnswers(String),
     /// A file or a server could not be used.
     #[error("cannot {action}: {}", describe_cause(.cause))]
@@ -33,12 +35,21 @@ pub enum Error {
 impl Error {
     /// Creates an error about the user's input.
     pub fn invalid(message: impl Display, hint: impl Display) -> Self {
-        Self::Invalid { message: message.to_string(), hint: hint.to_string() }
+        Self::Invalid {
+            message: message.to_string(),
+            hint: hint.to_string(),
+        }
     }
 
     /// Creates the error for a reason to [revoke](crate::Record::revoke) a record that is stored already.
     pub fn after_record(reason: &str) -> Self {
-        Self::ShiftedAnswers(reason.split("; with --persistent").next().unwrap_or(reason).to_owned())
+        Self::ShiftedAnswers(
+            reason
+                .split("; with --persistent")
+                .next()
+                .unwrap_or(reason)
+                .to_owned(),
+        )
     }
 
     /// Returns what the user can do; may be empty.
@@ -57,7 +68,11 @@ impl Error {
 
     /// Returns the message and the hint in one line.
     pub fn describe(&self) -> String {
-        if self.hint().is_empty() { self.to_string() } else { format!("{self}; {}", self.hint()) }
+        if self.hint().is_empty() {
+            self.to_string()
+        } else {
+            format!("{self}; {}", self.hint())
+        }
     }
 
     /// Returns true if nobody reads the output any more.
@@ -67,11 +82,18 @@ impl Error {
 }
 
 fn is_disk_full(cause: &io::Error) -> bool {
-    matches!(cause.kind(), io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded)
+    matches!(
+        cause.kind(),
+        io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded
+    )
 }
 
 fn describe_cause(cause: &io::Error) -> String {
-    if is_disk_full(cause) { "the disk is full".to_owned() } else { cause.to_string() }
+    if is_disk_full(cause) {
+        "the disk is full".to_owned()
+    } else {
+        cause.to_string()
+    }
 }
 
 /// Adds the failed action to an I/O error.
@@ -85,7 +107,10 @@ pub trait IoContext<T> {
 
 impl<T, E: Into<io::Error>> IoContext<T> for Result<T, E> {
     fn during(self, action: &str) -> Result<T> {
-        self.map_err(|cause| Error::Io { action: action.to_owned(), cause: cause.into() })
+        self.map_err(|cause| Error::Io {
+            action: action.to_owned(),
+            cause: cause.into(),
+        })
     }
 
     fn on_path(self, verb: &str, path: &Path) -> Result<T> {

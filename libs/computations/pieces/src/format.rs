@@ -25,14 +25,24 @@ pub fn format_examples(examples: impl Iterator<Item = impl ToString>, total: usi
 
 /// Returns a time in milliseconds since 1970 as `2026-03-01 14:05:09`, in UTC.
 pub fn format_time(millis: u64) -> String {
-    jiff::Timestamp::from_millisecond(millis as i64).unwrap_or_default().strftime("%Y-%m-%d %H:%M:%S").to_string()
+    jiff::Timestamp::from_millisecond(millis as i64)
+        .unwrap_or_default()
+        .strftime("%Y-%m-%d %H:%M:%S")
+        .to_string()
 }
 
 /// Returns a number of pieces per second in a unit that fits: `1,450/s`, `2.5/s`, `12/min`, `3.0/h`.
 pub fn format_rate(per_second: f64) -> String {
     let units = [(per_second, "s"), (per_second * 60.0, "min")];
-    let (amount, unit) = units.into_iter().find(|(amount, _)| *amount >= 1.0).unwrap_or((per_second * 3_600.0, "h"));
-    if amount < 10.0 { format!("{amount:.1}/{unit}") } else { format!("{}/{unit}", format_number(amount as u64)) }
+    let (amount, unit) = units
+        .into_iter()
+        .find(|(amount, _)| *amount >= 1.0)
+        .unwrap_or((per_second * 3_600.0, "h"));
+    if amount < 10.0 {
+        format!("{amount:.1}/{unit}")
+    } else {
+        format!("{}/{unit}", format_number(amount as u64))
+    }
 }
 
 /// Returns a number with two decimals, or with four if it is small: `1,204.50`, `0.0031`.
@@ -41,7 +51,11 @@ pub fn format_decimal(amount: f64) -> String {
         return format!("{amount:.4}");
     }
     let hundredths = (amount * 100.0).round() as u64;
-    format!("{}.{:02}", format_number(hundredths / 100), hundredths % 100)
+    format!(
+        "{}.{:02}",
+        format_number(hundredths / 100),
+        hundredths % 100
+    )
 }
 
 /// Returns an amount of money: `12.40 USD`.
@@ -54,7 +68,10 @@ pub fn format_reserved_hours(hours: Reserved) -> String {
     let cpu = format_decimal(hours.cpu);
     let gib = format_decimal(hours.gib);
     match hours.gpu > 0.0 {
-        true => format!("{cpu} CPU hours, {gib} GiB hours and {} GPU hours", format_decimal(hours.gpu)),
+        true => format!(
+            "{cpu} CPU hours, {gib} GiB hours and {} GPU hours",
+            format_decimal(hours.gpu)
+        ),
         false => format!("{cpu} CPU hours and {gib} GiB hours"),
     }
 }

@@ -60,7 +60,11 @@ impl<'f> FrameReader<'f> {
 
     /// Starts at the value that begins at `offset`.
     pub fn at(file: &'f File, offset: u64, buffer_bytes: usize) -> Self {
-        Self { reader: BufReader::with_capacity(buffer_bytes, FileCursor { file, offset }), body: vec![], offset }
+        Self {
+            reader: BufReader::with_capacity(buffer_bytes, FileCursor { file, offset }),
+            body: vec![],
+            offset,
+        }
     }
 
     /// Returns the next value; `None` at the end of the file, and at a value that is cut off or damaged.
@@ -69,11 +73,15 @@ impl<'f> FrameReader<'f> {
     }
 
     /// Returns a part of the next value, which `read` takes from one of format 2.
-    pub fn read_part<T: Stored, P: From<T>>(&mut self, read: fn(&[u8]) -> io::Result<P>) -> io::Result<Option<P>> {
+    pub fn read_part<T: Stored, P: From<T>>(
+        &mut self,
+        read: fn(&[u8]) -> io::Result<P>,
+    ) -> io::Result<Option<P>> {
         if !read_bytes(&mut self.reader, HEAD_BYTES, &mut self.body)? {
             return Ok(None);
         }
-        let number = |at: usize| u32::from_le_bytes(std::array::from_fn(|byte| self.body[at + byte]));
+        let number =
+            |at: usize| u32::from_le_bytes(std::array::from_fn(|byte| self.body[at + byte]));
         let is_format1 = number(0) & FORMAT_2_BIT == 0;
         let length = (number(0) & !FORMAT_2_BIT) as usize;
         let checksum = number(4);

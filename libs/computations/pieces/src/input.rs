@@ -52,8 +52,28 @@ impl Stored for PieceInput {}
 impl PieceInput {
     /// Keeps what a later step needs of a record.
     pub fn shorten_record(record: Record) -> Record {
-        let Record { id, start, content, stdout, heading_bytes, heading_hash, files, folders, .. } = record;
-        Record { id, start, content, stdout, heading_bytes, heading_hash, files, folders, ..Record::default() }
+        let Record {
+            id,
+            start,
+            content,
+            stdout,
+            heading_bytes,
+            heading_hash,
+            files,
+            folders,
+            ..
+        } = record;
+        Record {
+            id,
+            start,
+            content,
+            stdout,
+            heading_bytes,
+            heading_hash,
+            files,
+            folders,
+            ..Record::default()
+        }
     }
 
     /// Returns the results of the earlier run.
@@ -71,38 +91,77 @@ impl PieceInput {
             Self::Chunk(chunk) => chunk.hash,
             Self::Earlier(record) => hash_value(&record.identify_result()),
             Self::Object(version) => hash_value(version),
-            Self::Group(records) => hash_value(&Vec::from_iter(records.iter().map(Record::identify_result))),
+            Self::Group(records) => {
+                hash_value(&Vec::from_iter(records.iter().map(Record::identify_result)))
+            }
         }
     }
 
     /// Returns the heading with which the input begins; empty if it has none.
     pub fn read_heading(&self, data: &dyn Bundles) -> Result<Vec<u8>> {
         let place = match self {
-            Self::Chunk(chunk) => Extent { bytes: chunk.heading_bytes, ..Extent::default() },
+            Self::Chunk(chunk) => Extent {
+                bytes: chunk.heading_bytes,
+                ..Extent::default()
+            },
             _ => {
-                let first = self.list_records().iter().find(|record| record.heading_bytes > 0);
-                first.map(|record| Extent { bytes: record.heading_bytes, ..record.stdout }).unwrap_or_default()
+                let first = self
+                    .list_records()
+                    .iter()
+                    .find(|record| record.heading_bytes > 0);
+                first
+                    .map(|record| Extent {
+                        bytes: record.heading_bytes,
+                        ..record.stdout
+                    })
+                    .unwrap_or_default()
             }
         };
         let mut heading = vec![];
-        open_whole(data, place).and_then(|mut reader| reader.read_to_end(&mut heading)).during(READ_INPUT)?;
+        open_whole(data, place)
+            .and_then(|mut reader| reader.read_to_end(&mut heading))
+            .during(READ_INPUT)?;
         Ok(heading)
     }
 
     /// Writes the input; of several in a batch, `joiner` keeps one heading. Fails if the file of a chunk has changed since it was cut.
-    pub fn write(&self, data: &dyn Bundles, joiner: &mut OutputJoiner, output: &mut dyn Write) -> Result<()> {
+    pub fn write(
+        &self,
+        data: &dyn Bundles,
+        joiner: &mut OutputJoiner,
+        output: &mut dyn Write,
+    ) -> Result<()> {
         let Self::Chunk(chunk) = self else {
-            let copy_output = |record| copy(open_whole(data, joiner.select(record))?, output, &mut |_| {});
-            return self.list_records().iter().try_for_each(copy_output).during(READ_INPUT);
+            let copy_output = |record| {
+                copy(
+                    open_whole(data, joiner.select(record))?,
+                    output,
+                    &mut |_| {},
+                )
+            };
+            return self
+                .list_records()
+                .iter()
+                .try_for_each(copy_output)
+                .during(READ_INPUT);
         };
         let mut hash = Xxh3Default::new();
         for (offset, bytes) in [(0, chunk.heading_bytes), (chunk.offset, chunk.bytes)] {
-            let reader = data.open_extent(Extent { bundle: 0, offset, bytes }).during(READ_INPUT)?;
+            let reader = data
+                .open_extent(Extent {
+                    bundle: 0,
+                    offset,
+                    bytes,
+                })
+                .during(READ_INPUT)?;
             copy(reader.take(bytes), output, &mut |bytes| hash.update(bytes)).during(READ_INPUT)?;
         }
         if hash.digest() != chunk.hash {
             let message = "the file of --chunks has changed since the run began";
-            return Err(Error::invalid(message, "run the same command again; finished chunks are kept"));
+            return Err(Error::invalid(
+                message,
+                "run the same command again; finished chunks are kept",
+            ));
         }
         Ok(())
     }
@@ -119,16 +178,29 @@ impl PieceInput {
         for (position, record) in (0..).zip(self.list_records()) {
             for (file, place) in record.list_files() {
                 let (path, _) = merger.place(position, &file.path);
-                saver.save(&path, file.permissions(), Some(place), || open_whole(data, place))?;
+                saver.save(&path, file.permissions(), Some(place), || {
+                    open_whole(data, place)
+                })?;
             }
         }
-        let mut folders = self.list_records().iter().flat_map(|record| &record.folders);
+        let mut folders = self
+            .list_records()
+            .iter()
+            .flat_map(|record| &record.folders);
         folders.try_for_each(|folder| saver.save_folder(&folder.path, folder.mode))?;
-        saver.finish().refusals.first().map_or(Ok(()), |refusal| Err(Error::invalid(refusal, "")))
+        saver
+            .finish()
+            .refusals
+            .first()
+            .map_or(Ok(()), |refusal| Err(Error::invalid(refusal, "")))
     }
 }
 
-fn copy(reader: impl Read, output: &mut dyn Write, inspect: &mut dyn FnMut(&[u8])) -> io::Result<()> {
+fn copy(
+    reader: impl Read,
+    output: &mut dyn Write,
+    inspect: &mut dyn FnMut(&[u8]),
+) -> io::Result<()> {
     let mut reader = BufReader::with_capacity(BUFFER_BYTES, reader);
     loop {
         let bytes = reader.fill_buf()?;

@@ -30,22 +30,34 @@ impl Journal {
     /// Continues the file of an index, without the end that a crash may have cut off.
     pub fn resume(index: &JournalIndex) -> io::Result<Self> {
         index.file.set_len(index.length)?;
-        Ok(Self { file: index.file.try_clone()?, length: index.length, buffer: vec![] })
+        Ok(Self {
+            file: index.file.try_clone()?,
+            length: index.length,
+            buffer: vec![],
+        })
     }
 
     /// Appends records. After an error, the next call overwrites the incomplete records.
     pub fn append<'r>(&mut self, records: impl IntoIterator<Item = &'r Record>) -> io::Result<()> {
         self.buffer.clear();
-        records.into_iter().for_each(|record| append_frame(&mut self.buffer, record));
+        records
+            .into_iter()
+            .for_each(|record| append_frame(&mut self.buffer, record));
         self.file.write_all_at(&self.buffer, self.length)?;
         self.length += self.buffer.len() as u64;
         Ok(())
     }
 
     /// Appends any number of records, a few at a time.
-    pub fn append_all(&mut self, mut records: impl Iterator<Item = io::Result<Record>>) -> io::Result<()> {
+    pub fn append_all(
+        &mut self,
+        mut records: impl Iterator<Item = io::Result<Record>>,
+    ) -> io::Result<()> {
         loop {
-            let group = records.by_ref().take(GROUP_RECORDS).collect::<io::Result<Vec<_>>>()?;
+            let group = records
+                .by_ref()
+                .take(GROUP_RECORDS)
+                .collect::<io::Result<Vec<_>>>()?;
             if group.is_empty() {
                 return Ok(());
             }
@@ -84,16 +96,38 @@ impl JournalIndex {
         let mut reader = FrameReader::new(&file);
         let mut entries = vec![];
         let mut length = 0;
-        while let Some(RecordHead { id, edition, is_success }) = reader.read_part::<Record, _>(RecordHead::read)? {
-            entries.push(IndexEntry { id, offset: length, edition, is_success });
+        while let Some(RecordHead {
+            id,
+            edition,
+            is_success,
+        }) = reader.read_part::<Record, _>(RecordHead::read)?
+        {
+            entries.push(IndexEntry {
+                id,
+                offset: length,
+                edition,
+                is_success,
+            });
             length = reader.offset;
         }
-        entries.sort_unstable_by_key(|entry| (u128::from_be_bytes(entry.id.0), entry.edition, Reverse(entry.offset)));
+        entries.sort_unstable_by_key(|entry| {
+            (
+                u128::from_be_bytes(entry.id.0),
+                entry.edition,
+                Reverse(entry.offset),
+            )
+        });
         let all = entries.len();
         entries.dedup_by(|older, newer| {
-            (older.id, older.edition) == (newer.id, newer.edition) && (newer.is_success || !older.is_success)
+            (older.id, older.edition) == (newer.id, newer.edition)
+                && (newer.is_success || !older.is_success)
         });
-        Ok(Self { file, length, replaced: all - entries.len(), entries })
+        Ok(Self {
+            file,
+            length,
+            replaced: all - entries.len(),
+            entries,
+        })
     }
 
     fn select_entries(&self, id: PieceId) -> impl Iterator<Item = &IndexEntry> {
@@ -109,7 +143,9 @@ impl JournalIndex {
             window = 0..count;
         }
         let first = window.start + self.entries[window].partition_point(is_before);
-        self.entries[first..].iter().take_while(move |entry| entry.id == id)
+        self.entries[first..]
+            .iter()
+            .take_while(move |entry| entry.id == id)
     }
 
     fn read_record(&self, entry: &IndexEntry) -> io::Result<Record> {
@@ -121,7 +157,10 @@ impl JournalIndex {
     pub fn find_all(&self, id: PieceId) -> io::Result<Vec<Record>> {
         let mut entries: Vec<&IndexEntry> = self.select_entries(id).collect();
         entries.sort_unstable_by_key(|entry| Reverse(entry.offset));
-        entries.into_iter().map(|entry| self.read_record(entry)).collect()
+        entries
+            .into_iter()
+            .map(|entry| self.read_record(entry))
+            .collect()
     }
 
     /// Returns a piece with its records, for the planner.
@@ -131,28 +170,50 @@ impl JournalIndex {
     }
 
     /// Returns the newest record of a piece in an edition; with `must_succeed`, the newest successful one.
-    pub(crate) fn find(&self, id: PieceId, edition: EditionId, must_succeed: bool) -> io::Result<Option<Record>> {
-        let entry =
-            self.select_entries(id).find(|entry| entry.edition == edition && (entry.is_success || !must_succeed));
+    pub(crate) fn find(
+        &self,
+        id: PieceId,
+        edition: EditionId,
+        must_succeed: bool,
+    ) -> io::Result<Option<Record>> {
+        let entry = self
+            .select_entries(id)
+            .find(|entry| entry.edition == edition && (entry.is_success || !must_succeed));
         entry.map(|entry| self.read_record(entry)).transpose()
     }
 
     /// Returns the editions in which a piece has succeeded.
     pub fn list_editions(&self) -> HashSet<EditionId> {
-        self.entries.iter().filter(|entry| entry.is_success).map(|entry| entry.edition).collect()
+        self.entries
+            .iter()
+            .filter(|entry| entry.is_success)
+            .map(|entry| entry.edition)
+            .collect()
     }
 
     /// Returns true if most records are replaced by newer ones, or the history has dropped an edition.
     pub fn needs_compaction(&self, history: &History) -> bool {
-        self.replaced >= self.entries.len().max(1) || self.entries.iter().any(|entry| !history.keeps(entry.edition))
+        self.replaced >= self.entries.len().max(1)
+            || self
+                .entries
+                .iter()
+                .any(|entry| !history.keeps(entry.edition))
     }
 
     /// Returns the records of the editions that the history keeps. Of two records of a piece, the older comes first.
-    pub fn read_kept<'i>(&'i self, history: &'i History) -> impl Iterator<Item = io::Result<Record>> + 'i {
-        self.entries.chunk_by(|a, b| a.id == b.id).flat_map(|entries| {
-            let mut kept: Vec<&IndexEntry> = entries.iter().filter(|entry| history.keeps(entry.edition)).collect();
-            kept.sort_unstable_by_key(|entry| entry.offset);
-            kept.into_iter().map(|entry| self.read_record(entry))
-        })
+    pub fn read_kept<'i>(
+        &'i self,
+        history: &'i History,
+    ) -> impl Iterator<Item = io::Result<Record>> + 'i {
+        self.entries
+            .chunk_by(|a, b| a.id == b.id)
+            .flat_map(|entries| {
+                let mut kept: Vec<&IndexEntry> = entries
+                    .iter()
+                    .filter(|entry| history.keeps(entry.edition))
+                    .collect();
+                kept.sort_unstable_by_key(|entry| entry.offset);
+                kept.into_iter().map(|entry| self.read_record(entry))
+            })
     }
 }

@@ -33,7 +33,11 @@ pub enum PieceKind {
 impl PieceKind {
     /// Returns the kind before a grid was added.
     pub fn without_grid(&self) -> &Self {
-        if let Self::Grid(base, _) = self { base } else { self }
+        if let Self::Grid(base, _) = self {
+            base
+        } else {
+            self
+        }
     }
 
     /// Returns the names of the columns.
@@ -42,7 +46,12 @@ impl PieceKind {
             Self::Rows(columns) => (vec![], &columns[..]),
             Self::Grid(base, columns) => (base.list_columns(), &columns[..]),
             Self::Earlier { values, .. } => (values.list_columns(), &[][..]),
-            Self::Files | Self::Lines | Self::Numbers | Self::Chunks | Self::Batches | Self::Objects => return vec![],
+            Self::Files
+            | Self::Lines
+            | Self::Numbers
+            | Self::Chunks
+            | Self::Batches
+            | Self::Objects => return vec![],
         };
         columns.extend(own.iter().map(String::as_str));
         columns
@@ -53,7 +62,12 @@ impl PieceKind {
         match self {
             Self::Rows(_) => false,
             Self::Grid(base, _) | Self::Earlier { values: base, .. } => base.has_value(),
-            Self::Files | Self::Lines | Self::Numbers | Self::Chunks | Self::Batches | Self::Objects => true,
+            Self::Files
+            | Self::Lines
+            | Self::Numbers
+            | Self::Chunks
+            | Self::Batches
+            | Self::Objects => true,
         }
     }
 
@@ -67,7 +81,10 @@ impl PieceKind {
 
     /// Returns true if each piece has a [`PieceInput`](crate::PieceInput).
     pub fn has_input(&self) -> bool {
-        matches!(self.without_grid(), Self::Chunks | Self::Earlier { .. } | Self::Objects)
+        matches!(
+            self.without_grid(),
+            Self::Chunks | Self::Earlier { .. } | Self::Objects
+        )
     }
 
     /// Returns true if each piece has a standard input.
@@ -84,9 +101,12 @@ impl PieceKind {
     pub fn may_be_path(&self, position: usize) -> bool {
         match self {
             Self::Files | Self::Lines | Self::Rows(_) => true,
-            Self::Numbers | Self::Chunks | Self::Earlier { .. } | Self::Batches | Self::Objects => false,
+            Self::Numbers | Self::Chunks | Self::Earlier { .. } | Self::Batches | Self::Objects => {
+                false
+            }
             Self::Grid(base, _) => {
-                base.may_be_path(position) || position >= base.list_columns().len() + usize::from(base.has_value())
+                base.may_be_path(position)
+                    || position >= base.list_columns().len() + usize::from(base.has_value())
             }
         }
     }

@@ -44,29 +44,34 @@ mod text;
 pub use attempts::{Attempts, ExitCodes, Rate};
 pub use bundle::{BundleWriter, Bundles, OutputJoiner, open_whole};
 pub use cost::RunCost;
-pub use description::{MAX_BATCH_PIECES, PieceCommands, PythonFunction, Reuse, RunDescription, Source, Step, Work};
+pub use description::{
+    MAX_BATCH_PIECES, PieceCommands, PythonFunction, Reuse, RunDescription, Source, Step, Work,
+};
 pub use error::{Error, IoContext, Result};
 pub use frames::FileCursor;
 pub use input::{Chunk, PieceInput};
 pub use journal::{Journal, JournalIndex};
 pub use kind::PieceKind;
 pub use list::{
-    ListedPiece, MAX_LIST_BYTES, MAX_PIECES, MAX_VALUE_BYTES, Piece, PieceCounter, PieceId, PieceList, check_count,
+    ListedPiece, MAX_LIST_BYTES, MAX_PIECES, MAX_VALUE_BYTES, Piece, PieceCounter, PieceId,
+    PieceList, check_count,
 };
 pub use live::{PieceTail, RunningPiece, StreamTail};
 pub use merge::{Conflict, FileMerger};
 pub use object::{OBJECT_FOLDER, ObjectVersion, locate_copy};
 pub use options::{Parsed, RunOptions};
 pub use origin::Origin;
-pub use record::{BatchPlace, Ending, Extent, OutputFile, OutputFolder, Record, Start, VariableHashes};
+pub use record::{
+    BatchPlace, Ending, Extent, OutputFile, OutputFolder, Record, Start, VariableHashes,
+};
 pub use remove::remove_folder;
 pub use save::{FileSink, Permissions, SaveReport, Saver};
 pub use secrets::{MIN_MASKED_BYTES, Masker};
 pub use seen::{Change, Fingerprint, SeenPath, Usage, WRITE_BITS, find_seen};
 pub use signature::{Signature, hash_value};
 pub use status::{
-    EarlierResult, ErrorOutput, FailedPiece, LargePieces, Phase, PipeErrors, ResultFile, RunStatus, STOPPED,
-    WorkerSample,
+    EarlierResult, ErrorOutput, FailedPiece, LargePieces, Phase, PipeErrors, ResultFile, RunStatus,
+    STOPPED, WorkerSample,
 };
 pub use template::{
     CommandLine, Folders, Invocation, Template,

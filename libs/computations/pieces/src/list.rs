@@ -43,7 +43,9 @@ impl Piece {
 
     /// Returns true for an item of `marea.Pool`. Its first value has the texts in that item.
     pub fn is_pool_item(&self) -> bool {
-        self.0.last().is_some_and(|value| value.0.starts_with(POOL_VALUE_MARK))
+        self.0
+            .last()
+            .is_some_and(|value| value.0.starts_with(POOL_VALUE_MARK))
     }
 
     /// Returns a short text by which people recognize the piece.
@@ -53,7 +55,13 @@ impl Piece {
         }
         // The other values of an item of `marea.Pool` mean nothing to people.
         let shown = if self.is_pool_item() { 1 } else { usize::MAX };
-        let text = self.0.iter().take(shown).map(ToString::to_string).collect::<Vec<_>>().join(", ");
+        let text = self
+            .0
+            .iter()
+            .take(shown)
+            .map(ToString::to_string)
+            .collect::<Vec<_>>()
+            .join(", ");
         match text.char_indices().nth(MAX_LABEL_CHARACTERS) {
             Some((end, _)) => format!("{}…", &text[..end]),
             None => text,
@@ -61,12 +69,16 @@ impl Piece {
     }
 
     fn hash_values(&self) -> Sha256 {
-        self.0.iter().fold(Sha256::new(), |hash, value| hash.chain_update(&value.0).chain_update([0]))
+        self.0.iter().fold(Sha256::new(), |hash, value| {
+            hash.chain_update(&value.0).chain_update([0])
+        })
     }
 }
 
 /// Identifies a piece across the starts of a run, wherever it is in the list.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[derive(
+    Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize,
+)]
 pub struct PieceId(pub [u8; 16]);
 
 impl PieceId {
@@ -113,9 +125,21 @@ impl PieceCounter {
         check_piece(&piece, index, MAX_PIECES)?;
         self.count += 1;
         let hash = piece.hash_values();
-        let seen = self.occurrences.entry(PieceId::from_hash(hash.clone()).to_number()).or_default();
-        let number = if uses_index { index } else { std::mem::replace(seen, *seen + 1) };
-        Ok(ListedPiece { index, id: identify(hash, number), piece, input: None })
+        let seen = self
+            .occurrences
+            .entry(PieceId::from_hash(hash.clone()).to_number())
+            .or_default();
+        let number = if uses_index {
+            index
+        } else {
+            std::mem::replace(seen, *seen + 1)
+        };
+        Ok(ListedPiece {
+            index,
+            id: identify(hash, number),
+            piece,
+            input: None,
+        })
     }
 }
 
@@ -141,7 +165,15 @@ impl PieceList {
     /// Creates an empty list for at most `limit` pieces.
     pub fn new(kind: PieceKind, limit: u32) -> Result<Self> {
         let file = tempfile::tempfile().during(WRITE_LIST)?;
-        Ok(Self { kind, notes: vec![], file, buffer: vec![], bytes: 0, limit, hashes: vec![] })
+        Ok(Self {
+            kind,
+            notes: vec![],
+            file,
+            buffer: vec![],
+            bytes: 0,
+            limit,
+            hashes: vec![],
+        })
     }
 
     /// Returns the number of pieces.
@@ -157,16 +189,26 @@ impl PieceList {
     /// Adds a piece, which must have an input if its kind has one.
     pub fn push_with_input(&mut self, piece: &Piece, input: Option<&PieceInput>) -> Result<()> {
         check_piece(piece, self.count(), self.limit)?;
-        self.hashes.push(PieceId::from_hash(piece.hash_values()).to_number());
+        self.hashes
+            .push(PieceId::from_hash(piece.hash_values()).to_number());
         append_frame(&mut self.buffer, piece);
-        input.into_iter().for_each(|input| append_frame(&mut self.buffer, input));
-        if self.buffer.len() > BUFFER_BYTES { self.flush() } else { Ok(()) }
+        input
+            .into_iter()
+            .for_each(|input| append_frame(&mut self.buffer, input));
+        if self.buffer.len() > BUFFER_BYTES {
+            self.flush()
+        } else {
+            Ok(())
+        }
     }
 
     fn flush(&mut self) -> Result<()> {
         self.bytes += self.buffer.len() as u64;
         if self.bytes > MAX_LIST_BYTES {
-            let message = format!("the values of all pieces exceed {}", format_bytes(MAX_LIST_BYTES));
+            let message = format!(
+                "the values of all pieces exceed {}",
+                format_bytes(MAX_LIST_BYTES)
+            );
             return Err(Error::invalid(message, "split the work into several runs"));
         }
         self.file.write_all(&self.buffer).during(WRITE_LIST)?;
@@ -175,10 +217,16 @@ impl PieceList {
     }
 
     /// Returns the pieces. If the command uses their index, it is part of their id, because it may change the result.
-    pub fn read_pieces(&mut self, uses_index: bool) -> Result<impl Iterator<Item = Result<ListedPiece>> + '_> {
+    pub fn read_pieces(
+        &mut self,
+        uses_index: bool,
+    ) -> Result<impl Iterator<Item = Result<ListedPiece>> + '_> {
         self.flush()?;
         self.hashes.sort_unstable();
-        let repeated = self.hashes.chunk_by(|a, b| a == b).filter(|equal| equal.len() > 1);
+        let repeated = self
+            .hashes
+            .chunk_by(|a, b| a == b)
+            .filter(|equal| equal.len() > 1);
         // Equal pieces all run, so each needs an id of its own.
         let mut occurrences: HashMap<u64, u32> = repeated.map(|equal| (equal[0], 0)).collect();
         let mut reader = FrameReader::new(&self.file);
@@ -190,13 +238,20 @@ impl PieceList {
             let seen = occurrences.get_mut(&PieceId::from_hash(hash.clone()).to_number());
             let occurrence = seen.map_or(0, |seen| std::mem::replace(seen, *seen + 1));
             let number = if uses_index { index } else { occurrence };
-            Ok(ListedPiece { index, id: identify(hash, number), piece, input })
+            Ok(ListedPiece {
+                index,
+                id: identify(hash, number),
+                piece,
+                input,
+            })
         }))
     }
 }
 
 fn read_next<T: Stored>(reader: &mut FrameReader<'_>) -> Result<T> {
-    let read = reader.read_value().and_then(|value| value.ok_or(std::io::ErrorKind::UnexpectedEof.into()));
+    let read = reader
+        .read_value()
+        .and_then(|value| value.ok_or(std::io::ErrorKind::UnexpectedEof.into()));
     read.during("read the list of pieces")
 }
 
@@ -208,7 +263,10 @@ fn check_piece(piece: &Piece, index: u32, limit: u32) -> Result<()> {
         return refuse(&fault, "put long values into files, and use --each");
     }
     if piece.0.iter().any(|value| value.0.contains(&0)) {
-        return refuse("contains a zero byte", "expected one piece per line; if zero bytes separate them, add --null");
+        return refuse(
+            "contains a zero byte",
+            "expected one piece per line; if zero bytes separate them, add --null",
+        );
     }
     Ok(())
 }
@@ -218,6 +276,12 @@ pub fn check_count(count: u64, limit: u32) -> Result<()> {
     if count <= u64::from(limit) {
         return Ok(());
     }
-    let message = format!("there are more than {} pieces, the limit of a run", format_number(limit));
-    Err(Error::invalid(message, "let each piece do more work, or split the work into several runs"))
+    let message = format!(
+        "there are more than {} pieces, the limit of a run",
+        format_number(limit)
+    );
+    Err(Error::invalid(
+        message,
+        "let each piece do more work, or split the work into several runs",
+    ))
 }

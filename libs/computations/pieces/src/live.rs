@@ -81,6 +81,8 @@ impl Stored for PieceTail {}
 impl PieceTail {
     /// Returns true if it belongs to the piece with this index.
     pub fn covers(&self, index: u32) -> bool {
-        index.checked_sub(self.index).is_some_and(|position| position < self.pieces)
+        index
+            .checked_sub(self.index)
+            .is_some_and(|position| position < self.pieces)
     }
 }

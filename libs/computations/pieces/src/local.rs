@@ -68,7 +68,11 @@ impl LocalRuns {
         let folder = RawText::from(working_folder);
         // Some disks ignore case.
         let has_capitals = name.contains(char::is_uppercase);
-        let hash = if has_capitals { hash_value(&(folder, name)) } else { hash_value(&folder) };
+        let hash = if has_capitals {
+            hash_value(&(folder, name))
+        } else {
+            hash_value(&folder)
+        };
         RunFolder::new(self.root.join("runs").join(format!("{name}-{hash:016x}")))
     }
 
@@ -80,8 +84,11 @@ impl LocalRuns {
     /// Returns the run with this [`RunFolder::key`].
     pub fn find_by_key(&self, key: &str) -> Option<RunFolder> {
         let is_plain = key.starts_with(char::is_alphabetic)
-            && key.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-_.".contains(&byte));
-        Some(RunFolder::new(self.root.join("runs").join(key))).filter(|folder| is_plain && folder.exists())
+            && key
+                .bytes()
+                .all(|byte| byte.is_ascii_alphanumeric() || b"-_.".contains(&byte));
+        Some(RunFolder::new(self.root.join("runs").join(key)))
+            .filter(|folder| is_plain && folder.exists())
     }
 
     /// Returns the runs of all working folders.
@@ -91,7 +98,11 @@ impl LocalRuns {
             Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(vec![]),
             entries => entries.on_path("read", &path)?,
         };
-        Ok(entries.flatten().map(|entry| RunFolder::new(entry.path())).filter(RunFolder::exists).collect())
+        Ok(entries
+            .flatten()
+            .map(|entry| RunFolder::new(entry.path()))
+            .filter(RunFolder::exists)
+            .collect())
     }
 
     /// Opens a folder for the files of the run `name`.
@@ -115,11 +126,18 @@ impl LocalRuns {
     }
 
     fn inventory_path(&self, name: &str, folder: &Path) -> PathBuf {
-        self.root.join("saved").join(format!("{:016x}", hash_value(&(name, RawText::from(folder)))))
+        self.root.join("saved").join(format!(
+            "{:016x}",
+            hash_value(&(name, RawText::from(folder)))
+        ))
     }
 }
 
 /// Creates a folder and its parents, for this user only.
 fn create_private_folder(path: &Path) -> Result<()> {
-    DirBuilder::new().recursive(true).mode(0o700).create(path).on_path("create", path)
+    DirBuilder::new()
+        .recursive(true)
+        .mode(0o700)
+        .create(path)
+        .on_path("create", path)
 }

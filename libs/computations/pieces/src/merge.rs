@@ -20,9 +20,16 @@ pub struct Conflict {
 
 impl fmt::Display for Conflict {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Self { path, first, second } = self;
+        let Self {
+            path,
+            first,
+            second,
+        } = self;
         match *first {
-            FOLDER => write!(formatter, "piece #{second} wrote the file {path}, which is a folder of another piece"),
+            FOLDER => write!(
+                formatter,
+                "piece #{second} wrote the file {path}, which is a folder of another piece"
+            ),
             _ => write!(formatter, "pieces #{first} and #{second} both wrote {path}"),
         }
     }
@@ -41,19 +48,36 @@ impl FileMerger {
         let mut conflict = None;
         let mut parts = path.as_path().iter().peekable();
         while let Some(part) = parts.next() {
-            let owner = if parts.peek().is_some() { FOLDER } else { index };
+            let owner = if parts.peek().is_some() {
+                FOLDER
+            } else {
+                index
+            };
             placed.push(part);
             loop {
-                let hash = PieceId::from_hash(Sha256::new_with_prefix(placed.as_os_str().as_encoded_bytes()));
+                let hash = PieceId::from_hash(Sha256::new_with_prefix(
+                    placed.as_os_str().as_encoded_bytes(),
+                ));
                 let key = std::array::from_fn(|at| hash.0[at]);
-                let Some(&first) = self.owners.get(&key).filter(|first| (**first, owner) != (FOLDER, FOLDER)) else {
+                let Some(&first) = self
+                    .owners
+                    .get(&key)
+                    .filter(|first| (**first, owner) != (FOLDER, FOLDER))
+                else {
                     self.owners.insert(key, owner);
                     break;
                 };
-                conflict.get_or_insert_with(|| Conflict { path: placed.as_path().into(), first, second: index });
+                conflict.get_or_insert_with(|| Conflict {
+                    path: placed.as_path().into(),
+                    first,
+                    second: index,
+                });
                 let mut name = OsString::from(placed.file_stem().unwrap_or_default());
                 name.push(format!(".piece-{index}"));
-                placed.extension().into_iter().for_each(|extension| name.extend([".".as_ref(), extension]));
+                placed
+                    .extension()
+                    .into_iter()
+                    .for_each(|extension| name.extend([".".as_ref(), extension]));
                 placed.set_file_name(name);
             }
         }

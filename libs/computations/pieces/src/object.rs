@@ -25,6 +25,10 @@ pub fn locate_copy(bucket: &str, key: &RawText) -> PathBuf {
 
 /// Returns the key if a path is that of a copy, or else the path.
 pub(crate) fn restore_key(path: &[u8]) -> &[u8] {
-    let below = path.strip_prefix(OBJECT_FOLDER.as_bytes()).and_then(|rest| rest.strip_prefix(b"/"));
-    below.map_or(path, |below| below.splitn(2, |byte| *byte == b'/').nth(1).unwrap_or(b"."))
+    let below = path
+        .strip_prefix(OBJECT_FOLDER.as_bytes())
+        .and_then(|rest| rest.strip_prefix(b"/"));
+    below.map_or(path, |below| {
+        below.splitn(2, |byte| *byte == b'/').nth(1).unwrap_or(b".")
+    })
 }

@@ -63,7 +63,10 @@ pub enum PathState {
 impl PathState {
     /// Returns true if the piece has changed the path.
     pub fn is_write(&self) -> bool {
-        matches!(self, Self::Output(_) | Self::OutputFolder | Self::Removed | Self::Log)
+        matches!(
+            self,
+            Self::Output(_) | Self::OutputFolder | Self::Removed | Self::Log
+        )
     }
 
     /// Returns the state of the file, if that is part of this one.

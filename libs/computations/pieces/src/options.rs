@@ -169,9 +169,11 @@ pub struct RunOptions {
     /// Shell command that gets the output of all pieces, and their files in `{results}`.
     #[arg(long, value_name = "COMMAND", allow_hyphen_values = true, help_heading = RESULT)]
     #[arg(help = "Shell command that combines the outputs of all pieces")]
-    #[arg(long_help = "Shell command that combines the outputs of all pieces.\n\n\
+    #[arg(
+        long_help = "Shell command that combines the outputs of all pieces.\n\n\
         It reads them on standard input, finds the files in {results}, and prints the result or writes \
-        it to {out}. With --work: arguments of the joiner.")]
+        it to {out}. With --work: arguments of the joiner."
+    )]
     #[serde(default, skip_serializing_if = "is_default")]
     pub join: Option<String>,
     /// Id of the complete upload with the computation's files.
@@ -189,14 +191,18 @@ pub struct RunOptions {
     pub workers: Option<Workers>,
     /// Environment variables of the commands.
     #[arg(long, value_name = "NAME=VALUE", value_parser = parse_variable, help_heading = WORK)]
-    #[arg(help = "Environment variable of the commands; may be repeated. A new value repeats all pieces")]
+    #[arg(
+        help = "Environment variable of the commands; may be repeated. A new value repeats all pieces"
+    )]
     #[serde(default, with = "json::map", skip_serializing_if = "is_default")]
     #[cfg_attr(feature = "openapi", schema(value_type = BTreeMap<String, String>))]
     pub set: Vec<(String, String)>,
     /// Names of further variables, whose values are in the part `secrets`. Without that, the task keeps its values.
     #[arg(long, value_name = "NAME", help_heading = WORK)]
-    #[arg(help = "Pass this variable of your environment as a secret; may be repeated. It is masked in logs. \
-        Results are reused even if its value changes")]
+    #[arg(
+        help = "Pass this variable of your environment as a secret; may be repeated. It is masked in logs. \
+        Results are reused even if its value changes"
+    )]
     #[serde(default, with = "json::set", skip_serializing_if = "is_default")]
     #[cfg_attr(feature = "openapi", schema(value_type = std::collections::BTreeSet<String>))]
     pub secret: Vec<String>,
@@ -206,7 +212,9 @@ pub struct RunOptions {
     pub pull_secret: Option<String>,
     /// Volumes of the tenant for the workers, each as `CLAIM:PATH` or `CLAIM:PATH:ro`.
     #[arg(long, value_name = "CLAIM:PATH[:ro]", help_heading = CLUSTER)]
-    #[arg(help = "Mount a PersistentVolumeClaim of the tenant, for example datasets:/data; may be repeated")]
+    #[arg(
+        help = "Mount a PersistentVolumeClaim of the tenant, for example datasets:/data; may be repeated"
+    )]
     #[serde(default, skip_serializing_if = "is_default")]
     #[cfg_attr(feature = "openapi", schema(example = json!(["datasets:/data:ro"])))]
     pub mount: Vec<String>,
@@ -231,23 +239,29 @@ pub struct RunOptions {
     pub disk: Option<String>,
     /// CPU for each worker, as a Kubernetes quantity.
     #[arg(long, value_name = "AMOUNT", help_heading = WORK)]
-    #[arg(help = "CPU for each worker, for example 2 or 500m. On this computer, it only lowers the default number \
-        of workers")]
+    #[arg(
+        help = "CPU for each worker, for example 2 or 500m. On this computer, it only lowers the default number \
+        of workers"
+    )]
     #[serde(default, skip_serializing_if = "is_default")]
     #[cfg_attr(feature = "openapi", schema(example = "500m"))]
     pub cpu: Option<String>,
     /// Memory for each worker, as a Kubernetes quantity. A piece that uses more fails. With a range such as `1Gi..8Gi`, it
     /// runs again with twice as much.
     #[arg(long, value_name = "AMOUNT|MIN..MAX", help_heading = WORK)]
-    #[arg(help = "Memory for each worker, for example 4Gi. With a range such as 1Gi..8Gi, a piece that runs out of \
+    #[arg(
+        help = "Memory for each worker, for example 4Gi. With a range such as 1Gi..8Gi, a piece that runs out of \
         memory runs again with twice as much. On this computer, it only lowers the default number of \
-        workers")]
+        workers"
+    )]
     #[serde(default, skip_serializing_if = "is_default")]
     #[cfg_attr(feature = "openapi", schema(example = "2Gi"))]
     pub memory: Option<String>,
     /// NVIDIA GPUs for each worker.
     #[arg(long, value_name = "N", default_value_t = 0, help_heading = WORK)]
-    #[arg(help = "NVIDIA GPUs for each worker. On this computer, each finds its own in CUDA_VISIBLE_DEVICES")]
+    #[arg(
+        help = "NVIDIA GPUs for each worker. On this computer, each finds its own in CUDA_VISIBLE_DEVICES"
+    )]
     #[serde(default)]
     pub gpu: u16,
     /// Id of the user that runs the commands [default: 1000].
@@ -256,8 +270,10 @@ pub struct RunOptions {
     pub user: Option<u32>,
     /// Time after which the computation fails, for example `2h`.
     #[arg(long, value_name = "TIME", help_heading = FAILURES)]
-    #[arg(help = "Time after which the run fails, for example 2h. With --work: the same for the splitter and for \
-        the joiner, which also waits for the workers")]
+    #[arg(
+        help = "Time after which the run fails, for example 2h. With --work: the same for the splitter and for \
+        the joiner, which also waits for the workers"
+    )]
     #[serde(default, skip_serializing_if = "is_default")]
     #[cfg_attr(feature = "openapi", schema(example = "2h"))]
     pub time_limit: Option<String>,
@@ -268,8 +284,10 @@ pub struct RunOptions {
     pub piece_time_limit: Option<String>,
     /// Number of times that a failed piece runs again.
     #[arg(long, value_name = "N", help_heading = FAILURES)]
-    #[arg(help = "Number of times that a failed piece runs again, after growing pauses [default: 0]. With --work: \
-        the same for the splitter and the joiner [default: 3]")]
+    #[arg(
+        help = "Number of times that a failed piece runs again, after growing pauses [default: 0]. With --work: \
+        the same for the splitter and the joiner [default: 3]"
+    )]
     #[serde(default, with = "json::number")]
     #[cfg_attr(feature = "openapi", schema(value_type = u16))]
     pub retries: Option<u16>,
@@ -338,15 +356,26 @@ impl RunOptions {
     pub fn list_cluster_options(&self) -> Vec<String> {
         let [given, defaults] = [self, &Self::default()].map(|options| serde_json::json!(options));
         let parser = <Self as clap::Args>::augment_args(clap::Command::new("run"));
-        let options = parser.get_arguments().filter(|option| option.get_help_heading() == Some(CLUSTER));
-        let changed = options.filter(|option| given[option.get_id().as_str()] != defaults[option.get_id().as_str()]);
-        changed.filter_map(|option| Some(format!("--{}", option.get_long()?))).collect()
+        let options = parser
+            .get_arguments()
+            .filter(|option| option.get_help_heading() == Some(CLUSTER));
+        let changed = options
+            .filter(|option| given[option.get_id().as_str()] != defaults[option.get_id().as_str()]);
+        changed
+            .filter_map(|option| Some(format!("--{}", option.get_long()?)))
+            .collect()
     }
 
     /// Returns true if the pieces come from exactly one source, or only from the grid. `files` is the number of sources
     /// that are files.
     pub fn has_one_source(&self, files: usize) -> bool {
-        let given = [self.range.is_some(), self.split.is_some(), self.from.is_some(), self.each.is_some(), self.once];
+        let given = [
+            self.range.is_some(),
+            self.split.is_some(),
+            self.from.is_some(),
+            self.each.is_some(),
+            self.once,
+        ];
         let sources = files + given.into_iter().filter(|is_given| *is_given).count();
         sources == 1 || (sources == 0 && !self.grid.is_empty())
     }
@@ -368,7 +397,11 @@ impl RunOptions {
 
     /// Returns what ends the items of a list.
     pub fn separator(&self) -> Separator {
-        if self.null { Separator::Null } else { Separator::Line }
+        if self.null {
+            Separator::Null
+        } else {
+            Separator::Line
+        }
     }
 
     /// Returns how a text is cut into chunks.
@@ -384,14 +417,19 @@ impl RunOptions {
     pub fn attempts(&self) -> Attempts {
         Attempts {
             retries: self.retries.unwrap_or_default(),
-            time_limit: self.piece_time_limit.as_deref().and_then(document::duration::parse_positive),
+            time_limit: self
+                .piece_time_limit
+                .as_deref()
+                .and_then(document::duration::parse_positive),
             ok_exits: ExitCodes::new(&self.ok_exit),
         }
     }
 
     /// Returns the time after which the run fails.
     pub fn parse_time_limit(&self) -> Option<Duration> {
-        self.time_limit.as_deref().and_then(document::duration::parse_positive)
+        self.time_limit
+            .as_deref()
+            .and_then(document::duration::parse_positive)
     }
 
     /// Returns which earlier results count.
@@ -418,9 +456,17 @@ fn parse_size(text: &str) -> Result<u64, String> {
     let (number, unit) = text.split_at(text.find(char::is_alphabetic).unwrap_or(text.len()));
     let unit = unit.to_ascii_lowercase();
     let unit = unit.strip_suffix('b').unwrap_or(&unit);
-    let power = ["", "k", "m", "g"].iter().position(|known| *known == unit.strip_suffix('i').unwrap_or(unit));
-    let number = number.trim().parse::<f64>().ok().filter(|number| *number > 0.0);
-    let bytes = number.zip(power).map(|(number, power)| (number * (1u64 << (10 * power)) as f64) as u64);
+    let power = ["", "k", "m", "g"]
+        .iter()
+        .position(|known| *known == unit.strip_suffix('i').unwrap_or(unit));
+    let number = number
+        .trim()
+        .parse::<f64>()
+        .ok()
+        .filter(|number| *number > 0.0);
+    let bytes = number
+        .zip(power)
+        .map(|(number, power)| (number * (1u64 << (10 * power)) as f64) as u64);
     bytes.ok_or_else(|| "expected a size such as 500K, 64M or 1G".to_owned())
 }
 

@@ -24,6 +24,9 @@ impl Origin {
     #[must_use]
     pub fn shorten(self) -> Self {
         let cut = |text: String| shorten_to_bytes(&text, Self::MAX_BYTES);
-        Self { command_line: cut(self.command_line), commit: self.commit.map(cut) }
+        Self {
+            command_line: cut(self.command_line),
+            commit: self.commit.map(cut),
+        }
     }
 }

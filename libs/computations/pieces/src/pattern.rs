@@ -40,13 +40,27 @@ pub fn visit_matches(
     let too_many = || {
         let pattern = RawText(pattern.to_vec());
         let limit = format_number(MAX_WORDS as u64);
-        Error::invalid(format!("the braces of `{pattern}` stand for more than {limit} names"), "")
+        Error::invalid(
+            format!("the braces of `{pattern}` stand for more than {limit} names"),
+            "",
+        )
     };
     for word in expand_braces(pattern, MAX_WORDS).ok_or_else(too_many)? {
-        let parts: Vec<&[u8]> = word.split(|byte| *byte == b'/').filter(|part| !part.is_empty()).collect();
+        let parts: Vec<&[u8]> = word
+            .split(|byte| *byte == b'/')
+            .filter(|part| !part.is_empty())
+            .collect();
         let has_wildcard = parts.iter().any(|part| has_wildcard(part));
-        let mut search = Search { wants_folders: word.ends_with(b"/"), has_wildcard, is_skipped, visit };
-        search.visit_below(Path::new(if word.starts_with(b"/") { "/" } else { "" }), &parts)?;
+        let mut search = Search {
+            wants_folders: word.ends_with(b"/"),
+            has_wildcard,
+            is_skipped,
+            visit,
+        };
+        search.visit_below(
+            Path::new(if word.starts_with(b"/") { "/" } else { "" }),
+            &parts,
+        )?;
     }
     Ok(())
 }
@@ -68,7 +82,10 @@ pub fn matches_key(pattern: &[u8], key: &str) -> bool {
             }
         }
     }
-    let mut parts: Vec<&[u8]> = pattern.split(|byte| *byte == b'/').filter(|part| !part.is_empty()).collect();
+    let mut parts: Vec<&[u8]> = pattern
+        .split(|byte| *byte == b'/')
+        .filter(|part| !part.is_empty())
+        .collect();
     parts.dedup_by(|later, first| later == first && *first == b"**");
     matches(&parts, &key.split('/').collect::<Vec<_>>())
 }
@@ -122,14 +139,27 @@ impl Search<'_> {
     /// Visits the matches in a folder and all below it. Like bash, it may look into a link, but goes no deeper there.
     fn visit_tree(&mut self, folder: &Path, rest: &[&[u8]], enters_links: bool) -> Result<()> {
         self.visit_below(folder, rest)?;
-        for (path, kind) in self.list_entries(folder)?.into_iter().filter(|(_, kind)| !kind.is_file()) {
-            let is_hidden = path.file_name().unwrap_or_default().as_encoded_bytes().starts_with(b".");
+        for (path, kind) in self
+            .list_entries(folder)?
+            .into_iter()
+            .filter(|(_, kind)| !kind.is_file())
+        {
+            let is_hidden = path
+                .file_name()
+                .unwrap_or_default()
+                .as_encoded_bytes()
+                .starts_with(b".");
             if kind.is_dir() && !is_hidden {
                 self.visit_tree(&path, rest, enters_links)?;
             } else if path.is_dir() && !is_hidden && enters_links && rest != [b"*"] {
                 self.visit_below(&path, rest)?;
-                let deeper = self.list_entries(&path)?.into_iter().filter(|(path, _)| path.is_dir());
-                deeper.map(|(path, _)| PatternMatch::LeftOut(path)).try_for_each(&mut *self.visit)?;
+                let deeper = self
+                    .list_entries(&path)?
+                    .into_iter()
+                    .filter(|(path, _)| path.is_dir());
+                deeper
+                    .map(|(path, _)| PatternMatch::LeftOut(path))
+                    .try_for_each(&mut *self.visit)?;
             } else if path.is_dir() || !path.exists() {
                 (self.visit)(PatternMatch::LeftOut(path))?;
             }
@@ -146,7 +176,9 @@ impl Search<'_> {
             let entry = entry?;
             Ok((folder.join(entry.file_name()), entry.file_type()?))
         };
-        fs::read_dir(&readable).and_then(|entries| entries.map(read).collect()).on_path("read", folder)
+        fs::read_dir(&readable)
+            .and_then(|entries| entries.map(read).collect())
+            .on_path("read", folder)
     }
 }
 
@@ -166,14 +198,29 @@ fn list_unescaped(text: &[u8]) -> impl Iterator<Item = (usize, u8)> {
 
 fn remove_escapes(text: &[u8]) -> Vec<u8> {
     let mut bytes = text.iter().copied();
-    std::iter::from_fn(|| bytes.next().map(|byte| if byte == b'\\' { bytes.next().unwrap_or(byte) } else { byte }))
-        .collect()
+    std::iter::from_fn(|| {
+        bytes.next().map(|byte| {
+            if byte == b'\\' {
+                bytes.next().unwrap_or(byte)
+            } else {
+                byte
+            }
+        })
+    })
+    .collect()
 }
 
 /// Returns the characters of a name. Each byte that is not UTF-8 becomes one of a private range.
 fn decode(text: &[u8]) -> Vec<char> {
     let private = |byte: &u8| char::from_u32(0x10_ff00 + u32::from(*byte)).unwrap_or_default();
-    text.utf8_chunks().flat_map(|chunk| chunk.valid().chars().chain(chunk.invalid().iter().map(private))).collect()
+    text.utf8_chunks()
+        .flat_map(|chunk| {
+            chunk
+                .valid()
+                .chars()
+                .chain(chunk.invalid().iter().map(private))
+        })
+        .collect()
 }
 
 fn matches_name(mut pattern: &[char], mut name: &[char]) -> bool {
@@ -183,7 +230,10 @@ fn matches_name(mut pattern: &[char], mut name: &[char]) -> bool {
         if let ['*', rest @ ..] = pattern {
             pattern = rest;
             retry = Some((rest, name));
-        } else if let Some(length) = name.first().and_then(|character| match_character(pattern, *character)) {
+        } else if let Some(length) = name
+            .first()
+            .and_then(|character| match_character(pattern, *character))
+        {
             pattern = &pattern[length..];
             name = &name[1..];
         } else if pattern.is_empty() && name.is_empty() {
@@ -217,11 +267,17 @@ fn match_brackets(pattern: &[char], character: char) -> Option<(bool, usize)> {
     let mut at = first;
     let mut is_member = false;
     loop {
-        let class_end = pattern[at..].windows(2).position(|pair| pair == [':', ']']).filter(|end| *end >= 2);
+        let class_end = pattern[at..]
+            .windows(2)
+            .position(|pair| pair == [':', ']'])
+            .filter(|end| *end >= 2);
         let (matches, length) = match (&pattern[at..], class_end) {
             ([], _) => return None,
             ([']', ..], _) if at > first => return Some((is_member != is_negated, at + 1)),
-            (rest @ ['[', ':', ..], Some(end)) => (is_in_class(&String::from_iter(&rest[2..end]), character), end + 2),
+            (rest @ ['[', ':', ..], Some(end)) => (
+                is_in_class(&String::from_iter(&rest[2..end]), character),
+                end + 2,
+            ),
             (['\\', escaped, ..], _) => (*escaped == character, 2),
             ([low, '-', high, ..], _) if *high != ']' => ((*low..=*high).contains(&character), 3),
             ([member, ..], _) => (*member == character, 1),
@@ -257,9 +313,11 @@ pub fn expand_braces(text: &[u8], limit: usize) -> Option<Vec<Vec<u8>>> {
     let mut pending = vec![text.to_vec()];
     while let Some(text) = pending.pop() {
         let mut openings = list_unescaped(&text).filter(|(_, byte)| *byte == b'{');
-        match openings.find_map(|(open, _)| Some((open, read_alternatives(&text[open..], limit)?))) {
+        match openings.find_map(|(open, _)| Some((open, read_alternatives(&text[open..], limit)?)))
+        {
             Some((open, (alternatives, length))) => {
-                let insert = |middle: &Vec<u8>| [&text[..open], middle, &text[open + length..]].concat();
+                let insert =
+                    |middle: &Vec<u8>| [&text[..open], middle, &text[open + length..]].concat();
                 pending.extend(alternatives.iter().rev().map(insert));
             }
             None => words.push(text.clone()),
@@ -279,7 +337,10 @@ fn read_alternatives(text: &[u8], limit: usize) -> Option<(Vec<Vec<u8>>, usize)>
     for (at, byte) in list_unescaped(text) {
         depth += i32::from(byte == b'{') - i32::from(byte == b'}');
         if depth == 0 && alternatives.is_empty() {
-            return Some((list_sequence(std::str::from_utf8(&text[1..at]).ok()?, limit)?, at + 1));
+            return Some((
+                list_sequence(std::str::from_utf8(&text[1..at]).ok()?, limit)?,
+                at + 1,
+            ));
         }
         if depth == 0 || (depth == 1 && byte == b',') {
             alternatives.push(text[begin..at].to_vec());
@@ -299,17 +360,35 @@ fn list_sequence(text: &str, limit: usize) -> Option<Vec<Vec<u8>>> {
     let step = usize::try_from(step.parse::<i64>().ok()?.unsigned_abs().max(1)).ok()?;
     let count = |from: i64, to: i64| {
         let steps = (0..=from.abs_diff(to)).step_by(step).take(limit + 1);
-        steps.map(move |by| if from <= to { from.wrapping_add_unsigned(by) } else { from.wrapping_sub_unsigned(by) })
+        steps.map(move |by| {
+            if from <= to {
+                from.wrapping_add_unsigned(by)
+            } else {
+                from.wrapping_sub_unsigned(by)
+            }
+        })
     };
     if let ([from], [to]) = (first.as_bytes(), last.as_bytes())
         && from.is_ascii_alphabetic()
         && to.is_ascii_alphabetic()
     {
-        return Some(count((*from).into(), (*to).into()).map(|letter| vec![letter as u8]).collect());
+        return Some(
+            count((*from).into(), (*to).into())
+                .map(|letter| vec![letter as u8])
+                .collect(),
+        );
     }
-    let is_padded = [first, last].iter().any(|end| end.len() > 1 && end.starts_with('0'));
-    let width = if is_padded { first.len().max(last.len()) } else { 0 };
+    let is_padded = [first, last]
+        .iter()
+        .any(|end| end.len() > 1 && end.starts_with('0'));
+    let width = if is_padded {
+        first.len().max(last.len())
+    } else {
+        0
+    };
     Some(
-        count(first.parse().ok()?, last.parse().ok()?).map(|number| format!("{number:0width$}").into_bytes()).collect(),
+        count(first.parse().ok()?, last.parse().ok()?)
+            .map(|number| format!("{number:0width$}").into_bytes())
+            .collect(),
     )
 }

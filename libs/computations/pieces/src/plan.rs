@@ -42,7 +42,12 @@ pub trait FileView {
 
     /// Compares what a piece was observed to use with the files of now. With `keeps_shared`, a change counts only if it
     /// concerns this piece alone.
-    fn check_observed(&self, _: &ListedPiece, _: &Observation, _keeps_shared: bool) -> Result<ObservationCheck, Cause> {
+    fn check_observed(
+        &self,
+        _: &ListedPiece,
+        _: &Observation,
+        _keeps_shared: bool,
+    ) -> Result<ObservationCheck, Cause> {
         Err(Cause::without_path(CauseKind::Unrecorded))
     }
 

@@ -5,8 +5,8 @@ use std::{collections::BTreeMap, fmt, time::Duration};
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    Permissions, PieceId, RawText, SeenPath, format::format_seconds, hash_value, observed::Observation,
-    plan::EditionId, stored::is_default,
+    Permissions, PieceId, RawText, SeenPath, format::format_seconds, hash_value,
+    observed::Observation, plan::EditionId, stored::is_default,
 };
 
 /// Identifies one start of a run: its time in milliseconds since 1970.
@@ -43,7 +43,11 @@ impl fmt::Display for Ending {
                 None => write!(formatter, "signal {number}"),
             },
             Self::TimedOut(limit) => {
-                write!(formatter, "stopped at its time limit of {}", format_seconds(limit.as_secs_f64()))
+                write!(
+                    formatter,
+                    "stopped at its time limit of {}",
+                    format_seconds(limit.as_secs_f64())
+                )
             }
             Self::Other(reason) | Self::OutOfMemory(reason) => formatter.write_str(reason),
         }
@@ -52,9 +56,20 @@ impl fmt::Display for Ending {
 
 /// Returns the name of a common signal that has the same number on Linux and macOS.
 fn name_signal(number: i32) -> Option<&'static str> {
-    let names = [(1, "SIGHUP"), (2, "SIGINT"), (4, "SIGILL"), (6, "SIGABRT"), (8, "SIGFPE"), (9, "SIGKILL")];
+    let names = [
+        (1, "SIGHUP"),
+        (2, "SIGINT"),
+        (4, "SIGILL"),
+        (6, "SIGABRT"),
+        (8, "SIGFPE"),
+        (9, "SIGKILL"),
+    ];
     let more = [(11, "SIGSEGV"), (13, "SIGPIPE"), (15, "SIGTERM")];
-    names.into_iter().chain(more).find(|(known, _)| *known == number).map(|(_, name)| name)
+    names
+        .into_iter()
+        .chain(more)
+        .find(|(known, _)| *known == number)
+        .map(|(_, name)| name)
 }
 
 /// File that a piece wrote to `{out}`.
@@ -74,7 +89,12 @@ pub struct OutputFile {
 
 impl OutputFile {
     pub(crate) fn permissions(&self) -> Permissions {
-        self.mode.map_or(Permissions::Usual { is_executable: self.executable }, Permissions::Exact)
+        self.mode.map_or(
+            Permissions::Usual {
+                is_executable: self.executable,
+            },
+            Permissions::Exact,
+        )
     }
 }
 
@@ -223,7 +243,9 @@ impl Record {
 
     /// Returns true if all its work was observed, so that the paths that its command names do not matter.
     pub fn is_fully_observed(&self) -> bool {
-        self.observed.as_ref().is_some_and(|observed| observed.blind_spot.is_none())
+        self.observed
+            .as_ref()
+            .is_some_and(|observed| observed.blind_spot.is_none())
     }
 
     /// Returns the time at which it was computed, in milliseconds since 1970; on a cluster, that of its start.
@@ -236,7 +258,10 @@ impl Record {
         match self.content {
             // A piece counts once per start.
             0 => (self.id, self.start),
-            content => (self.id, hash_value(&(content, self.heading_bytes, self.heading_hash))),
+            content => (
+                self.id,
+                hash_value(&(content, self.heading_bytes, self.heading_hash)),
+            ),
         }
     }
 
@@ -249,7 +274,11 @@ impl Record {
     pub fn revoke(&mut self, reason: String) {
         if self.is_success() {
             self.ending = Ending::Other(reason);
-            self.stderr_bytes = if self.files.is_empty() { self.stderr_bytes } else { 0 };
+            self.stderr_bytes = if self.files.is_empty() {
+                self.stderr_bytes
+            } else {
+                0
+            };
             self.files.clear();
             self.folders.clear();
         }
@@ -258,22 +287,45 @@ impl Record {
     /// Returns the files with their places.
     pub fn list_files(&self) -> impl Iterator<Item = (&OutputFile, Extent)> {
         self.files.iter().scan(self.stdout, |last, file| {
-            *last = Extent { offset: last.offset.saturating_add(last.bytes), bytes: file.bytes, ..*last };
+            *last = Extent {
+                offset: last.offset.saturating_add(last.bytes),
+                bytes: file.bytes,
+                ..*last
+            };
             Some((file, *last))
         })
     }
 
     /// Returns the place of standard error.
     pub fn stderr(&self) -> Extent {
-        let last = self.list_files().last().map_or(self.stdout, |(_, extent)| extent);
-        Extent { offset: last.offset.saturating_add(last.bytes), bytes: self.stderr_bytes, ..last }
+        let last = self
+            .list_files()
+            .last()
+            .map_or(self.stdout, |(_, extent)| extent);
+        Extent {
+            offset: last.offset.saturating_add(last.bytes),
+            bytes: self.stderr_bytes,
+            ..last
+        }
     }
 
     /// Returns a remark if this successful command of `--split` has written to standard error. Its list may be short.
     pub fn describe_split_errors(&self) -> Option<String> {
-        let line = self.last_lines.last().map(|line| format!("--split wrote to standard error: {line}"));
-        let error = self.pipe_error.as_ref().map(|error| format!("warning: in the command of --split, {error}"));
-        line.map(|line| error.into_iter().chain([line]).collect::<Vec<_>>().join("; "))
+        let line = self
+            .last_lines
+            .last()
+            .map(|line| format!("--split wrote to standard error: {line}"));
+        let error = self
+            .pipe_error
+            .as_ref()
+            .map(|error| format!("warning: in the command of --split, {error}"));
+        line.map(|line| {
+            error
+                .into_iter()
+                .chain([line])
+                .collect::<Vec<_>>()
+                .join("; ")
+        })
     }
 
     /// Returns the size of all outputs.

@@ -8,8 +8,9 @@ use std::io::{self, BufWriter, Read, Write};
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    Bundles, Conflict, Error, Extent, FileMerger, FileSink, IoContext as _, ListedPiece, OutputFolder, Permissions,
-    PieceKind, PieceTail, RawText, Record, Result, ResultFile, RunStatus,
+    Bundles, Conflict, Error, Extent, FileMerger, FileSink, IoContext as _, ListedPiece,
+    OutputFolder, Permissions, PieceKind, PieceTail, RawText, Record, Result, ResultFile,
+    RunStatus,
     bundle::{OutputJoiner, WholeReader},
     open_whole,
 };
@@ -70,23 +71,40 @@ pub struct MergedFile {
 impl MergedFile {
     /// Returns it as a status lists it.
     pub fn describe(&self) -> ResultFile {
-        ResultFile { path: self.path.to_string(), bytes: self.place.bytes, index: self.index, place: self.place }
+        ResultFile {
+            path: self.path.to_string(),
+            bytes: self.place.bytes,
+            index: self.index,
+            place: self.place,
+        }
     }
 }
 
 /// Writes bytes of a bundle.
-pub fn copy_extent(data: &dyn Bundles, extent: Extent, output: &mut (impl Write + ?Sized)) -> Result<()> {
-    open_whole(data, extent).and_then(|mut reader| io::copy(&mut reader, output)).map(drop).during(COPY)
+pub fn copy_extent(
+    data: &dyn Bundles,
+    extent: Extent,
+    output: &mut (impl Write + ?Sized),
+) -> Result<()> {
+    open_whole(data, extent)
+        .and_then(|mut reader| io::copy(&mut reader, output))
+        .map(drop)
+        .during(COPY)
 }
 
 /// Visits the records that form the result: that of `--join`, or those of the successful pieces.
-fn visit_records(data: &dyn RunData, mut visit: impl FnMut(u32, &Record) -> Result<()>) -> Result<()> {
+fn visit_records(
+    data: &dyn RunData,
+    mut visit: impl FnMut(u32, &Record) -> Result<()>,
+) -> Result<()> {
     if let Some(joined) = data.joined().filter(|joined| joined.is_success()) {
         return visit(0, joined);
     }
     for state in data.read_pieces() {
         let PieceState { listed, record } = state?;
-        record.filter(Record::is_success).map_or(Ok(()), |record| visit(listed.index, &record))?;
+        record
+            .filter(Record::is_success)
+            .map_or(Ok(()), |record| visit(listed.index, &record))?;
     }
     Ok(())
 }
@@ -95,7 +113,9 @@ fn visit_records(data: &dyn RunData, mut visit: impl FnMut(u32, &Record) -> Resu
 pub fn write_output(data: &dyn RunData, output: &mut dyn Write) -> Result<()> {
     let mut output = BufWriter::with_capacity(BUFFER_BYTES, output);
     let mut joiner = OutputJoiner::default();
-    visit_records(data, |_, record| copy_extent(data, joiner.select(record), &mut output))?;
+    visit_records(data, |_, record| {
+        copy_extent(data, joiner.select(record), &mut output)
+    })?;
     output.flush().during(COPY)
 }
 
@@ -111,7 +131,9 @@ pub fn write_output_range(
     if let Some(first) = status.heading_piece.filter(|first| *first < pieces.start) {
         // The last heading is mostly that of the piece before.
         let last = find_last_heading(data, pieces.start - 1..pieces.start).transpose();
-        let last = last.or_else(|| find_last_heading(data, first..pieces.start).transpose()).transpose()?;
+        let last = last
+            .or_else(|| find_last_heading(data, first..pieces.start).transpose())
+            .transpose()?;
         last.iter().for_each(|record| _ = joiner.select(record));
     }
     for state in data.read_pieces_from(pieces.start).take(pieces.len()) {
@@ -125,41 +147,68 @@ pub fn write_output_range(
 fn find_last_heading(data: &dyn RunData, pieces: std::ops::Range<u32>) -> Result<Option<Record>> {
     let has_heading = |record: &Record| record.is_success() && record.heading_bytes > 0;
     let mut states = data.read_pieces_from(pieces.start).take(pieces.len());
-    states.try_fold(None, |last, state| Ok(state?.record.filter(has_heading).or(last)))
+    states.try_fold(None, |last, state| {
+        Ok(state?.record.filter(has_heading).or(last))
+    })
 }
 
 /// Visits the files of the result.
-pub fn visit_files(data: &dyn RunData, visit: &mut dyn FnMut(MergedFile) -> Result<()>) -> Result<()> {
+pub fn visit_files(
+    data: &dyn RunData,
+    visit: &mut dyn FnMut(MergedFile) -> Result<()>,
+) -> Result<()> {
     let mut merger = FileMerger::default();
     visit_records(data, |index, record| {
         record.list_files().try_for_each(|(file, place)| {
             let (path, conflict) = merger.place(index, &file.path);
-            visit(MergedFile { path, index, place, permissions: file.permissions(), conflict })
+            visit(MergedFile {
+                path,
+                index,
+                place,
+                permissions: file.permissions(),
+                conflict,
+            })
         })
     })
 }
 
 /// Visits the folders of the result that are empty or have permissions of their own.
-fn visit_folders(data: &dyn RunData, mut visit: impl FnMut(&OutputFolder) -> Result<()>) -> Result<()> {
-    visit_records(data, |_, record| record.folders.iter().try_for_each(&mut visit))
+fn visit_folders(
+    data: &dyn RunData,
+    mut visit: impl FnMut(&OutputFolder) -> Result<()>,
+) -> Result<()> {
+    visit_records(data, |_, record| {
+        record.folders.iter().try_for_each(&mut visit)
+    })
 }
 
 /// Finds a file of the result by its path, as a status shows it. The files in `status` need no search.
 pub fn find_file(data: &dyn RunData, status: &RunStatus, path: &str) -> Result<Extent> {
-    let mut found = status.files.iter().find(|file| file.path == path).map(|file| file.place);
+    let mut found = status
+        .files
+        .iter()
+        .find(|file| file.path == path)
+        .map(|file| file.place);
     if found.is_none() {
         visit_files(data, &mut |file| {
             found = found.or((file.path.to_string() == path).then_some(file.place));
             Ok(())
         })?;
     }
-    found.ok_or_else(|| Error::invalid(format!("the result has no file `{}`", RawText::from(path)), ""))
+    found.ok_or_else(|| {
+        Error::invalid(
+            format!("the result has no file `{}`", RawText::from(path)),
+            "",
+        )
+    })
 }
 
 /// Writes the files of the result into a folder or a bucket.
 pub fn save_files(data: &dyn RunData, saver: &mut impl FileSink) -> Result<()> {
     visit_files(data, &mut |file| {
-        saver.save(&file.path, file.permissions, Some(file.place), || open_whole(data, file.place))
+        saver.save(&file.path, file.permissions, Some(file.place), || {
+            open_whole(data, file.place)
+        })
     })?;
     visit_folders(data, |folder| saver.save_folder(&folder.path, folder.mode))
 }
@@ -183,7 +232,9 @@ pub fn write_archive(data: &dyn RunData, output: &mut dyn Write) -> Result<()> {
         });
         header.set_mtime(now);
         let content = open_whole(data, file.place).during(COPY)?;
-        archive.append_data(&mut header, file.path.as_path(), content).during(COPY)
+        archive
+            .append_data(&mut header, file.path.as_path(), content)
+            .during(COPY)
     })?;
     visit_folders(data, |folder| {
         let mut header = tar::Header::new_gnu();
@@ -191,9 +242,14 @@ pub fn write_archive(data: &dyn RunData, output: &mut dyn Write) -> Result<()> {
         header.set_size(0);
         header.set_mode(folder.mode);
         header.set_mtime(now);
-        archive.append_data(&mut header, folder.path.as_path(), io::empty()).during(COPY)
+        archive
+            .append_data(&mut header, folder.path.as_path(), io::empty())
+            .during(COPY)
     })?;
-    archive.into_inner().and_then(|mut output| output.flush()).during(COPY)
+    archive
+        .into_inner()
+        .and_then(|mut output| output.flush())
+        .during(COPY)
 }
 
 /// Writes the files of an archive from [`write_archive`] into a folder or a bucket.
@@ -211,5 +267,7 @@ pub fn save_archive(mut archive: impl Read, saver: &mut impl FileSink) -> Result
         }
     }
     // An archive has an end even if its writer has failed. The error follows it.
-    io::copy(&mut archive, &mut io::sink()).map(drop).during(COPY)
+    io::copy(&mut archive, &mut io::sink())
+        .map(drop)
+        .during(COPY)
 }

@@ -14,8 +14,8 @@ use std::{
 
 use rustix::{
     fs::{
-        AtFlags, FileType, Mode, OFlags, RenameFlags, Stat, fchmod, fstat, mkdirat, openat, renameat, renameat_with,
-        statat, unlinkat,
+        AtFlags, FileType, Mode, OFlags, RenameFlags, Stat, fchmod, fstat, mkdirat, openat,
+        renameat, renameat_with, statat, unlinkat,
     },
     io::Errno,
 };
@@ -63,7 +63,8 @@ impl SaveReport {
     /// Counts a file that was not written.
     pub fn refuse(&mut self, reason: String) {
         self.refused += 1;
-        self.refusals.extend((self.refusals.len() < MAX_REPORTED_REFUSALS).then_some(reason));
+        self.refusals
+            .extend((self.refusals.len() < MAX_REPORTED_REFUSALS).then_some(reason));
     }
 }
 
@@ -114,7 +115,10 @@ struct Target<'t> {
 impl Saver {
     /// Opens a folder, and creates it if necessary. With `overwrites`, any file may be replaced.
     pub fn open(folder: &Path, overwrites: bool) -> Result<Self> {
-        let root = fs::create_dir_all(folder).and_then(|()| File::open(folder)).on_path("create", folder)?.into();
+        let root = fs::create_dir_all(folder)
+            .and_then(|()| File::open(folder))
+            .on_path("create", folder)?
+            .into();
         Ok(Self {
             path: folder.to_owned(),
             root,
@@ -133,23 +137,42 @@ impl Saver {
     /// Remembers the written files in an inventory. Those that it lists may be replaced, unless they have changed since.
     /// `owner` identifies the run among those that use this inventory.
     pub fn with_inventory(mut self, path: &Path, owner: &RawText) -> Result<Self> {
-        let mut inventory = File::options().read(true).append(true).create(true).open(path).on_path("write", path)?;
+        let mut inventory = File::options()
+            .read(true)
+            .append(true)
+            .create(true)
+            .open(path)
+            .on_path("write", path)?;
         let mut bytes = vec![];
         inventory.read_to_end(&mut bytes).on_path("read", path)?;
         let (entries, rest) = bytes.as_chunks::<ENTRY_BYTES>();
-        inventory.set_len((bytes.len() - rest.len()) as u64).on_path("write", path)?;
-        let half =
-            |entry: &[u8; ENTRY_BYTES], at: usize| u64::from_le_bytes(std::array::from_fn(|byte| entry[at + byte]));
-        let mut entries: Vec<(u64, u64)> = entries.iter().map(|entry| (half(entry, 0), half(entry, 8))).collect();
+        inventory
+            .set_len((bytes.len() - rest.len()) as u64)
+            .on_path("write", path)?;
+        let half = |entry: &[u8; ENTRY_BYTES], at: usize| {
+            u64::from_le_bytes(std::array::from_fn(|byte| entry[at + byte]))
+        };
+        let mut entries: Vec<(u64, u64)> = entries
+            .iter()
+            .map(|entry| (half(entry, 0), half(entry, 8)))
+            .collect();
         entries.sort_unstable();
-        (self.owners, self.written) = entries.into_iter().partition(|(_, second)| second >> 32 == OWNER_MARK);
+        (self.owners, self.written) = entries
+            .into_iter()
+            .partition(|(_, second)| second >> 32 == OWNER_MARK);
         self.owner = OWNER_MARK << 32 | hash_numbers(&owner.0, &[]) >> 32;
-        Ok(Self { inventory: Some(inventory), ..self })
+        Ok(Self {
+            inventory: Some(inventory),
+            ..self
+        })
     }
 
     /// Returns the report on saved and refused files.
     pub fn finish(mut self) -> SaveReport {
-        SaveReport { outdated: self.list_outdated(), ..self.report }
+        SaveReport {
+            outdated: self.list_outdated(),
+            ..self.report
+        }
     }
 
     /// Returns the same after removing the outdated files, and the folders that only they were in.
@@ -161,21 +184,40 @@ impl Saver {
                 Err(reason) => Err(io::Error::other(reason)),
             });
             removed.on_path("remove", &self.path.join(path.as_path()))?;
-            let mut folders = path.as_path().ancestors().skip(1).take_while(|folder| !self.folders.contains(*folder));
+            let mut folders = path
+                .as_path()
+                .ancestors()
+                .skip(1)
+                .take_while(|folder| !self.folders.contains(*folder));
             folders.all(|folder| unlinkat(&self.root, folder, AtFlags::REMOVEDIR).is_ok());
         }
-        Ok(SaveReport { outdated, ..self.report })
+        Ok(SaveReport {
+            outdated,
+            ..self.report
+        })
     }
 
     fn list_outdated(&mut self) -> Vec<RawText> {
         self.kept.sort_unstable();
         let select = |entry: DirEntry| {
             let path = RawText::from(entry.path().strip_prefix(&self.path).ok()?);
-            let file = hash_file(&path, &statat(&self.root, path.as_path(), AtFlags::SYMLINK_NOFOLLOW).ok()?);
-            (self.has_written(file) && self.owns(file) && self.kept.binary_search(&file).is_err()).then_some(path)
+            let file = hash_file(
+                &path,
+                &statat(&self.root, path.as_path(), AtFlags::SYMLINK_NOFOLLOW).ok()?,
+            );
+            (self.has_written(file) && self.owns(file) && self.kept.binary_search(&file).is_err())
+                .then_some(path)
         };
-        let searched = if self.kept.len() < self.written.len() { self.written.len() + MAX_FOREIGN_ENTRIES } else { 0 };
-        let entries = WalkDir::new(&self.path).min_depth(1).into_iter().take(searched).flatten();
+        let searched = if self.kept.len() < self.written.len() {
+            self.written.len() + MAX_FOREIGN_ENTRIES
+        } else {
+            0
+        };
+        let entries = WalkDir::new(&self.path)
+            .min_depth(1)
+            .into_iter()
+            .take(searched)
+            .flatten();
         let mut outdated: Vec<RawText> = entries.filter_map(select).collect();
         outdated.sort_unstable();
         outdated
@@ -184,11 +226,16 @@ impl Saver {
     /// Returns false if only runs of other working folders have saved a file. Earlier versions name no owner.
     fn owns(&self, file: u64) -> bool {
         self.owners.binary_search(&(file, self.owner)).is_ok()
-            || self.owners.binary_search_by_key(&file, |(file, _)| *file).is_err()
+            || self
+                .owners
+                .binary_search_by_key(&file, |(file, _)| *file)
+                .is_err()
     }
 
     fn has_written(&self, file: u64) -> bool {
-        self.written.binary_search_by_key(&file, |(file, _)| *file).is_ok()
+        self.written
+            .binary_search_by_key(&file, |(file, _)| *file)
+            .is_ok()
     }
 }
 
@@ -200,7 +247,9 @@ impl FileSink for Saver {
         source: Option<Extent>,
         open: impl FnOnce() -> io::Result<R>,
     ) -> Result<()> {
-        let source = source.map_or(0, |extent| hash_numbers(&[], &[extent.bundle, extent.offset, extent.bytes]));
+        let source = source.map_or(0, |extent| {
+            hash_numbers(&[], &[extent.bundle, extent.offset, extent.bytes])
+        });
         let saved = self.open_parent(path).and_then(|parent| {
             let (folder, name) = match parent {
                 Ok(parent) => parent,
@@ -237,23 +286,42 @@ impl FileSink for Saver {
 
 impl Saver {
     /// Returns true if there is no refusal.
-    fn note_refusal(&mut self, path: &RawText, saved: io::Result<Result<(), String>>) -> Result<bool> {
-        let Err(reason) = saved.on_path("write", &self.path.join(path.as_path()))? else { return Ok(true) };
-        self.report.refuse(format!("{}/{path} {reason}", RawText::from(self.path.components().as_path())));
+    fn note_refusal(
+        &mut self,
+        path: &RawText,
+        saved: io::Result<Result<(), String>>,
+    ) -> Result<bool> {
+        let Err(reason) = saved.on_path("write", &self.path.join(path.as_path()))? else {
+            return Ok(true);
+        };
+        self.report.refuse(format!(
+            "{}/{path} {reason}",
+            RawText::from(self.path.components().as_path())
+        ));
         Ok(false)
     }
 
     /// Opens the folder of a file one step at a time, so that no link is followed. The inner error is a refusal.
-    fn open_parent<'p>(&self, path: &'p RawText) -> io::Result<Result<(OwnedFd, &'p OsStr), &'static str>> {
+    fn open_parent<'p>(
+        &self,
+        path: &'p RawText,
+    ) -> io::Result<Result<(OwnedFd, &'p OsStr), &'static str>> {
         let path = path.as_path();
-        let is_inside = path.components().all(|part| matches!(part, Component::Normal(_)));
+        let is_inside = path
+            .components()
+            .all(|part| matches!(part, Component::Normal(_)));
         let Some((parent, name)) = path.parent().zip(path.file_name()).filter(|_| is_inside) else {
             return Ok(Err("would be outside the folder"));
         };
         let mut folder = self.root.try_clone()?;
         for part in parent {
-            mkdirat(&folder, part, Mode::from_raw_mode(0o777))
-                .or_else(|error| if error == Errno::EXIST { Ok(()) } else { Err(error) })?;
+            mkdirat(&folder, part, Mode::from_raw_mode(0o777)).or_else(|error| {
+                if error == Errno::EXIST {
+                    Ok(())
+                } else {
+                    Err(error)
+                }
+            })?;
             let flags = OFlags::RDONLY | OFlags::DIRECTORY | OFlags::NOFOLLOW | OFlags::CLOEXEC;
             folder = match openat(&folder, part, flags, Mode::empty()) {
                 Err(Errno::LOOP | Errno::NOTDIR) => return Ok(Err("is below a link or a file")),
@@ -275,7 +343,9 @@ impl Saver {
             about => Some(about?),
         };
         let known = existing.as_ref().map(|about| hash_file(target.path, about));
-        if known.is_some_and(|known| source != 0 && self.written.binary_search(&(known, source)).is_ok()) {
+        if known.is_some_and(|known| {
+            source != 0 && self.written.binary_search(&(known, source)).is_ok()
+        }) {
             self.kept.extend(known);
             return Ok(Ok(()));
         }
@@ -293,11 +363,19 @@ impl Saver {
             let flags = OFlags::RDONLY | OFlags::NOFOLLOW | OFlags::NONBLOCK | OFlags::CLOEXEC;
             let other = openat(target.folder, target.name, flags, Mode::empty()).map(File::from);
             let is_equal = other.map_or(Ok(false), |other| has_same_content(&part.file, &other))?;
-            return Ok(if is_equal { Ok(()) } else { Err("exists with other content, which this run did not write") });
+            return Ok(if is_equal {
+                Ok(())
+            } else {
+                Err("exists with other content, which this run did not write")
+            });
         }
         if let Some(mut inventory) = self.inventory.as_ref() {
             let file = hash_file(target.path, &fstat(&part.file)?);
-            inventory.write_all(&[file, self.owner, file, source].map(u64::to_le_bytes).concat())?;
+            inventory.write_all(
+                &[file, self.owner, file, source]
+                    .map(u64::to_le_bytes)
+                    .concat(),
+            )?;
         }
         part.publish(target.name, may_replace).map(Ok)
     }
@@ -312,13 +390,28 @@ struct PartFile<'f> {
 
 impl<'f> PartFile<'f> {
     fn create(folder: &'f OwnedFd, permissions: Permissions) -> io::Result<Self> {
-        let name = format!(".marea-{}-{}.part", std::process::id(), jiff::Timestamp::now().as_nanosecond());
+        let name = format!(
+            ".marea-{}-{}.part",
+            std::process::id(),
+            jiff::Timestamp::now().as_nanosecond()
+        );
         let mode = match permissions {
             Permissions::Exact(_) => Mode::from_raw_mode(0o600),
-            Permissions::Usual { is_executable } => Mode::from_raw_mode(if is_executable { 0o777 } else { 0o666 }),
+            Permissions::Usual { is_executable } => {
+                Mode::from_raw_mode(if is_executable { 0o777 } else { 0o666 })
+            }
         };
-        let file = openat(folder, &name, OFlags::RDWR | OFlags::CREATE | OFlags::EXCL | OFlags::CLOEXEC, mode)?;
-        let part = Self { folder, name: Some(name), file: file.into() };
+        let file = openat(
+            folder,
+            &name,
+            OFlags::RDWR | OFlags::CREATE | OFlags::EXCL | OFlags::CLOEXEC,
+            mode,
+        )?;
+        let part = Self {
+            folder,
+            name: Some(name),
+            file: file.into(),
+        };
         if let Permissions::Exact(mode) = permissions {
             set_mode(&part.file, mode)?;
         }
@@ -328,10 +421,16 @@ impl<'f> PartFile<'f> {
     fn publish(mut self, target: &OsStr, may_replace: bool) -> io::Result<()> {
         let folder = self.folder;
         let name = self.name.clone().unwrap_or_default();
-        let flags = if may_replace { RenameFlags::empty() } else { RenameFlags::NOREPLACE };
+        let flags = if may_replace {
+            RenameFlags::empty()
+        } else {
+            RenameFlags::NOREPLACE
+        };
         match renameat_with(folder, &name, folder, target, flags) {
             // Some network file systems have no such flags.
-            Err(Errno::INVAL | Errno::NOSYS | Errno::NOTSUP) => renameat(folder, &name, folder, target)?,
+            Err(Errno::INVAL | Errno::NOSYS | Errno::NOTSUP) => {
+                renameat(folder, &name, folder, target)?
+            }
             renamed => renamed?,
         }
         self.name = None;
@@ -349,7 +448,10 @@ impl Drop for PartFile<'_> {
 }
 
 fn set_mode(file: impl std::os::fd::AsFd, mode: u32) -> io::Result<()> {
-    match fchmod(file, Mode::from_raw_mode((mode & crate::bundle::PERMISSION_BITS) as _)) {
+    match fchmod(
+        file,
+        Mode::from_raw_mode((mode & crate::bundle::PERMISSION_BITS) as _),
+    ) {
         // Some disks have no permissions, and a folder may be somebody else's.
         Ok(()) | Err(Errno::PERM | Errno::NOTSUP | Errno::NOSYS) => Ok(()),
         Err(error) => Err(error.into()),
@@ -374,12 +476,20 @@ fn has_same_content(mut one: &File, other: &File) -> io::Result<bool> {
 
 /// Returns a hash that changes if somebody replaces or edits the file. Renaming keeps it.
 fn hash_file(path: &RawText, about: &Stat) -> u64 {
-    let numbers = [i128::from(about.st_ino), about.st_size.into(), about.st_mtime.into(), about.st_mtime_nsec.into()];
+    let numbers = [
+        i128::from(about.st_ino),
+        about.st_size.into(),
+        about.st_mtime.into(),
+        about.st_mtime_nsec.into(),
+    ];
     hash_numbers(&path.0, &numbers.map(|number| number as u64))
 }
 
 fn hash_numbers(prefix: &[u8], numbers: &[u64]) -> u64 {
-    let hash =
-        numbers.iter().fold(Sha256::new_with_prefix(prefix), |hash, number| hash.chain_update(number.to_le_bytes()));
+    let hash = numbers
+        .iter()
+        .fold(Sha256::new_with_prefix(prefix), |hash, number| {
+            hash.chain_update(number.to_le_bytes())
+        });
     PieceId::from_hash(hash).to_number()
 }

@@ -23,27 +23,39 @@ impl Masker {
             let value = value.as_ref().trim_ascii();
             texts.extend((value.len() >= MIN_MASKED_BYTES).then(|| value.to_vec()));
             let lines = value.split(|byte| *byte == b'\n').map(<[u8]>::trim_ascii);
-            texts.extend(lines.filter(|line| line.len() >= MIN_LINE_BYTES).map(<[u8]>::to_vec));
+            texts.extend(
+                lines
+                    .filter(|line| line.len() >= MIN_LINE_BYTES)
+                    .map(<[u8]>::to_vec),
+            );
         }
         Self(texts.into_iter().collect())
     }
 
     /// Returns true if a text contains a secret.
     pub fn finds_secret(&self, text: &[u8]) -> bool {
-        self.0.iter().any(|secret| memmem::find(text, secret).is_some())
+        self.0
+            .iter()
+            .any(|secret| memmem::find(text, secret).is_some())
     }
 
     /// Masks all secrets in a text, also those that overlap.
     pub fn mask(&self, text: &mut [u8]) {
-        let find =
-            |secret: &Vec<u8>| memmem::find_iter(text, secret).map(|at| at..at + secret.len()).collect::<Vec<_>>();
+        let find = |secret: &Vec<u8>| {
+            memmem::find_iter(text, secret)
+                .map(|at| at..at + secret.len())
+                .collect::<Vec<_>>()
+        };
         let places: Vec<_> = self.0.iter().flat_map(find).collect();
         places.into_iter().for_each(|place| text[place].fill(b'*'));
     }
 
     /// Masks a text that will continue. Removes an end that may be the beginning of a secret.
     pub(crate) fn mask_beginning(&self, text: &mut Vec<u8>) {
-        let lengths = self.0.iter().filter_map(|secret| (1..secret.len()).rfind(|end| text.ends_with(&secret[..*end])));
+        let lengths = self
+            .0
+            .iter()
+            .filter_map(|secret| (1..secret.len()).rfind(|end| text.ends_with(&secret[..*end])));
         let open_end = lengths.max().unwrap_or_default();
         self.mask(text);
         text.truncate(text.len() - open_end);
@@ -53,13 +65,16 @@ impl Masker {
     pub fn mask_text(&self, text: String) -> String {
         let mut bytes = text.into_bytes();
         self.mask(&mut bytes);
-        String::from_utf8(bytes).unwrap_or_else(|error| String::from_utf8_lossy(error.as_bytes()).into_owned())
+        String::from_utf8(bytes)
+            .unwrap_or_else(|error| String::from_utf8_lossy(error.as_bytes()).into_owned())
     }
 
     /// Masks an error that may quote a command's output.
     pub fn mask_error(&self, error: Error) -> Error {
         match error {
-            Error::Invalid { message, hint } => Error::invalid(self.mask_text(message), self.mask_text(hint)),
+            Error::Invalid { message, hint } => {
+                Error::invalid(self.mask_text(message), self.mask_text(hint))
+            }
             Error::ShiftedAnswers(reason) => Error::ShiftedAnswers(self.mask_text(reason)),
             error @ Error::Io { .. } => error,
         }
@@ -75,7 +90,10 @@ mod tests {
         let masker = Masker::new(["abcd", "cdefgh", "no", "-----BEGIN\nsecond line\n"]);
         let mask = |text: &str| masker.mask_text(text.to_owned());
         assert_eq!(mask("no abcdefgh!"), "no ********!");
-        assert_eq!(mask(r"'-----BEGIN\nsecond line\n'"), r"'**********\n***********\n'");
+        assert_eq!(
+            mask(r"'-----BEGIN\nsecond line\n'"),
+            r"'**********\n***********\n'"
+        );
     }
 
     #[test]

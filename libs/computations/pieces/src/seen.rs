@@ -39,7 +39,9 @@ impl Fingerprint {
 }
 
 /// What a command does with a path, as far as its syntax shows. Of two usages of one path, the first one counts.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[derive(
+    Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize,
+)]
 pub enum Usage {
     /// The file of `--each`, or code. Never an output.
     Input,
@@ -101,5 +103,7 @@ pub struct SeenPath {
 
 /// Finds a path among those of a piece, which are sorted.
 pub fn find_seen<'s>(seen: &'s [SeenPath], path: &RawText) -> Option<&'s SeenPath> {
-    seen.binary_search_by(|other| other.path.cmp(path)).ok().map(|at| &seen[at])
+    seen.binary_search_by(|other| other.path.cmp(path))
+        .ok()
+        .map(|at| &seen[at])
 }

@@ -33,17 +33,33 @@ impl Signature {
 
     /// Takes over a part of another signature.
     pub fn copy_part(&mut self, other: &Self, name: &str) {
-        self.0.extend(other.0.get(name).map(|hash| (name.to_owned(), *hash)));
+        self.0
+            .extend(other.0.get(name).map(|hash| (name.to_owned(), *hash)));
     }
 
     /// Says what differs from an earlier signature, as in `fit.py has changed`; `None` if all parts are equal.
     pub fn explain_change(&self, earlier: &Self) -> Option<String> {
         let differs = |name: &&str| !self.has_same_part(earlier, name);
-        let common = self.list_names().filter(|name| earlier.0.contains_key(*name));
+        let common = self
+            .list_names()
+            .filter(|name| earlier.0.contains_key(*name));
         // Another command may also name other files, so it comes first.
-        let changed = [Self::COMMAND].into_iter().chain(common).find(differs).map(|name| format!("{name} has changed"));
-        let added = || self.list_names().find(differs).map(|name| format!("{name} is new"));
-        let removed = || earlier.list_names().find(differs).map(|name| format!("{name} is gone or no longer used"));
+        let changed = [Self::COMMAND]
+            .into_iter()
+            .chain(common)
+            .find(differs)
+            .map(|name| format!("{name} has changed"));
+        let added = || {
+            self.list_names()
+                .find(differs)
+                .map(|name| format!("{name} is new"))
+        };
+        let removed = || {
+            earlier
+                .list_names()
+                .find(differs)
+                .map(|name| format!("{name} is gone or no longer used"))
+        };
         changed.or_else(added).or_else(removed)
     }
 }

@@ -32,7 +32,8 @@ impl NumberRange {
         self.check(limit)?;
         let mut list = PieceList::new(PieceKind::Numbers, limit)?;
         let digits = self.digits;
-        (self.first..=self.last).try_for_each(|n| list.push(&Piece(vec![format!("{n:0digits$}").as_str().into()])))?;
+        (self.first..=self.last)
+            .try_for_each(|n| list.push(&Piece(vec![format!("{n:0digits$}").as_str().into()])))?;
         Ok(list)
     }
 }
@@ -43,18 +44,38 @@ impl FromStr for NumberRange {
     fn from_str(text: &str) -> Result<Self, String> {
         let expected = || "expected two whole numbers, such as 0..99; both are included".to_owned();
         let (first, last) = text.split_once("..").ok_or_else(expected)?;
-        let digits = if first.starts_with('0') { first.len() } else { 1 };
-        let (first, last) = first.parse().ok().zip(last.parse().ok()).ok_or_else(expected)?;
+        let digits = if first.starts_with('0') {
+            first.len()
+        } else {
+            1
+        };
+        let (first, last) = first
+            .parse()
+            .ok()
+            .zip(last.parse().ok())
+            .ok_or_else(expected)?;
         if first > last {
-            return Err(format!("{first} is above {last}; expected the lower number first"));
+            return Err(format!(
+                "{first} is above {last}; expected the lower number first"
+            ));
         }
-        Ok(Self { first, last, digits })
+        Ok(Self {
+            first,
+            last,
+            digits,
+        })
     }
 }
 
 impl fmt::Display for NumberRange {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(formatter, "{:0digits$}..{}", self.first, self.last, digits = self.digits)
+        write!(
+            formatter,
+            "{:0digits$}..{}",
+            self.first,
+            self.last,
+            digits = self.digits
+        )
     }
 }
 
@@ -72,11 +93,23 @@ pub enum Separator {
 pub fn check_earlier_run(name: &str, status: &RunStatus) -> Result<()> {
     let (fault, hint) = match status.phase {
         Phase::Done => return Ok(()),
-        Phase::Failed if !status.conflicts.is_empty() && status.done == status.total => return Ok(()),
-        Phase::Failed | Phase::Interrupted => ("is incomplete", "repeat its command until it succeeds"),
-        Phase::Starting | Phase::Running | Phase::Joining => ("is incomplete, and in progress", "wait for its end"),
+        Phase::Failed if !status.conflicts.is_empty() && status.done == status.total => {
+            return Ok(());
+        }
+        Phase::Failed | Phase::Interrupted => {
+            ("is incomplete", "repeat its command until it succeeds")
+        }
+        Phase::Starting | Phase::Running | Phase::Joining => {
+            ("is incomplete, and in progress", "wait for its end")
+        }
     };
-    let state =
-        status.error.clone().filter(|_| status.done == status.total).unwrap_or_else(|| status.describe_counts());
-    Err(Error::invalid(format!("--from: the run `{name}` {fault}: {state}"), hint))
+    let state = status
+        .error
+        .clone()
+        .filter(|_| status.done == status.total)
+        .unwrap_or_else(|| status.describe_counts());
+    Err(Error::invalid(
+        format!("--from: the run `{name}` {fault}: {state}"),
+        hint,
+    ))
 }

@@ -94,8 +94,15 @@ impl ErrorOutput {
     /// Returns who has written to standard error, and one line of it.
     pub fn describe(&self) -> String {
         let pieces = (self.pieces > 0).then(|| format_count(self.pieces, "successful piece"));
-        let writers: Vec<String> = pieces.into_iter().chain(self.has_join.then(|| "--join".to_owned())).collect();
-        let example = if self.line.is_empty() { String::new() } else { format!("; {}: {}", self.label, self.line) };
+        let writers: Vec<String> = pieces
+            .into_iter()
+            .chain(self.has_join.then(|| "--join".to_owned()))
+            .collect();
+        let example = if self.line.is_empty() {
+            String::new()
+        } else {
+            format!("; {}: {}", self.label, self.line)
+        };
         format!("{} wrote to standard error{example}", writers.join(" and "))
     }
 }
@@ -118,12 +125,21 @@ impl PipeErrors {
     /// Returns the warning.
     pub fn describe(&self) -> String {
         let Self { label, error, .. } = self;
-        let step = if Step::from(self.index) == Step::Join { label.clone() } else { format!("the piece `{label}`") };
+        let step = if Step::from(self.index) == Step::Join {
+            label.clone()
+        } else {
+            format!("the piece `{label}`")
+        };
         let others = match self.pieces.saturating_sub(1) {
             0 => String::new(),
-            others => format!(", as do {} with such errors", format_count(others, "other piece")),
+            others => format!(
+                ", as do {} with such errors",
+                format_count(others, "other piece")
+            ),
         };
-        format!("warning: {step} counts as done{others}, although {error}; --pipefail makes that a failure")
+        format!(
+            "warning: {step} counts as done{others}, although {error}; --pipefail makes that a failure"
+        )
     }
 }
 
@@ -168,7 +184,12 @@ impl LargePieces {
     /// Returns for example `3 pieces (such as a.tif) needed a worker with 4Gi`.
     pub fn describe(&self) -> String {
         let example = if self.pieces > 1 { "such as " } else { "" };
-        format!("{} ({example}{}) needed a worker with {}", format_count(self.pieces, "piece"), self.label, self.memory)
+        format!(
+            "{} ({example}{}) needed a worker with {}",
+            format_count(self.pieces, "piece"),
+            self.label,
+            self.memory
+        )
     }
 }
 
@@ -290,7 +311,8 @@ impl RunStatus {
 
     /// Returns the number of pieces that have neither succeeded nor failed.
     pub fn count_unfinished(&self) -> u32 {
-        self.total.saturating_sub(self.done.saturating_add(self.failed))
+        self.total
+            .saturating_sub(self.done.saturating_add(self.failed))
     }
 
     /// Returns true if the result has files or folders to save.
@@ -300,8 +322,22 @@ impl RunStatus {
 
     /// Returns what a later start finds of this one, or of one before it.
     pub fn to_earlier(&self) -> Option<EarlierResult> {
-        let Self { total, done, file_count, folder_count, earlier, .. } = *self;
-        (total > 0).then_some(EarlierResult { total, done, file_count, folder_count }).or(earlier)
+        let Self {
+            total,
+            done,
+            file_count,
+            folder_count,
+            earlier,
+            ..
+        } = *self;
+        (total > 0)
+            .then_some(EarlierResult {
+                total,
+                done,
+                file_count,
+                folder_count,
+            })
+            .or(earlier)
     }
 
     /// Returns the status of a start that has reused everything of this complete one.
@@ -321,10 +357,22 @@ impl RunStatus {
 
     /// Returns why the run has failed, with its first failed piece, in one line.
     pub fn summarize_failure(&self) -> String {
-        let error = self.error.iter().flat_map(|error| error.lines()).next().unwrap_or_default();
-        let Some(failed) = self.failures.first() else { return error.to_owned() };
-        let line = failed.last_lines.last().filter(|line| !failed.reason.contains(line.trim()));
-        let line = line.map(|line| format!(": {}", line.trim())).unwrap_or_default();
+        let error = self
+            .error
+            .iter()
+            .flat_map(|error| error.lines())
+            .next()
+            .unwrap_or_default();
+        let Some(failed) = self.failures.first() else {
+            return error.to_owned();
+        };
+        let line = failed
+            .last_lines
+            .last()
+            .filter(|line| !failed.reason.contains(line.trim()));
+        let line = line
+            .map(|line| format!(": {}", line.trim()))
+            .unwrap_or_default();
         match error.contains(&failed.reason) {
             true => format!("{error}{line}"),
             false => format!("{error}; {}: {}{line}", failed.label, failed.reason),
@@ -344,8 +392,16 @@ impl RunStatus {
 
     /// Returns the counts: `197 of 200 pieces done, 3 failed, 50 reused`.
     pub fn describe_counts(&self) -> String {
-        let done = format!("{} of {} done", format_number(self.done), format_count(self.total, "piece"));
-        let failed = if self.failed > 0 { format!(", {} failed", format_number(self.failed)) } else { String::new() };
+        let done = format!(
+            "{} of {} done",
+            format_number(self.done),
+            format_count(self.total, "piece")
+        );
+        let failed = if self.failed > 0 {
+            format!(", {} failed", format_number(self.failed))
+        } else {
+            String::new()
+        };
         format!("{done}{failed}, {} reused", format_number(self.reused))
     }
 
@@ -368,15 +424,26 @@ impl RunStatus {
     /// Returns when the results were computed.
     pub fn describe_computed(&self) -> Option<String> {
         let [first, last] = self.computed?.map(format_time);
-        Some(if first == last { format!("{first} UTC") } else { format!("{first} to {last} UTC") })
+        Some(if first == last {
+            format!("{first} UTC")
+        } else {
+            format!("{first} to {last} UTC")
+        })
     }
 
     /// Returns duration, CPU time and memory.
     pub fn describe_usage(&self) -> String {
-        let times = format!("{}, CPU time {}", format_seconds(self.seconds), format_seconds(self.cpu_seconds));
+        let times = format!(
+            "{}, CPU time {}",
+            format_seconds(self.seconds),
+            format_seconds(self.cpu_seconds)
+        );
         match self.memory_bytes {
             0 => times,
-            bytes => format!("{times}, largest piece at most {}", format_bytes(bytes.next_multiple_of(1 << 20))),
+            bytes => format!(
+                "{times}, largest piece at most {}",
+                format_bytes(bytes.next_multiple_of(1 << 20))
+            ),
         }
     }
 }

@@ -64,7 +64,9 @@ pub fn encode_object(value: &(impl Serialize + ?Sized)) -> Vec<u8> {
 pub fn decode_object<T: Stored>(bytes: &[u8]) -> io::Result<T> {
     match bytes.strip_prefix(&MARK) {
         Some(named) => read_named(named),
-        None if bytes.starts_with(&MARK[..2]) => Err(io::Error::other("a newer version of Marea stored this run")),
+        None if bytes.starts_with(&MARK[..2]) => {
+            Err(io::Error::other("a newer version of Marea stored this run"))
+        }
         None => T::take_format1(bytes).map(|(value, _)| value),
     }
 }

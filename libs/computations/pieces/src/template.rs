@@ -25,7 +25,10 @@ use self::{
     out_paths::OutPaths,
     placeholder::{Braces, Placeholder, Slot, Vocabulary},
     shell::{ShellText, Token},
-    word::{Atom, Quoting, SimpleCommand, Statement, Word, find_shell_code, list_commands, to_atoms, to_literal},
+    word::{
+        Atom, Quoting, SimpleCommand, Statement, Word, find_shell_code, list_commands, to_atoms,
+        to_literal,
+    },
 };
 use crate::{Error, Piece, PieceKind, RawText, Result};
 
@@ -47,7 +50,9 @@ impl CommandLine {
     /// Returns the command of `--split` or `--join`. A system without a shell runs the words of the text.
     pub fn from_text(text: RawText) -> Self {
         match shlex::bytes::split(&text.0) {
-            Some(words) if !Path::new(SHELL).exists() => Self::Words(words.into_iter().map(RawText).collect()),
+            Some(words) if !Path::new(SHELL).exists() => {
+                Self::Words(words.into_iter().map(RawText).collect())
+            }
             _ => Self::Shell(text),
         }
     }
@@ -56,14 +61,20 @@ impl CommandLine {
 impl fmt::Display for CommandLine {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         // Braces need no quotes unless they hold a list.
-        let without_braces =
-            |word: &RawText| word.0.iter().map(|b| if b"{}".contains(b) { b'x' } else { *b }).collect();
+        let without_braces = |word: &RawText| {
+            word.0
+                .iter()
+                .map(|b| if b"{}".contains(b) { b'x' } else { *b })
+                .collect()
+        };
         let quote = |word: &RawText| match RawText(without_braces(word)).quote().contains('\'') {
             true => word.quote(),
             false => word.to_string(),
         };
         match self {
-            Self::Words(words) => formatter.write_str(&words.iter().map(quote).collect::<Vec<_>>().join(" ")),
+            Self::Words(words) => {
+                formatter.write_str(&words.iter().map(quote).collect::<Vec<_>>().join(" "))
+            }
             Self::Shell(text) => text.fmt(formatter),
         }
     }
@@ -109,7 +120,10 @@ impl Template {
         let template = Self::parse(command, Vocabulary::Pieces(kind))?;
         if *kind.without_grid() == PieceKind::Chunks && template.has_word("{}") {
             let hint = "leave out {}, or write - or /dev/stdin for a program that needs the name of a file";
-            return Err(Error::invalid("a chunk is no file: the command reads it on standard input", hint));
+            return Err(Error::invalid(
+                "a chunk is no file: the command reads it on standard input",
+                hint,
+            ));
         }
         Ok(template)
     }
@@ -118,16 +132,27 @@ impl Template {
     pub fn for_batches(command: &CommandLine, kind: &PieceKind) -> Result<Self> {
         let mut template = Self::for_pieces(command, kind)?;
         template.name_inner_shells();
-        let mut varying = (0..template.parsed.slots.len()).filter(|at| template.parsed.slots[*at].placeholder.varies());
-        let is_argument = |at: usize| template.list_words().any(|word| word.atoms == [Atom::Slot(at)]);
+        let mut varying = (0..template.parsed.slots.len())
+            .filter(|at| template.parsed.slots[*at].placeholder.varies());
+        let is_argument = |at: usize| {
+            template
+                .list_words()
+                .any(|word| word.atoms == [Atom::Slot(at)])
+        };
         if template.is_shell && !varying.all(is_argument) {
             return Err(Error::invalid(
                 "with --batch, a placeholder stands for several arguments, so in --shell it must be a word of its own",
                 "to handle them one by one, write: for f in {}; do … || exit; done",
             ));
         }
-        let varies = |word: &&Word| word.slots.clone().any(|at| template.parsed.slots[at].placeholder.varies());
-        if list_commands(&template.parsed.statements).any(|command| command.words.iter().filter(varies).count() > 1) {
+        let varies = |word: &&Word| {
+            word.slots
+                .clone()
+                .any(|at| template.parsed.slots[at].placeholder.varies())
+        };
+        if list_commands(&template.parsed.statements)
+            .any(|command| command.words.iter().filter(varies).count() > 1)
+        {
             return Err(Error::invalid(
                 "with --batch, a program can have only one argument with a placeholder of the piece, because `a {} {name}` \
                  would become `a FILE FILE NAME NAME`",
@@ -154,10 +179,18 @@ impl Template {
     /// comes with the text.
     fn list_swallowed_values(&self) -> impl Iterator<Item = (usize, Vec<u8>)> {
         list_commands(&self.parsed.statements).filter_map(|command| {
-            let [code, value] = &command.words[find_shell_code(&command.words)?..] else { return None };
+            let [code, value] = &command.words[find_shell_code(&command.words)?..] else {
+                return None;
+            };
             let text = code.text();
-            let reads_name = [&b"$0"[..], b"${0"].iter().any(|mark| memchr::memmem::find(&text, mark).is_some());
-            let slot = value.slots.clone().next().filter(|at| self.parsed.slots[*at].placeholder.varies())?;
+            let reads_name = [&b"$0"[..], b"${0"]
+                .iter()
+                .any(|mark| memchr::memmem::find(&text, mark).is_some());
+            let slot = value
+                .slots
+                .clone()
+                .next()
+                .filter(|at| self.parsed.slots[*at].placeholder.varies())?;
             (!reads_name && value.atoms == [Atom::Slot(slot)]).then_some((slot, text))
         })
     }
@@ -189,7 +222,10 @@ impl Template {
 
     /// Reads a piece that is a whole command. Its only placeholder is `{out}`.
     pub fn for_listed(piece: &Piece) -> Result<Self> {
-        Self::parse(&CommandLine::Shell(piece.value().clone()), Vocabulary::Listed)
+        Self::parse(
+            &CommandLine::Shell(piece.value().clone()),
+            Vocabulary::Listed,
+        )
     }
 
     /// Reads the command of `--join`, whose placeholders are `{results}` and `{out}`.
@@ -203,17 +239,29 @@ impl Template {
     }
 
     fn parse(command: &CommandLine, vocabulary: Vocabulary<'_>) -> Result<Self> {
-        let kind = if let Vocabulary::Pieces(kind) = vocabulary { kind.clone() } else { PieceKind::Lines };
+        let kind = if let Vocabulary::Pieces(kind) = vocabulary {
+            kind.clone()
+        } else {
+            PieceKind::Lines
+        };
         let (words, parsed) = match command {
             CommandLine::Words(words) => parse_words(words, vocabulary)?,
             CommandLine::Shell(text) => parse_text(text.0.trim_ascii(), vocabulary)?,
         };
         let is_shell = matches!(command, CommandLine::Shell(_));
-        let mut template = Self { kind, words, is_shell, parsed, out_paths: OutPaths::default(), shell_names: vec![] };
+        let mut template = Self {
+            kind,
+            words,
+            is_shell,
+            parsed,
+            out_paths: OutPaths::default(),
+            shell_names: vec![],
+        };
         for placeholder in vocabulary.list_appended(&template.parsed.slots) {
             template.append_value(Slot::new(placeholder, true, Quoting::None))?;
         }
-        list_commands(&template.parsed.statements).try_for_each(|command| refuse_values_as_code(&command.words))?;
+        list_commands(&template.parsed.statements)
+            .try_for_each(|command| refuse_values_as_code(&command.words))?;
         if is_shell {
             bash::inspect_commands(&mut template.parsed);
         }
@@ -225,17 +273,28 @@ impl Template {
     /// Appends a value as the last argument. After `;` or `|`, it would run as a program.
     fn append_value(&mut self, slot: Slot) -> Result<()> {
         let number = self.parsed.slots.len();
-        let last = self.parsed.statements.last_mut().filter(|_| self.parsed.is_open_ended);
+        let last = self
+            .parsed
+            .statements
+            .last_mut()
+            .filter(|_| self.parsed.is_open_ended);
         let Some(Statement::Command(command)) = last else {
             // Such a command may need only the standard input.
             if slot.placeholder == Placeholder::Inputs {
                 return Ok(());
             }
             let hint = "write {} where the value of the piece belongs";
-            return Err(Error::invalid("the command has no placeholder, and no value can be appended to it", hint));
+            return Err(Error::invalid(
+                "the command has no placeholder, and no value can be appended to it",
+                hint,
+            ));
         };
         let source = format!("{{{number}}}").into_bytes();
-        command.words.push(Word { atoms: vec![Atom::Slot(number)], source, slots: number..number + 1 });
+        command.words.push(Word {
+            atoms: vec![Atom::Slot(number)],
+            source,
+            slots: number..number + 1,
+        });
         self.parsed.slots.push(slot);
         if self.is_shell {
             self.words[0].extend([Token::Text(b" ".to_vec()), Token::Slot(number)]);
@@ -246,7 +305,10 @@ impl Template {
     }
 
     fn uses(&self, placeholder: Placeholder) -> bool {
-        self.parsed.slots.iter().any(|slot| slot.placeholder == placeholder)
+        self.parsed
+            .slots
+            .iter()
+            .any(|slot| slot.placeholder == placeholder)
     }
 
     /// Returns true if the command contains `{out}`.
@@ -266,8 +328,14 @@ impl Template {
 
     /// Returns true if the command contains the column with this name.
     pub fn uses_column(&self, name: &str) -> bool {
-        let position = self.kind.list_columns().iter().position(|column| *column == name);
-        position.is_some_and(|at| self.uses(Placeholder::Column(at + usize::from(self.kind.has_value()))))
+        let position = self
+            .kind
+            .list_columns()
+            .iter()
+            .position(|column| *column == name);
+        position.is_some_and(|at| {
+            self.uses(Placeholder::Column(at + usize::from(self.kind.has_value())))
+        })
     }
 
     /// Returns true if the command contains `{index}`.
@@ -277,7 +345,10 @@ impl Template {
 
     /// Returns true if the command contains a placeholder of GNU parallel, such as `{.}`.
     pub(crate) fn uses_path_parts(&self) -> bool {
-        self.parsed.slots.iter().any(|slot| matches!(slot.placeholder, Placeholder::Parallel(_)))
+        self.parsed
+            .slots
+            .iter()
+            .any(|slot| matches!(slot.placeholder, Placeholder::Parallel(_)))
     }
 
     /// Returns true if a shell runs the command.
@@ -293,7 +364,9 @@ impl Template {
     /// Returns the first program of the command, unless it depends on the piece or on the shell.
     pub fn program(&self) -> Option<RawText> {
         let mut commands = list_commands(&self.parsed.statements);
-        let first = commands.next().filter(|command| command.assignments.is_empty())?;
+        let first = commands
+            .next()
+            .filter(|command| command.assignments.is_empty())?;
         // A single word before further commands may define a function.
         let may_define = first.words.len() == 1 && commands.next().is_some();
         to_literal(&first.words.first().filter(|_| !may_define)?.atoms).map(RawText)
@@ -301,7 +374,8 @@ impl Template {
 
     /// Returns the first program if Marea looks it up in `PATH` itself, and no shell does.
     pub fn find_searched_program(&self) -> Option<RawText> {
-        self.program().filter(|name| !self.is_shell() && !name.0.contains(&b'/'))
+        self.program()
+            .filter(|name| !self.is_shell() && !name.0.contains(&b'/'))
     }
 
     /// Returns the paths, programs and variables that the command names.
@@ -311,7 +385,11 @@ impl Template {
 
     /// Returns the text of each placeholder for a piece, as [`names::Name`] takes it.
     pub fn list_values(&self, index: u32, piece: &Piece) -> Vec<Vec<u8>> {
-        self.parsed.slots.iter().map(|slot| slot.placeholder.select_value(index, piece)).collect()
+        self.parsed
+            .slots
+            .iter()
+            .map(|slot| slot.placeholder.select_value(index, piece))
+            .collect()
     }
 
     /// Returns the shell and its options, which the text follows.
@@ -329,7 +407,10 @@ type ParsedCommand = (Vec<Vec<Token>>, ShellText);
 
 fn parse_text(text: &[u8], vocabulary: Vocabulary<'_>) -> Result<ParsedCommand> {
     if text.is_empty() {
-        return Err(Error::invalid("the command is empty", "expected a command for a shell"));
+        return Err(Error::invalid(
+            "the command is empty",
+            "expected a command for a shell",
+        ));
     }
     let mut parsed = ShellText::parse(text, vocabulary)?;
     bash::refuse_prompt_expansion(text, matches!(vocabulary, Vocabulary::Pieces(_)))?;
@@ -345,17 +426,31 @@ fn parse_text(text: &[u8], vocabulary: Vocabulary<'_>) -> Result<ParsedCommand> 
 
 fn parse_words(words: &[RawText], vocabulary: Vocabulary<'_>) -> Result<ParsedCommand> {
     if words.first().is_none_or(|program| program.0.is_empty()) {
-        return Err(Error::invalid("the command is empty", "expected a program and its arguments"));
+        return Err(Error::invalid(
+            "the command is empty",
+            "expected a program and its arguments",
+        ));
     }
-    let mut parsed = ShellText { is_open_ended: true, ..ShellText::default() };
-    let words = words.iter().map(|word| parse_word(&word.0, vocabulary, &mut parsed.slots));
+    let mut parsed = ShellText {
+        is_open_ended: true,
+        ..ShellText::default()
+    };
+    let words = words
+        .iter()
+        .map(|word| parse_word(&word.0, vocabulary, &mut parsed.slots));
     let words = words.collect::<Result<Vec<Word>>>()?;
     let to_token = |atom: &Atom| match atom {
         Atom::Slot(number) => Token::Slot(*number),
         other => Token::Text(other.byte().into_iter().collect()),
     };
-    let tokens = words.iter().map(|word| word.atoms.iter().map(to_token).collect()).collect();
-    parsed.statements.push(Statement::Command(SimpleCommand { words, ..SimpleCommand::default() }));
+    let tokens = words
+        .iter()
+        .map(|word| word.atoms.iter().map(to_token).collect())
+        .collect();
+    parsed.statements.push(Statement::Command(SimpleCommand {
+        words,
+        ..SimpleCommand::default()
+    }));
     Ok((tokens, parsed))
 }
 
@@ -365,7 +460,9 @@ fn parse_word(text: &[u8], vocabulary: Vocabulary<'_>, slots: &mut Vec<Slot>) ->
     let mut atoms = vec![];
     let mut at = 0;
     while at < text.len() {
-        let (braces, length) = vocabulary.read_braces(text, at)?.unwrap_or((Braces::Escaped(&text[at..=at]), 1));
+        let (braces, length) = vocabulary
+            .read_braces(text, at)?
+            .unwrap_or((Braces::Escaped(&text[at..=at]), 1));
         match braces {
             Braces::Escaped(text) => atoms.extend(to_atoms(text)),
             Braces::Placeholder(placeholder) => {
@@ -375,13 +472,20 @@ fn parse_word(text: &[u8], vocabulary: Vocabulary<'_>, slots: &mut Vec<Slot>) ->
         }
         at += length;
     }
-    Ok(Word { atoms, source: text.to_vec(), slots: first_slot..slots.len() })
+    Ok(Word {
+        atoms,
+        source: text.to_vec(),
+        slots: first_slot..slots.len(),
+    })
 }
 
 fn refuse_values_as_code(words: &[Word]) -> Result<()> {
-    let program = words.iter().find(|word| !word.is_one_of(&["command", "builtin"]));
+    let program = words
+        .iter()
+        .find(|word| !word.is_one_of(&["command", "builtin"]));
     let has_value = |word: &Word| !word.slots.is_empty();
-    let evaluates = program.is_some_and(|word| word.is_one_of(&["eval", "trap"])) && words.iter().any(has_value);
+    let evaluates = program.is_some_and(|word| word.is_one_of(&["eval", "trap"]))
+        && words.iter().any(has_value);
     if evaluates || find_shell_code(words).is_some_and(|code| has_value(&words[code])) {
         return Err(Error::invalid(
             "a placeholder inside the text of `sh -c`, `eval` or `trap` would turn values into shell code",

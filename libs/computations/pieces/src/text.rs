@@ -32,7 +32,9 @@ impl RawText {
         let is_plain = |c: char| c.is_alphanumeric() || "/._-+:,@%=".contains(c);
         match std::str::from_utf8(&self.0) {
             Ok(text) if !text.is_empty() && text.chars().all(is_plain) => text.to_owned(),
-            Ok(text) if find_disguise(text).is_none() => format!("'{}'", text.replace('\'', r"'\''")),
+            Ok(text) if find_disguise(text).is_none() => {
+                format!("'{}'", text.replace('\'', r"'\''"))
+            }
             _ => format!("$'{}'", self.0.escape_ascii()),
         }
     }
@@ -41,7 +43,12 @@ impl RawText {
 impl fmt::Display for RawText {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         self.0.utf8_chunks().try_for_each(|chunk| {
-            write!(formatter, "{}{}", escape_invisible(chunk.valid()), chunk.invalid().escape_ascii())
+            write!(
+                formatter,
+                "{}{}",
+                escape_invisible(chunk.valid()),
+                chunk.invalid().escape_ascii()
+            )
         })
     }
 }
@@ -96,21 +103,35 @@ pub fn list_texts(value: &RawText) -> Vec<RawText> {
     fn flatten(json: Value) -> Vec<RawText> {
         match json {
             Value::Array(items) => items.into_iter().flat_map(flatten).collect(),
-            Value::Object(fields) => fields.into_iter().flat_map(|(_, item)| flatten(item)).collect(),
+            Value::Object(fields) => fields
+                .into_iter()
+                .flat_map(|(_, item)| flatten(item))
+                .collect(),
             Value::String(text) => vec![RawText(text.into_bytes())],
             other => vec![other.to_string().as_str().into()],
         }
     }
     let may_be_json = matches!(value.0.first(), Some(b'[' | b'{' | b'"'));
-    may_be_json.then(|| serde_json::from_slice(&value.0).ok()).flatten().map_or_else(|| vec![value.clone()], flatten)
+    may_be_json
+        .then(|| serde_json::from_slice(&value.0).ok())
+        .flatten()
+        .map_or_else(|| vec![value.clone()], flatten)
 }
 
 /// Returns the last lines that are not blank. Of a line that redraws itself with `\r`, only its last state counts.
 pub fn find_last_lines(text: &[u8], count: usize) -> Vec<String> {
     let lines = text.rsplit(|byte| *byte == b'\n');
-    let lines = lines.filter_map(|line| line.rsplit(|byte| *byte == b'\r').find(|part| !part.trim_ascii().is_empty()));
+    let lines = lines.filter_map(|line| {
+        line.rsplit(|byte| *byte == b'\r')
+            .find(|part| !part.trim_ascii().is_empty())
+    });
     let show = |line: &[u8]| {
-        let line = RawText(remove_colors(line).iter().map(|byte| if *byte == b'\t' { b' ' } else { *byte }).collect());
+        let line = RawText(
+            remove_colors(line)
+                .iter()
+                .map(|byte| if *byte == b'\t' { b' ' } else { *byte })
+                .collect(),
+        );
         line.to_string().chars().take(MAX_LINE_CHARACTERS).collect()
     };
     let mut lines: Vec<String> = lines.take(count).map(show).collect();
@@ -120,10 +141,16 @@ pub fn find_last_lines(text: &[u8], count: usize) -> Vec<String> {
 
 /// Returns true if some bytes of an output are no text in any common encoding.
 pub fn is_binary(bytes: &[u8]) -> bool {
-    let is_control = |byte: &u8| byte.is_ascii_control() && !byte.is_ascii_whitespace() && *byte != b'\x1b';
+    let is_control =
+        |byte: &u8| byte.is_ascii_control() && !byte.is_ascii_whitespace() && *byte != b'\x1b';
     // Texts in encodings other than UTF-8 have spaces, digits or line breaks between their letters.
     let invalid: usize = bytes.utf8_chunks().map(|chunk| chunk.invalid().len()).sum();
-    let has_words = bytes.iter().filter(|byte| byte.is_ascii_whitespace()).count() * MAX_WORD_BYTES >= bytes.len();
+    let has_words = bytes
+        .iter()
+        .filter(|byte| byte.is_ascii_whitespace())
+        .count()
+        * MAX_WORD_BYTES
+        >= bytes.len();
     bytes.iter().any(is_control) || (invalid > bytes.len() / 10 && !has_words)
 }
 
@@ -133,7 +160,10 @@ fn remove_colors(mut line: &[u8]) -> Vec<u8> {
     while let Some(at) = memchr::memmem::find(line, b"\x1b[") {
         text.extend_from_slice(&line[..at]);
         let sequence = &line[at + 2..];
-        line = sequence.iter().position(|byte| (0x40..=0x7e).contains(byte)).map_or(&[], |end| &sequence[end + 1..]);
+        line = sequence
+            .iter()
+            .position(|byte| (0x40..=0x7e).contains(byte))
+            .map_or(&[], |end| &sequence[end + 1..]);
     }
     [&text, line].concat()
 }

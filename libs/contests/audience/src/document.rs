@@ -15,7 +15,8 @@ use crate::Texts;
 
 /// Colours and fonts of all pages.
 const BASE_STYLES: &str = include_str!("assets/base.css");
-pub(crate) static PHONE_STYLES: LazyLock<String> = LazyLock::new(|| join_styles(include_str!("assets/phone.css")));
+pub(crate) static PHONE_STYLES: LazyLock<String> =
+    LazyLock::new(|| join_styles(include_str!("assets/phone.css")));
 pub(crate) static SCREEN_STYLES: LazyLock<String> =
     LazyLock::new(|| join_styles(include_str!("assets/screen.css")) + &format_color_classes());
 pub(crate) const RECEIPT_SCRIPT: &str = include_str!("assets/receipt.js");
@@ -26,8 +27,21 @@ pub(crate) const WAIT_SCRIPT: &str = include_str!("assets/wait.js");
 
 /// Allows these scripts, and nothing from other sites. Bars have their lengths in attributes.
 static POLICY: LazyLock<HeaderValue> = LazyLock::new(|| {
-    let allow = |script| format!("'sha256-{}'", BASE64_STANDARD.encode(Sha256::digest(script)));
-    let scripts = [RECEIPT_SCRIPT, SCHEDULE_SCRIPT, SCREEN_SCRIPT, SHEET_SCRIPT, WAIT_SCRIPT].map(allow).join(" ");
+    let allow = |script| {
+        format!(
+            "'sha256-{}'",
+            BASE64_STANDARD.encode(Sha256::digest(script))
+        )
+    };
+    let scripts = [
+        RECEIPT_SCRIPT,
+        SCHEDULE_SCRIPT,
+        SCREEN_SCRIPT,
+        SHEET_SCRIPT,
+        WAIT_SCRIPT,
+    ]
+    .map(allow)
+    .join(" ");
     let policy = format!(
         "default-src 'none'; style-src 'unsafe-inline'; script-src {scripts}; \
          connect-src 'self'; img-src data:; form-action 'self'; base-uri 'none'; frame-ancestors 'none'"
@@ -37,13 +51,26 @@ static POLICY: LazyLock<HeaderValue> = LazyLock::new(|| {
 
 /// Leaves out indentation and lines with a comment, because every response contains its styles.
 fn join_styles(own: &str) -> String {
-    BASE_STYLES.lines().chain(own.lines()).map(str::trim).filter(|line| !line.starts_with("/*")).collect()
+    BASE_STYLES
+        .lines()
+        .chain(own.lines())
+        .map(str::trim)
+        .filter(|line| !line.starts_with("/*"))
+        .collect()
 }
 
 /// Returns the values of a request's cookies with this name.
-pub fn list_cookies<'h>(headers: &'h HeaderMap, name: &'static str) -> impl Iterator<Item = &'h str> {
-    let lines = headers.get_all(header::COOKIE).iter().filter_map(|value| value.to_str().ok());
-    lines.flat_map(|all| all.split(';')).filter_map(move |one| one.trim().strip_prefix(name)?.strip_prefix('='))
+pub fn list_cookies<'h>(
+    headers: &'h HeaderMap,
+    name: &'static str,
+) -> impl Iterator<Item = &'h str> {
+    let lines = headers
+        .get_all(header::COOKIE)
+        .iter()
+        .filter_map(|value| value.to_str().ok());
+    lines
+        .flat_map(|all| all.split(';'))
+        .filter_map(move |one| one.trim().strip_prefix(name)?.strip_prefix('='))
 }
 
 /// HTML for an audience, with its status.
@@ -56,7 +83,13 @@ pub struct Page {
 }
 
 impl Page {
-    pub(crate) fn new(texts: &Texts, title: &str, styles: &str, head: &Markup, body: &Markup) -> Self {
+    pub(crate) fn new(
+        texts: &Texts,
+        title: &str,
+        styles: &str,
+        head: &Markup,
+        body: &Markup,
+    ) -> Self {
         let markup = html! {
             (DOCTYPE)
             html lang=(texts.language) {
@@ -73,7 +106,10 @@ impl Page {
                 body { (body) }
             }
         };
-        Self { status: StatusCode::OK, markup }
+        Self {
+            status: StatusCode::OK,
+            markup,
+        }
     }
 
     /// Changes the status.
@@ -88,7 +124,10 @@ impl IntoResponse for Page {
         let headers = [
             (header::CONTENT_SECURITY_POLICY, POLICY.clone()),
             // The address may contain a code.
-            (header::REFERRER_POLICY, HeaderValue::from_static("same-origin")),
+            (
+                header::REFERRER_POLICY,
+                HeaderValue::from_static("same-origin"),
+            ),
             (header::CACHE_CONTROL, HeaderValue::from_static("no-store")),
         ];
         (self.status, headers, self.markup).into_response()

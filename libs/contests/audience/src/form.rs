@@ -31,11 +31,18 @@ impl Answers {
 
     /// Returns the answers of a new form, with a code if there is one.
     pub fn with_code(code: Option<&str>) -> Self {
-        Self(code.map(|code| ("voter".to_owned(), code.to_owned())).into_iter().collect())
+        Self(
+            code.map(|code| ("voter".to_owned(), code.to_owned()))
+                .into_iter()
+                .collect(),
+        )
     }
 
     fn list<'a>(&'a self, name: &str) -> impl Iterator<Item = &'a str> {
-        self.0.iter().filter(move |(key, _)| key == name).map(|(_, value)| value.as_str())
+        self.0
+            .iter()
+            .filter(move |(key, _)| key == name)
+            .map(|(_, value)| value.as_str())
     }
 
     /// Returns the first answer of this name, or an empty text.
@@ -51,7 +58,10 @@ impl Answers {
     /// Renders the hidden inputs of every form.
     pub(crate) fn render_hidden(&self, round: Round) -> Markup {
         // A form that comes back keeps its value, so that sending it again makes no second ballot.
-        let nonce = self.list(NONCE).next().map_or_else(|| hex::encode(rand::random::<[u8; 16]>()), str::to_owned);
+        let nonce = self
+            .list(NONCE)
+            .next()
+            .map_or_else(|| hex::encode(rand::random::<[u8; 16]>()), str::to_owned);
         html! {
             input type="hidden" name=(NONCE) value=(nonce);
             input type="hidden" name=(ROUND) value=(round);
@@ -62,7 +72,12 @@ impl Answers {
     ///
     /// # Errors
     /// All faults of the ballot.
-    pub fn to_ballot<'a>(&'a self, definition: &Definition, id: &'a str, voter: &'a str) -> BallotResult<'a> {
+    pub fn to_ballot<'a>(
+        &'a self,
+        definition: &Definition,
+        id: &'a str,
+        voter: &'a str,
+    ) -> BallotResult<'a> {
         let mut texts = vec![Vec::new(); definition.fields.len()];
         // The form's own inputs begin with an underscore.
         for (name, value) in self.0.iter().filter(|(name, _)| !name.starts_with('_')) {
@@ -75,7 +90,8 @@ impl Answers {
                 texts[position].push(value.as_str());
             }
         }
-        let join = |texts: Vec<&str>| FieldValue::Text(texts.join(&CHOICE_SEPARATOR.to_string()).into());
+        let join =
+            |texts: Vec<&str>| FieldValue::Text(texts.join(&CHOICE_SEPARATOR.to_string()).into());
         definition.check_values(id, voter, texts.into_iter().map(join).collect())
     }
 }
@@ -154,12 +170,25 @@ pub struct Form<'a> {
 impl<'a> Form<'a> {
     /// Returns a form of the first round without any message.
     pub fn new(definition: &'a Definition, answers: &'a Answers) -> Self {
-        Self { definition, answers, notice: None, wrong_fields: &[], round: Round::FIRST, rated: &[], closes: None }
+        Self {
+            definition,
+            answers,
+            notice: None,
+            wrong_fields: &[],
+            round: Round::FIRST,
+            rated: &[],
+            closes: None,
+        }
     }
 
     /// Returns the page. Choices have the order of the file, which says nothing about the standings.
     pub fn render(&self, texts: &Texts) -> Page {
-        let Self { definition, answers, notice, .. } = *self;
+        let Self {
+            definition,
+            answers,
+            notice,
+            ..
+        } = *self;
         let body = html! {
             main {
                 h1 dir="auto" { (definition.title) }
@@ -199,7 +228,11 @@ impl<'a> Form<'a> {
         // A field that draws is required too, so that nobody votes by lot by mistake.
         let name = &field.name;
         let is_required = !field.optional;
-        let is_rated = self.definition.voters.per.is_some_and(|per| self.definition.fields[per].name == *name);
+        let is_rated = self
+            .definition
+            .voters
+            .per
+            .is_some_and(|per| self.definition.fields[per].name == *name);
         let is_chosen = |value: &str| self.answers.list(name).any(|answer| answer == value);
         let heading = html! {
             @if let Some(title) = find_title(self.definition, texts, field) { b dir="auto" { (title) } }
@@ -242,7 +275,11 @@ impl<'a> Form<'a> {
 }
 
 /// Returns the heading of a field, unless the question says enough.
-pub(crate) fn find_title<'t>(definition: &Definition, texts: &'t Texts, field: &'t BallotField) -> Option<&'t str> {
+pub(crate) fn find_title<'t>(
+    definition: &Definition,
+    texts: &'t Texts,
+    field: &'t BallotField,
+) -> Option<&'t str> {
     match (&field.title, field.name.as_str()) {
         (Some(title), _) => Some(title),
         (None, "stars") => Some(&texts.stars),
@@ -258,7 +295,14 @@ pub(crate) fn choose_input(field: &BallotField) -> (&'static str, usize) {
     match field.field_type {
         FieldType::Text { max_length, .. } => ("text", max_length),
         // The numeric keyboards of some phones have no minus, and none has a colon.
-        FieldType::Integer { min, .. } => (if min < 0 || field.is_duration { "text" } else { "decimal" }, 20),
+        FieldType::Integer { min, .. } => (
+            if min < 0 || field.is_duration {
+                "text"
+            } else {
+                "decimal"
+            },
+            20,
+        ),
     }
 }
 
@@ -277,12 +321,22 @@ pub(crate) fn format_value(texts: &Texts, field: &BallotField, value: &FieldValu
 pub(crate) fn describe_limits(texts: &Texts, field: &BallotField) -> String {
     let format = |units| texts.localize(&decimal::format(units, field.decimals));
     match (&field.field_type, field.max_choices) {
-        (_, Some(max)) => texts.pick_several.replace("{max}", &max.min(field.field_type.values().len()).to_string()),
+        (_, Some(max)) => texts.pick_several.replace(
+            "{max}",
+            &max.min(field.field_type.values().len()).to_string(),
+        ),
         (FieldType::Text { values, .. }, None) if !values.is_empty() => texts.pick_one.clone(),
         _ if field.is_duration => texts.time_format.clone(),
         (FieldType::Integer { min, max }, None) if *min > -MAX_INTEGER && *max < MAX_INTEGER => {
-            let range = if field.decimals == 0 { &texts.number_range } else { &texts.decimal_range };
-            range.replace("{min}", &format(*min)).replace("{max}", &format(*max)).replace("{step}", &format(1))
+            let range = if field.decimals == 0 {
+                &texts.number_range
+            } else {
+                &texts.decimal_range
+            };
+            range
+                .replace("{min}", &format(*min))
+                .replace("{max}", &format(*max))
+                .replace("{step}", &format(1))
         }
         _ => String::new(),
     }

@@ -25,7 +25,9 @@ pub use qr::{draw_qr_code, print_qr_code};
 pub use receipt::{Receipt, ReceiptLink};
 pub use screen::Screen;
 pub use sheet::{SHEET_COOKIE, Sheet, has_sheet, show_code_entry, show_sheet_link};
-pub use status::{Outcome, show_choice_of_contests, show_late_form, show_message, show_outcome, show_state};
+pub use status::{
+    Outcome, show_choice_of_contests, show_late_form, show_message, show_outcome, show_state,
+};
 pub use texts::Texts;
 pub use voted::{SentBallots, VOTED_COOKIE};
 
@@ -46,8 +48,14 @@ pub fn sheet_path(contest: &str) -> String {
 
 /// Returns what people type to vote. `is_shared` says that the start page at `base_url` leads to the contest.
 pub fn shorten_address(base_url: &str, contest: &str, is_shared: bool) -> String {
-    let host = base_url.split_once("://").map_or(base_url, |(_, rest)| rest);
-    if is_shared { host.to_owned() } else { format!("{host}{}", vote_path(contest)) }
+    let host = base_url
+        .split_once("://")
+        .map_or(base_url, |(_, rest)| rest);
+    if is_shared {
+        host.to_owned()
+    } else {
+        format!("{host}{}", vote_path(contest))
+    }
 }
 
 /// Returns the path of a contest's big screen.
@@ -60,17 +68,33 @@ pub fn is_local_url(url: &str) -> bool {
     let uri = url.parse::<axum::http::Uri>().unwrap_or_default();
     let host = uri.host().unwrap_or_default().trim_matches(['[', ']']);
     let address = host.parse::<std::net::IpAddr>();
-    host.eq_ignore_ascii_case("localhost") || address.is_ok_and(|ip| ip.is_loopback() || ip.is_unspecified())
+    host.eq_ignore_ascii_case("localhost")
+        || address.is_ok_and(|ip| ip.is_loopback() || ip.is_unspecified())
 }
 
 /// Returns the URL at which phones reach Marea, without a slash at its end: the setting `public_url`, or else the
 /// address of this request.
-pub fn find_base_url(public_url: &str, headers: &axum::http::HeaderMap, uri: &axum::http::Uri) -> String {
+pub fn find_base_url(
+    public_url: &str,
+    headers: &axum::http::HeaderMap,
+    uri: &axum::http::Uri,
+) -> String {
     if !public_url.is_empty() {
         return public_url.trim_end_matches('/').to_owned();
     }
     let header = |name| headers.get(name).and_then(|value| value.to_str().ok());
-    let host = uri.authority().cloned().or_else(|| header("host")?.parse().ok());
-    let scheme = if header("x-forwarded-proto") == Some("https") { "https" } else { "http" };
-    format!("{scheme}://{}", host.as_ref().map_or("localhost", axum::http::uri::Authority::as_str))
+    let host = uri
+        .authority()
+        .cloned()
+        .or_else(|| header("host")?.parse().ok());
+    let scheme = if header("x-forwarded-proto") == Some("https") {
+        "https"
+    } else {
+        "http"
+    };
+    format!(
+        "{scheme}://{}",
+        host.as_ref()
+            .map_or("localhost", axum::http::uri::Authority::as_str)
+    )
 }

@@ -26,7 +26,9 @@ const DEVICE_BYTES: usize = 12;
 /// Crockford's alphabet, which reads `I` and `L` as `1`, and `O` as `0`.
 static CODE_ALPHABET: LazyLock<Encoding> = LazyLock::new(|| {
     let mut alphabet = Specification::new();
-    alphabet.symbols.push_str("0123456789ABCDEFGHJKMNPQRSTVWXYZ");
+    alphabet
+        .symbols
+        .push_str("0123456789ABCDEFGHJKMNPQRSTVWXYZ");
     alphabet.translate.from.push_str("ILO");
     alphabet.translate.to.push_str("110");
     alphabet.encoding().expect("32 different symbols")
@@ -44,7 +46,12 @@ impl Identity {
 
     /// Returns a digest for one purpose, from which the identity cannot be computed.
     pub(crate) fn derive(self, purpose: &str) -> String {
-        hex::encode(&Sha256::new_with_prefix(self.0).chain_update([0]).chain_update(purpose).finalize()[..16])
+        hex::encode(
+            &Sha256::new_with_prefix(self.0)
+                .chain_update([0])
+                .chain_update(purpose)
+                .finalize()[..16],
+        )
     }
 
     fn from_hash(hash: &[u8; 32]) -> Self {
@@ -54,8 +61,14 @@ impl Identity {
 
 /// Returns the voter's name in the ballot log. With `voters.per`, each choice has a name of its own.
 pub fn name_voter(identity: Identity, choice: Option<&str>) -> String {
-    let of_choice =
-        |choice: &str| Identity::from_hash(&Sha256::new_with_prefix(identity.0).chain_update(choice).finalize().into());
+    let of_choice = |choice: &str| {
+        Identity::from_hash(
+            &Sha256::new_with_prefix(identity.0)
+                .chain_update(choice)
+                .finalize()
+                .into(),
+        )
+    };
     hex::encode(choice.map_or(identity, of_choice).0)
 }
 
@@ -89,7 +102,10 @@ impl SheetKey {
         let (number, digits) = text.split_once('.')?;
         let mut identity = [0; 16];
         hex::decode_to_slice(digits, &mut identity).ok()?;
-        Some(Self { number: number.parse().ok()?, identity: Identity(identity) })
+        Some(Self {
+            number: number.parse().ok()?,
+            identity: Identity(identity),
+        })
     }
 }
 
@@ -107,7 +123,13 @@ impl Signer {
     }
 
     fn sign(&self, purpose: &[u8], subject: &[u8]) -> [u8; 32] {
-        self.0.clone().chain_update(purpose).chain_update(subject).finalize().into_bytes().into()
+        self.0
+            .clone()
+            .chain_update(purpose)
+            .chain_update(subject)
+            .finalize()
+            .into_bytes()
+            .into()
     }
 
     /// Returns a new identity for the cookie of a browser.
@@ -127,9 +149,13 @@ impl Signer {
 
     fn sign_code(&self, number: u32) -> ([u8; CODE_BYTES], Identity) {
         let hash = self.sign(b"code", &number.to_be_bytes());
-        let signature = u64::from_be_bytes(*hash.first_chunk().expect("a hash has 32 bytes")) >> (64 - SIGNATURE_BITS);
+        let signature = u64::from_be_bytes(*hash.first_chunk().expect("a hash has 32 bytes"))
+            >> (64 - SIGNATURE_BITS);
         let code = (u128::from(number) << SIGNATURE_BITS | u128::from(signature)).to_be_bytes();
-        (*code.last_chunk().expect("a number has 16 bytes"), Identity::from_hash(&hash))
+        (
+            *code.last_chunk().expect("a number has 16 bytes"),
+            Identity::from_hash(&hash),
+        )
     }
 
     /// Returns the code with a number from 1 to [`MAX_CODES`], in groups of four characters.
@@ -147,14 +173,25 @@ impl Signer {
     pub fn verify(&self, proof: VoterProof, text: &str) -> Option<SheetKey> {
         match proof {
             VoterProof::Code => self.read_code(text),
-            VoterProof::Device => self.verify_device(text).map(|identity| SheetKey { number: 0, identity }),
+            VoterProof::Device => self.verify_device(text).map(|identity| SheetKey {
+                number: 0,
+                identity,
+            }),
             VoterProof::Anyone => None,
         }
     }
 
     fn read_code(&self, text: &str) -> Option<SheetKey> {
-        let symbols: String = text.chars().filter(|c| c.is_alphanumeric()).map(|c| c.to_ascii_uppercase()).collect();
-        let code: [u8; CODE_BYTES] = CODE_ALPHABET.decode(symbols.as_bytes()).ok()?.try_into().ok()?;
+        let symbols: String = text
+            .chars()
+            .filter(|c| c.is_alphanumeric())
+            .map(|c| c.to_ascii_uppercase())
+            .collect();
+        let code: [u8; CODE_BYTES] = CODE_ALPHABET
+            .decode(symbols.as_bytes())
+            .ok()?
+            .try_into()
+            .ok()?;
         let number = u32::from_be_bytes([0, code[0], code[1], code[2]]) >> 4;
         let (expected, identity) = self.sign_code(number);
         bool::from(expected.ct_eq(&code)).then_some(SheetKey { number, identity })

@@ -10,14 +10,17 @@ const MARGIN: i32 = 4;
 
 /// Returns a QR code as SVG, black on white in any theme. Empty if the text is too long for one.
 pub fn draw_qr_code(text: &str) -> Markup {
-    let Ok(code) = QrCode::encode_text(text, QrCodeEcc::Medium) else { return html! {} };
+    let Ok(code) = QrCode::encode_text(text, QrCodeEcc::Medium) else {
+        return html! {};
+    };
     let size = code.size();
     let mut path = String::new();
     for y in 0..size {
         let starts = (0..size).filter(|x| code.get_module(*x, y) && !code.get_module(x - 1, y));
         for x in starts {
             let width = (x..size).take_while(|x| code.get_module(*x, y)).count();
-            write!(path, "M{} {}.5h{width}", x + MARGIN, y + MARGIN).expect("a String takes any text");
+            write!(path, "M{} {}.5h{width}", x + MARGIN, y + MARGIN)
+                .expect("a String takes any text");
         }
     }
     let whole = size + 2 * MARGIN;
@@ -31,7 +34,9 @@ pub fn draw_qr_code(text: &str) -> Markup {
 
 /// Returns the lines of a QR code for a terminal. Its characters are the light modules, so print it white on black.
 pub fn print_qr_code(text: &str) -> Vec<String> {
-    let Ok(code) = QrCode::encode_text(text, QrCodeEcc::Low) else { return vec![] };
+    let Ok(code) = QrCode::encode_text(text, QrCodeEcc::Low) else {
+        return vec![];
+    };
     let span = -MARGIN..code.size() + MARGIN;
     let draw = |x, y| match (code.get_module(x, y), code.get_module(x, y + 1)) {
         (false, false) => '█',
@@ -39,5 +44,8 @@ pub fn print_qr_code(text: &str) -> Vec<String> {
         (true, false) => '▄',
         (true, true) => ' ',
     };
-    span.clone().step_by(2).map(|y| span.clone().map(|x| draw(x, y)).collect()).collect()
+    span.clone()
+        .step_by(2)
+        .map(|y| span.clone().map(|x| draw(x, y)).collect())
+        .collect()
 }

@@ -25,7 +25,9 @@ impl Receipt {
     /// Parses the last part of [`ReceiptLink::path`].
     pub fn parse(text: &str) -> Option<Self> {
         let mut bytes = [0; BYTES];
-        hex::decode_to_slice(text, &mut bytes).ok().map(|()| Self(bytes))
+        hex::decode_to_slice(text, &mut bytes)
+            .ok()
+            .map(|()| Self(bytes))
     }
 
     /// Returns the id of its ballot.
@@ -49,7 +51,13 @@ impl ReceiptLink {
     /// Returns the ids of the ballots.
     pub fn list_ids(&self) -> Vec<String> {
         let id = self.receipt.ballot_id();
-        if self.scores == 0 { vec![id] } else { (0..self.scores).map(|number| format!("{id}-{number}")).collect() }
+        if self.scores == 0 {
+            vec![id]
+        } else {
+            (0..self.scores)
+                .map(|number| format!("{id}-{number}"))
+                .collect()
+        }
     }
 
     /// Returns the path of the page that shows whether the ballots count.
@@ -59,6 +67,10 @@ impl ReceiptLink {
             (0, round) => format!("?round={round}"),
             (scores, round) => format!("?round={round}&scores={scores}"),
         };
-        format!("{}/{}{query}", crate::sheet_path(contest), hex::encode(self.receipt.0))
+        format!(
+            "{}/{}{query}",
+            crate::sheet_path(contest),
+            hex::encode(self.receipt.0)
+        )
     }
 }

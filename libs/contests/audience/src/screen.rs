@@ -81,11 +81,23 @@ impl Screen<'_> {
     /// Returns the part that changes. If `data-frame` changes, the script loads the whole page again.
     pub fn render_live(&self, texts: &Texts) -> Page {
         let standings = self.standings;
-        let Board { rows, omitted, notes, warnings } = Board::new(self.definition, standings, texts);
+        let Board {
+            rows,
+            omitted,
+            notes,
+            warnings,
+        } = Board::new(self.definition, standings, texts);
         let columns = rows.len().div_ceil(COLUMN_ROWS).clamp(1, 4);
         let height = rows.len().div_ceil(columns).max(1);
-        let has_ended = matches!(standings.state, ContestState::Closed | ContestState::Withdrawn);
-        let ballots = if standings.kind == ContestKind::Scores { &texts.scores } else { &texts.ballots };
+        let has_ended = matches!(
+            standings.state,
+            ContestState::Closed | ContestState::Withdrawn
+        );
+        let ballots = if standings.kind == ContestKind::Scores {
+            &texts.scores
+        } else {
+            &texts.ballots
+        };
         let markup = html! {
             main.ended[has_ended].wide[!self.has_invitation()] data-frame={ (self.base_url) " " (self.definition.title) } {
                 div #headline { (self.render_headline(texts, &rows)) }
@@ -105,13 +117,19 @@ impl Screen<'_> {
                 }
             }
         };
-        Page { status: StatusCode::OK, markup }
+        Page {
+            status: StatusCode::OK,
+            markup,
+        }
     }
 
     fn render_row(&self, row: &Row, position: usize) -> Markup {
         // No text of a ballot begins with a space.
-        let Some(label) = &row.label else { return html! { li.covered data-key={ " " (position) } { "?" } } };
-        let is_winner = row.place == Some(1) && self.standings.r#final && self.standings.totals.counted > 0;
+        let Some(label) = &row.label else {
+            return html! { li.covered data-key={ " " (position) } { "?" } };
+        };
+        let is_winner =
+            row.place == Some(1) && self.standings.r#final && self.standings.totals.counted > 0;
         html! {
             @let [left, right] = row.bar;
             @let style = format!("--from:{left:.3};--share:{:.3};{}", right - left, count_letters(label));
@@ -127,11 +145,28 @@ impl Screen<'_> {
     }
 
     fn render_headline(&self, texts: &Texts, rows: &[Row]) -> Markup {
-        let Standings { state, hidden, reveal, .. } = *self.standings;
-        let is_never = matches!(self.definition.audience, Some(Audience { standings: Visibility::Never, .. }));
+        let Standings {
+            state,
+            hidden,
+            reveal,
+            ..
+        } = *self.standings;
+        let is_never = matches!(
+            self.definition.audience,
+            Some(Audience {
+                standings: Visibility::Never,
+                ..
+            })
+        );
         let shown_from = reveal.and_then(|reveal| reveal.shown_from);
-        let best = rows.iter().filter_map(|row| row.place).min().filter(|_| self.standings.totals.counted > 0);
-        let at_best = rows.iter().filter(|row| best.is_some() && row.place == best);
+        let best = rows
+            .iter()
+            .filter_map(|row| row.place)
+            .min()
+            .filter(|_| self.standings.totals.counted > 0);
+        let at_best = rows
+            .iter()
+            .filter(|row| best.is_some() && row.place == best);
         let names: Vec<&str> = at_best.filter_map(|row| row.label.as_deref()).collect();
         html! {
             @match (state, best) {
@@ -177,7 +212,12 @@ fn format_clock(time: Duration) -> String {
     let seconds = time.as_secs() + u64::from(time.subsec_nanos() > 0);
     match seconds {
         ..3_600 => format!("{}:{:02}", seconds / 60, seconds % 60),
-        3_600..172_800 => format!("{}:{:02}:{:02}", seconds / 3_600, seconds / 60 % 60, seconds % 60),
+        3_600..172_800 => format!(
+            "{}:{:02}:{:02}",
+            seconds / 3_600,
+            seconds / 60 % 60,
+            seconds % 60
+        ),
         _ => format!("{} d", seconds / 86_400),
     }
 }

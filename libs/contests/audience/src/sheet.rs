@@ -33,7 +33,8 @@ const SAVED_PREFIX: &str = "_saved:";
 pub fn has_sheet(definition: &Definition) -> bool {
     let voters = definition.voters;
     let is_number = |field: &BallotField| matches!(field.field_type, FieldType::Integer { .. });
-    let has_numbers = list_score_fields(definition).next().is_some() && list_score_fields(definition).all(is_number);
+    let has_numbers = list_score_fields(definition).next().is_some()
+        && list_score_fields(definition).all(is_number);
     voters.corrections && voters.per.is_some() && definition.needs_proof() && has_numbers
 }
 
@@ -45,21 +46,30 @@ pub(crate) fn name_draft(definition: &Definition) -> String {
 /// Returns the fields that have an input in each row.
 fn list_score_fields(definition: &Definition) -> impl Iterator<Item = &BallotField> {
     let fields = definition.fields.iter().enumerate();
-    let others =
-        fields.filter(|(position, field)| Some(*position) != definition.voters.per && field.name != JUDGE_FIELD);
+    let others = fields.filter(|(position, field)| {
+        Some(*position) != definition.voters.per && field.name != JUDGE_FIELD
+    });
     others.map(|(_, field)| field)
 }
 
 /// Returns each choice with its first name, which identifies its row even if it is renamed meanwhile.
 fn list_rows(definition: &Definition) -> impl Iterator<Item = (&str, &str)> {
     let field = definition.voters.per.map(|per| &definition.fields[per]);
-    field
-        .into_iter()
-        .flat_map(|field| field.field_type.values().iter().map(|one| (one.as_str(), field.original_name(one))))
+    field.into_iter().flat_map(|field| {
+        field
+            .field_type
+            .values()
+            .iter()
+            .map(|one| (one.as_str(), field.original_name(one)))
+    })
 }
 
 fn name_input(field: &BallotField, row: &str) -> String {
-    if field.name == JUDGE_FIELD { field.name.clone() } else { format!("{}:{row}", field.name) }
+    if field.name == JUDGE_FIELD {
+        field.name.clone()
+    } else {
+        format!("{}:{row}", field.name)
+    }
 }
 
 /// A score sheet.
@@ -87,12 +97,18 @@ impl Sheet<'_> {
         let mut answers = Vec::new();
         for ballot in ballots {
             let choice = ballot.find_text(definition.voters.per);
-            let Some((_, row)) = list_rows(definition).find(|(name, _)| Some(*name) == choice) else { continue };
+            let Some((_, row)) = list_rows(definition).find(|(name, _)| Some(*name) == choice)
+            else {
+                continue;
+            };
             for (field, value) in definition.fields.iter().zip(&ballot.values) {
                 let text = format_value(texts, field, value);
                 if !text.is_empty() {
                     let input = name_input(field, row);
-                    answers.extend([(format!("{SAVED_PREFIX}{input}"), text.clone()), (input, text)]);
+                    answers.extend([
+                        (format!("{SAVED_PREFIX}{input}"), text.clone()),
+                        (input, text),
+                    ]);
                 }
             }
         }
@@ -105,7 +121,8 @@ impl Sheet<'_> {
     pub fn keep_changes(answers: &Answers) -> Answers {
         let is_change = |(input, text): &&(String, String)| {
             !input.starts_with('_')
-                && (input == JUDGE_FIELD || text.trim() != answers.get(&format!("{SAVED_PREFIX}{input}")))
+                && (input == JUDGE_FIELD
+                    || text.trim() != answers.get(&format!("{SAVED_PREFIX}{input}")))
         };
         Answers(answers.0.iter().filter(is_change).cloned().collect())
     }
@@ -132,7 +149,8 @@ impl Sheet<'_> {
     }
 
     fn is_scored(&self, row: &str) -> bool {
-        list_score_fields(self.definition).any(|field| !self.read_saved(&name_input(field, row)).is_empty())
+        list_score_fields(self.definition)
+            .any(|field| !self.read_saved(&name_input(field, row)).is_empty())
     }
 
     /// Returns one ballot without an id for each changed row. `proof` is the judge's code or device.
@@ -141,9 +159,12 @@ impl Sheet<'_> {
     /// The names of the inputs with a wrong answer.
     pub fn list_changes<'p>(&self, proof: &'p str) -> Result<Vec<Ballot<'p>>, Vec<String>> {
         let definition = self.definition;
-        let is_changed =
-            |row: &str| list_score_fields(definition).any(|field| self.is_changed(&name_input(field, row)));
-        let mut rows: Vec<_> = list_rows(definition).filter(|(_, row)| is_changed(row)).collect();
+        let is_changed = |row: &str| {
+            list_score_fields(definition).any(|field| self.is_changed(&name_input(field, row)))
+        };
+        let mut rows: Vec<_> = list_rows(definition)
+            .filter(|(_, row)| is_changed(row))
+            .collect();
         if rows.is_empty() && self.is_changed(JUDGE_FIELD) {
             // A new name needs a ballot that carries it.
             rows.extend(list_rows(definition).find(|(_, row)| self.is_scored(row)));
@@ -153,25 +174,44 @@ impl Sheet<'_> {
         for (choice, row) in rows {
             let read = |(position, field): (usize, &BallotField)| {
                 let is_choice = Some(position) == definition.voters.per;
-                let text = if is_choice { choice } else { self.answers.get(&name_input(field, row)) };
+                let text = if is_choice {
+                    choice
+                } else {
+                    self.answers.get(&name_input(field, row))
+                };
                 FieldValue::Text(text.to_owned().into())
             };
-            match definition.check_values("", proof, definition.fields.iter().enumerate().map(read).collect()) {
+            match definition.check_values(
+                "",
+                proof,
+                definition.fields.iter().enumerate().map(read).collect(),
+            ) {
                 Ok(ballot) => ballots.push(ballot),
                 Err(faults) => {
-                    let wrong = definition.fields.iter().filter(|field| faults.iter().any(|f| f.field == field.name));
+                    let wrong = definition
+                        .fields
+                        .iter()
+                        .filter(|field| faults.iter().any(|f| f.field == field.name));
                     wrong_inputs.extend(wrong.map(|field| name_input(field, row)));
                 }
             }
         }
-        if wrong_inputs.is_empty() { Ok(ballots) } else { Err(wrong_inputs) }
+        if wrong_inputs.is_empty() {
+            Ok(ballots)
+        } else {
+            Err(wrong_inputs)
+        }
     }
 
     /// Returns the page.
     pub fn render(&self, texts: &Texts, notice: Option<Notice>, wrong_inputs: &[String]) -> Page {
         let definition = self.definition;
-        let has_codes = definition.audience.is_some_and(|audience| audience.voters == VoterProof::Code);
-        let unscored = list_rows(definition).filter(|(_, row)| !self.is_scored(row)).count();
+        let has_codes = definition
+            .audience
+            .is_some_and(|audience| audience.voters == VoterProof::Code);
+        let unscored = list_rows(definition)
+            .filter(|(_, row)| !self.is_scored(row))
+            .count();
         let has_several = list_score_fields(definition).count() > 1;
         let find_label = |field| find_title(definition, texts, field).unwrap_or_default();
         let body = html! {
@@ -254,7 +294,12 @@ impl Sheet<'_> {
 }
 
 /// Returns the page on which a judge enters the code.
-pub fn show_code_entry(texts: &Texts, definition: &Definition, code: &str, notice: Option<Notice>) -> Page {
+pub fn show_code_entry(
+    texts: &Texts,
+    definition: &Definition,
+    code: &str,
+    notice: Option<Notice>,
+) -> Page {
     let body = html! {
         main {
             h1 dir="auto" { (definition.title) }

@@ -56,8 +56,18 @@ pub fn show_outcome(
         Outcome::Received(_) => ("wait", "…", &texts.received, &texts.received_detail),
         Outcome::Undecided(_) => ("wait", "…", &texts.waiting, &texts.waiting_detail),
         Outcome::Counted => ("good", "✓", &texts.counted, &texts.counted_detail),
-        Outcome::AlreadyVoted => ("bad", "!", &texts.already_voted, &texts.already_voted_detail),
-        Outcome::VotedBefore => ("wait", "✓", &texts.already_voted, &texts.voted_before_detail),
+        Outcome::AlreadyVoted => (
+            "bad",
+            "!",
+            &texts.already_voted,
+            &texts.already_voted_detail,
+        ),
+        Outcome::VotedBefore => (
+            "wait",
+            "✓",
+            &texts.already_voted,
+            &texts.voted_before_detail,
+        ),
         Outcome::Replaced => ("wait", "!", &texts.replaced, &texts.replaced_detail),
         Outcome::Struck => ("bad", "!", &texts.full, &texts.struck_detail),
         Outcome::Full => ("bad", "!", &texts.full, &texts.full_detail),
@@ -70,10 +80,10 @@ pub fn show_outcome(
     let again = match outcome {
         Outcome::Cleared => Some(&texts.vote),
         Outcome::VotedBefore => None,
-        _ => (definition.voters.per.is_some() && state == ContestState::Open).then_some(&texts.rate_another),
+        _ => (definition.voters.per.is_some() && state == ContestState::Open)
+            .then_some(&texts.rate_another),
     };
-    let head =
-        html! { @if let Some(path) = &awaited { noscript { meta http-equiv="refresh" content={ "2;url=" (path) }; } } };
+    let head = html! { @if let Some(path) = &awaited { noscript { meta http-equiv="refresh" content={ "2;url=" (path) }; } } };
     let body = html! {
         main.message role="status" {
             p.question dir="auto" { (definition.title) }
@@ -99,7 +109,11 @@ pub fn show_outcome(
             }
         }
     };
-    let status = if awaited.is_some() { StatusCode::ACCEPTED } else { StatusCode::OK };
+    let status = if awaited.is_some() {
+        StatusCode::ACCEPTED
+    } else {
+        StatusCode::OK
+    };
     Page::new(texts, heading, &PHONE_STYLES, &head, &body).with_status(status)
 }
 
@@ -119,17 +133,31 @@ fn has_results(definition: &Definition, state: ContestState) -> bool {
 /// Returns the page for a status without a contest: 404 if there is none, and any other if Marea cannot answer now.
 pub fn show_message(texts: &Texts, status: StatusCode) -> Page {
     let is_unknown = status == StatusCode::NOT_FOUND;
-    let heading = if is_unknown { &texts.unknown } else { &texts.unavailable };
+    let heading = if is_unknown {
+        &texts.unknown
+    } else {
+        &texts.unavailable
+    };
     // The advice is the same for every name, so that strangers do not learn which contests exist.
-    let body = html! { main.message { h1 { (heading) } @if is_unknown { p { (texts.unknown_detail) } } } };
+    let body =
+        html! { main.message { h1 { (heading) } @if is_unknown { p { (texts.unknown_detail) } } } };
     let head = html! { @if !is_unknown { (render_reload(&body)) } };
 
     Page::new(texts, heading, &PHONE_STYLES, &head, &body).with_status(status)
 }
 
 /// Returns the page for a contest that takes no ballots in its state. `opens` is the time at which it will.
-pub fn show_state(texts: &Texts, definition: &Definition, state: ContestState, opens: Option<Timestamp>) -> Page {
-    let heading = if state == ContestState::Upcoming { &texts.upcoming } else { &texts.closed };
+pub fn show_state(
+    texts: &Texts,
+    definition: &Definition,
+    state: ContestState,
+    opens: Option<Timestamp>,
+) -> Page {
+    let heading = if state == ContestState::Upcoming {
+        &texts.upcoming
+    } else {
+        &texts.closed
+    };
     let body = html! {
         main.message {
             p.question dir="auto" { (definition.title) }
@@ -193,7 +221,11 @@ fn render_close(texts: &Texts, definition: &Definition, is_late: bool) -> Markup
 
 /// Returns links to the forms of contests. Without any, the page waits for one.
 pub fn show_choice_of_contests(texts: &Texts, contests: &[&Definition]) -> Page {
-    let heading = if contests.is_empty() { &texts.upcoming } else { &texts.vote };
+    let heading = if contests.is_empty() {
+        &texts.upcoming
+    } else {
+        &texts.vote
+    };
     let body = html! {
         main.message {
             h1 { (heading) }

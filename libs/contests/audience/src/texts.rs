@@ -13,7 +13,10 @@ const DEFAULT_LANGUAGE: &str = "en";
 
 static LANGUAGES: LazyLock<Vec<Texts>> = LazyLock::new(|| {
     let files: &[&str] = include!(concat!(env!("OUT_DIR"), "/texts.rs"));
-    files.iter().map(|file| serde_json::from_str(file).expect("a test reads every file")).collect()
+    files
+        .iter()
+        .map(|file| serde_json::from_str(file).expect("a test reads every file"))
+        .collect()
 });
 
 macro_rules! texts {
@@ -43,15 +46,32 @@ texts! {
 impl Texts {
     /// Returns the language that the browser likes best.
     pub fn for_request(headers: &HeaderMap) -> &'static Self {
-        let find = |tag: &str| LANGUAGES.iter().find(|texts| texts.language.eq_ignore_ascii_case(tag));
-        let wanted = headers.get(header::ACCEPT_LANGUAGE).and_then(|value| value.to_str().ok()).unwrap_or_default();
+        let find = |tag: &str| {
+            LANGUAGES
+                .iter()
+                .find(|texts| texts.language.eq_ignore_ascii_case(tag))
+        };
+        let wanted = headers
+            .get(header::ACCEPT_LANGUAGE)
+            .and_then(|value| value.to_str().ok())
+            .unwrap_or_default();
         let known = wanted.split(',').filter_map(|entry| {
             let (tag, weight) = entry.split_once(';').unwrap_or((entry, "q=1"));
-            let weight: f32 = weight.trim().strip_prefix("q=")?.parse().ok().filter(|weight| *weight > 0.0)?;
-            Some((weight, find(tag.trim()).or_else(|| find(tag.trim().split('-').next()?))?))
+            let weight: f32 = weight
+                .trim()
+                .strip_prefix("q=")?
+                .parse()
+                .ok()
+                .filter(|weight| *weight > 0.0)?;
+            Some((
+                weight,
+                find(tag.trim()).or_else(|| find(tag.trim().split('-').next()?))?,
+            ))
         });
         let best = known.reduce(|best, next| if next.0 > best.0 { next } else { best });
-        best.map(|(_, texts)| texts).or_else(|| find(DEFAULT_LANGUAGE)).expect("the default language has a file")
+        best.map(|(_, texts)| texts)
+            .or_else(|| find(DEFAULT_LANGUAGE))
+            .expect("the default language has a file")
     }
 
     /// Returns the words next to a QR code.

@@ -24,16 +24,30 @@ pub struct SentBallots {
 impl SentBallots {
     /// Reads the cookie. The result is empty if that belongs to another round or voter.
     pub fn read(cookie: &str, round: impl Display, voter: Identity) -> Self {
-        let mut sent = Self { round: round.to_string(), voter, marks: vec![] };
-        let marks = cookie.strip_prefix(&sent.to_cookie()).unwrap_or_default().split('.');
-        let is_mark = |mark: &&str| mark.len() == DIGITS && mark.bytes().all(|byte| byte.is_ascii_hexdigit());
-        sent.marks = marks.filter(is_mark).take(MAX_MARKS).map(str::to_owned).collect();
+        let mut sent = Self {
+            round: round.to_string(),
+            voter,
+            marks: vec![],
+        };
+        let marks = cookie
+            .strip_prefix(&sent.to_cookie())
+            .unwrap_or_default()
+            .split('.');
+        let is_mark =
+            |mark: &&str| mark.len() == DIGITS && mark.bytes().all(|byte| byte.is_ascii_hexdigit());
+        sent.marks = marks
+            .filter(is_mark)
+            .take(MAX_MARKS)
+            .map(str::to_owned)
+            .collect();
         sent
     }
 
     /// Returns true if the cookie says that anybody has voted from this browser in this round.
     pub fn is_from_round(cookie: &str, round: impl Display) -> bool {
-        cookie.split_once('.').is_some_and(|(number, _)| number == round.to_string())
+        cookie
+            .split_once('.')
+            .is_some_and(|(number, _)| number == round.to_string())
     }
 
     /// Returns true if the voter has sent nothing.

@@ -23,8 +23,8 @@ use jiff::Timestamp;
 use uuid::Uuid;
 
 use crate::{
-    BallotCounts, BallotLog, Error, IncomingBatch, KeyDigest, LedgerContest, LedgerSums, LogPage, LogQuery,
-    LoggedBallot, StoredEntry,
+    BallotCounts, BallotLog, Error, IncomingBatch, KeyDigest, LedgerContest, LedgerSums, LogPage,
+    LogQuery, LoggedBallot, StoredEntry,
     measure::measure_operation,
     read_permits::{PERMIT_TIMEOUT, ReadPermits},
 };
@@ -88,7 +88,11 @@ impl EmbeddedBallots {
     /// Creates missing tables.
     pub async fn open(database: Database) -> Result<Self, Error> {
         database.write(create_tables).await?;
-        Ok(Self { database, searches: Arc::default(), receipts: Arc::default() })
+        Ok(Self {
+            database,
+            searches: Arc::default(),
+            receipts: Arc::default(),
+        })
     }
 
     /// Runs a transaction. `operation` is the label of the metrics; some labels are older than the names of the
@@ -113,7 +117,11 @@ impl EmbeddedBallots {
 fn create_tables(tx: &rusqlite::Transaction<'_>) -> rusqlite::Result<()> {
     let has_periods = tx.table_exists(None, "claim_period")?;
     tx.execute_batch(SCHEMA)?;
-    if has_periods { Ok(()) } else { claims::register_earlier_periods(tx) }
+    if has_periods {
+        Ok(())
+    } else {
+        claims::register_earlier_periods(tx)
+    }
 }
 
 /// Next page of a stream.
@@ -139,20 +147,35 @@ where
             NextPage::End => None,
         };
         async move {
-            let Some(page) = page else { return Ok::<_, Error>(None) };
+            let Some(page) = page else {
+                return Ok::<_, Error>(None);
+            };
             let rows = page.await?;
-            let next = rows.last().map_or(NextPage::End, |last| NextPage::After(Some(id(last))));
+            let next = rows
+                .last()
+                .map_or(NextPage::End, |last| NextPage::After(Some(id(last))));
             Ok(Some((stream::iter(rows.into_iter().map(Ok)), next)))
         }
     };
-    stream::try_unfold(NextPage::After(start), read_next).try_flatten().boxed()
+    stream::try_unfold(NextPage::After(start), read_next)
+        .try_flatten()
+        .boxed()
 }
 
 #[async_trait]
 impl BallotLog for EmbeddedBallots {
-    async fn log_batches(&self, batches: &[IncomingBatch<'_>]) -> Result<Vec<Vec<BallotVerdict>>, Error> {
+    async fn log_batches(
+        &self,
+        batches: &[IncomingBatch<'_>],
+    ) -> Result<Vec<Vec<BallotVerdict>>, Error> {
         let prepared: Vec<_> = batches.iter().map(insert::PreparedBatch::new).collect();
-        self.write("insert", move |tx| prepared.into_iter().map(|batch| insert::log_batch(tx, batch)).collect()).await
+        self.write("insert", move |tx| {
+            prepared
+                .into_iter()
+                .map(|batch| insert::log_batch(tx, batch))
+                .collect()
+        })
+        .await
     }
 
     async fn register_keys(
@@ -165,32 +188,50 @@ impl BallotLog for EmbeddedBallots {
         let contest = contest.to_owned();
         let tally = tally.to_owned();
         let keys = keys.to_vec();
-        self.write("places", move |tx| tally_keys::register_keys(tx, &contest, &tally, from, &keys)).await
+        self.write("places", move |tx| {
+            tally_keys::register_keys(tx, &contest, &tally, from, &keys)
+        })
+        .await
     }
 
     async fn has_keys(&self, contest: &str, tally: &str) -> Result<bool, Error> {
         let contest = contest.to_owned();
         let tally = tally.to_owned();
-        self.scan("places", move |db| tally_keys::has_keys(db, &contest, &tally)).await
+        self.scan("places", move |db| {
+            tally_keys::has_keys(db, &contest, &tally)
+        })
+        .await
     }
 
     async fn write_entries(&self, entries: &[LedgerEntry]) -> Result<Vec<StoredEntry>, Error> {
         let rows: Vec<_> = entries.iter().map(ledger::EntryRow::new).collect();
-        self.write("freeze", move |tx| rows.into_iter().map(|row| ledger::write_entry(tx, row)).collect()).await
+        self.write("freeze", move |tx| {
+            rows.into_iter()
+                .map(|row| ledger::write_entry(tx, row))
+                .collect()
+        })
+        .await
     }
 
-    fn stream_entries<'a>(&'a self, contest: &str, after: Option<Uuid>) -> BoxStream<'a, Result<StoredEntry, Error>> {
+    fn stream_entries<'a>(
+        &'a self,
+        contest: &str,
+        after: Option<Uuid>,
+    ) -> BoxStream<'a, Result<StoredEntry, Error>> {
         let contest = contest.to_owned();
         let page = move |after| {
             let contest = contest.clone();
-            self.scan("entries", move |db| ledger::list_entries(db, &contest, after, MAX_PAGE_ENTRIES))
+            self.scan("entries", move |db| {
+                ledger::list_entries(db, &contest, after, MAX_PAGE_ENTRIES)
+            })
         };
         stream_pages(after, page, |stored: &StoredEntry| stored.entry.batch)
     }
 
     async fn find_entry(&self, contest: &str, batch: Uuid) -> Result<Option<StoredEntry>, Error> {
         let contest = contest.to_owned();
-        self.scan("entry", move |db| ledger::find_entry(db, &contest, batch)).await
+        self.scan("entry", move |db| ledger::find_entry(db, &contest, batch))
+            .await
     }
 
     fn stream_entries_by_durable_generation<'a>(
@@ -203,21 +244,43 @@ impl BallotLog for EmbeddedBallots {
         let page = move |after| {
             let contest = contest.clone();
             self.scan("marked", move |db| {
-                ledger::list_entries_by_durable_generation(db, &contest, generation, before, after, MAX_PAGE_ENTRIES)
+                ledger::list_entries_by_durable_generation(
+                    db,
+                    &contest,
+                    generation,
+                    before,
+                    after,
+                    MAX_PAGE_ENTRIES,
+                )
             })
         };
         stream_pages(None, page, |entry: &LedgerEntry| entry.batch)
     }
 
-    async fn mark_durable(&self, contest: &str, generation: u32, batches: &[Uuid]) -> Result<(), Error> {
+    async fn mark_durable(
+        &self,
+        contest: &str,
+        generation: u32,
+        batches: &[Uuid],
+    ) -> Result<(), Error> {
         let contest = contest.to_owned();
         let batches = batches.to_vec();
-        self.write("mark", move |tx| ledger::mark_durable(tx, &contest, generation, &batches)).await
+        self.write("mark", move |tx| {
+            ledger::mark_durable(tx, &contest, generation, &batches)
+        })
+        .await
     }
 
-    async fn count_durable_entries(&self, contest: &str, generation: u32) -> Result<BTreeMap<u16, u64>, Error> {
+    async fn count_durable_entries(
+        &self,
+        contest: &str,
+        generation: u32,
+    ) -> Result<BTreeMap<u16, u64>, Error> {
         let contest = contest.to_owned();
-        self.scan("slots", move |db| ledger::count_durable_entries(db, &contest, generation)).await
+        self.scan("slots", move |db| {
+            ledger::count_durable_entries(db, &contest, generation)
+        })
+        .await
     }
 
     async fn list_contests(&self) -> Result<Vec<LedgerContest>, Error> {
@@ -226,7 +289,10 @@ impl BallotLog for EmbeddedBallots {
 
     async fn start_generation(&self, contest: &str, from: u32) -> Result<bool, Error> {
         let contest = contest.to_owned();
-        self.write("advance", move |tx| ledger::start_generation(tx, &contest, from)).await
+        self.write("advance", move |tx| {
+            ledger::start_generation(tx, &contest, from)
+        })
+        .await
     }
 
     async fn query_log(&self, contest: &str, query: &LogQuery) -> Result<LogPage, Error> {
@@ -234,42 +300,71 @@ impl BallotLog for EmbeddedBallots {
         let _permit = self.searches.acquire(PERMIT_TIMEOUT).await?;
         let contest = contest.to_owned();
         let query = query.clone();
-        self.scan("query", move |db| log::query_log(db, &contest, &query, &start)).await
+        self.scan("query", move |db| {
+            log::query_log(db, &contest, &query, &start)
+        })
+        .await
     }
 
-    async fn read_counted(&self, _contest: &str, entries: &[&LedgerEntry]) -> Result<Vec<LoggedBallot>, Error> {
+    async fn read_counted(
+        &self,
+        _contest: &str,
+        entries: &[&LedgerEntry],
+    ) -> Result<Vec<LoggedBallot>, Error> {
         let batches: Vec<Uuid> = entries.iter().map(|entry| entry.batch).collect();
-        self.scan("batches", move |db| log::read_counted(db, &batches)).await
+        self.scan("batches", move |db| log::read_counted(db, &batches))
+            .await
     }
 
     async fn find_decided(&self, contest: &str, id: &str) -> Result<Option<LoggedBallot>, Error> {
         // One transaction logs a ballot and decides on it. An id has one row per tenant.
-        let query = LogQuery { id: Some(id.to_owned()), limit: usize::MAX, ..LogQuery::default() };
+        let query = LogQuery {
+            id: Some(id.to_owned()),
+            limit: usize::MAX,
+            ..LogQuery::default()
+        };
         let contest = contest.to_owned();
         let start = log::LogPosition::from_query(&query)?;
         let _permit = self.receipts.acquire(PERMIT_TIMEOUT).await?;
-        let page = self.scan("query", move |db| log::query_log(db, &contest, &query, &start)).await?;
+        let page = self
+            .scan("query", move |db| {
+                log::query_log(db, &contest, &query, &start)
+            })
+            .await?;
         Ok(page.rows.into_iter().find(|row| row.tenant.is_empty()))
     }
 
     async fn count_ballots(&self, contest: &str) -> Result<BallotCounts, Error> {
         let contest = contest.to_owned();
-        self.scan("logged", move |db| log::count_ballots(db, &contest)).await
+        self.scan("logged", move |db| log::count_ballots(db, &contest))
+            .await
     }
 
     async fn sum_ledger(&self, contest: &str) -> Result<LedgerSums, Error> {
         let contest = contest.to_owned();
-        self.scan("snapshot", move |db| ledger::sum_ledger(db, &contest)).await
+        self.scan("snapshot", move |db| ledger::sum_ledger(db, &contest))
+            .await
     }
 
-    async fn sum_ballots_up_to(&self, contest: &str, producer: Uuid, number: u64) -> Result<u64, Error> {
+    async fn sum_ballots_up_to(
+        &self,
+        contest: &str,
+        producer: Uuid,
+        number: u64,
+    ) -> Result<u64, Error> {
         let contest = contest.to_owned();
-        self.scan("snapshot", move |db| ledger::sum_ballots_up_to(db, &contest, producer, number)).await
+        self.scan("snapshot", move |db| {
+            ledger::sum_ballots_up_to(db, &contest, producer, number)
+        })
+        .await
     }
 
     async fn delete_expired(&self, contest: &str, before: Timestamp) -> Result<u64, Error> {
         let contest = contest.to_owned();
-        self.write("expire", move |tx| log::delete_expired(tx, &contest, before)).await
+        self.write("expire", move |tx| {
+            log::delete_expired(tx, &contest, before)
+        })
+        .await
     }
 
     async fn delete_expired_places(&self, contest: &str) -> Result<(), Error> {
@@ -289,14 +384,18 @@ impl BallotLog for EmbeddedBallots {
     }
 
     async fn check_ready(&self) -> Result<(), Error> {
-        Ok(self.database.read(|db| db.query_row("SELECT 1", [], |_| Ok(())))?)
+        Ok(self
+            .database
+            .read(|db| db.query_row("SELECT 1", [], |_| Ok(())))?)
     }
 }
 
 /// Returns the number of a contest, if the database has it.
 fn find_contest(db: &rusqlite::Connection, contest: &str) -> rusqlite::Result<Option<i64>> {
     use rusqlite::OptionalExtension;
-    db.prepare_cached("SELECT number FROM contest WHERE name = ?1")?.query_row([contest], |row| row.get(0)).optional()
+    db.prepare_cached("SELECT number FROM contest WHERE name = ?1")?
+        .query_row([contest], |row| row.get(0))
+        .optional()
 }
 
 /// Returns the number of a contest, and assigns one if it is new.
@@ -304,5 +403,6 @@ fn find_or_add_contest(tx: &rusqlite::Transaction<'_>, contest: &str) -> rusqlit
     if let Some(known) = find_contest(tx, contest)? {
         return Ok(known);
     }
-    tx.prepare_cached("INSERT INTO contest (name) VALUES (?1) RETURNING number")?.query_row([contest], |row| row.get(0))
+    tx.prepare_cached("INSERT INTO contest (name) VALUES (?1) RETURNING number")?
+        .query_row([contest], |row| row.get(0))
 }

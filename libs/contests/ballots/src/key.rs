@@ -71,16 +71,26 @@ pub(crate) fn encode_key(tenant: &str, id: &BallotId<'_>) -> Vec<u8> {
 }
 
 fn parse_generated_id<'a>(id: &BallotId<'a>) -> BallotId<'a> {
-    let BallotId::Client(own) = *id else { return *id };
-    let (request, index) = own.split_once('.').map_or((own, None), |(request, index)| (request, Some(index)));
-    let Some(request) = Uuid::try_parse(request).ok() else { return *id };
+    let BallotId::Client(own) = *id else {
+        return *id;
+    };
+    let (request, index) = own
+        .split_once('.')
+        .map_or((own, None), |(request, index)| (request, Some(index)));
+    let Some(request) = Uuid::try_parse(request).ok() else {
+        return *id;
+    };
     let parsed = match index.map(str::parse) {
         None => BallotId::Request(request),
         Some(Ok(index)) => BallotId::Indexed(request, index),
         Some(Err(_)) => return *id,
     };
     // A UUID in another spelling is a different id.
-    if parsed.to_string() == own { parsed } else { *id }
+    if parsed.to_string() == own {
+        parsed
+    } else {
+        *id
+    }
 }
 
 /// Hashes a ballot's content. Ballots with the same id but different digests conflict.

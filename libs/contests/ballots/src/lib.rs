@@ -22,7 +22,8 @@ use std::{collections::BTreeMap, time::Duration};
 use async_trait::async_trait;
 use bytes::Bytes;
 use contests::{
-    BallotVerdict, Batch, Definition, LedgerEntry, audit::ProducerSummary, forgetting::Forgetting, standings::Totals,
+    BallotVerdict, Batch, Definition, LedgerEntry, audit::ProducerSummary, forgetting::Forgetting,
+    standings::Totals,
 };
 use futures::stream::BoxStream;
 use jiff::Timestamp;
@@ -83,7 +84,10 @@ pub trait BallotLog: Send + Sync + 'static {
     /// Logs the batches' ballots and applies the limit per voter. Returns one verdict per ballot, in order. A repeated
     /// batch gets the same verdicts. Of several ballots with the same contest, tenant and id, only the first in the log
     /// can count.
-    async fn log_batches(&self, batches: &[IncomingBatch<'_>]) -> Result<Vec<Vec<BallotVerdict>>, Error>;
+    async fn log_batches(
+        &self,
+        batches: &[IncomingBatch<'_>],
+    ) -> Result<Vec<Vec<BallotVerdict>>, Error>;
 
     /// Registers keys of a tally, which gives each key its own counter. Registered keys are numbered from 0, without
     /// gaps. `from` is the first number that the caller does not know yet, and the first of `keys` gets it. Stops at a
@@ -106,7 +110,11 @@ pub trait BallotLog: Send + Sync + 'static {
 
     /// Streams a contest's entries after `after`, ordered by batch id. Includes every entry that exists when the stream
     /// starts.
-    fn stream_entries<'a>(&'a self, contest: &str, after: Option<Uuid>) -> BoxStream<'a, Result<StoredEntry, Error>>;
+    fn stream_entries<'a>(
+        &'a self,
+        contest: &str,
+        after: Option<Uuid>,
+    ) -> BoxStream<'a, Result<StoredEntry, Error>>;
 
     /// Returns the entry of a batch.
     async fn find_entry(&self, contest: &str, batch: Uuid) -> Result<Option<StoredEntry>, Error>;
@@ -122,7 +130,12 @@ pub trait BallotLog: Send + Sync + 'static {
     ) -> BoxStream<'a, Result<LedgerEntry, Error>>;
 
     /// Records that a generation of counters includes entries permanently. Has no effect on entries with a newer one.
-    async fn mark_durable(&self, contest: &str, generation: u32, batches: &[Uuid]) -> Result<(), Error>;
+    async fn mark_durable(
+        &self,
+        contest: &str,
+        generation: u32,
+        batches: &[Uuid],
+    ) -> Result<(), Error>;
 
     /// Makes sure that sums and lists include these stored entries. They may not if the database was replaced while
     /// the entries were written. A store that writes in transactions has nothing to do.
@@ -144,7 +157,11 @@ pub trait BallotLog: Send + Sync + 'static {
     }
 
     /// Counts the entries that are durable in this generation or a newer one, for every slot ever used.
-    async fn count_durable_entries(&self, contest: &str, generation: u32) -> Result<BTreeMap<u16, u64>, Error>;
+    async fn count_durable_entries(
+        &self,
+        contest: &str,
+        generation: u32,
+    ) -> Result<BTreeMap<u16, u64>, Error>;
 
     /// Lists the contests in the ledger.
     async fn list_contests(&self) -> Result<Vec<LedgerContest>, Error>;
@@ -156,7 +173,11 @@ pub trait BallotLog: Send + Sync + 'static {
     async fn query_log(&self, contest: &str, query: &LogQuery) -> Result<LogPage, Error>;
 
     /// Returns the counted ballots of these entries' batches that the log still has, in any order. Rows have no voter.
-    async fn read_counted(&self, contest: &str, entries: &[&LedgerEntry]) -> Result<Vec<LoggedBallot>, Error>;
+    async fn read_counted(
+        &self,
+        contest: &str,
+        entries: &[&LedgerEntry],
+    ) -> Result<Vec<LoggedBallot>, Error>;
 
     /// Returns the ballot with this id and without a token. `None` until it is decided whether it counts.
     async fn find_decided(&self, contest: &str, id: &str) -> Result<Option<LoggedBallot>, Error>;
@@ -168,7 +189,12 @@ pub trait BallotLog: Send + Sync + 'static {
     async fn sum_ledger(&self, contest: &str) -> Result<LedgerSums, Error>;
 
     /// Sums up the ballots in a producer's entries up to a batch number.
-    async fn sum_ballots_up_to(&self, contest: &str, producer: Uuid, number: u64) -> Result<u64, Error>;
+    async fn sum_ballots_up_to(
+        &self,
+        contest: &str,
+        producer: Uuid,
+        number: u64,
+    ) -> Result<u64, Error>;
 
     /// Deletes a limited number of ballots from batches that ingest built before `before`. Returns 0 once none is left.
     async fn delete_expired(&self, contest: &str, before: Timestamp) -> Result<u64, Error>;
@@ -269,6 +295,8 @@ pub struct InFlightReport {
 impl InFlightReport {
     /// Returns true if a batch of the contest was in flight at check `since` or later.
     pub fn was_busy(&self, contest: &str, since: u64) -> bool {
-        self.busy_contests.get(contest).is_some_and(|last| *last >= since)
+        self.busy_contests
+            .get(contest)
+            .is_some_and(|last| *last >= since)
     }
 }

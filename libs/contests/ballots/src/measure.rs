@@ -14,6 +14,7 @@ pub(crate) async fn measure_operation<T>(
     let started = Instant::now();
     let result = future.await;
     let outcome = if result.is_ok() { "ok" } else { "unavailable" };
-    metrics::histogram!(SECONDS, "operation" => operation, "outcome" => outcome).record(started.elapsed());
+    metrics::histogram!(SECONDS, "operation" => operation, "outcome" => outcome)
+        .record(started.elapsed());
     result
 }

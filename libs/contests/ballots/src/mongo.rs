@@ -45,8 +45,8 @@ use parking_lot::Mutex;
 use uuid::Uuid;
 
 use crate::{
-    BallotCounts, BallotLog, Error, InFlightReport, IncomingBatch, KeyDigest, LedgerContest, LedgerSums, LogPage,
-    LogQuery, LoggedBallot, StoredEntry,
+    BallotCounts, BallotLog, Error, InFlightReport, IncomingBatch, KeyDigest, LedgerContest,
+    LedgerSums, LogPage, LogQuery, LoggedBallot, StoredEntry,
     measure::measure_operation,
     read_permits::{PERMIT_TIMEOUT, ReadPermits},
 };
@@ -121,21 +121,29 @@ impl MongoBallots {
         find: Find<'a, Document>,
         read: impl Fn(&Document) -> Result<T, Error> + Send + 'a,
     ) -> BoxStream<'a, Result<T, Error>> {
-        let opened =
-            self.run_within(LONG_TIMEOUT, operation, async move { Ok(find.batch_size(STREAM_BATCH_ROWS).await?) });
+        let opened = self.run_within(LONG_TIMEOUT, operation, async move {
+            Ok(find.batch_size(STREAM_BATCH_ROWS).await?)
+        });
         let next = |mut rows: Cursor<Document>| async move {
             let row = apply_timeout(LONG_TIMEOUT, async { Ok(rows.try_next().await?) }).await?;
             Ok(row.map(|row| (row, rows)))
         };
-        let rows = opened.map_ok(move |rows| stream::try_unfold(rows, next)).try_flatten_stream();
+        let rows = opened
+            .map_ok(move |rows| stream::try_unfold(rows, next))
+            .try_flatten_stream();
         rows.map(move |row| read(&row?)).boxed()
     }
 }
 
 /// Fails if the work takes longer than `deadline`.
-async fn apply_timeout<T>(deadline: Duration, work: impl Future<Output = Result<T, Error>>) -> Result<T, Error> {
+async fn apply_timeout<T>(
+    deadline: Duration,
+    work: impl Future<Output = Result<T, Error>>,
+) -> Result<T, Error> {
     let timeout_error = |_| Error(format!("no answer within {} s", deadline.as_secs()));
-    tokio::time::timeout(deadline, work).await.map_err(timeout_error)?
+    tokio::time::timeout(deadline, work)
+        .await
+        .map_err(timeout_error)?
 }
 
 #[async_trait]
@@ -144,9 +152,13 @@ impl BallotLog for MongoBallots {
         WRITE_INTERVAL
     }
 
-    async fn log_batches(&self, batches: &[IncomingBatch<'_>]) -> Result<Vec<Vec<BallotVerdict>>, Error> {
+    async fn log_batches(
+        &self,
+        batches: &[IncomingBatch<'_>],
+    ) -> Result<Vec<Vec<BallotVerdict>>, Error> {
         let prepared = insert::prepare_batches(batches)?;
-        self.run_operation("insert", insert::insert_ballots(&self.0, prepared)).await
+        self.run_operation("insert", insert::insert_ballots(&self.0, prepared))
+            .await
     }
 
     async fn register_keys(
@@ -156,25 +168,38 @@ impl BallotLog for MongoBallots {
         from: usize,
         keys: &[KeyDigest],
     ) -> Result<Vec<KeyDigest>, Error> {
-        self.run_operation("places", tally_keys::register_keys(&self.0, contest, tally, from, keys)).await
+        self.run_operation(
+            "places",
+            tally_keys::register_keys(&self.0, contest, tally, from, keys),
+        )
+        .await
     }
 
     async fn has_keys(&self, contest: &str, tally: &str) -> Result<bool, Error> {
-        self.run_operation("places", tally_keys::has_keys(&self.0, contest, tally)).await
+        self.run_operation("places", tally_keys::has_keys(&self.0, contest, tally))
+            .await
     }
 
     async fn write_entries(&self, entries: &[LedgerEntry]) -> Result<Vec<StoredEntry>, Error> {
-        self.run_operation("freeze", ledger::write_entries(&self.0, entries)).await
+        self.run_operation("freeze", ledger::write_entries(&self.0, entries))
+            .await
     }
 
-    fn stream_entries<'a>(&'a self, contest: &str, after: Option<Uuid>) -> BoxStream<'a, Result<StoredEntry, Error>> {
-        self.stream_rows("entries", ledger::find_entries(&self.0, contest, after), |row| {
-            ledger::read_stored_entry(row, false)
-        })
+    fn stream_entries<'a>(
+        &'a self,
+        contest: &str,
+        after: Option<Uuid>,
+    ) -> BoxStream<'a, Result<StoredEntry, Error>> {
+        self.stream_rows(
+            "entries",
+            ledger::find_entries(&self.0, contest, after),
+            |row| ledger::read_stored_entry(row, false),
+        )
     }
 
     async fn find_entry(&self, contest: &str, batch: Uuid) -> Result<Option<StoredEntry>, Error> {
-        self.run_operation("entry", ledger::find_entry(&self.0, contest, batch)).await
+        self.run_operation("entry", ledger::find_entry(&self.0, contest, batch))
+            .await
     }
 
     fn stream_entries_by_durable_generation<'a>(
@@ -187,43 +212,79 @@ impl BallotLog for MongoBallots {
         self.stream_rows("marked", find, ledger::read_entry)
     }
 
-    async fn mark_durable(&self, contest: &str, generation: u32, batches: &[Uuid]) -> Result<(), Error> {
-        self.run_operation("mark", ledger::mark_durable(&self.0, contest, generation, batches)).await
+    async fn mark_durable(
+        &self,
+        contest: &str,
+        generation: u32,
+        batches: &[Uuid],
+    ) -> Result<(), Error> {
+        self.run_operation(
+            "mark",
+            ledger::mark_durable(&self.0, contest, generation, batches),
+        )
+        .await
     }
 
     async fn register_entries(&self, entries: &[LedgerEntry]) -> Result<(), Error> {
-        self.run_operation("mark", ledger::register_sources(&self.0, &self.0.memory(), entries)).await
+        self.run_operation(
+            "mark",
+            ledger::register_sources(&self.0, &self.0.memory(), entries),
+        )
+        .await
     }
 
     async fn claim_sweep(&self, contest: &str, every: Duration) -> Result<bool, Error> {
-        self.run_operation("take_sweep", ledger::claim_sweep(&self.0, contest, every)).await
+        self.run_operation("take_sweep", ledger::claim_sweep(&self.0, contest, every))
+            .await
     }
 
     async fn set_lease(&self, work: &str, holder: Uuid, time: Duration) -> Result<bool, Error> {
-        self.run_operation("lease", leases::set_lease(&self.0, work, holder, time)).await
+        self.run_operation("lease", leases::set_lease(&self.0, work, holder, time))
+            .await
     }
 
-    async fn count_durable_entries(&self, contest: &str, generation: u32) -> Result<BTreeMap<u16, u64>, Error> {
-        self.run_within(LONG_TIMEOUT, "slots", ledger::count_durable_entries(&self.0, contest, generation)).await
+    async fn count_durable_entries(
+        &self,
+        contest: &str,
+        generation: u32,
+    ) -> Result<BTreeMap<u16, u64>, Error> {
+        self.run_within(
+            LONG_TIMEOUT,
+            "slots",
+            ledger::count_durable_entries(&self.0, contest, generation),
+        )
+        .await
     }
 
     async fn list_contests(&self) -> Result<Vec<LedgerContest>, Error> {
-        self.run_operation("contests", ledger::list_contests(&self.0)).await
+        self.run_operation("contests", ledger::list_contests(&self.0))
+            .await
     }
 
     async fn start_generation(&self, contest: &str, from: u32) -> Result<bool, Error> {
-        self.run_operation("advance", ledger::start_generation(&self.0, contest, from)).await
+        self.run_operation("advance", ledger::start_generation(&self.0, contest, from))
+            .await
     }
 
     async fn query_log(&self, contest: &str, query: &LogQuery) -> Result<LogPage, Error> {
         // Outside of `run_operation`, which would log an outage.
         let start = log::LogPosition::from_query(query)?;
         let _permit = self.0.searches.acquire(PERMIT_TIMEOUT).await?;
-        self.run_operation("query", log::query_log(&self.0, contest, query, start)).await
+        self.run_operation("query", log::query_log(&self.0, contest, query, start))
+            .await
     }
 
-    async fn read_counted(&self, contest: &str, entries: &[&LedgerEntry]) -> Result<Vec<LoggedBallot>, Error> {
-        self.run_within(LONG_TIMEOUT, "batches", log::read_counted(&self.0, contest, entries)).await
+    async fn read_counted(
+        &self,
+        contest: &str,
+        entries: &[&LedgerEntry],
+    ) -> Result<Vec<LoggedBallot>, Error> {
+        self.run_within(
+            LONG_TIMEOUT,
+            "batches",
+            log::read_counted(&self.0, contest, entries),
+        )
+        .await
     }
 
     async fn find_decided(&self, contest: &str, id: &str) -> Result<Option<LoggedBallot>, Error> {
@@ -232,50 +293,82 @@ impl BallotLog for MongoBallots {
 
     async fn count_ballots(&self, contest: &str) -> Result<BallotCounts, Error> {
         let _permit = self.0.audits.acquire(OPERATION_TIMEOUT).await?;
-        self.run_within(LONG_TIMEOUT, "logged", log::count_ballots(&self.0, contest)).await
+        self.run_within(LONG_TIMEOUT, "logged", log::count_ballots(&self.0, contest))
+            .await
     }
 
     async fn sum_ledger(&self, contest: &str) -> Result<LedgerSums, Error> {
         let _permit = self.0.audits.acquire(OPERATION_TIMEOUT).await?;
-        self.run_operation("snapshot", sums::sum_ledger(&self.0, contest)).await
+        self.run_operation("snapshot", sums::sum_ledger(&self.0, contest))
+            .await
     }
 
-    async fn sum_ballots_up_to(&self, contest: &str, producer: Uuid, number: u64) -> Result<u64, Error> {
+    async fn sum_ballots_up_to(
+        &self,
+        contest: &str,
+        producer: Uuid,
+        number: u64,
+    ) -> Result<u64, Error> {
         let _permit = self.0.audits.acquire(OPERATION_TIMEOUT).await?;
-        self.run_operation("snapshot", sums::sum_ballots_up_to(&self.0, contest, producer, number)).await
+        self.run_operation(
+            "snapshot",
+            sums::sum_ballots_up_to(&self.0, contest, producer, number),
+        )
+        .await
     }
 
     async fn delete_expired(&self, contest: &str, before: Timestamp) -> Result<u64, Error> {
-        self.run_operation("expire", log::delete_expired(&self.0, contest, before)).await
+        self.run_operation("expire", log::delete_expired(&self.0, contest, before))
+            .await
     }
 
     async fn delete_round(&self, contest: &str, time: Duration) -> Result<bool, Error> {
-        self.run_within(ERASURE_TIMEOUT, "erase", erasure::delete_round(&self.0, contest, time)).await
+        self.run_within(
+            ERASURE_TIMEOUT,
+            "erase",
+            erasure::delete_round(&self.0, contest, time),
+        )
+        .await
     }
 
     async fn forget_voter(&self, contest: &str, voter: &Forgetting) -> Result<u64, Error> {
-        self.run_within(ERASURE_TIMEOUT, "erase", erasure::forget_voter(&self.0, contest, voter)).await
+        self.run_within(
+            ERASURE_TIMEOUT,
+            "erase",
+            erasure::forget_voter(&self.0, contest, voter),
+        )
+        .await
     }
 
     async fn replace_increments(&self, entry: &LedgerEntry) -> Result<(), Error> {
-        self.run_operation("erase", erasure::replace_increments(&self.0, entry)).await
+        self.run_operation("erase", erasure::replace_increments(&self.0, entry))
+            .await
     }
 
     async fn publish_report(&self, report: &InFlightReport) -> Result<(), Error> {
-        self.run_operation("report", reports::publish_report(&self.0, report)).await
+        self.run_operation("report", reports::publish_report(&self.0, report))
+            .await
     }
 
     async fn list_reports(&self) -> Result<Vec<InFlightReport>, Error> {
-        self.run_operation("hands", reports::list_reports(&self.0)).await
+        self.run_operation("hands", reports::list_reports(&self.0))
+            .await
     }
 
     async fn withdraw_report(&self, process: Uuid) -> Result<(), Error> {
-        self.run_operation("withdraw", reports::withdraw_report(&self.0, process)).await
+        self.run_operation("withdraw", reports::withdraw_report(&self.0, process))
+            .await
     }
 
     async fn check_for_replacement(&self) -> Result<(), Error> {
         let used = self.0.collections();
-        let checked = self.run_within(LONG_TIMEOUT, "replacements", replacement::check_for_replacement(&self.0)).await;
+        let checked = self
+            .run_within(
+                LONG_TIMEOUT,
+                "replacements",
+                replacement::check_for_replacement(&self.0),
+            )
+            .await;
         if let Err(error) = &checked {
             Box::pin(self.0.reconnect_if_stale(used, error)).await?;
         }
@@ -293,7 +386,11 @@ impl BallotLog for MongoBallots {
 
     async fn check_ready(&self) -> Result<(), Error> {
         self.run_operation("ready", async {
-            self.0.collections().database.run_command(mongodb::bson::doc! { "ping": 1 }).await?;
+            self.0
+                .collections()
+                .database
+                .run_command(mongodb::bson::doc! { "ping": 1 })
+                .await?;
             Ok(())
         })
         .await
@@ -302,7 +399,10 @@ impl BallotLog for MongoBallots {
 
 /// Converts a UUID for documents.
 fn to_binary(id: Uuid) -> mongodb::bson::Binary {
-    mongodb::bson::Binary { subtype: mongodb::bson::spec::BinarySubtype::Uuid, bytes: id.as_bytes().to_vec() }
+    mongodb::bson::Binary {
+        subtype: mongodb::bson::spec::BinarySubtype::Uuid,
+        bytes: id.as_bytes().to_vec(),
+    }
 }
 
 /// Converts a number, which stays below 2^63 for every valid producer.
@@ -317,5 +417,7 @@ fn to_date(time: Timestamp) -> mongodb::bson::DateTime {
 
 /// Reports a document with a missing or invalid field.
 fn invalid_field(field: &str) -> Error {
-    Error(format!("a document of the ballot log has no valid `{field}`"))
+    Error(format!(
+        "a document of the ballot log has no valid `{field}`"
+    ))
 }

@@ -1,7 +1,8 @@
 //! Queries of the ballot log.
 
 use contests::{
-    BallotVerdict, Batch, FieldValue, batch::DecodedBallot, definition::ExpectedValue, spelling::is_same_text,
+    BallotVerdict, Batch, FieldValue, batch::DecodedBallot, definition::ExpectedValue,
+    spelling::is_same_text,
 };
 use jiff::Timestamp;
 use uuid::Uuid;
@@ -62,7 +63,11 @@ pub struct LoggedBallot {
 
 impl LoggedBallot {
     /// Builds the row of one ballot.
-    pub(crate) fn from_batch(batch: &Batch<'_>, ballot: &DecodedBallot<'_>, verdict: BallotVerdict) -> Self {
+    pub(crate) fn from_batch(
+        batch: &Batch<'_>,
+        ballot: &DecodedBallot<'_>,
+        verdict: BallotVerdict,
+    ) -> Self {
         let named = batch.header.fields.iter().zip(batch.values(ballot));
         let values = named.filter(|(_, value)| **value != FieldValue::Missing);
         Self {
@@ -72,7 +77,9 @@ impl LoggedBallot {
             time: batch.header.time,
             batch: batch.header.batch,
             counted: verdict == BallotVerdict::Counted,
-            values: values.map(|(field, value)| (field.name.clone(), to_owned_value(value))).collect(),
+            values: values
+                .map(|(field, value)| (field.name.clone(), to_owned_value(value)))
+                .collect(),
         }
     }
 }
@@ -95,14 +102,28 @@ fn is_expected(wanted: &ExpectedValue, value: &FieldValue<'_>) -> bool {
 
 impl LogQuery {
     /// Returns true if a ballot passes the filter, ignoring its time.
-    pub(crate) fn matches(&self, batch: &Batch<'_>, ballot: &DecodedBallot<'_>, verdict: BallotVerdict) -> bool {
+    pub(crate) fn matches(
+        &self,
+        batch: &Batch<'_>,
+        ballot: &DecodedBallot<'_>,
+        verdict: BallotVerdict,
+    ) -> bool {
         let has_value = |(name, wanted): &(String, ExpectedValue)| {
             let mut values = batch.header.fields.iter().zip(batch.values(ballot));
-            values.find(|(field, _)| field.name == *name).is_some_and(|(_, value)| is_expected(wanted, value))
+            values
+                .find(|(field, _)| field.name == *name)
+                .is_some_and(|(_, value)| is_expected(wanted, value))
         };
-        self.counted.is_none_or(|counted| counted == (verdict == BallotVerdict::Counted))
-            && self.voter.as_deref().is_none_or(|voter| ballot.voter.is_some_and(|name| is_same_text(name, voter)))
-            && self.id.as_deref().is_none_or(|id| ballot.id.to_string() == id)
+        self.counted
+            .is_none_or(|counted| counted == (verdict == BallotVerdict::Counted))
+            && self
+                .voter
+                .as_deref()
+                .is_none_or(|voter| ballot.voter.is_some_and(|name| is_same_text(name, voter)))
+            && self
+                .id
+                .as_deref()
+                .is_none_or(|id| ballot.id.to_string() == id)
             && self.fields.iter().all(has_value)
     }
 }

@@ -27,7 +27,10 @@ impl ReadPermits {
     /// Waits for a permit. On timeout returns an error for which [`Error::is_busy`] is true.
     pub(crate) async fn acquire(&self, timeout: Duration) -> Result<SemaphorePermit<'_>, Error> {
         let acquired = tokio::time::timeout(timeout, self.0.acquire()).await;
-        acquired.ok().and_then(Result::ok).ok_or_else(|| Error(BUSY_MESSAGE.to_owned()))
+        acquired
+            .ok()
+            .and_then(Result::ok)
+            .ok_or_else(|| Error(BUSY_MESSAGE.to_owned()))
     }
 }
 

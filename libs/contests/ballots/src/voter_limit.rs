@@ -23,12 +23,25 @@ impl VoterLimit {
     /// Returns the limit for a batch that was built at this time; `None` if the contest has no limit.
     pub(crate) fn for_batch(definition: &Definition, built: Timestamp) -> Option<Self> {
         let max = definition.voters.max_ballots?;
-        let every = definition.voters.every.and_then(|every| i64::try_from(every.as_millis()).ok());
+        let every = definition
+            .voters
+            .every
+            .and_then(|every| i64::try_from(every.as_millis()).ok());
         let Some(every) = every.filter(|every| *every > 0) else {
-            return Some(Self { max, period: 0, places_expire: None });
+            return Some(Self {
+                max,
+                period: 0,
+                places_expire: None,
+            });
         };
         let period = built.as_millisecond().div_euclid(every);
-        let end = period.checked_add(1).and_then(|next| next.checked_mul(every));
-        Some(Self { max, period, places_expire: end.map(|end| end.saturating_add(KEPT_AFTER_PERIOD_MS)) })
+        let end = period
+            .checked_add(1)
+            .and_then(|next| next.checked_mul(every));
+        Some(Self {
+            max,
+            period,
+            places_expire: end.map(|end| end.saturating_add(KEPT_AFTER_PERIOD_MS)),
+        })
     }
 }

@@ -76,7 +76,10 @@ impl AcceptedBallots {
     pub fn list_counts(&self) -> Vec<AcceptedCount> {
         let mut counts = BTreeMap::<_, AcceptedCount>::new();
         for KnownCount { count, .. } in self.by_key.values() {
-            counts.entry(count.producer).and_modify(|other| *other = other.merge(*count)).or_insert(*count);
+            counts
+                .entry(count.producer)
+                .and_modify(|other| *other = other.merge(*count))
+                .or_insert(*count);
         }
         counts.into_values().collect()
     }
@@ -84,18 +87,38 @@ impl AcceptedBallots {
 
 impl ContestRecords {
     /// Stores a producer's count for the round with this log name.
-    pub async fn put_accepted(&self, log_name: &str, count: &AcceptedCount, source: CountSource) -> Result<(), Error> {
-        let suffix = if source == CountSource::Ledger { ".ledger" } else { "" };
-        self.blobs.put_json(&format!("{}{}{suffix}", round_prefix(log_name)?, count.producer), count).await
+    pub async fn put_accepted(
+        &self,
+        log_name: &str,
+        count: &AcceptedCount,
+        source: CountSource,
+    ) -> Result<(), Error> {
+        let suffix = if source == CountSource::Ledger {
+            ".ledger"
+        } else {
+            ""
+        };
+        self.blobs
+            .put_json(
+                &format!("{}{}{suffix}", round_prefix(log_name)?, count.producer),
+                count,
+            )
+            .await
     }
 
     /// Stores that an organizer accepts this number of lost ballots in the round with this log name.
     pub async fn accept_loss(&self, log_name: &str, lost: u64) -> Result<(), Error> {
-        self.blobs.put_json(&(round_prefix(log_name)? + LOSS), &LossRecord { lost }).await
+        self.blobs
+            .put_json(&(round_prefix(log_name)? + LOSS), &LossRecord { lost })
+            .await
     }
 
     /// Updates the counts of the round with this log name. Without changes and without a loss, needs a single list.
-    pub async fn follow_accepted(&self, log_name: &str, known: &mut AcceptedBallots) -> Result<(), Error> {
+    pub async fn follow_accepted(
+        &self,
+        log_name: &str,
+        known: &mut AcceptedBallots,
+    ) -> Result<(), Error> {
         let listing = self.list_counts_below(&round_prefix(log_name)?).await?;
         self.follow_listed(log_name, &listing, known).await
     }
@@ -110,21 +133,34 @@ impl ContestRecords {
         let loss_key = round_prefix(log_name)? + LOSS;
         let entries = listing.by_round.get(log_name).cloned().unwrap_or_default();
         let now = Instant::now();
-        let (losses, counts): (Vec<_>, Vec<_>) = entries.into_iter().partition(|entry| entry.key == loss_key);
+        let (losses, counts): (Vec<_>, Vec<_>) =
+            entries.into_iter().partition(|entry| entry.key == loss_key);
         let keys: BTreeSet<&String> = counts.iter().map(|entry| &entry.key).collect();
         known.by_key.retain(|key, _| keys.contains(key));
         let mut changed = Vec::new();
         for entry in counts {
-            match known.by_key.get(&entry.key).filter(|known| known.modified == entry.modified) {
+            match known
+                .by_key
+                .get(&entry.key)
+                .filter(|known| known.modified == entry.modified)
+            {
                 Some(same) if same.is_current => {}
-                same => changed.push(self.read_count(entry, same.map_or(now, |same| same.listed_at), listing.newest)),
+                same => changed.push(self.read_count(
+                    entry,
+                    same.map_or(now, |same| same.listed_at),
+                    listing.newest,
+                )),
             }
         }
         let mut reads = stream::iter(changed).buffer_unordered(CONCURRENT_READS);
         while let Some(read) = reads.try_next().await? {
             known.by_key.extend(read);
         }
-        let loss: Option<LossRecord> = if losses.is_empty() { None } else { self.blobs.read_json(&loss_key).await? };
+        let loss: Option<LossRecord> = if losses.is_empty() {
+            None
+        } else {
+            self.blobs.read_json(&loss_key).await?
+        };
         known.accepted_loss = loss.map_or(0, |loss| loss.lost);
         Ok(())
     }
@@ -136,9 +172,20 @@ impl ContestRecords {
         newest: Timestamp,
     ) -> Result<Option<(String, KnownCount)>, Error> {
         let BlobEntry { key, modified } = entry;
-        let is_current = listed_at.elapsed() >= TIME_RESOLUTION || newest >= modified + TIME_RESOLUTION;
+        let is_current =
+            listed_at.elapsed() >= TIME_RESOLUTION || newest >= modified + TIME_RESOLUTION;
         let count = self.blobs.read_json(&key).await?;
-        Ok(count.map(|count| (key, KnownCount { count, modified, listed_at, is_current })))
+        Ok(count.map(|count| {
+            (
+                key,
+                KnownCount {
+                    count,
+                    modified,
+                    listed_at,
+                    is_current,
+                },
+            )
+        }))
     }
 
     /// Lists the counts of all rounds, with one request per thousand records.
@@ -165,7 +212,10 @@ fn find_log_name(key: &str) -> Option<String> {
 }
 
 fn round_prefix(log_name: &str) -> Result<String, Error> {
-    let invalid = || Error::Corrupt { key: ACCEPTED.to_owned(), reason: "not the name of a contest".to_owned() };
+    let invalid = || Error::Corrupt {
+        key: ACCEPTED.to_owned(),
+        reason: "not the name of a contest".to_owned(),
+    };
     let (contest, round) = parse_log_name(log_name).ok_or_else(invalid)?;
     Ok(format!("{ACCEPTED}{contest}/{round}/"))
 }

@@ -124,20 +124,32 @@ impl Catalog {
             }
             CatalogChange::Organized(contest) => {
                 self.rests.remove(&NameDigest::of(&contest.name));
-                self.named_changes.entry(contest.name.clone()).or_default().push(self.number);
+                self.named_changes
+                    .entry(contest.name.clone())
+                    .or_default()
+                    .push(self.number);
                 self.by_name.insert(contest.name.clone(), contest);
             }
-            CatalogChange::Event(CatalogEvent::Rested(contest, rest)) => _ = self.rests.insert(contest, rest),
+            CatalogChange::Event(CatalogEvent::Rested(contest, rest)) => {
+                _ = self.rests.insert(contest, rest)
+            }
             CatalogChange::Event(CatalogEvent::Woken(contest)) => _ = self.rests.remove(&contest),
             CatalogChange::Event(CatalogEvent::Deleted(contest)) => self.delete_contest(contest),
-            CatalogChange::Event(CatalogEvent::Erased(contest)) => _ = self.erasures.remove(&contest),
+            CatalogChange::Event(CatalogEvent::Erased(contest)) => {
+                _ = self.erasures.remove(&contest)
+            }
             CatalogChange::Blank => {}
         }
     }
 
     fn delete_contest(&mut self, contest: NameDigest) {
         let numbers = self.erasures.entry(contest.clone()).or_default();
-        if let Some(name) = self.by_name.keys().find(|name| NameDigest::of(name) == contest).cloned() {
+        if let Some(name) = self
+            .by_name
+            .keys()
+            .find(|name| NameDigest::of(name) == contest)
+            .cloned()
+        {
             self.by_name.remove(&name);
             numbers.extend(self.named_changes.remove(&name).unwrap_or_default());
         }
@@ -148,7 +160,8 @@ impl Catalog {
 
     /// Returns the version of a contest's gate, current revision, withdrawal and reveal.
     pub fn find_version(&self, name: &str) -> RecordsVersion {
-        self.writes.find_version(&NameDigest::of(name), Timestamp::now())
+        self.writes
+            .find_version(&NameDigest::of(name), Timestamp::now())
     }
 
     /// Returns true if anything but notices of writes was added since an earlier catalog.
@@ -161,7 +174,10 @@ impl Catalog {
         if self.editions.is_empty() {
             return Edition::FIRST;
         }
-        self.editions.get(&NameDigest::of(name)).copied().unwrap_or_default()
+        self.editions
+            .get(&NameDigest::of(name))
+            .copied()
+            .unwrap_or_default()
     }
 
     pub(crate) fn has_same_edition(&self, other: &Self, contest: &NameDigest) -> bool {
@@ -175,7 +191,8 @@ impl Catalog {
 
     /// Returns true if a log name or a stored name belongs to a deleted contest.
     pub fn is_deleted(&self, log_name: &str) -> bool {
-        let contest = parse_log_name(log_name).and_then(|(stored_name, _)| parse_stored_name(stored_name));
+        let contest =
+            parse_log_name(log_name).and_then(|(stored_name, _)| parse_stored_name(stored_name));
         contest.is_some_and(|(name, edition)| edition < self.find_edition(name))
     }
 
@@ -211,11 +228,18 @@ impl Catalog {
 
     /// Returns true if the contest belongs to a deleted tenant.
     pub fn is_orphaned(&self, name: &str) -> bool {
-        self.by_name.get(name).is_some_and(|contest| contest.is_orphaned)
+        self.by_name
+            .get(name)
+            .is_some_and(|contest| contest.is_orphaned)
     }
 
     /// Returns the contests of a tenant.
-    pub fn list_owned<'a>(&'a self, tenant: &'a TenantName) -> impl Iterator<Item = &'a OrganizedContest> + Clone {
-        self.by_name.values().filter(move |contest| contest.tenant == *tenant)
+    pub fn list_owned<'a>(
+        &'a self,
+        tenant: &'a TenantName,
+    ) -> impl Iterator<Item = &'a OrganizedContest> + Clone {
+        self.by_name
+            .values()
+            .filter(move |contest| contest.tenant == *tenant)
     }
 }

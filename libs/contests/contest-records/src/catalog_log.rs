@@ -38,12 +38,23 @@ struct StoredChange {
 
 impl From<CatalogChange> for StoredChange {
     fn from(change: CatalogChange) -> Self {
-        let contest =
-            OrganizedContest { name: String::new(), tenant: Tenant::local().name, revision: None, is_orphaned: false };
-        let blank = Self { contest, event: None, writes: vec![] };
+        let contest = OrganizedContest {
+            name: String::new(),
+            tenant: Tenant::local().name,
+            revision: None,
+            is_orphaned: false,
+        };
+        let blank = Self {
+            contest,
+            event: None,
+            writes: vec![],
+        };
         match change {
             CatalogChange::Organized(contest) => Self { contest, ..blank },
-            CatalogChange::Event(event) => Self { event: Some(event), ..blank },
+            CatalogChange::Event(event) => Self {
+                event: Some(event),
+                ..blank
+            },
             CatalogChange::Writes(writes) => Self { writes, ..blank },
             CatalogChange::Blank => blank,
         }
@@ -51,7 +62,13 @@ impl From<CatalogChange> for StoredChange {
 }
 
 impl From<StoredChange> for CatalogChange {
-    fn from(StoredChange { contest, event, writes }: StoredChange) -> Self {
+    fn from(
+        StoredChange {
+            contest,
+            event,
+            writes,
+        }: StoredChange,
+    ) -> Self {
         match event {
             Some(event) => Self::Event(event),
             None if !writes.is_empty() => Self::Writes(writes),
@@ -82,7 +99,12 @@ impl CatalogLog {
     }
 
     pub(crate) fn in_store(blobs: Arc<dyn Blobs>) -> Self {
-        Self { blobs, last: Mutex::default(), read_at: Mutex::default(), snapshot_number: AtomicU32::default() }
+        Self {
+            blobs,
+            last: Mutex::default(),
+            read_at: Mutex::default(),
+            snapshot_number: AtomicU32::default(),
+        }
     }
 
     /// Returns the catalog as it was last read.
@@ -93,7 +115,11 @@ impl CatalogLog {
     /// Returns a catalog that is at most this old.
     pub async fn read_recent(&self, max_age: Duration) -> Result<Arc<Catalog>, Error> {
         let is_recent = self.read_at.lock().is_some_and(|at| at.elapsed() < max_age);
-        if is_recent { Ok(self.last()) } else { self.read().await }
+        if is_recent {
+            Ok(self.last())
+        } else {
+            self.read().await
+        }
     }
 
     /// Returns the catalog as it was last read, but reads it if that has never happened.
@@ -122,15 +148,21 @@ impl CatalogLog {
             Err(Error::Corrupt { .. }) => Catalog::default(),
             read => read?.unwrap_or_default(),
         };
-        self.snapshot_number.store(snapshot.number, Ordering::Relaxed);
+        self.snapshot_number
+            .store(snapshot.number, Ordering::Relaxed);
         Ok(snapshot)
     }
 
     async fn apply_new_changes(&self, catalog: &mut Arc<Catalog>) -> Result<(), Error> {
         let mut width = 1;
         loop {
-            let read = |number| async move { self.blobs.read_json::<StoredChange>(&change_key(number)).await };
-            let mut changes = stream::iter((catalog.number + 1..).take(width).map(read)).buffered(width);
+            let read = |number| async move {
+                self.blobs
+                    .read_json::<StoredChange>(&change_key(number))
+                    .await
+            };
+            let mut changes =
+                stream::iter((catalog.number + 1..).take(width).map(read)).buffered(width);
             while let Some(change) = changes.try_next().await? {
                 let Some(change) = change else { return Ok(()) };
                 Arc::make_mut(catalog).apply(change.into());
@@ -168,7 +200,10 @@ impl CatalogLog {
     /// Returns false if another change has the number after `known`.
     async fn append_change(&self, known: &Catalog, change: CatalogChange) -> Result<bool, Error> {
         let stored = StoredChange::from(change.clone());
-        let is_stored = self.blobs.create_json(&change_key(known.number + 1), &stored).await?;
+        let is_stored = self
+            .blobs
+            .create_json(&change_key(known.number + 1), &stored)
+            .await?;
         if is_stored {
             let mut changed = known.clone();
             changed.apply(change);
@@ -178,15 +213,22 @@ impl CatalogLog {
     }
 
     /// Stores the change that `decide` returns for the current catalog, if any.
-    pub async fn change(&self, decide: impl Fn(&Catalog) -> Option<CatalogChange>) -> Result<(), Error> {
+    pub async fn change(
+        &self,
+        decide: impl Fn(&Catalog) -> Option<CatalogChange>,
+    ) -> Result<(), Error> {
         for _ in 0..MAX_ATTEMPTS {
             let known = self.read().await?;
-            let Some(change) = decide(&known) else { return Ok(()) };
+            let Some(change) = decide(&known) else {
+                return Ok(());
+            };
             if self.append_change(&known, change).await? {
                 return Ok(());
             }
         }
-        Err(Error::Unavailable("others are changing contests; try again".to_owned()))
+        Err(Error::Unavailable(
+            "others are changing contests; try again".to_owned(),
+        ))
     }
 
     /// Writes a snapshot if there were many changes since the last one.
@@ -195,7 +237,11 @@ impl CatalogLog {
             // Another process may have written it.
             self.read_snapshot().await?;
         }
-        if self.is_snapshot_due() { self.write_snapshot().await } else { Ok(()) }
+        if self.is_snapshot_due() {
+            self.write_snapshot().await
+        } else {
+            Ok(())
+        }
     }
 
     fn is_snapshot_due(&self) -> bool {
@@ -206,7 +252,8 @@ impl CatalogLog {
         loop {
             let catalog = self.read().await?;
             self.blobs.put_json(SNAPSHOT, &*catalog).await?;
-            self.snapshot_number.store(catalog.number, Ordering::Relaxed);
+            self.snapshot_number
+                .store(catalog.number, Ordering::Relaxed);
             // A slow write may have replaced the snapshot of a deletion by one with the deleted name.
             if self.read().await?.has_same_editions(&catalog) {
                 return Ok(());
@@ -218,13 +265,23 @@ impl CatalogLog {
     /// Their other data must be gone.
     pub async fn finish_erasures(&self, known: &Catalog) -> Result<(), Error> {
         let blank = &StoredChange::from(CatalogChange::Blank);
-        let keys: Vec<String> = known.erasures.values().flatten().map(|number| change_key(*number)).collect();
-        let writes = stream::iter(keys).map(|key| async move { self.blobs.put_json(&key, blank).await });
-        writes.buffer_unordered(CONCURRENT_CALLS).try_collect::<()>().await?;
+        let keys: Vec<String> = known
+            .erasures
+            .values()
+            .flatten()
+            .map(|number| change_key(*number))
+            .collect();
+        let writes =
+            stream::iter(keys).map(|key| async move { self.blobs.put_json(&key, blank).await });
+        writes
+            .buffer_unordered(CONCURRENT_CALLS)
+            .try_collect::<()>()
+            .await?;
         self.write_snapshot().await?;
         for contest in known.erasures.keys() {
             self.change(|now| {
-                let is_same = now.erasures.contains_key(contest) && now.has_same_edition(known, contest);
+                let is_same =
+                    now.erasures.contains_key(contest) && now.has_same_edition(known, contest);
                 is_same.then(|| CatalogChange::Event(CatalogEvent::Erased(contest.clone())))
             })
             .await?;

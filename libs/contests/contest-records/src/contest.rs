@@ -72,28 +72,45 @@ impl ContestRecords {
             read => read.map(|current| (current, current.is_none()))?,
         };
         let earlier = self.read_replaced(definition, current).await?;
-        self.refuse_changed_rules(definition, earlier.as_ref()).await?;
+        self.refuse_changed_rules(definition, earlier.as_ref())
+            .await?;
         self.store_revision(definition).await?;
 
         if is_new {
             let [unvoted, plain_quotes] = [self.key(name, UNVOTED)?, self.key(name, PLAIN_QUOTES)?];
-            futures::try_join!(self.blobs.create_json(&unvoted, &true), self.blobs.create_json(&plain_quotes, &true))?;
+            futures::try_join!(
+                self.blobs.create_json(&unvoted, &true),
+                self.blobs.create_json(&plain_quotes, &true)
+            )?;
         }
         if earlier.is_some_and(|earlier| definition.counts_differently_from(&earlier)) {
-            self.blobs.create_json(&self.key(name, RECOUNT)?, &true).await?;
+            self.blobs
+                .create_json(&self.key(name, RECOUNT)?, &true)
+                .await?;
         }
 
         if current == Some(revision) {
             return Ok(());
         }
-        self.writes.announce(name, self.blobs.put_json(&self.key(name, CURRENT)?, &revision)).await
+        self.writes
+            .announce(
+                name,
+                self.blobs.put_json(&self.key(name, CURRENT)?, &revision),
+            )
+            .await
     }
 
     /// Fails with [`Error::Refused`] if a tally had another meaning in an earlier revision, because the counters keep
     /// the old counts, and if a rule for voters changes after the first ballot.
     pub async fn check_definition(&self, definition: &Definition) -> Result<(), Error> {
-        let earlier = self.read_replaced(definition, self.read_current_revision(&definition.name).await?).await?;
-        self.refuse_changed_rules(definition, earlier.as_ref()).await?;
+        let earlier = self
+            .read_replaced(
+                definition,
+                self.read_current_revision(&definition.name).await?,
+            )
+            .await?;
+        self.refuse_changed_rules(definition, earlier.as_ref())
+            .await?;
         self.refuse_redefined_tallies(definition).await
     }
 
@@ -126,7 +143,9 @@ impl ContestRecords {
         definition: &Definition,
         current: Option<ContestRevision>,
     ) -> Result<Option<Definition>, Error> {
-        let Some(current) = current.filter(|current| *current != definition.revision()) else { return Ok(None) };
+        let Some(current) = current.filter(|current| *current != definition.revision()) else {
+            return Ok(None);
+        };
         match self.read_definition(&definition.name, current).await {
             // Applying the contest again repairs a damaged definition.
             Err(Error::Corrupt { .. }) => Ok(None),
@@ -134,9 +153,19 @@ impl ContestRecords {
         }
     }
 
-    async fn refuse_changed_rules(&self, definition: &Definition, earlier: Option<&Definition>) -> Result<(), Error> {
+    async fn refuse_changed_rules(
+        &self,
+        definition: &Definition,
+        earlier: Option<&Definition>,
+    ) -> Result<(), Error> {
         match earlier.and_then(|earlier| definition.find_changed_rule(earlier)) {
-            Some(key) if self.blobs.get(&self.key(&definition.name, UNVOTED)?).await?.is_none() => {
+            Some(key)
+                if self
+                    .blobs
+                    .get(&self.key(&definition.name, UNVOTED)?)
+                    .await?
+                    .is_none() =>
+            {
                 Err(Error::Refused(format!(
                     "`{key}` cannot change like this after the first ballot; keep it as it was, or create another contest"
                 )))
@@ -150,15 +179,26 @@ impl ContestRecords {
         // An organizer who removes texts makes a revision with each one. The current revision has passed this check.
         if let Ok(Some(current)) = self.read_current_revision(&definition.name).await
             && let Ok(Some(current)) = self.read_definition(&definition.name, current).await
-            && definition.tallies.iter().all(|tally| current.find_tally(&tally.name).is_some())
+            && definition
+                .tallies
+                .iter()
+                .all(|tally| current.find_tally(&tally.name).is_some())
             && definition.find_redefined_tally(&current).is_none()
         {
             return Ok(());
         }
         let prefix = self.key(&definition.name, "")?;
         for entry in self.blobs.list(&prefix, None, usize::MAX).await? {
-            let Some(revision) = entry.key.strip_prefix(&prefix).and_then(|part| part.parse().ok()) else { continue };
-            let Some(earlier) = self.read_definition(&definition.name, revision).await? else { continue };
+            let Some(revision) = entry
+                .key
+                .strip_prefix(&prefix)
+                .and_then(|part| part.parse().ok())
+            else {
+                continue;
+            };
+            let Some(earlier) = self.read_definition(&definition.name, revision).await? else {
+                continue;
+            };
             if let Some(tally) = definition.find_redefined_tally(&earlier) {
                 return Err(Error::Refused(format!(
                     "rename the tally `{tally}`: revision {revision} of the contest has a different tally with that \
@@ -170,9 +210,15 @@ impl ContestRecords {
     }
 
     /// Returns the definition of a contest at a revision.
-    pub async fn read_definition(&self, name: &str, revision: ContestRevision) -> Result<Option<Definition>, Error> {
+    pub async fn read_definition(
+        &self,
+        name: &str,
+        revision: ContestRevision,
+    ) -> Result<Option<Definition>, Error> {
         let key = self.key(name, &revision.to_string())?;
-        let Some(body) = self.blobs.get(&key).await? else { return Ok(None) };
+        let Some(body) = self.blobs.get(&key).await? else {
+            return Ok(None);
+        };
         let text = String::from_utf8_lossy(&body);
         let definition = Definition::parse_canonical_json(&text).map_err(|_| Error::Corrupt {
             key,
@@ -182,17 +228,32 @@ impl ContestRecords {
     }
 
     /// Returns the definition at a revision as rankings read it: see [`Definition::with_plain_quotes`].
-    pub async fn read_for_counting(&self, name: &str, revision: ContestRevision) -> Result<Option<Definition>, Error> {
-        let Some(definition) = self.read_definition(name, revision).await? else { return Ok(None) };
+    pub async fn read_for_counting(
+        &self,
+        name: &str,
+        revision: ContestRevision,
+    ) -> Result<Option<Definition>, Error> {
+        let Some(definition) = self.read_definition(name, revision).await? else {
+            return Ok(None);
+        };
         let merges_spellings = definition.fields.iter().any(BallotField::merges_spellings);
-        if merges_spellings && self.blobs.get(&self.key(name, PLAIN_QUOTES)?).await?.is_some() {
+        if merges_spellings
+            && self
+                .blobs
+                .get(&self.key(name, PLAIN_QUOTES)?)
+                .await?
+                .is_some()
+        {
             return Ok(Some(definition.with_plain_quotes()));
         }
         Ok(Some(definition))
     }
 
     /// Returns the current revision of a contest.
-    pub async fn read_current_revision(&self, name: &str) -> Result<Option<ContestRevision>, Error> {
+    pub async fn read_current_revision(
+        &self,
+        name: &str,
+    ) -> Result<Option<ContestRevision>, Error> {
         self.blobs.read_json(&self.key(name, CURRENT)?).await
     }
 
@@ -200,37 +261,66 @@ impl ContestRecords {
     pub async fn list_revisions(&self, name: &str) -> Result<Vec<ContestRevision>, Error> {
         let prefix = self.key(name, "")?;
         let entries = self.blobs.list(&prefix, None, usize::MAX).await?;
-        Ok(entries.iter().filter_map(|entry| entry.key.strip_prefix(&prefix)?.parse().ok()).collect())
+        Ok(entries
+            .iter()
+            .filter_map(|entry| entry.key.strip_prefix(&prefix)?.parse().ok())
+            .collect())
     }
 
     /// Returns the changes of a contest.
     pub async fn find_contest_changes(&self, name: &str) -> Result<ContestChanges, Error> {
         let prefix = self.key(name, "")?;
         let entries = self.blobs.list(&prefix, None, usize::MAX).await?;
-        let parts = || entries.iter().filter_map(|entry| Some((entry.key.strip_prefix(&prefix)?, entry.modified)));
-        let revisions: Vec<ContestRevision> = parts().filter_map(|(part, _)| part.parse().ok()).collect();
-        let current = parts().find(|(part, _)| *part == CURRENT).map(|(_, modified)| modified);
-        let commanded = parts().filter(|(part, _)| part.starts_with(GATE_CHANGES)).map(|(_, modified)| modified).max();
+        let parts = || {
+            entries
+                .iter()
+                .filter_map(|entry| Some((entry.key.strip_prefix(&prefix)?, entry.modified)))
+        };
+        let revisions: Vec<ContestRevision> =
+            parts().filter_map(|(part, _)| part.parse().ok()).collect();
+        let current = parts()
+            .find(|(part, _)| *part == CURRENT)
+            .map(|(_, modified)| modified);
+        let commanded = parts()
+            .filter(|(part, _)| part.starts_with(GATE_CHANGES))
+            .map(|(_, modified)| modified)
+            .max();
         let allows_recount = parts().any(|(part, _)| part == RECOUNT);
         let redefined = if revisions.len() > 1 { current } else { None };
-        Ok(ContestChanges { redefined, commanded, revisions, allows_recount })
+        Ok(ContestChanges {
+            redefined,
+            commanded,
+            revisions,
+            allows_recount,
+        })
     }
 
     /// Returns the stored names of all contests with a current revision, in all editions.
     pub async fn list_contests(&self) -> Result<Vec<String>, Error> {
-        Ok(self.list_withdrawals().await?.into_iter().map(|(name, _)| name).collect())
+        Ok(self
+            .list_withdrawals()
+            .await?
+            .into_iter()
+            .map(|(name, _)| name)
+            .collect())
     }
 
     /// Returns the same names, each with true if the contest is withdrawn.
     pub async fn list_withdrawals(&self) -> Result<Vec<(String, bool)>, Error> {
         let entries = self.blobs.list(CONTESTS, None, usize::MAX).await?;
         let list_names = |part: &'static str| {
-            entries
-                .iter()
-                .filter_map(move |entry| entry.key.strip_prefix(CONTESTS)?.strip_suffix(part)?.strip_suffix('/'))
+            entries.iter().filter_map(move |entry| {
+                entry
+                    .key
+                    .strip_prefix(CONTESTS)?
+                    .strip_suffix(part)?
+                    .strip_suffix('/')
+            })
         };
         let withdrawn: HashSet<&str> = list_names(WITHDRAWN).collect();
-        Ok(list_names(CURRENT).map(|name| (name.to_owned(), withdrawn.contains(name))).collect())
+        Ok(list_names(CURRENT)
+            .map(|name| (name.to_owned(), withdrawn.contains(name)))
+            .collect())
     }
 
     /// Returns the gate of a contest. Empty before the first command.
@@ -242,24 +332,44 @@ impl ContestRecords {
     pub async fn read_revealed_gate(&self, definition: &Definition) -> Result<NumberedGate, Error> {
         let name = &definition.name;
         let key = self.key(name, REVEALED)?;
-        let (mut last, record) =
-            futures::try_join!(self.read_last_gate(name), self.blobs.read_json::<RevealRecord>(&key))?;
-        let is_current =
-            |record: &RevealRecord| record.gate == last.number && record.scheduled_end == definition.open.to;
+        let (mut last, record) = futures::try_join!(
+            self.read_last_gate(name),
+            self.blobs.read_json::<RevealRecord>(&key)
+        )?;
+        let is_current = |record: &RevealRecord| {
+            record.gate == last.number && record.scheduled_end == definition.open.to
+        };
         last.gate.revealed_from = record.filter(is_current).map(|record| record.place);
         Ok(last)
     }
 
     /// Records the best revealed place. It applies until the gate with this number changes.
-    pub async fn put_reveal(&self, definition: &Definition, gate: u32, place: u64) -> Result<(), Error> {
-        let record = RevealRecord { gate, scheduled_end: definition.open.to, place };
+    pub async fn put_reveal(
+        &self,
+        definition: &Definition,
+        gate: u32,
+        place: u64,
+    ) -> Result<(), Error> {
+        let record = RevealRecord {
+            gate,
+            scheduled_end: definition.open.to,
+            place,
+        };
         self.writes
-            .announce(&definition.name, self.blobs.put_json(&self.key(&definition.name, REVEALED)?, &record))
+            .announce(
+                &definition.name,
+                self.blobs
+                    .put_json(&self.key(&definition.name, REVEALED)?, &record),
+            )
             .await
     }
 
     /// Returns the gate if there are changes after number `known`. Without changes, needs only a single read.
-    pub async fn read_gate_after(&self, name: &str, known: u32) -> Result<Option<NumberedGate>, Error> {
+    pub async fn read_gate_after(
+        &self,
+        name: &str,
+        known: u32,
+    ) -> Result<Option<NumberedGate>, Error> {
         let mut number = known;
         let mut last = None;
         while let Some(next) = self.read_next_gate(name, number).await? {
@@ -270,7 +380,11 @@ impl ContestRecords {
     }
 
     /// Returns the gate with the number after `known`, if it was stored already. Needs a single read.
-    pub async fn read_next_gate(&self, name: &str, known: u32) -> Result<Option<NumberedGate>, Error> {
+    pub async fn read_next_gate(
+        &self,
+        name: &str,
+        known: u32,
+    ) -> Result<Option<NumberedGate>, Error> {
         let number = known + 1;
         let gate = self.blobs.read_json(&self.gate_key(name, number)?).await?;
         Ok(gate.map(|gate| NumberedGate { number, gate }))
@@ -284,10 +398,20 @@ impl ContestRecords {
         command: impl Fn(&mut Gate) -> Result<(), E>,
     ) -> Result<NumberedGate, GateChangeError<E>> {
         for _ in 0..MAX_ATTEMPTS {
-            let NumberedGate { number: last, mut gate } = self.read_last_gate(name).await?;
+            let NumberedGate {
+                number: last,
+                mut gate,
+            } = self.read_last_gate(name).await?;
             command(&mut gate).map_err(GateChangeError::Refused)?;
             let number = last + 1;
-            if self.writes.announce(name, self.blobs.create_json(&self.gate_key(name, number)?, &gate)).await? {
+            if self
+                .writes
+                .announce(
+                    name,
+                    self.blobs.create_json(&self.gate_key(name, number)?, &gate),
+                )
+                .await?
+            {
                 return Ok(NumberedGate { number, gate });
             }
         }
@@ -297,12 +421,20 @@ impl ContestRecords {
 
     /// Records when a contest stopped taking ballots because its file was removed. The first record wins.
     pub async fn withdraw_contest(&self, name: &str, since: Timestamp) -> Result<(), Error> {
-        self.writes.announce(name, self.blobs.create_json(&self.key(name, WITHDRAWN)?, &since)).await.map(drop)
+        self.writes
+            .announce(
+                name,
+                self.blobs.create_json(&self.key(name, WITHDRAWN)?, &since),
+            )
+            .await
+            .map(drop)
     }
 
     /// Records that the file of a contest exists again.
     pub async fn restore_contest(&self, name: &str) -> Result<(), Error> {
-        self.writes.announce(name, self.blobs.delete(&self.key(name, WITHDRAWN)?)).await
+        self.writes
+            .announce(name, self.blobs.delete(&self.key(name, WITHDRAWN)?))
+            .await
     }
 
     /// Returns when a contest stopped taking ballots because its file was removed. `None` if the file exists.
@@ -319,12 +451,21 @@ impl ContestRecords {
             return Ok(self.create_first_gate());
         };
         let gate = self.blobs.read_json(&self.gate_key(name, number)?).await?;
-        Ok(NumberedGate { number, gate: gate.unwrap_or_else(|| self.create_first_gate().gate) })
+        Ok(NumberedGate {
+            number,
+            gate: gate.unwrap_or_else(|| self.create_first_gate().gate),
+        })
     }
 
     /// Returns the gate of a contest before its first command.
     pub fn create_first_gate(&self) -> NumberedGate {
-        NumberedGate { number: 0, gate: Gate { edition: self.edition, ..Gate::default() } }
+        NumberedGate {
+            number: 0,
+            gate: Gate {
+                edition: self.edition,
+                ..Gate::default()
+            },
+        }
     }
 
     fn key(&self, name: &str, part: &str) -> Result<String, Error> {

@@ -37,7 +37,12 @@ impl ContestRecords {
         let mut names = BTreeSet::new();
         for prefix in [CONTESTS, ACCEPTED, FORGETTING] {
             let entries = self.blobs.list(prefix, None, usize::MAX).await?;
-            names.extend(entries.iter().filter_map(|entry| entry.key.split('/').nth(1)).map(str::to_owned));
+            names.extend(
+                entries
+                    .iter()
+                    .filter_map(|entry| entry.key.split('/').nth(1))
+                    .map(str::to_owned),
+            );
         }
         Ok(names)
     }
@@ -46,15 +51,22 @@ impl ContestRecords {
     pub async fn erase_contest(&self, name: &str) -> Result<(), Error> {
         let stored_name = self.qualify(name)?;
         for prefix in [FORGETTING, ACCEPTED, CONTESTS] {
-            self.blobs.delete_folder(&format!("{prefix}{stored_name}/")).await?;
+            self.blobs
+                .delete_folder(&format!("{prefix}{stored_name}/"))
+                .await?;
         }
         Ok(())
     }
 
     /// Stores that a voter is being forgotten. Returns the contest's pending voter, who may be another one, or `None` if
     /// that one has just been removed.
-    pub async fn add_pending_voter(&self, pending: &PendingVoter) -> Result<Option<PendingVoter>, Error> {
-        self.blobs.create_json(&pending_key(&pending.contest), pending).await?;
+    pub async fn add_pending_voter(
+        &self,
+        pending: &PendingVoter,
+    ) -> Result<Option<PendingVoter>, Error> {
+        self.blobs
+            .create_json(&pending_key(&pending.contest), pending)
+            .await?;
         self.blobs.read_json(&pending_key(&pending.contest)).await
     }
 
@@ -69,16 +81,25 @@ impl ContestRecords {
 
     /// Records that a round can no longer recognize one of its voters.
     pub async fn mark_forgetful(&self, name: &str, round: Round) -> Result<(), Error> {
-        self.blobs.put_json(&self.forgetful_key(name, round)?, &true).await
+        self.blobs
+            .put_json(&self.forgetful_key(name, round)?, &true)
+            .await
     }
 
     /// Returns true if a round has forgotten a voter.
     pub async fn is_forgetful(&self, name: &str, round: Round) -> Result<bool, Error> {
-        Ok(self.blobs.get(&self.forgetful_key(name, round)?).await?.is_some())
+        Ok(self
+            .blobs
+            .get(&self.forgetful_key(name, round)?)
+            .await?
+            .is_some())
     }
 
     fn forgetful_key(&self, name: &str, round: Round) -> Result<String, Error> {
-        Ok(format!("{CONTESTS}{}/forgotten-{round}", self.qualify(name)?))
+        Ok(format!(
+            "{CONTESTS}{}/forgotten-{round}",
+            self.qualify(name)?
+        ))
     }
 
     /// Records that a voter is forgotten.

@@ -43,7 +43,11 @@ impl ContestRecords {
     /// Wraps a store.
     pub fn new(blobs: Arc<dyn Blobs>) -> Self {
         let writes = Arc::new(WriteAnnouncer::new(CatalogLog::in_store(blobs.clone())));
-        Self { blobs, writes, edition: Edition::FIRST }
+        Self {
+            blobs,
+            writes,
+            edition: Edition::FIRST,
+        }
     }
 
     /// Returns the catalog that all clones of these records share. It knows of their writes at once.
@@ -54,7 +58,10 @@ impl ContestRecords {
     /// Returns the records of contests with this edition, which the [`Catalog`] knows for each name.
     #[must_use]
     pub fn in_edition(&self, edition: Edition) -> Self {
-        Self { edition, ..self.clone() }
+        Self {
+            edition,
+            ..self.clone()
+        }
     }
 
     /// Returns the stored name for a name that may come from any caller.
@@ -62,6 +69,9 @@ impl ContestRecords {
         if contests::definition::is_contest_name(name) {
             return Ok(self.edition.qualify(name));
         }
-        Err(Error::Corrupt { key: contest::CONTESTS.to_owned(), reason: "not the name of a contest".to_owned() })
+        Err(Error::Corrupt {
+            key: contest::CONTESTS.to_owned(),
+            reason: "not the name of a contest".to_owned(),
+        })
     }
 }

@@ -21,7 +21,11 @@ pub(crate) struct WriteAnnouncer {
 
 impl WriteAnnouncer {
     pub(crate) fn new(catalog: CatalogLog) -> Self {
-        Self { catalog: Arc::new(catalog), waiting: Mutex::default(), turn: tokio::sync::Mutex::default() }
+        Self {
+            catalog: Arc::new(catalog),
+            waiting: Mutex::default(),
+            turn: tokio::sync::Mutex::default(),
+        }
     }
 
     /// Runs a write to the records of a contest between its two notices.
@@ -42,7 +46,12 @@ impl WriteAnnouncer {
         let written = write.await?;
 
         // Without this notice, readers only poll for longer.
-        let _ = self.store_notice(WriteNotice { has_ended: true, ..notice }).await;
+        let _ = self
+            .store_notice(WriteNotice {
+                has_ended: true,
+                ..notice
+            })
+            .await;
         Ok(written)
     }
 
@@ -52,7 +61,10 @@ impl WriteAnnouncer {
         // In a task of its own, so that a caller that gives up does not cancel the notices of others.
         tokio::spawn(self.clone().store_waiting());
 
-        confirmed.await.unwrap_or_else(|_| Err("the process is stopping".to_owned())).map_err(Error::Unavailable)
+        confirmed
+            .await
+            .unwrap_or_else(|_| Err("the process is stopping".to_owned()))
+            .map_err(Error::Unavailable)
     }
 
     async fn store_waiting(self: Arc<Self>) {
@@ -62,7 +74,10 @@ impl WriteAnnouncer {
             return;
         }
 
-        let stored = self.catalog.change(|_| Some(CatalogChange::Writes(notices.clone()))).await;
+        let stored = self
+            .catalog
+            .change(|_| Some(CatalogChange::Writes(notices.clone())))
+            .await;
         let stored = match stored {
             // A damaged catalog must not keep a contest open. An ingest that cannot read it reads all gates.
             Ok(()) | Err(Error::Corrupt { .. }) => Ok(()),

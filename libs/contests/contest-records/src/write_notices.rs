@@ -50,16 +50,23 @@ impl AnnouncedWrites {
     /// Applies a notice from the change with this number.
     pub(crate) fn apply(&mut self, number: u32, notice: WriteNotice) {
         self.versions.insert(notice.contest.clone(), number);
-        self.running.retain(|other| other.id != notice.id && other.may_run_at(notice.began));
+        self.running
+            .retain(|other| other.id != notice.id && other.may_run_at(notice.began));
         if !notice.has_ended {
             self.running.push(notice);
         }
     }
 
     pub(crate) fn find_version(&self, contest: &NameDigest, now: Timestamp) -> RecordsVersion {
-        if self.running.iter().any(|write| write.contest == *contest && write.may_run_at(now)) {
+        if self
+            .running
+            .iter()
+            .any(|write| write.contest == *contest && write.may_run_at(now))
+        {
             return RecordsVersion::default();
         }
-        RecordsVersion(Some(self.versions.get(contest).copied().unwrap_or_default()))
+        RecordsVersion(Some(
+            self.versions.get(contest).copied().unwrap_or_default(),
+        ))
     }
 }

@@ -11,11 +11,16 @@ use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
 pub(crate) use ballots::is_zero;
-pub use ballots::{CONTEST_CLOSED, CastAnswer, Ids, MAX_ARRAY_BALLOTS, MAX_REPORTED_PROBLEMS, RATE_LIMITED, Rejected};
-pub use deletion::{DeletionCommand, DeletionPlan, DeletionProgress, ForgetCommand, ForgottenVoter};
+pub use ballots::{
+    CONTEST_CLOSED, CastAnswer, Ids, MAX_ARRAY_BALLOTS, MAX_REPORTED_PROBLEMS, RATE_LIMITED,
+    Rejected,
+};
+pub use deletion::{
+    DeletionCommand, DeletionPlan, DeletionProgress, ForgetCommand, ForgottenVoter,
+};
 pub use organizers::{
-    Codes, ContestFiles, GateChange, GateCommand, LossCommand, RevealCommand, RoundCommand, SharedAddress,
-    StoredContest,
+    Codes, ContestFiles, GateChange, GateCommand, LossCommand, RevealCommand, RoundCommand,
+    SharedAddress, StoredContest,
 };
 
 use crate::standings::Totals;

@@ -140,26 +140,51 @@ impl Audit {
         totals: Totals,
         context: AuditContext<'_>,
     ) -> Self {
-        let summaries = summaries.iter().filter(|summary| summary.producer != SUPPLEMENT_PRODUCER);
-        let mut sources: BTreeMap<Uuid, (ProducerSummary, Option<&ComparedCount>)> =
-            summaries.map(|summary| (summary.producer, (summary.clone(), None))).collect();
+        let summaries = summaries
+            .iter()
+            .filter(|summary| summary.producer != SUPPLEMENT_PRODUCER);
+        let mut sources: BTreeMap<Uuid, (ProducerSummary, Option<&ComparedCount>)> = summaries
+            .map(|summary| (summary.producer, (summary.clone(), None)))
+            .collect();
         for compared in context.counts {
-            let AcceptedCount { producer, time: newest, .. } = compared.count;
-            let without_entries = || (ProducerSummary { producer, newest, ..ProducerSummary::default() }, None);
+            let AcceptedCount {
+                producer,
+                time: newest,
+                ..
+            } = compared.count;
+            let without_entries = || {
+                (
+                    ProducerSummary {
+                        producer,
+                        newest,
+                        ..ProducerSummary::default()
+                    },
+                    None,
+                )
+            };
             sources.entry(producer).or_insert_with(without_entries).1 = Some(compared);
         }
-        let parts: Vec<AuditedProducer> =
-            sources.into_values().map(|(summary, count)| AuditedProducer::new(&summary, count, context)).collect();
+        let parts: Vec<AuditedProducer> = sources
+            .into_values()
+            .map(|(summary, count)| AuditedProducer::new(&summary, count, context))
+            .collect();
         let sum = |of: fn(&AuditedProducer) -> u64| parts.iter().map(of).sum::<u64>();
         let in_flight = sum(|p| p.in_flight);
         // A loss does not go away because one audit has no proof.
-        let unproven_loss = if context.complete { 0 } else { context.earlier_loss.min(in_flight) };
+        let unproven_loss = if context.complete {
+            0
+        } else {
+            context.earlier_loss.min(in_flight)
+        };
         let lost = sum(|p| p.lost) + unproven_loss;
         let loss_accepted = lost > 0 && lost == context.accepted_loss;
         let at_least = in_flight - unproven_loss;
         let settle = |part: &AuditedProducer| {
             let settled = part.producer.settled && (part.lost == 0 || loss_accepted);
-            ProducerAudit { settled, ..part.producer }
+            ProducerAudit {
+                settled,
+                ..part.producer
+            }
         };
         let producers: Vec<ProducerAudit> = parts.iter().map(settle).collect();
         Self {
@@ -197,16 +222,24 @@ struct AuditedProducer {
 }
 
 impl AuditedProducer {
-    fn new(summary: &ProducerSummary, compared: Option<&ComparedCount>, context: AuditContext<'_>) -> Self {
+    fn new(
+        summary: &ProducerSummary,
+        compared: Option<&ComparedCount>,
+        context: AuditContext<'_>,
+    ) -> Self {
         let confirmed = compared.map_or(0, |compared| compared.count.confirmed);
-        let cumulative = summary.cumulative.max(compared.map_or(0, |compared| compared.count.ballots));
+        let cumulative = summary
+            .cumulative
+            .max(compared.map_or(0, |compared| compared.count.ballots));
         let missing_ballots = cumulative.saturating_sub(summary.ballots);
         let gone = context.complete && summary.is_silent(context.now);
         let lost = if gone && summary.entries_confirmed < summary.confirmed {
             missing_ballots
         } else {
             let proven = compared.filter(|_| context.complete);
-            proven.map_or(0, |compared| compared.count_missing(summary.ballots)).min(missing_ballots)
+            proven
+                .map_or(0, |compared| compared.count_missing(summary.ballots))
+                .min(missing_ballots)
         };
         // A batch that was never confirmed was never accepted.
         let abandoned = if gone { missing_ballots - lost } else { 0 };
@@ -218,11 +251,20 @@ impl AuditedProducer {
         let producer = ProducerAudit {
             id: summary.producer,
             batches: summary.entries,
-            missing: summary.highest.max(confirmed).saturating_sub(summary.entries),
+            missing: summary
+                .highest
+                .max(confirmed)
+                .saturating_sub(summary.entries),
             accepted: cumulative - abandoned,
             settled: bounded && in_flight == 0,
             newest: summary.newest,
         };
-        Self { producer, in_flight, lost, abandoned, bounded }
+        Self {
+            producer,
+            in_flight,
+            lost,
+            abandoned,
+            bounded,
+        }
     }
 }

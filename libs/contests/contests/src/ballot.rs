@@ -82,7 +82,11 @@ pub struct BallotFault {
 
 impl BallotFault {
     pub(crate) fn new(field: &str, code: &'static str, message: impl Into<String>) -> Self {
-        Self { field: field.to_owned(), code, message: message.into() }
+        Self {
+            field: field.to_owned(),
+            code,
+            message: message.into(),
+        }
     }
 }
 

@@ -104,13 +104,16 @@ pub struct Batch<'a> {
 impl<'a> DecodedBallot<'a> {
     /// Returns the voter whose limit the ballot uses up. An organizer's entry only names one.
     pub fn find_limited_voter(&self) -> Option<&'a str> {
-        self.voter.filter(|_| Ruling::of_tenant(self.tenant).is_none())
+        self.voter
+            .filter(|_| Ruling::of_tenant(self.tenant).is_none())
     }
 }
 
 impl<'a> Batch<'a> {
     /// Returns a ballot's values in the order of the header's fields.
     pub fn values(&self, ballot: &DecodedBallot<'a>) -> &[FieldValue<'a>] {
-        self.values.get(ballot.first_value..ballot.first_value + self.header.fields.len()).unwrap_or_default()
+        self.values
+            .get(ballot.first_value..ballot.first_value + self.header.fields.len())
+            .unwrap_or_default()
     }
 }

@@ -37,7 +37,10 @@ pub enum Addition {
 impl Addition {
     /// Returns true if the batches of an earlier revision get a supplement with it.
     pub fn is_missing_from(&self, earlier: &Definition, current: &Definition) -> bool {
-        let mut additions = current.tallies.iter().filter_map(|tally| current.list_additions(tally, earlier).ok());
+        let mut additions = current
+            .tallies
+            .iter()
+            .filter_map(|tally| current.list_additions(tally, earlier).ok());
         additions.any(|additions| additions.contains(self))
     }
 
@@ -70,10 +73,16 @@ impl Definition {
         }
 
         let mut additions = Vec::new();
-        for field in tally.list_used_fields().into_iter().map(|position| &self.fields[position]) {
+        for field in tally
+            .list_used_fields()
+            .into_iter()
+            .map(|position| &self.fields[position])
+        {
             let name = field.name.clone();
             let position = earlier.field_position(&name);
-            let Some(position) = position.filter(|position| field.has_type_of(&earlier.fields[*position])) else {
+            let Some(position) =
+                position.filter(|position| field.has_type_of(&earlier.fields[*position]))
+            else {
                 return Err(Obstacle::NewField(name));
             };
             if earlier.is_withheld(position) {
@@ -84,27 +93,38 @@ impl Definition {
             }
         }
 
-        Ok(if earlier.voters.corrections { additions } else { vec![Addition::Tally(tally.name.clone())] })
+        Ok(if earlier.voters.corrections {
+            additions
+        } else {
+            vec![Addition::Tally(tally.name.clone())]
+        })
     }
 
     /// Returns true if no later tally may count the values that ballots of this revision have in a field.
     pub(crate) fn is_withheld(&self, field: usize) -> bool {
         // With corrections, the counters have each value that a tally reads.
-        self.is_hidden(&self.fields[field].name) && !(self.voters.corrections && self.counts_field(field))
+        self.is_hidden(&self.fields[field].name)
+            && !(self.voters.corrections && self.counts_field(field))
     }
 
     /// Returns true if any tally reads a field.
     pub fn counts_field(&self, field: usize) -> bool {
-        self.tallies.iter().any(|tally| tally.list_used_fields().contains(&field))
+        self.tallies
+            .iter()
+            .any(|tally| tally.list_used_fields().contains(&field))
     }
 
     /// Returns true if the rankings may lack ballots of an earlier revision, or count them under another limit.
     pub fn counts_differently_from(&self, earlier: &Self) -> bool {
-        self.tallies.iter().any(|tally| earlier.find_tally(&tally.name).is_none()) || self.has_other_limit(earlier)
+        self.tallies
+            .iter()
+            .any(|tally| earlier.find_tally(&tally.name).is_none())
+            || self.has_other_limit(earlier)
     }
 
     fn has_other_limit(&self, earlier: &Self) -> bool {
-        (self.voters.max_ballots, self.voters.every) != (earlier.voters.max_ballots, earlier.voters.every)
+        (self.voters.max_ballots, self.voters.every)
+            != (earlier.voters.max_ballots, earlier.voters.every)
     }
 
     /// Returns true if the limit per voter may refuse a ballot that an earlier revision has counted.
@@ -118,7 +138,9 @@ impl Definition {
 
     /// Returns the warnings for an organizer who replaces a revision that has ballots.
     pub fn warn_about_earlier_ballots(&self, earlier: &Self) -> Vec<document::Problem> {
-        let warn = |field: &str, message: String| document::Problem::warning("left_out", message).at(field);
+        let warn = |field: &str, message: String| {
+            document::Problem::warning("left_out", message).at(field)
+        };
         let mut warnings = Vec::new();
         let mut from_log = Vec::new();
 
@@ -140,8 +162,10 @@ impl Definition {
         }
 
         if !from_log.is_empty() && earlier.retention.or(self.retention).is_some() {
-            let message =
-                format!("earlier ballots that `retention` has deleted are left out of {}", from_log.join(", "));
+            let message = format!(
+                "earlier ballots that `retention` has deleted are left out of {}",
+                from_log.join(", ")
+            );
             warnings.push(warn("tallies", message));
         }
         if self.has_stricter_limit(earlier) {
@@ -151,7 +175,8 @@ impl Definition {
         }
         for name in earlier.hidden.iter().filter(|name| !self.is_hidden(name)) {
             if name == "voter" || self.shows_field(name) {
-                let message = format!("the public log now also shows the `{name}` of earlier ballots");
+                let message =
+                    format!("the public log now also shows the `{name}` of earlier ballots");
                 warnings.push(document::Problem::warning("no_longer_hidden", message).at("hidden"));
             }
         }
@@ -163,7 +188,12 @@ impl Tally {
     /// Returns the positions of the fields whose values it reads.
     pub fn list_used_fields(&self) -> BTreeSet<usize> {
         let conditions = self.conditions.iter().map(|condition| condition.field);
-        self.by.iter().copied().chain(self.measure.field()).chain(conditions).collect()
+        self.by
+            .iter()
+            .copied()
+            .chain(self.measure.field())
+            .chain(conditions)
+            .collect()
     }
 }
 

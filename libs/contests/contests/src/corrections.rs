@@ -43,7 +43,9 @@ impl LogVerdict {
 
     /// Returns the verdict with this name.
     pub fn parse(name: &str) -> Option<Self> {
-        Self::ALL.into_iter().find(|verdict| verdict.as_str() == name)
+        Self::ALL
+            .into_iter()
+            .find(|verdict| verdict.as_str() == name)
     }
 
     /// Returns the name, as in JSON.
@@ -87,18 +89,31 @@ impl<'c> Corrections<'c> {
             let Some((ruling, target)) = Ruling::read_entry(version.id.0, version.voter) else {
                 tenants.insert(version.id.0);
                 verdicts.insert(version.id, LogVerdict::Counted);
-                verdicts.extend(last_ids.insert(place, version.id).map(|earlier| (earlier, LogVerdict::Replaced)));
+                verdicts.extend(
+                    last_ids
+                        .insert(place, version.id)
+                        .map(|earlier| (earlier, LogVerdict::Replaced)),
+                );
                 continue;
             };
             verdicts.insert(version.id, LogVerdict::Ruling(ruling));
-            let verdict = if ruling == Ruling::Strike { LogVerdict::Struck } else { LogVerdict::Counted };
+            let verdict = if ruling == Ruling::Strike {
+                LogVerdict::Struck
+            } else {
+                LogVerdict::Counted
+            };
             match (target, place.1) {
-                (StrikeTarget::Voter(voter), None) if ruling == Ruling::Strike => _ = struck_voters.insert(voter),
+                (StrikeTarget::Voter(voter), None) if ruling == Ruling::Strike => {
+                    _ = struck_voters.insert(voter)
+                }
                 (StrikeTarget::Voter(voter), None) => _ = struck_voters.remove(voter),
-                (StrikeTarget::Voter(_), Some(_)) => verdicts.extend(last_ids.get(&place).map(|id| (*id, verdict))),
+                (StrikeTarget::Voter(_), Some(_)) => {
+                    verdicts.extend(last_ids.get(&place).map(|id| (*id, verdict)))
+                }
                 (StrikeTarget::Ballot(id), _) => {
                     for tenant in &tenants {
-                        if let Some(own @ (LogVerdict::Counted | LogVerdict::Struck)) = verdicts.get_mut(&(*tenant, id))
+                        if let Some(own @ (LogVerdict::Counted | LogVerdict::Struck)) =
+                            verdicts.get_mut(&(*tenant, id))
                         {
                             *own = verdict;
                         }
@@ -106,43 +121,81 @@ impl<'c> Corrections<'c> {
                 }
             }
         }
-        let of_struck_voters = last_ids.into_iter().filter(|((voter, _), _)| struck_voters.contains(voter));
-        verdicts.extend(of_struck_voters.map(|(_, id)| (id, LogVerdict::Struck)));
-        let last = versions
+        let of_struck_voters = last_ids
             .into_iter()
-            .filter(|version| matches!(verdicts[&version.id], LogVerdict::Counted | LogVerdict::Struck));
-        let (current, struck) = last.partition(|version| verdicts[&version.id] == LogVerdict::Counted);
-        Self { current, struck, struck_voters, verdicts, excess }
+            .filter(|((voter, _), _)| struck_voters.contains(voter));
+        verdicts.extend(of_struck_voters.map(|(_, id)| (id, LogVerdict::Struck)));
+        let last = versions.into_iter().filter(|version| {
+            matches!(
+                verdicts[&version.id],
+                LogVerdict::Counted | LogVerdict::Struck
+            )
+        });
+        let (current, struck) =
+            last.partition(|version| verdicts[&version.id] == LogVerdict::Counted);
+        Self {
+            current,
+            struck,
+            struck_voters,
+            verdicts,
+            excess,
+        }
     }
 
     /// Returns the number of entries with such a verdict.
     pub(crate) fn count_verdicts(&self, is_wanted: impl Fn(LogVerdict) -> bool) -> u64 {
-        self.verdicts.values().filter(|verdict| is_wanted(**verdict)).count() as u64
+        self.verdicts
+            .values()
+            .filter(|verdict| is_wanted(**verdict))
+            .count() as u64
     }
 
     /// Returns the verdict on a ballot; `None` if the counters do not contain it yet.
     pub fn find_verdict(&self, tenant: &str, id: &str) -> Option<LogVerdict> {
         // Once the round is full, no further ballot gets a counter.
-        self.verdicts.get(&(tenant, id)).copied().or((self.excess > 0).then_some(LogVerdict::OverLimit))
+        self.verdicts
+            .get(&(tenant, id))
+            .copied()
+            .or((self.excess > 0).then_some(LogVerdict::OverLimit))
     }
 
     /// Returns the counters that the tallies would have if only the current ballots had been cast.
     pub(crate) fn recount(&self, definition: &Definition) -> BTreeMap<String, i64> {
         let increments = definition.tallies.iter().flat_map(|tally| {
             let used = tally.list_used_fields();
-            let allowed = self.current.iter().filter(|version| !version.withheld.iter().any(|one| used.contains(one)));
-            count_tally(tally, &definition.fields, allowed.map(|version| version.values.as_slice()))
+            let allowed = self
+                .current
+                .iter()
+                .filter(|version| !version.withheld.iter().any(|one| used.contains(one)));
+            count_tally(
+                tally,
+                &definition.fields,
+                allowed.map(|version| version.values.as_slice()),
+            )
         });
-        increments.map(|increment| (normalized(&increment.counter_name()).into_owned(), increment.amount)).collect()
+        increments
+            .map(|increment| {
+                (
+                    normalized(&increment.counter_name()).into_owned(),
+                    increment.amount,
+                )
+            })
+            .collect()
     }
 }
 
 /// Returns the ballots and rulings in the order in which they were accepted, and the number of those without a counter.
-fn read_versions<'c>(definition: &Definition, counters: &'c BTreeMap<String, i64>) -> (Vec<BallotVersion<'c>>, u64) {
+fn read_versions<'c>(
+    definition: &Definition,
+    counters: &'c BTreeMap<String, i64>,
+) -> (Vec<BallotVersion<'c>>, u64) {
     // Keys begin with the time, so these are the oldest copy of each ballot, and the number of its counted copies.
     let mut by_id: HashMap<(&str, &str), (BallotVersion<'c>, i64)> = HashMap::new();
     let mut excess = 0;
-    for (key, amount) in [VERSIONS, RULINGS].into_iter().flat_map(|name| list_counters(counters, name)) {
+    for (key, amount) in [VERSIONS, RULINGS]
+        .into_iter()
+        .flat_map(|name| list_counters(counters, name))
+    {
         if key == OTHERS_KEY {
             excess += amount.unsigned_abs();
         } else if let Some(version) = BallotVersion::parse(definition, key) {
@@ -155,7 +208,8 @@ fn read_versions<'c>(definition: &Definition, counters: &'c BTreeMap<String, i64
             && let Some((version, _)) = by_id.get_mut(&(tenant, id))
             && let Some(position) = definition.field_position(field)
         {
-            version.values[position] = FieldValue::Text(definition.fields[position].rename_choices(text).into());
+            version.values[position] =
+                FieldValue::Text(definition.fields[position].rename_choices(text).into());
         }
     }
 

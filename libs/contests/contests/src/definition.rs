@@ -65,7 +65,9 @@ pub const JUDGE_FIELD: &str = "judge";
 pub const MAX_LANES: usize = 256;
 
 /// Kind of ballots that a contest takes.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, ToSchema)]
+#[derive(
+    Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, ToSchema,
+)]
 #[serde(rename_all = "lowercase")]
 pub enum ContestKind {
     /// Votes, cast by voters.
@@ -186,12 +188,20 @@ impl BallotField {
 
     /// Formats units of this field for people.
     pub fn format_units(&self, units: i64) -> String {
-        if self.is_duration { duration::format(units, self.decimals) } else { decimal::format(units, self.decimals) }
+        if self.is_duration {
+            duration::format(units, self.decimals)
+        } else {
+            decimal::format(units, self.decimals)
+        }
     }
 
     /// Returns units of this field as a value of a ballot: a number, or a time as text.
     pub fn to_json(&self, units: i64) -> serde_json::Value {
-        if self.is_duration { self.format_units(units).into() } else { decimal::to_json(units, self.decimals).into() }
+        if self.is_duration {
+            self.format_units(units).into()
+        } else {
+            decimal::to_json(units, self.decimals).into()
+        }
     }
 
     /// Returns the number of possible values, counting a missing one; `u64::MAX` for free text.
@@ -407,11 +417,15 @@ impl Definition {
     pub fn find_redefined_tally(&self, other: &Self) -> Option<&str> {
         let differs = |tally: &&Tally| {
             other.find_tally(&tally.name).is_some_and(|namesake| {
-                canonical::describe_counting(other, namesake) != canonical::describe_counting(self, tally)
+                canonical::describe_counting(other, namesake)
+                    != canonical::describe_counting(self, tally)
                     || self.widens_condition(other, namesake)
             })
         };
-        self.tallies.iter().find(differs).map(|tally| tally.name.as_str())
+        self.tallies
+            .iter()
+            .find(differs)
+            .map(|tally| tally.name.as_str())
     }
 
     /// Returns true if this definition merges the choice in a condition of an earlier tally with another choice, whose
@@ -420,46 +434,90 @@ impl Definition {
         let is_merged = |condition: &Condition| {
             let before = &earlier.fields[condition.field];
             let field = &self.fields[self.field_position(&before.name)?];
-            let ExpectedValue::Text(wanted) = &condition.value else { return None };
+            let ExpectedValue::Text(wanted) = &condition.value else {
+                return None;
+            };
             let current = field.find_choice(wanted)?;
-            let mut others = before.field_type.values().iter().filter(|value| *value != wanted);
+            let mut others = before
+                .field_type
+                .values()
+                .iter()
+                .filter(|value| *value != wanted);
             Some(others.any(|other| field.find_choice(other) == Some(current)))
         };
-        !self.voters.corrections && tally.conditions.iter().any(|condition| is_merged(condition) == Some(true))
+        !self.voters.corrections
+            && tally
+                .conditions
+                .iter()
+                .any(|condition| is_merged(condition) == Some(true))
     }
 
     /// Returns the first key that differs from `earlier` and must not change after the first ballot, because voters could
     /// vote again or logged numbers would change their meaning.
     pub fn find_changed_rule(&self, earlier: &Self) -> Option<String> {
-        let proof = |contest: &Self| contest.audience.filter(|_| contest.needs_proof()).map(|audience| audience.voters);
-        let per = |contest: &Self| contest.voters.per.map(|field| contest.fields[field].name.clone());
+        let proof = |contest: &Self| {
+            contest
+                .audience
+                .filter(|_| contest.needs_proof())
+                .map(|audience| audience.voters)
+        };
+        let per = |contest: &Self| {
+            contest
+                .voters
+                .per
+                .map(|field| contest.fields[field].name.clone())
+        };
         let rules = [
-            ("voters.ignore_case", self.voters.ignores_case != earlier.voters.ignores_case),
+            (
+                "voters.ignore_case",
+                self.voters.ignores_case != earlier.voters.ignores_case,
+            ),
             ("voters.per", per(self) != per(earlier)),
-            ("voters.corrections", self.voters.corrections != earlier.voters.corrections),
+            (
+                "voters.corrections",
+                self.voters.corrections != earlier.voters.corrections,
+            ),
             ("voters.jury", self.voters.is_jury != earlier.voters.is_jury),
             ("audience.voters", proof(self) != proof(earlier)),
-            ("voters.every", self.is_secret() && self.voters.every != earlier.voters.every),
+            (
+                "voters.every",
+                self.is_secret() && self.voters.every != earlier.voters.every,
+            ),
         ];
         let find_changed_key = |field: &BallotField| {
             let before = &earlier.fields[earlier.field_position(&field.name)?];
             let keeps_names = field.keeps_names_of(before, per(self).as_ref() == Some(&field.name));
-            let key = if field.decimals == before.decimals { (!keeps_names).then_some("renamed")? } else { "decimals" };
+            let key = if field.decimals == before.decimals {
+                (!keeps_names).then_some("renamed")?
+            } else {
+                "decimals"
+            };
             Some(format!("fields.{}.{key}", field.name))
         };
-        let rule = rules.into_iter().find(|(_, differs)| *differs).map(|(key, _)| key.to_owned());
+        let rule = rules
+            .into_iter()
+            .find(|(_, differs)| *differs)
+            .map(|(key, _)| key.to_owned());
         rule.or_else(|| self.fields.iter().find_map(find_changed_key))
     }
 
     /// Checks a changed definition, and computes its revision.
     pub(crate) fn reparse(&self) -> Result<Self, Vec<document::Problem>> {
         let parsed = Self::parse_canonical_json(&canonical::to_json(self))?;
-        Ok(if self.has_plain_quotes() { parsed.with_plain_quotes() } else { parsed })
+        Ok(if self.has_plain_quotes() {
+            parsed.with_plain_quotes()
+        } else {
+            parsed
+        })
     }
 
     /// Returns true if ballots can have more keys than the tally allows.
     pub fn can_overflow(&self, tally: &Tally) -> bool {
-        let possible = |field: &usize| self.fields.get(*field).map_or(1, BallotField::count_possible_values);
+        let possible = |field: &usize| {
+            self.fields
+                .get(*field)
+                .map_or(1, BallotField::count_possible_values)
+        };
         tally.by.iter().map(possible).fold(1, u64::saturating_mul) > tally.max_keys as u64
     }
 
@@ -482,5 +540,8 @@ impl Definition {
 /// Returns true if a contest may have this name. New contests may not have [`RESERVED_NAME`], either.
 pub fn is_contest_name(text: &str) -> bool {
     let inner = |b: u8| b.is_ascii_lowercase() || b.is_ascii_digit() || b == b'-';
-    (1..=40).contains(&text.len()) && text.bytes().all(inner) && !text.starts_with('-') && !text.ends_with('-')
+    (1..=40).contains(&text.len())
+        && text.bytes().all(inner)
+        && !text.starts_with('-')
+        && !text.ends_with('-')
 }

@@ -32,7 +32,9 @@ pub fn parse(text: &str, decimals: u8) -> Option<i64> {
     }
 
     let fraction = decimal::parse(&format!("0.{fraction}"), decimals)?;
-    seconds.checked_mul(decimal::scale(decimals))?.checked_add(fraction)
+    seconds
+        .checked_mul(decimal::scale(decimals))?
+        .checked_add(fraction)
 }
 
 /// Formats units as a stopwatch shows them, without leading hours or minutes of zero.
@@ -49,7 +51,14 @@ pub fn format(units: i64, decimals: u8) -> String {
         return format!("{sign}{seconds}.{shown}");
     }
 
-    let clock =
-        if hours > 0 { format!("{hours}:{minutes:02}:{seconds:02}") } else { format!("{minutes}:{seconds:02}") };
-    if significant > 0 { format!("{sign}{clock}.{shown}") } else { format!("{sign}{clock}") }
+    let clock = if hours > 0 {
+        format!("{hours}:{minutes:02}:{seconds:02}")
+    } else {
+        format!("{minutes}:{seconds:02}")
+    };
+    if significant > 0 {
+        format!("{sign}{clock}.{shown}")
+    } else {
+        format!("{sign}{clock}")
+    }
 }

@@ -3,7 +3,9 @@
 use document::Problem;
 
 use crate::{
-    definition::{BallotField, CHOICE_SEPARATOR, Definition, FieldType, MAX_TEXT_LENGTH, OpenPeriod},
+    definition::{
+        BallotField, CHOICE_SEPARATOR, Definition, FieldType, MAX_TEXT_LENGTH, OpenPeriod,
+    },
     spelling::is_same_text,
     templates::name_answer,
 };
@@ -14,12 +16,14 @@ fn refuse(message: &str) -> Vec<Problem> {
 
 /// Trims a text that a ballot could have.
 fn check_typed(text: &str) -> Result<&str, Vec<Problem>> {
-    let is_possible =
-        (1..=MAX_TEXT_LENGTH).contains(&text.trim().chars().count()) && !text.trim().contains(char::is_control);
+    let is_possible = (1..=MAX_TEXT_LENGTH).contains(&text.trim().chars().count())
+        && !text.trim().contains(char::is_control);
     if is_possible {
         Ok(text.trim())
     } else {
-        Err(refuse(&format!("expected 1 to {MAX_TEXT_LENGTH} characters on one line")))
+        Err(refuse(&format!(
+            "expected 1 to {MAX_TEXT_LENGTH} characters on one line"
+        )))
     }
 }
 
@@ -33,7 +37,9 @@ impl Definition {
     pub fn rename(&self, title: &str, field: &str, names: &[String]) -> Result<Self, Vec<Problem>> {
         let mut changed = self.clone();
         title.clone_into(&mut changed.title);
-        let position = self.field_position(field).ok_or_else(|| refuse("the contest has no such field"))?;
+        let position = self
+            .field_position(field)
+            .ok_or_else(|| refuse("the contest has no such field"))?;
         let field = &mut changed.fields[position];
         let FieldType::Text { values, .. } = &mut field.field_type else {
             return Err(refuse("the field has no choices"));
@@ -45,9 +51,12 @@ impl Definition {
         let old_names = std::mem::replace(values, names.clone());
         for (old, new) in old_names.iter().zip(&names).filter(|(old, new)| old != new) {
             let before = &self.fields[position];
-            let belongs_to_other = before.is_removed(new) || before.find_choice(new).is_some_and(|known| known != old);
+            let belongs_to_other =
+                before.is_removed(new) || before.find_choice(new).is_some_and(|known| known != old);
             if belongs_to_other || (field.max_choices.is_some() && new.contains(CHOICE_SEPARATOR)) {
-                return Err(refuse(&format!("`{new}` is or was the name of another choice, or contains `;`")));
+                return Err(refuse(&format!(
+                    "`{new}` is or was the name of another choice, or contains `;`"
+                )));
             }
             field
                 .renamed
@@ -58,7 +67,9 @@ impl Definition {
                 field.renamed.push((old.clone(), new.clone()));
             }
         }
-        field.removed.retain(|removed| !names.iter().any(|name| is_same_text(name, removed)));
+        field
+            .removed
+            .retain(|removed| !names.iter().any(|name| is_same_text(name, removed)));
         changed.check_edit()
     }
 
@@ -71,20 +82,33 @@ impl Definition {
         let [old, new] = [check_typed(old)?, check_typed(new)?];
         self.edit_typed_field(field, |before, changed| {
             if before.is_removed(old) || before.is_removed(new) {
-                return Err(refuse("a removed text cannot be renamed, or be a new name; restore it first"));
+                return Err(refuse(
+                    "a removed text cannot be renamed, or be a new name; restore it first",
+                ));
             }
-            let is_same = |one: &str, other: &str| before.to_comparable(one) == before.to_comparable(other);
+            let is_same =
+                |one: &str, other: &str| before.to_comparable(one) == before.to_comparable(other);
             if old == new {
-                changed.renamed.retain(|(earlier, _)| !is_same(earlier, old));
+                changed
+                    .renamed
+                    .retain(|(earlier, _)| !is_same(earlier, old));
                 return Ok(());
             }
             // Both rows get the new name, with all their earlier names.
             let merged = [old, new].map(|name| before.find_current_name(name).unwrap_or(name));
-            for (_, current) in changed.renamed.iter_mut().filter(|(_, current)| merged.contains(&current.as_str())) {
+            for (_, current) in changed
+                .renamed
+                .iter_mut()
+                .filter(|(_, current)| merged.contains(&current.as_str()))
+            {
                 new.clone_into(current);
             }
             for name in merged.into_iter().filter(|name| *name != new) {
-                if changed.renamed.iter().all(|(earlier, _)| !is_same(earlier, name)) {
+                if changed
+                    .renamed
+                    .iter()
+                    .all(|(earlier, _)| !is_same(earlier, name))
+                {
                     changed.renamed.push((name.to_owned(), new.to_owned()));
                 }
             }
@@ -103,7 +127,9 @@ impl Definition {
                 return Ok(());
             };
             let names = [text, before.find_current_name(text).unwrap_or(text)];
-            changed.removed.retain(|item| !names.iter().any(|name| before.hides_text(item, name)));
+            changed
+                .removed
+                .retain(|item| !names.iter().any(|name| before.hides_text(item, name)));
             Ok(())
         })
     }
@@ -117,7 +143,13 @@ impl Definition {
         let mut changed = self.clone();
         let mut has_kept = false;
         for field in &mut changed.fields {
-            let Some(before) = earlier.fields.iter().find(|before| before.name == field.name) else { continue };
+            let Some(before) = earlier
+                .fields
+                .iter()
+                .find(|before| before.name == field.name)
+            else {
+                continue;
+            };
             has_kept |= match (field.is_typed(), before.is_typed()) {
                 (true, true) => field.keep_edits_of(before),
                 (false, false) => field.keep_renames_of(before),
@@ -131,13 +163,27 @@ impl Definition {
     pub fn warn_about_restored_choices(&self, earlier: &Self) -> Vec<Problem> {
         let mut warnings = Vec::new();
         for field in &self.fields {
-            let Some(before) = earlier.fields.iter().find(|before| before.name == field.name) else { continue };
-            for value in field.field_type.values().iter().filter(|value| before.is_removed(value)) {
+            let Some(before) = earlier
+                .fields
+                .iter()
+                .find(|before| before.name == field.name)
+            else {
+                continue;
+            };
+            for value in field
+                .field_type
+                .values()
+                .iter()
+                .filter(|value| before.is_removed(value))
+            {
                 let message = format!(
                     "this brings back the removed choice `{value}`, with its ballots; to keep it out, move it from \
                      `values` to `removed`"
                 );
-                warnings.push(Problem::warning("choice_restored", message).at(format!("fields.{}", field.name)));
+                warnings.push(
+                    Problem::warning("choice_restored", message)
+                        .at(format!("fields.{}", field.name)),
+                );
             }
         }
         warnings
@@ -149,8 +195,11 @@ impl Definition {
         field: &str,
         edit: impl FnOnce(&BallotField, &mut BallotField) -> Result<(), Vec<Problem>>,
     ) -> Result<Self, Vec<Problem>> {
-        let position = self.field_position(field).filter(|position| self.fields[*position].is_typed());
-        let position = position.ok_or_else(|| refuse("the contest has no such field for typed texts"))?;
+        let position = self
+            .field_position(field)
+            .filter(|position| self.fields[*position].is_typed());
+        let position =
+            position.ok_or_else(|| refuse("the contest has no such field for typed texts"))?;
         let mut changed = self.clone();
         edit(&self.fields[position], &mut changed.fields[position])?;
         changed.check_edit()
@@ -163,15 +212,23 @@ impl Definition {
     /// If the field lists values but not this one or no other one, or the result is no valid contest.
     pub fn remove_choice(&self, field: &str, choice: &str) -> Result<Self, Vec<Problem>> {
         let mut changed = self.clone();
-        let position = self.field_position(field).ok_or_else(|| refuse("the contest has no such field"))?;
+        let position = self
+            .field_position(field)
+            .ok_or_else(|| refuse("the contest has no such field"))?;
         if self.fields[position].is_typed() {
             let text = check_typed(choice)?;
             return self.edit_typed_field(field, |before, changed| {
                 // `renamed` would keep the texts readable. If this one was joined with another row, that row stays.
                 let is_text = |name: &str| before.to_comparable(name) == before.to_comparable(text);
-                let pairs = changed.renamed.extract_if(.., |(old, new)| is_text(old) || is_text(new));
+                let pairs = changed
+                    .renamed
+                    .extract_if(.., |(old, new)| is_text(old) || is_text(new));
                 let earlier: Vec<String> = pairs.map(|(old, _)| old).collect();
-                for item in earlier.iter().map(String::as_str).chain([text]).map(|name| before.hash_removed_text(name))
+                for item in earlier
+                    .iter()
+                    .map(String::as_str)
+                    .chain([text])
+                    .map(|name| before.hash_removed_text(name))
                 {
                     changed.removed.retain(|known| *known != item);
                     changed.removed.push(item);
@@ -183,7 +240,9 @@ impl Definition {
         let listed = listed.ok_or_else(|| refuse(&format!("`{choice}` is not a choice")))?;
         let field = &mut changed.fields[position];
         match &mut field.field_type {
-            FieldType::Text { values, .. } if values.len() > 1 => values.retain(|value| value != listed),
+            FieldType::Text { values, .. } if values.len() > 1 => {
+                values.retain(|value| value != listed)
+            }
             _ => return Err(refuse("the last choice cannot be removed")),
         }
         field.removed.push(listed.to_owned());
@@ -195,8 +254,12 @@ impl Definition {
     /// # Errors
     /// If the name or the title is invalid.
     pub fn copy(&self, name: &str, title: &str) -> Result<Self, Vec<Problem>> {
-        let mut copy =
-            Self { name: name.to_owned(), title: title.to_owned(), open: OpenPeriod::default(), ..self.clone() };
+        let mut copy = Self {
+            name: name.to_owned(),
+            title: title.to_owned(),
+            open: OpenPeriod::default(),
+            ..self.clone()
+        };
         for field in &mut copy.fields {
             field.renamed.clear();
             field.removed.clear();
@@ -205,6 +268,7 @@ impl Definition {
     }
 
     fn check_edit(&self) -> Result<Self, Vec<Problem>> {
-        self.reparse().map_err(|problems| problems.into_iter().map(name_answer).collect())
+        self.reparse()
+            .map_err(|problems| problems.into_iter().map(name_answer).collect())
     }
 }

@@ -14,7 +14,9 @@ use crate::definition::is_contest_name;
 pub(crate) const SEPARATOR: char = '_';
 
 /// Number of contests that have had a name, up to this one.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, ToSchema)]
+#[derive(
+    Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, ToSchema,
+)]
 #[schema(value_type = u32)]
 pub struct Edition(NonZeroU32);
 
@@ -35,7 +37,11 @@ impl Edition {
 
     /// Returns the stored name of this edition of a contest: `songs` for the first, then `songs_2`.
     pub fn qualify(self, contest: &str) -> String {
-        if self.is_first() { contest.to_owned() } else { format!("{contest}{SEPARATOR}{}", self.0) }
+        if self.is_first() {
+            contest.to_owned()
+        } else {
+            format!("{contest}{SEPARATOR}{}", self.0)
+        }
     }
 }
 
@@ -49,9 +55,14 @@ impl Default for Edition {
 pub fn parse_stored_name(name: &str) -> Option<(&str, Edition)> {
     let (contest, edition) = match name.split_once(SEPARATOR) {
         None => (name, Edition::FIRST),
-        Some((contest, number)) => {
-            (contest, number.parse().ok().map(Edition).filter(|edition| edition.qualify(contest) == name)?)
-        }
+        Some((contest, number)) => (
+            contest,
+            number
+                .parse()
+                .ok()
+                .map(Edition)
+                .filter(|edition| edition.qualify(contest) == name)?,
+        ),
     };
     is_contest_name(contest).then_some((contest, edition))
 }

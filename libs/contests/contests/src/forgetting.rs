@@ -33,28 +33,53 @@ pub struct Forgetting {
 impl Forgetting {
     /// Takes all revisions of a contest, the names that the voter may have in its log, and the new name. Further
     /// names get a number, because corrections treat them as different voters.
-    pub fn new(revisions: &[&Definition], names: impl IntoIterator<Item = String>, pseudonym: &str) -> Self {
+    pub fn new(
+        revisions: &[&Definition],
+        names: impl IntoIterator<Item = String>,
+        pseudonym: &str,
+    ) -> Self {
         let mut pseudonyms = BTreeMap::new();
         for name in names {
             let number = pseudonyms.len() + 1;
-            let new = if number == 1 { pseudonym.to_owned() } else { format!("{pseudonym}-{number}") };
+            let new = if number == 1 {
+                pseudonym.to_owned()
+            } else {
+                format!("{pseudonym}-{number}")
+            };
             pseudonyms.entry(name).or_insert(new);
         }
-        let hidden = revisions.iter().flat_map(|revision| &revision.hidden).filter(|name| *name != "voter").cloned();
+        let hidden = revisions
+            .iter()
+            .flat_map(|revision| &revision.hidden)
+            .filter(|name| *name != "voter")
+            .cloned();
         let (counted_fields, erased_fields) =
             hidden.partition(|name| revisions.iter().any(|revision| is_counted(revision, name)));
         let renames_judge = revisions.iter().any(|revision| revision.voters.is_jury);
-        Self { pseudonyms, erased_fields, counted_fields, renames_judge, ..Self::default() }
+        Self {
+            pseudonyms,
+            erased_fields,
+            counted_fields,
+            renames_judge,
+            ..Self::default()
+        }
     }
 
     /// Returns the changes for the ballots that name a person in a hidden field, such as an e-mail address.
     pub fn of_hidden_text(revisions: &[&Definition], text: &str) -> Self {
         let mut searched_fields = BTreeSet::new();
         for revision in revisions {
-            let hidden = revision.fields.iter().filter(|field| field.is_typed() && revision.is_hidden(&field.name));
+            let hidden = revision
+                .fields
+                .iter()
+                .filter(|field| field.is_typed() && revision.is_hidden(&field.name));
             searched_fields.extend(hidden.map(|field| field.name.clone()));
         }
-        Self { hidden_text: text.to_owned(), searched_fields, ..Self::new(revisions, [], "") }
+        Self {
+            hidden_text: text.to_owned(),
+            searched_fields,
+            ..Self::new(revisions, [], "")
+        }
     }
 
     /// Returns true if a field with this text names the person.
@@ -63,7 +88,13 @@ impl Forgetting {
     }
 
     /// Returns true if a ballot of a batch changes.
-    pub fn concerns(&self, batch: &Batch<'_>, tenant: &str, voter: Option<&str>, values: &[FieldValue<'_>]) -> bool {
+    pub fn concerns(
+        &self,
+        batch: &Batch<'_>,
+        tenant: &str,
+        voter: Option<&str>,
+        values: &[FieldValue<'_>],
+    ) -> bool {
         let mut named = batch.header.fields.iter().zip(values);
         voter.is_some_and(|voter| self.find_pseudonym(tenant, voter).is_some())
             || named
@@ -72,8 +103,14 @@ impl Forgetting {
 
     /// Returns the new name if a ballot of this tenant and voter is the forgotten voter's, or strikes that voter.
     pub fn find_pseudonym(&self, tenant: &str, voter: &str) -> Option<&str> {
-        let names_ballot = matches!(Ruling::read_entry(tenant, voter), Some((_, StrikeTarget::Ballot(_))));
-        self.pseudonyms.get(voter).filter(|_| !names_ballot).map(String::as_str)
+        let names_ballot = matches!(
+            Ruling::read_entry(tenant, voter),
+            Some((_, StrikeTarget::Ballot(_)))
+        );
+        self.pseudonyms
+            .get(voter)
+            .filter(|_| !names_ballot)
+            .map(String::as_str)
     }
 
     /// Returns the body of a batch without the voter.
@@ -83,7 +120,10 @@ impl Forgetting {
                 return;
             }
 
-            let pseudonym = ballot.voter.as_deref().and_then(|voter| self.find_pseudonym(tenant, voter));
+            let pseudonym = ballot
+                .voter
+                .as_deref()
+                .and_then(|voter| self.find_pseudonym(tenant, voter));
             if let Some(pseudonym) = pseudonym {
                 ballot.voter = Some(pseudonym.to_owned().into());
             }
@@ -102,7 +142,11 @@ impl Forgetting {
     /// Removes the voter from the counters of corrections in a ledger entry. Returns false if it has none of them.
     pub fn rewrite_entry(&self, entry: &mut LedgerEntry) -> bool {
         let mut has_changed = false;
-        for increment in entry.increments.iter_mut().filter(|one| [VERSIONS, RULINGS].contains(&one.tally.as_str())) {
+        for increment in entry
+            .increments
+            .iter_mut()
+            .filter(|one| [VERSIONS, RULINGS].contains(&one.tally.as_str()))
+        {
             if let Some(key) = self.rewrite_version(&increment.key) {
                 increment.key = key;
                 has_changed = true;
@@ -117,8 +161,20 @@ impl Forgetting {
         let ([order, tenant, id, voter], fields) = parts.split_first_chunk()?;
         let pseudonym = self.find_pseudonym(tenant, voter)?;
         let mut rewritten = vec![*order, *tenant, *id, pseudonym];
-        for [name, value] in fields.as_chunks().0.iter().filter(|[name, _]| !self.erased_fields.contains(*name)) {
-            rewritten.extend([*name, if self.is_judge_field(name) { pseudonym } else { value }]);
+        for [name, value] in fields
+            .as_chunks()
+            .0
+            .iter()
+            .filter(|[name, _]| !self.erased_fields.contains(*name))
+        {
+            rewritten.extend([
+                *name,
+                if self.is_judge_field(name) {
+                    pseudonym
+                } else {
+                    value
+                },
+            ]);
         }
         Some(rewritten.join(&KEY_SEPARATOR.to_string()))
     }
@@ -130,6 +186,8 @@ impl Forgetting {
 
 /// Returns true if tallies, corrections or later strikes need the values of a field.
 fn is_counted(definition: &Definition, name: &str) -> bool {
-    let Some(field) = definition.field_position(name) else { return false };
+    let Some(field) = definition.field_position(name) else {
+        return false;
+    };
     definition.voters.per == Some(field) || definition.counts_field(field)
 }

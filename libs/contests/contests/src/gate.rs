@@ -105,7 +105,12 @@ impl Gate {
     /// # Errors
     /// If more than 16 commands would remain.
     pub fn add_command(&mut self, step: GateStep, now: Timestamp) -> Result<(), TooManySteps> {
-        let mut steps: Vec<GateStep> = self.steps.iter().copied().filter(|s| s.at < step.at).collect();
+        let mut steps: Vec<GateStep> = self
+            .steps
+            .iter()
+            .copied()
+            .filter(|s| s.at < step.at)
+            .collect();
         steps.push(step);
         steps.sort_by_key(|s| s.at);
         let current = steps.iter().rposition(|s| s.at <= now).unwrap_or_default();
@@ -121,7 +126,16 @@ impl Gate {
     pub fn start_round(&mut self, round: Round, period: &OpenPeriod, now: Timestamp) {
         self.round = round;
         if self.state_at(period, now) == ContestState::Closed {
-            self.steps = vec![GateStep { open: false, at: now }, GateStep { open: true, at: now + POSTPONEMENT }];
+            self.steps = vec![
+                GateStep {
+                    open: false,
+                    at: now,
+                },
+                GateStep {
+                    open: true,
+                    at: now + POSTPONEMENT,
+                },
+            ];
         }
     }
 
@@ -133,7 +147,12 @@ impl Gate {
         // A command at the start of the schedule overrides that start.
         let times = [Timestamp::UNIX_EPOCH].into_iter().chain(period.from);
         let steps = times.map(|at| GateStep { open: false, at }).collect();
-        Some(Self { steps, round, edition: self.edition, ..Self::default() })
+        Some(Self {
+            steps,
+            round,
+            edition: self.edition,
+            ..Self::default()
+        })
     }
 
     /// Returns the state at `now`. The latest step decides: the schedule's start or end, or a command. If a command has
@@ -158,8 +177,12 @@ impl Gate {
 
     /// Returns the next time at which the state may change without a new command.
     pub fn next_change(&self, period: &OpenPeriod, now: Timestamp) -> Option<Timestamp> {
-        let can_change = |step: &&GateStep| step.at > now && !(step.open && self.withdrawn.is_some());
-        self.all_steps(period).iter().find(can_change).map(|step| step.at)
+        let can_change =
+            |step: &&GateStep| step.at > now && !(step.open && self.withdrawn.is_some());
+        self.all_steps(period)
+            .iter()
+            .find(can_change)
+            .map(|step| step.at)
     }
 
     /// Returns when the contest closes if it is open, or opens if it is upcoming. `None` if that is up to its organizer.
@@ -169,13 +192,20 @@ impl Gate {
             ContestState::Upcoming => true,
             ContestState::Closed | ContestState::Withdrawn => return None,
         };
-        let next = self.all_steps(period).into_iter().find(|step| step.open == opens && step.at > now);
-        next.filter(|step| !step.is_postponement(now)).map(|step| step.at)
+        let next = self
+            .all_steps(period)
+            .into_iter()
+            .find(|step| step.open == opens && step.at > now);
+        next.filter(|step| !step.is_postponement(now))
+            .map(|step| step.at)
     }
 
     /// Returns the next time after `time` at which the schedule or a command opens the contest.
     pub fn next_opening(&self, period: &OpenPeriod, time: Timestamp) -> Option<Timestamp> {
-        self.all_steps(period).iter().find(|step| step.open && step.at > time).map(|step| step.at)
+        self.all_steps(period)
+            .iter()
+            .find(|step| step.open && step.at > time)
+            .map(|step| step.at)
     }
 
     /// Returns the time since which the contest is closed; `None` if it is not.
@@ -184,13 +214,23 @@ impl Gate {
             return None;
         }
         let steps = self.all_steps(period);
-        let closing = steps.iter().rev().skip_while(|s| s.at > now).take_while(|s| !s.open);
+        let closing = steps
+            .iter()
+            .rev()
+            .skip_while(|s| s.at > now)
+            .take_while(|s| !s.open);
         Some(closing.last().map_or(Timestamp::MIN, |s| s.at))
     }
 
     /// Returns true if a command closed the contest, so that extending the schedule would not open it again.
     pub fn is_closed_by_command(&self, period: &OpenPeriod, now: Timestamp) -> bool {
-        self.state_at(&OpenPeriod { to: None, ..*period }, now) == ContestState::Closed
+        self.state_at(
+            &OpenPeriod {
+                to: None,
+                ..*period
+            },
+            now,
+        ) == ContestState::Closed
     }
 
     /// Returns the schedule's start and end and the commands, by time. Omits the start or end if a command has the same

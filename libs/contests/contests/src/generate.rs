@@ -37,14 +37,20 @@ pub struct Generator<'d> {
 impl<'d> Generator<'d> {
     /// Creates a generator. Of a thousand lines, `invalid_per_thousand` are invalid, in various ways.
     pub fn new(definition: &'d Definition, seed: u64, invalid_per_thousand: u16) -> Self {
-        Self { definition, random: Random::new(seed), invalid_per_thousand: invalid_per_thousand.into() }
+        Self {
+            definition,
+            random: Random::new(seed),
+            invalid_per_thousand: invalid_per_thousand.into(),
+        }
     }
 
     fn draw_ballot(&mut self) -> Map<String, Value> {
         let definition = self.definition;
         let (band, albums) = *self.random.pick_popular(BANDS);
         let (album, year) = *self.random.pick_popular(albums);
-        let has_band_fields = ["name", "album", "year"].iter().all(|name| definition.field_position(name).is_some());
+        let has_band_fields = ["name", "album", "year"]
+            .iter()
+            .all(|name| definition.field_position(name).is_some());
         let mut ballot = Map::new();
         for field in &definition.fields {
             let is_omitted = (field.draw && self.random.one_in(BALLOTS_PER_DRAWN_FIELD))
@@ -55,13 +61,18 @@ impl<'d> Generator<'d> {
                 "year" if has_band_fields => Some(year.into()),
                 _ => None,
             };
-            let value = known.filter(|v| fits_field(field, v)).unwrap_or_else(|| self.draw_value(field));
+            let value = known
+                .filter(|v| fits_field(field, v))
+                .unwrap_or_else(|| self.draw_value(field));
             if !is_omitted {
                 ballot.insert(field.name.clone(), value);
             }
         }
         if definition.voters.required {
-            ballot.insert("voter".to_owned(), format!("voter-{}", self.random.below(DISTINCT_VOTERS)).into());
+            ballot.insert(
+                "voter".to_owned(),
+                format!("voter-{}", self.random.below(DISTINCT_VOTERS)).into(),
+            );
         }
         ballot
     }
@@ -69,19 +80,32 @@ impl<'d> Generator<'d> {
     fn draw_value(&mut self, field: &BallotField) -> Value {
         match &field.field_type {
             FieldType::Integer { min, max } => field.to_json(self.draw_integer(*min, *max)),
-            FieldType::Text { values, .. } if !values.is_empty() => self.random.pick_popular(values).clone().into(),
+            FieldType::Text { values, .. } if !values.is_empty() => {
+                self.random.pick_popular(values).clone().into()
+            }
             FieldType::Text { max_length, .. } => {
                 let text = match field.name.as_str() {
                     "student" | "person" | "player" | "name" => self.draw_person(),
-                    name => format!("{name} {}", self.random.pick_popular_index(DISTINCT_TEXTS) + 1),
+                    name => format!(
+                        "{name} {}",
+                        self.random.pick_popular_index(DISTINCT_TEXTS) + 1
+                    ),
                 };
-                text.chars().take(*max_length).collect::<String>().trim().into()
+                text.chars()
+                    .take(*max_length)
+                    .collect::<String>()
+                    .trim()
+                    .into()
             }
         }
     }
 
     fn draw_person(&mut self) -> String {
-        format!("{} {}", self.random.pick_popular(FIRST_NAMES), self.random.pick_popular(LAST_NAMES))
+        format!(
+            "{} {}",
+            self.random.pick_popular(FIRST_NAMES),
+            self.random.pick_popular(LAST_NAMES)
+        )
     }
 
     /// Prefers the upper end of small ranges, as for numbers of stars, and the lower end of large ones, as for ages.
@@ -90,7 +114,11 @@ impl<'d> Generator<'d> {
         let width = max.abs_diff(low).min(1_000) + 1;
         let first = self.random.below(width);
         let second = self.random.below(width);
-        let drawn = if width <= 10 { first.max(second) } else { first.min(second) };
+        let drawn = if width <= 10 {
+            first.max(second)
+        } else {
+            first.min(second)
+        };
         low.saturating_add_unsigned(drawn)
     }
 }
@@ -124,5 +152,8 @@ fn fits_field(field: &BallotField, value: &Value) -> bool {
 /// Returns the columns of a ballot table: `voter` if required, then the fields.
 pub fn csv_columns(definition: &Definition) -> Vec<&str> {
     let voter = definition.voters.required.then_some("voter");
-    voter.into_iter().chain(definition.fields.iter().map(|f| f.name.as_str())).collect()
+    voter
+        .into_iter()
+        .chain(definition.fields.iter().map(|f| f.name.as_str()))
+        .collect()
 }

@@ -60,55 +60,97 @@ pub struct Judge {
 impl Jury {
     /// Compares the current ballots with the choices. `None` if the contest has no jury.
     pub fn review(definition: &Definition, corrections: &Corrections<'_>) -> Option<Self> {
-        let per = definition.voters.per.filter(|_| definition.voters.is_jury)?;
+        let per = definition
+            .voters
+            .per
+            .filter(|_| definition.voters.is_jury)?;
         let choices = definition.fields[per].field_type.values();
         let name_field = definition.field_position(JUDGE_FIELD);
         let measured = definition.tallies[definition.board].measure.field();
         let mut by_voter = BTreeMap::<&str, Judge>::new();
         let struck_versions = corrections.struck.iter().map(|version| (version, false));
-        let mut versions: Vec<_> =
-            corrections.current.iter().map(|version| (version, true)).chain(struck_versions).collect();
+        let mut versions: Vec<_> = corrections
+            .current
+            .iter()
+            .map(|version| (version, true))
+            .chain(struck_versions)
+            .collect();
         versions.sort_unstable_by_key(|(version, _)| version.order);
         for (version, counts) in versions {
             let voter = version.voter;
-            let new = || Judge { name: name_judge(voter, None), voter: voter.to_owned(), missing: choices.to_vec() };
+            let new = || Judge {
+                name: name_judge(voter, None),
+                voter: voter.to_owned(),
+                missing: choices.to_vec(),
+            };
             let judge = by_voter.entry(voter).or_insert_with(new);
-            let is_shown = |typed: &&str| name_field.is_some_and(|field| !definition.fields[field].is_removed(typed));
+            let is_shown = |typed: &&str| {
+                name_field.is_some_and(|field| !definition.fields[field].is_removed(typed))
+            };
             if let Some(typed) = version.find_text(name_field).filter(is_shown) {
                 judge.name = name_judge(voter, Some(typed));
             }
             if counts && measured.is_none_or(|field| version.values[field] != FieldValue::Missing) {
-                judge.missing.retain(|choice| version.find_text(Some(per)) != Some(choice));
+                judge
+                    .missing
+                    .retain(|choice| version.find_text(Some(per)) != Some(choice));
             }
         }
         let describe = |voter: &str, choice: Option<&str>| StruckScores {
-            name: by_voter.get(voter).map_or_else(|| name_judge(voter, None), |judge| judge.name.clone()),
+            name: by_voter
+                .get(voter)
+                .map_or_else(|| name_judge(voter, None), |judge| judge.name.clone()),
             voter: voter.to_owned(),
             choice: choice.map(str::to_owned),
         };
         let is_struck = |voter: &str| corrections.struck_voters.contains(voter);
-        let single = corrections.struck.iter().filter(|version| !is_struck(version.voter));
+        let single = corrections
+            .struck
+            .iter()
+            .filter(|version| !is_struck(version.voter));
         let single = single.map(|version| describe(version.voter, version.find_text(Some(per))));
-        let struck = corrections.struck_voters.iter().map(|voter| describe(voter, None)).chain(single).collect();
-        let mut judges: Vec<Judge> = by_voter.into_values().filter(|judge| !is_struck(&judge.voter)).collect();
+        let struck = corrections
+            .struck_voters
+            .iter()
+            .map(|voter| describe(voter, None))
+            .chain(single)
+            .collect();
+        let mut judges: Vec<Judge> = by_voter
+            .into_values()
+            .filter(|judge| !is_struck(&judge.voter))
+            .collect();
         judges.sort_by(|one, other| one.name.cmp(&other.name));
         let present = u32::try_from(judges.len()).unwrap_or(u32::MAX);
-        let absent = definition.voters.judges.map_or(0, |expected| expected.saturating_sub(present));
-        let surplus = definition.voters.judges.map_or(0, |expected| present.saturating_sub(expected));
-        Some(Self { choices: choices.len(), judges, absent, surplus, struck })
+        let absent = definition
+            .voters
+            .judges
+            .map_or(0, |expected| expected.saturating_sub(present));
+        let surplus = definition
+            .voters
+            .judges
+            .map_or(0, |expected| present.saturating_sub(expected));
+        Some(Self {
+            choices: choices.len(),
+            judges,
+            absent,
+            surplus,
+            struck,
+        })
     }
 
     /// Returns true if the command has taken effect, or would change nothing.
     pub fn reflects(&self, command: &StrikeCommand) -> bool {
-        let is_named =
-            |struck: &StruckScores| Some(&struck.voter) == command.voter.as_ref() && struck.choice == command.choice;
+        let is_named = |struck: &StruckScores| {
+            Some(&struck.voter) == command.voter.as_ref() && struck.choice == command.choice
+        };
         self.struck.iter().any(is_named) != command.undo
     }
 
     /// Returns one sentence for each judge who lacks a score. Empty if all scores are there.
     pub fn describe_gaps(&self) -> Vec<String> {
         let incomplete = self.judges.iter().filter(|judge| !judge.missing.is_empty());
-        let gaps = incomplete.map(|judge| format!("{} has not scored {}", judge.name, judge.missing.join(", ")));
+        let gaps = incomplete
+            .map(|judge| format!("{} has not scored {}", judge.name, judge.missing.join(", ")));
         gaps.chain(self.describe_attendance()).collect()
     }
 
@@ -116,16 +158,29 @@ impl Jury {
     pub fn describe_attendance(&self) -> Option<String> {
         if self.surplus > 0 {
             let present = self.judges.len();
-            return Some(format!("{present} judges have sent scores, {} more than expected; all count", self.surplus));
+            return Some(format!(
+                "{present} judges have sent scores, {} more than expected; all count",
+                self.surplus
+            ));
         }
         let has_struck_judge = self.struck.iter().any(|struck| struck.choice.is_none());
         match self.absent {
-            absent @ 1.. if has_struck_judge => {
-                Some(format!("{} missing or struck", format_phrase(absent, "judge is", "judges are")))
-            }
-            0 if has_struck_judge => self.judges.is_empty().then(|| "All judges are struck".to_owned()),
-            0 => self.judges.is_empty().then(|| "No judge has sent a score".to_owned()),
-            absent => Some(format!("{} not sent any score", format_phrase(absent, "judge has", "judges have"))),
+            absent @ 1.. if has_struck_judge => Some(format!(
+                "{} missing or struck",
+                format_phrase(absent, "judge is", "judges are")
+            )),
+            0 if has_struck_judge => self
+                .judges
+                .is_empty()
+                .then(|| "All judges are struck".to_owned()),
+            0 => self
+                .judges
+                .is_empty()
+                .then(|| "No judge has sent a score".to_owned()),
+            absent => Some(format!(
+                "{} not sent any score",
+                format_phrase(absent, "judge has", "judges have")
+            )),
         }
     }
 }
@@ -133,13 +188,19 @@ impl Jury {
 impl Definition {
     /// Returns true for a jury that anybody with its address can join.
     pub fn has_open_jury(&self) -> bool {
-        self.voters.is_jury && self.audience.is_some_and(|audience| audience.voters != VoterProof::Code)
+        self.voters.is_jury
+            && self
+                .audience
+                .is_some_and(|audience| audience.voters != VoterProof::Code)
     }
 }
 
 /// Returns the number of the code of a voter who has one.
 pub fn find_code_number(voter: &str) -> Option<&str> {
-    voter.strip_prefix(CODE_PREFIX)?.split_once('-').map(|(number, _)| number)
+    voter
+        .strip_prefix(CODE_PREFIX)?
+        .split_once('-')
+        .map(|(number, _)| number)
 }
 
 fn name_judge(voter: &str, typed: Option<&str>) -> String {

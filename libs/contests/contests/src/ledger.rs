@@ -50,13 +50,23 @@ pub(crate) struct ValueCounter {
 /// Returns the further counters of a tally: the best value, or the sum of an average and then its highest and its lowest
 /// value.
 pub(crate) fn list_value_counters(tally: &Tally) -> Vec<ValueCounter> {
-    let counter = |prefix: &str, sign| ValueCounter { name: format!("{prefix}{}", tally.name), sign };
+    let counter = |prefix: &str, sign| ValueCounter {
+        name: format!("{prefix}{}", tally.name),
+        sign,
+    };
     let [sum, highest] = [SUM_PREFIX, MAXIMUM_PREFIX].map(String::from);
     match tally.measure {
         Measure::Count | Measure::Sum(_) => vec![],
-        Measure::Best(_) => vec![counter(&highest, if tally.order.is_descending() { 1 } else { -1 })],
+        Measure::Best(_) => vec![counter(
+            &highest,
+            if tally.order.is_descending() { 1 } else { -1 },
+        )],
         Measure::Average(_) if tally.drops_extremes => {
-            vec![counter(&sum, 1), counter(&highest, 1), counter(&format!("{highest}{LOWEST_PREFIX}"), -1)]
+            vec![
+                counter(&sum, 1),
+                counter(&highest, 1),
+                counter(&format!("{highest}{LOWEST_PREFIX}"), -1),
+            ]
         }
         Measure::Average(_) => vec![counter(&sum, 1)],
     }
@@ -74,7 +84,11 @@ pub(crate) fn list_counters<'c>(
 
 /// Returns the value of the counter with this name after another amount.
 pub fn combine_amounts(counter: &str, value: i64, amount: i64) -> i64 {
-    if counter.starts_with(MAXIMUM_PREFIX) { value.max(amount) } else { value.saturating_add(amount) }
+    if counter.starts_with(MAXIMUM_PREFIX) {
+        value.max(amount)
+    } else {
+        value.saturating_add(amount)
+    }
 }
 
 /// Result of counting one ballot.
@@ -153,18 +167,39 @@ impl Increment {
 impl LedgerEntry {
     /// Returns the keys of a tally's rows. One that has ballots with and without a value occurs twice.
     pub fn list_keys<'e>(&'e self, tally: &'e str) -> impl Iterator<Item = &'e str> {
-        let own = self.increments.iter().filter(move |one| one.tally.trim_start_matches(MISSING_PREFIX) == tally);
+        let own = self
+            .increments
+            .iter()
+            .filter(move |one| one.tally.trim_start_matches(MISSING_PREFIX) == tally);
         own.map(|increment| increment.key.as_str())
     }
 
     /// Merges the amounts of excess keys into the tally's counter [`OTHERS_KEY`]. `has_counter` returns false for keys
     /// above the tally's `max_keys`.
     pub fn merge_excess_keys(&mut self, tally: &str, has_counter: impl Fn(&str) -> bool) {
-        let prefixes = [SUM_PREFIX, MAXIMUM_PREFIX, LOWEST_PREFIX, MISSING_PREFIX, NON_POSITIVE_PREFIX];
-        let is_excess = |one: &mut Increment| one.tally.trim_start_matches(prefixes) == tally && !has_counter(&one.key);
-        let excess = self.increments.extract_if(.., is_excess).filter(|increment| increment.tally == tally);
-        if let Some(amount) = excess.map(|increment| increment.amount).reduce(|sum, amount| sum + amount) {
-            self.increments.push(Increment { tally: tally.to_owned(), key: OTHERS_KEY.to_owned(), amount });
+        let prefixes = [
+            SUM_PREFIX,
+            MAXIMUM_PREFIX,
+            LOWEST_PREFIX,
+            MISSING_PREFIX,
+            NON_POSITIVE_PREFIX,
+        ];
+        let is_excess = |one: &mut Increment| {
+            one.tally.trim_start_matches(prefixes) == tally && !has_counter(&one.key)
+        };
+        let excess = self
+            .increments
+            .extract_if(.., is_excess)
+            .filter(|increment| increment.tally == tally);
+        if let Some(amount) = excess
+            .map(|increment| increment.amount)
+            .reduce(|sum, amount| sum + amount)
+        {
+            self.increments.push(Increment {
+                tally: tally.to_owned(),
+                key: OTHERS_KEY.to_owned(),
+                amount,
+            });
             self.increments.sort();
         }
     }

@@ -14,7 +14,9 @@ use crate::edition::{self, parse_stored_name};
 const SEPARATOR: char = '~';
 
 /// Number of a round, from 1.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, ToSchema)]
+#[derive(
+    Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, ToSchema,
+)]
 #[schema(value_type = u32)]
 pub struct Round(NonZeroU32);
 
@@ -46,7 +48,11 @@ impl Round {
     /// Returns the log name of this round: `songs` for the first, then `songs~2`. `contest` is a
     /// [stored name](crate::edition).
     pub fn name_log(self, contest: &str) -> String {
-        if self.is_first() { contest.to_owned() } else { format!("{contest}{SEPARATOR}{self}") }
+        if self.is_first() {
+            contest.to_owned()
+        } else {
+            format!("{contest}{SEPARATOR}{self}")
+        }
     }
 }
 
@@ -66,7 +72,9 @@ impl FromStr for Round {
     type Err = &'static str;
 
     fn from_str(text: &str) -> Result<Self, Self::Err> {
-        text.parse().map(Self).map_err(|_| "expected the number of a round, from 1")
+        text.parse()
+            .map(Self)
+            .map_err(|_| "expected the number of a round, from 1")
     }
 }
 
@@ -74,16 +82,21 @@ impl FromStr for Round {
 pub fn parse_log_name(name: &str) -> Option<(&str, Round)> {
     let (contest, round) = match name.split_once(SEPARATOR) {
         None => (name, Round::FIRST),
-        Some((contest, number)) => {
-            (contest, number.parse().ok().filter(|round: &Round| round.name_log(contest) == name)?)
-        }
+        Some((contest, number)) => (
+            contest,
+            number
+                .parse()
+                .ok()
+                .filter(|round: &Round| round.name_log(contest) == name)?,
+        ),
     };
     parse_stored_name(contest).map(|_| (contest, round))
 }
 
 /// Returns the contest of a log name, without round and edition.
 pub fn strip_round(name: &str) -> &str {
-    name.split_once([SEPARATOR, edition::SEPARATOR]).map_or(name, |(contest, _)| contest)
+    name.split_once([SEPARATOR, edition::SEPARATOR])
+        .map_or(name, |(contest, _)| contest)
 }
 
 #[cfg(test)]
@@ -93,13 +106,28 @@ mod tests {
     #[test]
     fn each_round_has_exactly_one_log_name() {
         let second = Round::FIRST.next();
-        assert_eq!([Round::FIRST, second].map(|round| round.name_log("songs")), ["songs", "songs~2"]);
+        assert_eq!(
+            [Round::FIRST, second].map(|round| round.name_log("songs")),
+            ["songs", "songs~2"]
+        );
         assert_eq!(parse_log_name("songs~2"), Some(("songs", second)));
         let later = second.name_log(&crate::Edition::FIRST.next().qualify("songs"));
-        assert_eq!((parse_log_name(&later), strip_round(&later)), (Some(("songs_2", second)), "songs"));
-        for name in
-            ["songs~1", "songs~0", "songs~02", "songs~+2", "songs~", "~2", "songs~2~2", "Songs", "songs_1", "songs~2_2"]
-        {
+        assert_eq!(
+            (parse_log_name(&later), strip_round(&later)),
+            (Some(("songs_2", second)), "songs")
+        );
+        for name in [
+            "songs~1",
+            "songs~0",
+            "songs~02",
+            "songs~+2",
+            "songs~",
+            "~2",
+            "songs~2~2",
+            "Songs",
+            "songs_1",
+            "songs~2_2",
+        ] {
             assert_eq!(parse_log_name(name), None, "{name}");
         }
     }

@@ -20,14 +20,24 @@ const TONE_MARKS: [char; 5] = ['\u{300}', '\u{301}', '\u{303}', '\u{309}', '\u{3
 /// Accents of Latin, Greek and Cyrillic letters. The marks of other scripts are vowels, which make another word.
 const ACCENTS: RangeInclusive<char> = '\u{300}'..='\u{36f}';
 /// Line breaks and tabs.
-const BREAKS: [char; 8] = ['\n', '\r', '\t', '\u{b}', '\u{c}', '\u{85}', '\u{2028}', '\u{2029}'];
+const BREAKS: [char; 8] = [
+    '\n', '\r', '\t', '\u{b}', '\u{c}', '\u{85}', '\u{2028}', '\u{2029}',
+];
 
 /// Normalizes a text: composed (NFC), with plain spaces. Borrows if it is already normalized, as almost all texts are.
 pub fn normalized(text: &str) -> Cow<'_, str> {
-    if text.is_ascii() || (!text.contains(NO_BREAK_SPACES) && is_nfc_quick(text.chars()) == IsNormalized::Yes) {
+    if text.is_ascii()
+        || (!text.contains(NO_BREAK_SPACES) && is_nfc_quick(text.chars()) == IsNormalized::Yes)
+    {
         return Cow::Borrowed(text);
     }
-    let plain = |character| if NO_BREAK_SPACES.contains(&character) { ' ' } else { character };
+    let plain = |character| {
+        if NO_BREAK_SPACES.contains(&character) {
+            ' '
+        } else {
+            character
+        }
+    };
     Cow::Owned(text.nfc().map(plain).collect())
 }
 
@@ -54,7 +64,10 @@ pub fn fold_typed(text: &str) -> String {
         folded.make_ascii_lowercase();
         return folded;
     }
-    fold_letters(&folded).filter(|character| !is_invisible(*character)).nfc().collect()
+    fold_letters(&folded)
+        .filter(|character| !is_invisible(*character))
+        .nfc()
+        .collect()
 }
 
 /// Replaces the quotes and dashes that phones and word processors insert by those of a keyboard.
@@ -63,7 +76,9 @@ pub fn straighten_quotes(text: &str) -> Cow<'_, str> {
         return text.into();
     }
     let straighten = |character| match character {
-        '\u{2018}'..='\u{201b}' | '\u{2032}' | '\u{2039}' | '\u{203a}' | '\u{2bc}' | '\u{b4}' => '\'',
+        '\u{2018}'..='\u{201b}' | '\u{2032}' | '\u{2039}' | '\u{203a}' | '\u{2bc}' | '\u{b4}' => {
+            '\''
+        }
         '\u{201c}'..='\u{201f}' | '\u{2033}' | '\u{ab}' | '\u{bb}' => '"',
         '\u{2010}'..='\u{2015}' | '\u{2212}' => '-',
         other => other,
@@ -82,8 +97,17 @@ fn is_invisible(character: char) -> bool {
 /// Returns the characters of a text in lower case, with accents after their letters. Lazy, so that comparing two
 /// different texts ends early.
 pub(crate) fn fold_letters(text: &str) -> impl Iterator<Item = char> {
-    let plain = |character| if NO_BREAK_SPACES.contains(&character) { ' ' } else { character };
-    text.nfd().flat_map(char::to_uppercase).flat_map(char::to_lowercase).map(plain)
+    let plain = |character| {
+        if NO_BREAK_SPACES.contains(&character) {
+            ' '
+        } else {
+            character
+        }
+    };
+    text.nfd()
+        .flat_map(char::to_uppercase)
+        .flat_map(char::to_lowercase)
+        .map(plain)
 }
 
 /// Returns the characters of a text in lower case and without accents.
@@ -96,7 +120,12 @@ pub fn join_lines(text: Cow<'_, str>) -> Cow<'_, str> {
     if !text.contains(BREAKS) {
         return text;
     }
-    text.split(BREAKS).map(str::trim).filter(|part| !part.is_empty()).collect::<Vec<_>>().join(" ").into()
+    text.split(BREAKS)
+        .map(str::trim)
+        .filter(|part| !part.is_empty())
+        .collect::<Vec<_>>()
+        .join(" ")
+        .into()
 }
 
 /// Returns true if two texts differ at most in their spelling.
@@ -112,7 +141,11 @@ pub fn other_spellings(text: &str) -> Vec<String> {
         return others;
     }
     let normalized = normalized(text);
-    for spelling in [normalized.to_string(), normalized.nfd().collect(), separate_tone_marks(&normalized)] {
+    for spelling in [
+        normalized.to_string(),
+        normalized.nfd().collect(),
+        separate_tone_marks(&normalized),
+    ] {
         if spelling != text && !others.contains(&spelling) {
             others.push(spelling);
         }
@@ -124,8 +157,11 @@ pub fn other_spellings(text: &str) -> Vec<String> {
 pub fn stored_spellings(text: &str) -> Vec<String> {
     let mut all = other_spellings(text);
     all.insert(0, text.to_owned());
-    let with_no_break_spaces: Vec<String> =
-        all.iter().filter(|one| one.contains(' ')).map(|one| one.replace(' ', "\u{a0}")).collect();
+    let with_no_break_spaces: Vec<String> = all
+        .iter()
+        .filter(|one| one.contains(' '))
+        .map(|one| one.replace(' ', "\u{a0}"))
+        .collect();
     all.extend(with_no_break_spaces);
     all
 }
@@ -134,7 +170,8 @@ fn separate_tone_marks(text: &str) -> String {
     let mut separated = String::with_capacity(text.len() + 8);
     for character in text.nfc() {
         let parts = iter::once(character).nfd();
-        let (marks, letter): (Vec<char>, Vec<char>) = parts.partition(|part| TONE_MARKS.contains(part));
+        let (marks, letter): (Vec<char>, Vec<char>) =
+            parts.partition(|part| TONE_MARKS.contains(part));
         let spelling: String = letter.into_iter().nfc().chain(marks).collect();
 
         // Accents that are stacked in another order make another letter.

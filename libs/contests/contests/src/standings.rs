@@ -24,7 +24,9 @@ mod spellings;
 mod tests;
 mod totals;
 
-pub use history::{HistoryRecorder, MAX_HISTORY_ROWS, RowHistory, StandingsHistory, StandingsWithHistory};
+pub use history::{
+    HistoryRecorder, MAX_HISTORY_ROWS, RowHistory, StandingsHistory, StandingsWithHistory,
+};
 pub use rank::{Rankings, StandingsFilter, StandingsStatus, Surroundings};
 pub use ranking::{FoundRow, Ranking, RankingKind, RankingRow, RowValue};
 use ranking_json::RankingJson;
@@ -119,18 +121,30 @@ pub struct Standings {
 impl Standings {
     /// Returns the warnings of all rankings in one text.
     pub fn format_warnings(&self) -> Option<String> {
-        let describe = |(name, ranking): (&String, &Ranking)| Some(format!("{name}: {}", ranking.format_warnings()?));
+        let describe = |(name, ranking): (&String, &Ranking)| {
+            Some(format!("{name}: {}", ranking.format_warnings()?))
+        };
         let warnings: Vec<String> = self.tallies.iter().filter_map(describe).collect();
         (!warnings.is_empty()).then(|| warnings.join(" "))
     }
 
     /// Returns the texts that the rankings have for a field, each once, beginning with those of the board.
     pub fn list_texts(&self, field: &str) -> Vec<&str> {
-        let rankings = self.tallies.get(&self.board).into_iter().chain(self.tallies.values());
-        let parts = rankings.filter_map(|ranking| Some((ranking, ranking.by.iter().position(|own| own == field)?)));
-        let texts = parts.flat_map(|(ranking, part)| ranking.rows.iter().filter_map(move |row| row.key.get(part)));
+        let rankings = self
+            .tallies
+            .get(&self.board)
+            .into_iter()
+            .chain(self.tallies.values());
+        let parts = rankings
+            .filter_map(|ranking| Some((ranking, ranking.by.iter().position(|own| own == field)?)));
+        let texts = parts.flat_map(|(ranking, part)| {
+            ranking.rows.iter().filter_map(move |row| row.key.get(part))
+        });
         let mut seen = HashSet::new();
-        texts.map(String::as_str).filter(|text| !text.is_empty() && seen.insert(*text)).collect()
+        texts
+            .map(String::as_str)
+            .filter(|text| !text.is_empty() && seen.insert(*text))
+            .collect()
     }
 }
 

@@ -58,13 +58,23 @@ impl Ruling {
     /// Returns what an entry with this tenant and voter does to which ballots; `None` for a ballot.
     pub fn read_entry<'a>(tenant: &str, voter: &'a str) -> Option<(Self, StrikeTarget<'a>)> {
         let (_, ruling, names_ballot) = TENANTS.into_iter().find(|(own, ..)| *own == tenant)?;
-        Some((ruling, if names_ballot { StrikeTarget::Ballot(voter) } else { StrikeTarget::Voter(voter) }))
+        Some((
+            ruling,
+            if names_ballot {
+                StrikeTarget::Ballot(voter)
+            } else {
+                StrikeTarget::Voter(voter)
+            },
+        ))
     }
 }
 
 /// Names the scores of a judge that a strike is about.
 pub fn describe_scores(choice: Option<&str>, judge: &str) -> String {
-    choice.map_or_else(|| format!("all scores of {judge}"), |choice| format!("the score of {judge} for {choice}"))
+    choice.map_or_else(
+        || format!("all scores of {judge}"),
+        |choice| format!("the score of {judge} for {choice}"),
+    )
 }
 
 /// Command to strike the ballots of a voter, or one ballot. It has either `voter` or `ballot`.
@@ -104,7 +114,11 @@ pub struct StrikeState {
 impl StrikeState {
     /// Returns the number of ballots that a command would change.
     pub fn count_changes(self, command: &StrikeCommand) -> u64 {
-        if command.undo { self.struck } else { self.counted }
+        if command.undo {
+            self.struck
+        } else {
+            self.counted
+        }
     }
 
     /// Returns why a command makes no sense, if it concerns no ballot that it could have changed, or too many.
@@ -113,9 +127,14 @@ impl StrikeState {
         if self == Self::default() {
             let missing = match &command.ballot {
                 Some(id) => format!("the log has no ballot with the id `{id}`"),
-                None => format!("the log has no ballot of `{}`", command.voter.as_deref().unwrap_or_default()),
+                None => format!(
+                    "the log has no ballot of `{}`",
+                    command.voter.as_deref().unwrap_or_default()
+                ),
             };
-            let expired = definition.retention.map(|_| "; ballots that `retention` has removed cannot be changed");
+            let expired = definition
+                .retention
+                .map(|_| "; ballots that `retention` has removed cannot be changed");
             return Some(missing + expired.unwrap_or_default());
         }
         match (command.undo, self.counted, self.struck) {
@@ -123,9 +142,9 @@ impl StrikeState {
                 "cannot strike more than {MAX_STRUCK_BALLOTS} ballots; clear the contest, and cast the others again"
             )),
             (true, _, 0) => Some(format!("nobody has struck {subject}")),
-            (false, 0, 0) => {
-                Some(format!("cannot strike {subject}: over the voter's limit or replaced, so not counted"))
-            }
+            (false, 0, 0) => Some(format!(
+                "cannot strike {subject}: over the voter's limit or replaced, so not counted"
+            )),
             _ => None,
         }
     }
@@ -133,14 +152,29 @@ impl StrikeState {
 
 /// Returns true if people may have seen a contest's result, so that a strike needs a confirmation.
 pub fn has_shown_result(definition: &Definition, gate: &Gate, state: ContestState) -> bool {
-    if definition.has_reveal() { gate.revealed_from.is_some() } else { state == ContestState::Closed }
+    if definition.has_reveal() {
+        gate.revealed_from.is_some()
+    } else {
+        state == ContestState::Closed
+    }
 }
 
 impl StrikeCommand {
     /// Returns the tenant of the command's entry.
     pub fn tenant(&self) -> &'static str {
-        let wanted = (if self.undo { Ruling::Restore } else { Ruling::Strike }, self.ballot.is_some());
-        TENANTS.into_iter().find(|(_, ruling, names_ballot)| (*ruling, *names_ballot) == wanted).expect("listed").0
+        let wanted = (
+            if self.undo {
+                Ruling::Restore
+            } else {
+                Ruling::Strike
+            },
+            self.ballot.is_some(),
+        );
+        TENANTS
+            .into_iter()
+            .find(|(_, ruling, names_ballot)| (*ruling, *names_ballot) == wanted)
+            .expect("listed")
+            .0
     }
 
     /// Returns true if the jury shows the command's effect. Otherwise a [`StrikeState`] does.
@@ -165,18 +199,38 @@ impl StrikeCommand {
     pub fn to_entry(&self, definition: &Definition) -> Result<Ballot<'_>, BallotFault> {
         let mut values = vec![FieldValue::Missing; definition.fields.len()];
         if let Some(choice) = &self.choice {
-            let per = definition.voters.per.filter(|_| self.concerns_judge(definition));
-            let per = per.ok_or_else(|| BallotFault::new("choice", "contradiction", "only for a judge of a jury"))?;
+            let per = definition
+                .voters
+                .per
+                .filter(|_| self.concerns_judge(definition));
+            let per = per.ok_or_else(|| {
+                BallotFault::new("choice", "contradiction", "only for a judge of a jury")
+            })?;
             let listed = definition.fields[per].find_choice(choice.trim());
-            let unknown = || BallotFault::new("choice", "not_a_value", "expected one of the contest's choices");
+            let unknown = || {
+                BallotFault::new(
+                    "choice",
+                    "not_a_value",
+                    "expected one of the contest's choices",
+                )
+            };
             values[per] = FieldValue::Text(listed.ok_or_else(unknown)?.to_owned().into());
         }
-        Ok(Ballot { id: None, voter: Some(self.name_target(definition)?), values })
+        Ok(Ballot {
+            id: None,
+            voter: Some(self.name_target(definition)?),
+            values,
+        })
     }
 
     /// Returns the id, or the voter as the log has it.
     fn name_target(&self, definition: &Definition) -> Result<Cow<'_, str>, BallotFault> {
-        let voter = self.voter.as_deref().map(parse_voter).transpose()?.flatten();
+        let voter = self
+            .voter
+            .as_deref()
+            .map(parse_voter)
+            .transpose()?
+            .flatten();
         match (voter, self.ballot.as_deref().map(str::trim)) {
             (None, Some(id)) if is_ballot_id(id) => Ok(id.into()),
             (None, Some(_)) => Err(BallotFault::new(
@@ -192,7 +246,11 @@ impl StrikeCommand {
                 Ok(fold_case(voter).into())
             }
             (Some(voter), None) => Ok(voter.into()),
-            _ => Err(BallotFault::new("voter", "missing", "expected either a voter or the id of a ballot")),
+            _ => Err(BallotFault::new(
+                "voter",
+                "missing",
+                "expected either a voter or the id of a ballot",
+            )),
         }
     }
 }

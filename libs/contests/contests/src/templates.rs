@@ -77,44 +77,90 @@ impl TemplateAnswers {
     pub fn to_definition(&self, name: &str) -> Result<Definition, Vec<Problem>> {
         let has_average = matches!(self.template, Template::Stars | Template::Judges);
         let misplaced = [
-            ("choices", !self.choices.is_empty() && self.template == Template::OpenAnswer, "the other templates"),
-            ("max_choices", self.max_choices.is_some() && self.template != Template::SeveralChoices, "several choices"),
-            ("judges", self.judges.is_some() && !self.has_jury(), "the template `judges` with devices or codes"),
-            ("jury", self.jury == Some(true) && !self.has_jury(), "the template `judges` with devices or codes"),
-            ("drop_extremes", self.drop_extremes && !has_average, "judges and stars"),
+            (
+                "choices",
+                !self.choices.is_empty() && self.template == Template::OpenAnswer,
+                "the other templates",
+            ),
+            (
+                "max_choices",
+                self.max_choices.is_some() && self.template != Template::SeveralChoices,
+                "several choices",
+            ),
+            (
+                "judges",
+                self.judges.is_some() && !self.has_jury(),
+                "the template `judges` with devices or codes",
+            ),
+            (
+                "jury",
+                self.jury == Some(true) && !self.has_jury(),
+                "the template `judges` with devices or codes",
+            ),
+            (
+                "drop_extremes",
+                self.drop_extremes && !has_average,
+                "judges and stars",
+            ),
         ];
         if let Some((field, _, place)) = misplaced.into_iter().find(|(_, is_wrong, _)| *is_wrong) {
-            return Err(vec![Problem::error("contradiction", format!("only for {place}")).at(field)]);
+            return Err(vec![
+                Problem::error("contradiction", format!("only for {place}")).at(field),
+            ]);
         }
-        Definition::parse(&self.to_file(name)).map_err(|problems| problems.into_iter().map(name_answer).collect())
+        Definition::parse(&self.to_file(name))
+            .map_err(|problems| problems.into_iter().map(name_answer).collect())
     }
 
     /// Answers the open questions as an existing contest does, so that sending the same answers again changes nothing.
     pub fn keep_rules_of(&mut self, existing: &Definition) {
         self.reveal = self.reveal.or(Some(existing.has_reveal()));
         let was_secret_rating = existing.voters.per.is_some() && !existing.voters.is_jury;
-        let choice = existing.field_position(CHOICE_FIELD).map(|position| &existing.fields[position]);
-        self.is_first_edition =
-            choice.is_some_and(|field| !field.ignores_case) && self.template != Template::OpenAnswer;
+        let choice = existing
+            .field_position(CHOICE_FIELD)
+            .map(|position| &existing.fields[position]);
+        self.is_first_edition = choice.is_some_and(|field| !field.ignores_case)
+            && self.template != Template::OpenAnswer;
         self.jury = self.jury.or(was_secret_rating.then_some(false));
     }
 
     fn has_jury(&self) -> bool {
-        self.template == Template::Judges && self.voters != VoterProof::Anyone && self.jury != Some(false)
+        self.template == Template::Judges
+            && self.voters != VoterProof::Anyone
+            && self.jury != Some(false)
     }
 
     /// Returns the contest's file. Users' texts are JSON, so they stay texts.
     pub fn to_file(&self, name: &str) -> String {
         let choices: Vec<&str> = self.choices.iter().map(|choice| choice.trim()).collect();
-        let limits = match (self.template, self.max_choices.unwrap_or(choices.len().max(1))) {
+        let limits = match (
+            self.template,
+            self.max_choices.unwrap_or(choices.len().max(1)),
+        ) {
             (Template::OpenAnswer, _) => format!("max_length: {MAX_ANSWER_LENGTH}"),
-            (Template::SeveralChoices, max) => format!("values: {}, max_choices: {max}", json!(choices)),
-            (Template::OneChoice | Template::Stars | Template::Judges, _) => format!("values: {}", json!(choices)),
+            (Template::SeveralChoices, max) => {
+                format!("values: {}, max_choices: {max}", json!(choices))
+            }
+            (Template::OneChoice | Template::Stars | Template::Judges, _) => {
+                format!("values: {}", json!(choices))
+            }
         };
-        let ignore_case = if self.is_first_edition { "" } else { ", ignore_case: true" };
-        let kind = if self.template == Template::Judges { "scores" } else { "votes" };
+        let ignore_case = if self.is_first_edition {
+            ""
+        } else {
+            ", ignore_case: true"
+        };
+        let kind = if self.template == Template::Judges {
+            "scores"
+        } else {
+            "votes"
+        };
         let mut lines = vec![
-            format!("name: {}\ntitle: {}\nkind: {kind}\nfields:", json!(name), json!(self.title)),
+            format!(
+                "name: {}\ntitle: {}\nkind: {kind}\nfields:",
+                json!(name),
+                json!(self.title)
+            ),
             format!("  {CHOICE_FIELD}: {{type: string, {limits}{ignore_case}}}"),
         ];
         let rating = match self.template {
@@ -128,19 +174,31 @@ impl TemplateAnswers {
             voters += ", per: choice";
         }
         if self.has_jury() {
-            lines.push(format!("  {JUDGE_FIELD}: {{type: string, max_length: 60, optional: true}}"));
+            lines.push(format!(
+                "  {JUDGE_FIELD}: {{type: string, max_length: 60, optional: true}}"
+            ));
             voters += ", corrections: true, jury: true";
             voters.extend(self.judges.map(|judges| format!(", judges: {judges}")));
         }
-        let drop_extremes = if self.drop_extremes { ", drop_extremes: true" } else { "" };
+        let drop_extremes = if self.drop_extremes {
+            ", drop_extremes: true"
+        } else {
+            ""
+        };
         lines.push(match rating {
-            Some((field, _)) => format!("tallies:\n  average: {{by: [choice], average: {field}{drop_extremes}}}"),
+            Some((field, _)) => {
+                format!("tallies:\n  average: {{by: [choice], average: {field}{drop_extremes}}}")
+            }
             None => "tallies:\n  votes: {by: [choice]}".to_owned(),
         });
         if self.template == Template::Stars && !self.is_first_edition {
             lines.push("  stars: {title: Stars given, by: [stars]}".to_owned());
         }
-        let reveal = if self.reveal == Some(false) { "" } else { ", reveal: true" };
+        let reveal = if self.reveal == Some(false) {
+            ""
+        } else {
+            ", reveal: true"
+        };
         lines.push(format!("voters: {{{voters}}}"));
         lines.push(format!(
             "audience: {{voters: {}, standings: {}{reveal}}}",
@@ -157,5 +215,10 @@ pub(crate) fn name_answer(problem: Problem) -> Problem {
         Some(rest) => rest.replace("values", "choices"),
         None => problem.field.replace("voters.judges", "judges"),
     };
-    Problem { field, line: 0, column: 0, ..problem }
+    Problem {
+        field,
+        line: 0,
+        column: 0,
+        ..problem
+    }
 }

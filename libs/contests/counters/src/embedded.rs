@@ -10,7 +10,10 @@ use rusqlite::{Connection, OptionalExtension, Transaction, params};
 use state_base::{Error, measure};
 use uuid::Uuid;
 
-use crate::{AppliedPart, CounterSlot, CounterStore, EntryOutcome, VERSION_FIELD, collect_counts, list_increments};
+use crate::{
+    AppliedPart, CounterSlot, CounterStore, EntryOutcome, VERSION_FIELD, collect_counts,
+    list_increments,
+};
 
 const SCHEMA: &str = "
 CREATE TABLE IF NOT EXISTS tally (
@@ -62,9 +65,14 @@ fn apply_entry(
     let now = Timestamp::now().as_millisecond();
     let since = "SELECT time FROM tally_batch WHERE contest = ?1 AND generation = ?2 AND slot = ?3 AND batch = ?4";
     let parameters = params![entry.contest, generation, slot, batch];
-    let since: Option<i64> = tx.prepare_cached(since)?.query_row(parameters, |row| row.get(0)).optional()?;
+    let since: Option<i64> = tx
+        .prepare_cached(since)?
+        .query_row(parameters, |row| row.get(0))
+        .optional()?;
     if let Some(since) = since {
-        return Ok(EntryOutcome::AlreadyApplied(Duration::from_millis(u64::try_from(now - since).unwrap_or(0))));
+        return Ok(EntryOutcome::AlreadyApplied(Duration::from_millis(
+            u64::try_from(now - since).unwrap_or(0),
+        )));
     }
     if now > until {
         return Ok(EntryOutcome::TooLate);
@@ -78,23 +86,32 @@ fn apply_entry(
         add.execute(params![entry.contest, generation, slot, field, amount])?;
     }
     let remember = "INSERT INTO tally_batch (contest, generation, slot, batch, time) VALUES (?1, ?2, ?3, ?4, ?5)";
-    tx.prepare_cached(remember)?.execute(params![entry.contest, generation, slot, batch, now])?;
+    tx.prepare_cached(remember)?
+        .execute(params![entry.contest, generation, slot, batch, now])?;
     Ok(EntryOutcome::Applied)
 }
 
 fn read_version(db: &Connection, slot: &CounterSlot) -> rusqlite::Result<u64> {
     let sql = "SELECT value FROM tally WHERE contest = ?1 AND generation = ?2 AND slot = ?3 AND field = ?4";
     let parameters = params![slot.contest, slot.generation, slot.slot, VERSION_FIELD];
-    let found: Option<i64> = db.prepare_cached(sql)?.query_row(parameters, |row| row.get(0)).optional()?;
-    Ok(found.and_then(|version| u64::try_from(version).ok()).unwrap_or(0))
+    let found: Option<i64> = db
+        .prepare_cached(sql)?
+        .query_row(parameters, |row| row.get(0))
+        .optional()?;
+    Ok(found
+        .and_then(|version| u64::try_from(version).ok())
+        .unwrap_or(0))
 }
 
 fn read_counts(db: &Connection, slot: &CounterSlot) -> rusqlite::Result<Counts> {
     let sql = "SELECT field, value FROM tally WHERE contest = ?1 AND generation = ?2 AND slot = ?3";
     let mut statement = db.prepare_cached(sql)?;
-    let rows =
-        statement.query_map(params![slot.contest, slot.generation, slot.slot], |row| Ok((row.get(0)?, row.get(1)?)))?;
-    Ok(collect_counts(rows.collect::<rusqlite::Result<Vec<_>>>()?.into_iter()))
+    let rows = statement.query_map(params![slot.contest, slot.generation, slot.slot], |row| {
+        Ok((row.get(0)?, row.get(1)?))
+    })?;
+    Ok(collect_counts(
+        rows.collect::<rusqlite::Result<Vec<_>>>()?.into_iter(),
+    ))
 }
 
 fn list_applied_parts(
@@ -108,8 +125,12 @@ fn list_applied_parts(
     let limit = i64::try_from(limit).unwrap_or(i64::MAX);
     let parameters = params![slot.contest, slot.generation, slot.slot, before, limit];
     let mut statement = db.prepare_cached(sql)?;
-    let parts =
-        statement.query_map(parameters, |row| Ok(AppliedPart { batch: Uuid::from_bytes(row.get(0)?), part: 0 }))?;
+    let parts = statement.query_map(parameters, |row| {
+        Ok(AppliedPart {
+            batch: Uuid::from_bytes(row.get(0)?),
+            part: 0,
+        })
+    })?;
     parts.collect()
 }
 
@@ -130,18 +151,27 @@ impl CounterStore for EmbeddedCounterStore {
         let prepared: Vec<_> = entries.iter().map(prepare).collect();
         let until = until.as_millisecond();
         self.write("tally_apply", move |tx| {
-            prepared.iter().map(|entry| apply_entry(tx, generation, entry, until)).collect()
+            prepared
+                .iter()
+                .map(|entry| apply_entry(tx, generation, entry, until))
+                .collect()
         })
         .await
     }
 
     async fn read_version(&self, slot: &CounterSlot) -> Result<u64, Error> {
-        measure("tally_version", async { Ok(self.database.read(|db| read_version(db, slot))?) }).await
+        measure("tally_version", async {
+            Ok(self.database.read(|db| read_version(db, slot))?)
+        })
+        .await
     }
 
     async fn read_counts(&self, slot: &CounterSlot) -> Result<Counts, Error> {
         let slot = slot.clone();
-        measure("tally_counts", async { Ok(self.database.scan(move |db| read_counts(db, &slot)).await?) }).await
+        measure("tally_counts", async {
+            Ok(self.database.scan(move |db| read_counts(db, &slot)).await?)
+        })
+        .await
     }
 
     async fn list_applied_parts(
@@ -152,7 +182,9 @@ impl CounterStore for EmbeddedCounterStore {
     ) -> Result<Vec<AppliedPart>, Error> {
         let slot = slot.clone();
         let before = before.as_millisecond();
-        let read = self.database.scan(move |db| list_applied_parts(db, &slot, before, limit));
+        let read = self
+            .database
+            .scan(move |db| list_applied_parts(db, &slot, before, limit));
         measure("tally_remembered", async { Ok(read.await?) }).await
     }
 
@@ -173,7 +205,9 @@ impl CounterStore for EmbeddedCounterStore {
         let slot = slot.clone();
         self.write("tally_drop", move |tx| {
             for table in ["tally", "tally_batch"] {
-                let sql = format!("DELETE FROM {table} WHERE contest = ?1 AND generation = ?2 AND slot = ?3");
+                let sql = format!(
+                    "DELETE FROM {table} WHERE contest = ?1 AND generation = ?2 AND slot = ?3"
+                );
                 tx.execute(&sql, params![slot.contest, slot.generation, slot.slot])?;
             }
             Ok(())
@@ -188,6 +222,8 @@ impl CounterStore for EmbeddedCounterStore {
     }
 
     async fn check_ready(&self) -> Result<(), Error> {
-        Ok(self.database.read(|db| db.query_row("SELECT 1", [], |_| Ok(())))?)
+        Ok(self
+            .database
+            .read(|db| db.query_row("SELECT 1", [], |_| Ok(())))?)
     }
 }

@@ -96,22 +96,41 @@ pub trait CounterStore: Send + Sync + 'static {
 
 /// Fields of totals. They start with the separator U+001F. The field of a counter starts with the name of its tally,
 /// which is never empty, so the two cannot be equal.
-const TOTAL_FIELDS: [&str; 6] =
-    ["\u{1f}batches", "\u{1f}counted", "\u{1f}duplicate", "\u{1f}conflicting", "\u{1f}over_limit", "\u{1f}dead"];
+const TOTAL_FIELDS: [&str; 6] = [
+    "\u{1f}batches",
+    "\u{1f}counted",
+    "\u{1f}duplicate",
+    "\u{1f}conflicting",
+    "\u{1f}over_limit",
+    "\u{1f}dead",
+];
 const VERSION_FIELD: &str = TOTAL_FIELDS[0];
 
 fn list_totals(entry: &LedgerEntry) -> [i64; 6] {
-    let sums = [1, entry.counted, entry.duplicate, entry.conflicting, entry.over_limit, entry.dead];
+    let sums = [
+        1,
+        entry.counted,
+        entry.duplicate,
+        entry.conflicting,
+        entry.over_limit,
+        entry.dead,
+    ];
     sums.map(|sum| i64::try_from(sum).unwrap_or(i64::MAX))
 }
 
 /// Returns all fields that an entry increases, the version last: if the entry is applied in parts, readers see a new
 /// version only after the last part, and then read again.
 fn list_increments(entry: &LedgerEntry) -> impl Iterator<Item = (String, i64)> + '_ {
-    let totals =
-        TOTAL_FIELDS.into_iter().zip(list_totals(entry)).filter(|(name, sum)| *name == VERSION_FIELD || *sum != 0);
+    let totals = TOTAL_FIELDS
+        .into_iter()
+        .zip(list_totals(entry))
+        .filter(|(name, sum)| *name == VERSION_FIELD || *sum != 0);
     let totals = totals.map(|(name, sum)| (name.to_owned(), sum)).rev();
-    entry.increments.iter().map(|increment| (increment.counter_name(), increment.amount)).chain(totals)
+    entry
+        .increments
+        .iter()
+        .map(|increment| (increment.counter_name(), increment.amount))
+        .chain(totals)
 }
 
 fn collect_counts(fields: impl Iterator<Item = (String, i64)>) -> Counts {

@@ -17,7 +17,10 @@ use state_base::{ConnectError, Error, measure, read_incarnation};
 use uuid::Uuid;
 
 use self::grouping::{EntryGroup, GroupedEntry};
-use crate::{AppliedPart, CounterSlot, CounterStore, EntryOutcome, VERSION_FIELD, collect_counts, list_increments};
+use crate::{
+    AppliedPart, CounterSlot, CounterStore, EntryOutcome, VERSION_FIELD, collect_counts,
+    list_increments,
+};
 
 const OPERATION_TIMEOUT: Duration = Duration::from_secs(5);
 /// Limit of a script's arguments. More would block the server for long, and Lua's stack holds only some thousands.
@@ -86,7 +89,9 @@ pub struct RedisCounterStore {
 impl RedisCounterStore {
     /// Connects to a server or cluster that evicts no data.
     pub async fn connect(url: &str) -> Result<Self, ConnectError> {
-        Ok(Self { client: state_base::open_client(url).await? })
+        Ok(Self {
+            client: state_base::open_client(url).await?,
+        })
     }
 
     /// Applies the time limit and measures the operation.
@@ -96,8 +101,18 @@ impl RedisCounterStore {
         work: impl Future<Output = Result<T, Error>> + Send + 'a,
     ) -> BoxFuture<'a, Result<T, Error>> {
         Box::pin(async move {
-            let late = |_| Error(format!("no answer within {} s", OPERATION_TIMEOUT.as_secs()));
-            measure(operation, async { tokio::time::timeout(OPERATION_TIMEOUT, work).await.map_err(late)? }).await
+            let late = |_| {
+                Error(format!(
+                    "no answer within {} s",
+                    OPERATION_TIMEOUT.as_secs()
+                ))
+            };
+            measure(operation, async {
+                tokio::time::timeout(OPERATION_TIMEOUT, work)
+                    .await
+                    .map_err(late)?
+            })
+            .await
         })
     }
 
@@ -113,25 +128,41 @@ impl RedisCounterStore {
             vec![None; group.entries.len()]
         } else {
             let fields: Vec<_> = group.fields.into_iter().collect();
-            self.call_script(&counter_slot(generation, group.entries[0].entry), &group.parts, &fields, until).await?
+            self.call_script(
+                &counter_slot(generation, group.entries[0].entry),
+                &group.parts,
+                &fields,
+                until,
+            )
+            .await?
         };
-        let apply = group.entries.iter().zip(answers).map(|(&GroupedEntry { position, entry }, answer)| async move {
-            let outcome = match answer {
-                Some(outcome) => outcome,
-                None => self.apply_entry(generation, entry, until).await?,
-            };
-            Ok::<_, Error>(PositionedOutcome { position, outcome })
-        });
+        let apply = group.entries.iter().zip(answers).map(
+            |(&GroupedEntry { position, entry }, answer)| async move {
+                let outcome = match answer {
+                    Some(outcome) => outcome,
+                    None => self.apply_entry(generation, entry, until).await?,
+                };
+                Ok::<_, Error>(PositionedOutcome { position, outcome })
+            },
+        );
         try_join_all(apply).await
     }
 
-    async fn apply_entry(&self, generation: u32, entry: &LedgerEntry, until: i64) -> Result<EntryOutcome, Error> {
+    async fn apply_entry(
+        &self,
+        generation: u32,
+        entry: &LedgerEntry,
+        until: i64,
+    ) -> Result<EntryOutcome, Error> {
         let slot = counter_slot(generation, entry);
         let all: Vec<_> = list_increments(entry).collect();
         let mut result = EntryOutcome::AlreadyApplied(Duration::MAX);
         // The version grows with the last part. If a part fails, the caller applies the entry again later.
         for (number, fields) in all.chunks(MAX_FIELDS).enumerate() {
-            let part = AppliedPart { batch: entry.batch, part: u16::try_from(number).unwrap_or(u16::MAX) };
+            let part = AppliedPart {
+                batch: entry.batch,
+                part: u16::try_from(number).unwrap_or(u16::MAX),
+            };
             let applied = self.call_script(&slot, &[part], fields, until).await?[0];
             // Never `None`, because the call has no other part.
             let applied = applied.unwrap_or(EntryOutcome::TooLate);
@@ -155,35 +186,64 @@ impl RedisCounterStore {
         until: i64,
     ) -> Result<Vec<Option<EntryOutcome>>, Error> {
         let mut arguments: Vec<Vec<u8>> = Vec::with_capacity(2 + parts.len() + 2 * fields.len());
-        arguments.extend([until.to_string().into_bytes(), parts.len().to_string().into_bytes()]);
+        arguments.extend([
+            until.to_string().into_bytes(),
+            parts.len().to_string().into_bytes(),
+        ]);
         arguments.extend(parts.iter().copied().map(encode_part));
-        arguments.extend(fields.iter().flat_map(|(name, amount)| [name.clone().into(), amount.to_string().into()]));
-        let answer: Vec<i64> =
-            APPLY_ENTRIES.run(&self.client, &[counters_key(slot), parts_key(slot)], &arguments).await?;
+        arguments.extend(
+            fields
+                .iter()
+                .flat_map(|(name, amount)| [name.clone().into(), amount.to_string().into()]),
+        );
+        let answer: Vec<i64> = APPLY_ENTRIES
+            .run(
+                &self.client,
+                &[counters_key(slot), parts_key(slot)],
+                &arguments,
+            )
+            .await?;
         Ok(match answer.as_slice() {
             [0] => vec![Some(EntryOutcome::Applied); parts.len()],
             [1, since @ ..] if since.len() == parts.len() => {
                 let already = |since: &i64| {
-                    u64::try_from(*since).ok().map(Duration::from_millis).map(EntryOutcome::AlreadyApplied)
+                    u64::try_from(*since)
+                        .ok()
+                        .map(Duration::from_millis)
+                        .map(EntryOutcome::AlreadyApplied)
                 };
                 since.iter().map(already).collect()
             }
             [2] => vec![Some(EntryOutcome::TooLate); parts.len()],
-            _ => return Err(Error("unexpected answer of the script that applies entries".to_owned())),
+            _ => {
+                return Err(Error(
+                    "unexpected answer of the script that applies entries".to_owned(),
+                ));
+            }
         })
     }
 }
 
 fn counter_slot(generation: u32, entry: &LedgerEntry) -> CounterSlot {
-    CounterSlot { contest: entry.contest.clone(), generation, slot: entry.slot }
+    CounterSlot {
+        contest: entry.contest.clone(),
+        generation,
+        slot: entry.slot,
+    }
 }
 
 fn counters_key(slot: &CounterSlot) -> String {
-    format!("{{c:{}:{}}}:g{}:n", slot.contest, slot.slot, slot.generation)
+    format!(
+        "{{c:{}:{}}}:g{}:n",
+        slot.contest, slot.slot, slot.generation
+    )
 }
 
 fn parts_key(slot: &CounterSlot) -> String {
-    format!("{{c:{}:{}}}:g{}:b", slot.contest, slot.slot, slot.generation)
+    format!(
+        "{{c:{}:{}}}:g{}:b",
+        slot.contest, slot.slot, slot.generation
+    )
 }
 
 fn encode_part(part: AppliedPart) -> Vec<u8> {
@@ -194,7 +254,10 @@ fn encode_part(part: AppliedPart) -> Vec<u8> {
 
 fn decode_part(bytes: &[u8]) -> Option<AppliedPart> {
     let (batch, part) = bytes.split_at_checked(16)?;
-    Some(AppliedPart { batch: Uuid::from_slice(batch).ok()?, part: u16::from_be_bytes(part.try_into().ok()?) })
+    Some(AppliedPart {
+        batch: Uuid::from_slice(batch).ok()?,
+        part: u16::from_be_bytes(part.try_into().ok()?),
+    })
 }
 
 #[async_trait]
@@ -210,15 +273,24 @@ impl CounterStore for RedisCounterStore {
         let until = until.as_millisecond();
         let groups = grouping::group_entries(entries).into_iter();
         let applying = groups.map(|group| self.apply_group(generation, group, until));
-        let mut outcomes = self.run_operation("tally_apply", try_join_all(applying)).await?.concat();
+        let mut outcomes = self
+            .run_operation("tally_apply", try_join_all(applying))
+            .await?
+            .concat();
         outcomes.sort_unstable_by_key(|outcome| outcome.position);
-        Ok(outcomes.into_iter().map(|positioned| positioned.outcome).collect())
+        Ok(outcomes
+            .into_iter()
+            .map(|positioned| positioned.outcome)
+            .collect())
     }
 
     async fn read_version(&self, slot: &CounterSlot) -> Result<u64, Error> {
         let key = counters_key(slot);
         let read = async {
-            let version: Option<u64> = self.client.run(&key, cmd("HGET").arg(&key).arg(VERSION_FIELD)).await?;
+            let version: Option<u64> = self
+                .client
+                .run(&key, cmd("HGET").arg(&key).arg(VERSION_FIELD))
+                .await?;
             Ok(version.unwrap_or(0))
         };
         self.run_operation("tally_version", read).await
@@ -226,8 +298,15 @@ impl CounterStore for RedisCounterStore {
 
     async fn read_counts(&self, slot: &CounterSlot) -> Result<Counts, Error> {
         let key = counters_key(slot);
-        let read = async { Ok(self.client.run::<HashMap<String, i64>>(&key, cmd("HGETALL").arg(&key)).await?) };
-        Ok(collect_counts(self.run_operation("tally_counts", read).await?.into_iter()))
+        let read = async {
+            Ok(self
+                .client
+                .run::<HashMap<String, i64>>(&key, cmd("HGETALL").arg(&key))
+                .await?)
+        };
+        Ok(collect_counts(
+            self.run_operation("tally_counts", read).await?.into_iter(),
+        ))
     }
 
     async fn list_applied_parts(
@@ -239,9 +318,18 @@ impl CounterStore for RedisCounterStore {
         let read = async {
             let key = parts_key(slot);
             let mut command = cmd("ZRANGEBYSCORE");
-            command.arg(&key).arg("-inf").arg(before.as_millisecond()).arg("LIMIT").arg(0).arg(limit);
+            command
+                .arg(&key)
+                .arg("-inf")
+                .arg(before.as_millisecond())
+                .arg("LIMIT")
+                .arg(0)
+                .arg(limit);
             let found: Vec<Vec<u8>> = self.client.run(&key, &command).await?;
-            Ok(found.iter().filter_map(|bytes| decode_part(bytes)).collect())
+            Ok(found
+                .iter()
+                .filter_map(|bytes| decode_part(bytes))
+                .collect())
         };
         self.run_operation("tally_remembered", read).await
     }
@@ -251,7 +339,9 @@ impl CounterStore for RedisCounterStore {
             let key = parts_key(slot);
             for chunk in parts.chunks(500) {
                 let chunk: Vec<Vec<u8>> = chunk.iter().copied().map(encode_part).collect();
-                self.client.run::<()>(&key, cmd("ZREM").arg(&key).arg(chunk)).await?;
+                self.client
+                    .run::<()>(&key, cmd("ZREM").arg(&key).arg(chunk))
+                    .await?;
             }
             Ok(())
         };
@@ -260,11 +350,15 @@ impl CounterStore for RedisCounterStore {
 
     async fn delete_slot(&self, slot: &CounterSlot) -> Result<(), Error> {
         let keys = [counters_key(slot), parts_key(slot)];
-        self.run_operation("tally_drop", async { Ok(self.client.run(&keys[0], cmd("UNLINK").arg(&keys)).await?) }).await
+        self.run_operation("tally_drop", async {
+            Ok(self.client.run(&keys[0], cmd("UNLINK").arg(&keys)).await?)
+        })
+        .await
     }
 
     async fn read_incarnation(&self) -> Result<String, Error> {
-        self.run_operation("tally_incarnation", read_incarnation(&self.client)).await
+        self.run_operation("tally_incarnation", read_incarnation(&self.client))
+            .await
     }
 
     async fn find_write_refusal(&self) -> Option<String> {
@@ -272,6 +366,9 @@ impl CounterStore for RedisCounterStore {
     }
 
     async fn check_ready(&self) -> Result<(), Error> {
-        self.run_operation("tally_ready", async { read_incarnation(&self.client).await.map(drop) }).await
+        self.run_operation("tally_ready", async {
+            read_incarnation(&self.client).await.map(drop)
+        })
+        .await
     }
 }

@@ -45,14 +45,18 @@ pub fn parse_url(url: &str) -> Result<AMQPUri, String> {
 
 /// Returns the files with certificates that the URL of a broker names.
 pub fn find_certificate_files(url: &str) -> CertificateFiles {
-    Url::parse(url).map(|url| CertificateFiles::from_query(url.query_pairs())).unwrap_or_default()
+    Url::parse(url)
+        .map(|url| CertificateFiles::from_query(url.query_pairs()))
+        .unwrap_or_default()
 }
 
 /// Reads the certificates that a URL names, if it uses TLS.
 pub fn read_certificates(url: &str) -> Result<Certificates, String> {
     match parse_url(url)?.scheme {
         AMQPScheme::AMQP => Ok(Certificates::default()),
-        AMQPScheme::AMQPS => find_certificate_files(url).read().map_err(|error| error.to_string()),
+        AMQPScheme::AMQPS => find_certificate_files(url)
+            .read()
+            .map_err(|error| error.to_string()),
     }
 }
 
@@ -61,10 +65,20 @@ pub fn read_certificates(url: &str) -> Result<Certificates, String> {
 ///
 /// # Errors
 /// Returns the reason, without the password.
-pub async fn open_connection(url: &str, name: &str, certificates: Certificates) -> Result<Connection, String> {
+pub async fn open_connection(
+    url: &str,
+    name: &str,
+    certificates: Certificates,
+) -> Result<Connection, String> {
     let properties = ConnectionProperties::default().with_connection_name(name.into());
-    let connecting = timeout(HANDSHAKE_TIMEOUT, connect(parse_url(url)?, certificates, properties)).await;
-    connecting.map_err(|_| format!("no handshake within {HANDSHAKE_TIMEOUT:?}"))?.map_err(|error| error.to_string())
+    let connecting = timeout(
+        HANDSHAKE_TIMEOUT,
+        connect(parse_url(url)?, certificates, properties),
+    )
+    .await;
+    connecting
+        .map_err(|_| format!("no handshake within {HANDSHAKE_TIMEOUT:?}"))?
+        .map_err(|error| error.to_string())
 }
 
 /// Connects to the broker. Must be called in a Tokio runtime.
@@ -75,7 +89,8 @@ pub async fn connect(
 ) -> lapin::Result<Connection> {
     let tokio = Tokio::current();
     let runtime = Runtime::new(RuntimeParts::new(tokio.clone(), SocketReactor(tokio)));
-    let open = move |uri: AMQPUri, runtime: SocketRuntime| open_socket(uri, certificates.clone(), runtime);
+    let open =
+        move |uri: AMQPUri, runtime: SocketRuntime| open_socket(uri, certificates.clone(), runtime);
     Connection::connector(uri, runtime, open, properties).await
 }
 
@@ -85,7 +100,12 @@ async fn open_socket(
     certificates: Certificates,
     runtime: SocketRuntime,
 ) -> lapin::Result<AsyncTcpStream<LapinSocket>> {
-    timeout(HANDSHAKE_TIMEOUT, connect_socket(uri, &certificates, runtime)).await.map_err(io::Error::from)?
+    timeout(
+        HANDSHAKE_TIMEOUT,
+        connect_socket(uri, &certificates, runtime),
+    )
+    .await
+    .map_err(io::Error::from)?
 }
 
 /// Connects to the first address of the host that accepts.
@@ -96,7 +116,9 @@ async fn connect_socket(
 ) -> lapin::Result<AsyncTcpStream<LapinSocket>> {
     let host = uri.authority.host;
     let port = uri.authority.port;
-    let socket = runtime.tcp_connect(runtime.to_socket_addrs((host.clone(), port))).await?;
+    let socket = runtime
+        .tcp_connect(runtime.to_socket_addrs((host.clone(), port)))
+        .await?;
     let socket = match uri.scheme {
         AMQPScheme::AMQP => socket,
         AMQPScheme::AMQPS => encrypt(socket, &host, certificates).await?,
@@ -107,9 +129,15 @@ async fn connect_socket(
 
 /// Starts TLS. Reads the system's certificates for each connection, so that changed ones take effect without a restart.
 /// Blocking is harmless here, because lapin opens sockets on its own thread.
-async fn encrypt(socket: LapinSocket, host: &str, certificates: &Certificates) -> io::Result<LapinSocket> {
+async fn encrypt(
+    socket: LapinSocket,
+    host: &str,
+    certificates: &Certificates,
+) -> io::Result<LapinSocket> {
     let connector = certificates.create_connector()?;
-    Ok(wrap_socket(tls::encrypt(&connector, host, socket.into_inner()).await?))
+    Ok(wrap_socket(
+        tls::encrypt(&connector, host, socket.into_inner()).await?,
+    ))
 }
 
 fn wrap_socket(socket: impl Socket + 'static) -> LapinSocket {
@@ -145,6 +173,11 @@ impl Reactor for SocketReactor {
         address: SocketAddr,
     ) -> impl Future<Output = io::Result<Self::TcpStream>> + Send + 'static {
         let tokio = self.0.clone();
-        async move { tokio.tcp_connect_addr(address).await.map(|socket| wrap_socket(socket.into_inner())) }
+        async move {
+            tokio
+                .tcp_connect_addr(address)
+                .await
+                .map(|socket| wrap_socket(socket.into_inner()))
+        }
     }
 }

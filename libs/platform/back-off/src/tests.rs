@@ -10,7 +10,10 @@ fn list_millis(backoff: &mut Backoff) -> [u128; 5] {
 
 #[test]
 fn pauses_grow_up_to_the_limit() {
-    assert_eq!(list_millis(&mut BACKOFF.with_growth(1.5)), [40, 60, 90, 135, 200]);
+    assert_eq!(
+        list_millis(&mut BACKOFF.with_growth(1.5)),
+        [40, 60, 90, 135, 200]
+    );
     let mut doubling = BACKOFF;
     assert_eq!(list_millis(&mut doubling), [40, 80, 160, 200, 200]);
     assert_eq!(BACKOFF.pause_after(u32::MAX), Duration::from_millis(200));
@@ -28,9 +31,17 @@ fn a_reset_starts_with_the_first_pause_again() {
 
 #[test]
 fn jitter_spreads_pauses_below_their_full_length() {
-    for (backoff, shortest) in [(BACKOFF.with_jitter(), 100), (BACKOFF.with_full_jitter(), 10)] {
-        let pauses: BTreeSet<_> = (0..2_000).map(|_| backoff.pause_after(9).as_millis()).collect();
-        assert!((shortest..shortest + 10).contains(pauses.first().unwrap()), "{pauses:?}");
+    for (backoff, shortest) in [
+        (BACKOFF.with_jitter(), 100),
+        (BACKOFF.with_full_jitter(), 10),
+    ] {
+        let pauses: BTreeSet<_> = (0..2_000)
+            .map(|_| backoff.pause_after(9).as_millis())
+            .collect();
+        assert!(
+            (shortest..shortest + 10).contains(pauses.first().unwrap()),
+            "{pauses:?}"
+        );
         assert!((190..=200).contains(pauses.last().unwrap()), "{pauses:?}");
     }
 }

@@ -70,8 +70,12 @@ impl ChangeMark {
     }
 
     async fn is_recent(self, blobs: &dyn Blobs) -> Result<bool, Error> {
-        let Some(body) = blobs.get(self.key).await? else { return Ok(false) };
+        let Some(body) = blobs.get(self.key).await? else {
+            return Ok(false);
+        };
         let written = json::decode::<Timestamp>(self.key, &body);
-        Ok(written.is_ok_and(|written| Timestamp::now().duration_since(written).unsigned_abs() < REUSE_TIME))
+        Ok(written.is_ok_and(|written| {
+            Timestamp::now().duration_since(written).unsigned_abs() < REUSE_TIME
+        }))
     }
 }

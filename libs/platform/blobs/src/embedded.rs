@@ -17,11 +17,13 @@ const SCHEMA: &str = "
     );";
 
 /// The number of inserted rows shows whether the key existed. `RETURNING` would cost a second step of the statement.
-const CREATE: &str = "INSERT INTO blobs (key, modified, body) VALUES (?1, ?2, ?3) ON CONFLICT DO NOTHING";
+const CREATE: &str =
+    "INSERT INTO blobs (key, modified, body) VALUES (?1, ?2, ?3) ON CONFLICT DO NOTHING";
 const PUT: &str = "INSERT INTO blobs (key, modified, body) VALUES (?1, ?2, ?3)
     ON CONFLICT DO UPDATE SET modified = excluded.modified, body = excluded.body";
 const GET: &str = "SELECT body FROM blobs WHERE key = ?1";
-const LIST: &str = "SELECT key, modified FROM blobs WHERE key > ?1 AND key < ?2 ORDER BY key LIMIT ?3";
+const LIST: &str =
+    "SELECT key, modified FROM blobs WHERE key > ?1 AND key < ?2 ORDER BY key LIMIT ?3";
 const DELETE: &str = "DELETE FROM blobs WHERE key = ?1";
 
 /// Number of entries that a list reads on the caller's thread. A task has fewer records, and a short read is faster
@@ -51,24 +53,38 @@ impl EmbeddedBlobs {
     async fn insert(&self, statement: &'static str, key: &str, body: Bytes) -> Result<bool, Error> {
         let key = key.to_owned();
         let modified = Timestamp::now().as_millisecond();
-        let inserted =
-            self.0.write_statement(move |tx| tx.prepare_cached(statement)?.execute(params![key, modified, &*body]));
+        let inserted = self.0.write_statement(move |tx| {
+            tx.prepare_cached(statement)?
+                .execute(params![key, modified, &*body])
+        });
         Ok(inserted.await? == 1)
     }
 }
 
 /// Returns the end of the key range of a prefix. `0` follows `/`, and every key sorts before `~`.
 fn range_end(prefix: &str) -> String {
-    prefix.strip_suffix('/').map_or_else(|| "~".to_owned(), |stem| format!("{stem}0"))
+    prefix
+        .strip_suffix('/')
+        .map_or_else(|| "~".to_owned(), |stem| format!("{stem}0"))
 }
 
-fn list_entries(db: &Connection, from: &str, end: &str, limit: usize) -> rusqlite::Result<Vec<BlobEntry>> {
+fn list_entries(
+    db: &Connection,
+    from: &str,
+    end: &str,
+    limit: usize,
+) -> rusqlite::Result<Vec<BlobEntry>> {
     let limit = i64::try_from(limit).unwrap_or(i64::MAX);
     let entry = |row: &Row<'_>| {
         let modified = Timestamp::from_millisecond(row.get(1)?).unwrap_or_default();
-        Ok(BlobEntry { key: row.get(0)?, modified })
+        Ok(BlobEntry {
+            key: row.get(0)?,
+            modified,
+        })
     };
-    db.prepare_cached(LIST)?.query_map(params![from, end, limit], entry)?.collect()
+    db.prepare_cached(LIST)?
+        .query_map(params![from, end, limit], entry)?
+        .collect()
 }
 
 #[async_trait]
@@ -82,27 +98,44 @@ impl Blobs for EmbeddedBlobs {
     }
 
     async fn get(&self, key: &str) -> Result<Option<Bytes>, Error> {
-        let body =
-            self.0.read(|db| db.prepare_cached(GET)?.query_row([key], |row| row.get::<_, Vec<u8>>(0)).optional())?;
+        let body = self.0.read(|db| {
+            db.prepare_cached(GET)?
+                .query_row([key], |row| row.get::<_, Vec<u8>>(0))
+                .optional()
+        })?;
         Ok(body.map(Bytes::from))
     }
 
-    async fn list(&self, prefix: &str, after: Option<&str>, limit: usize) -> Result<Vec<BlobEntry>, Error> {
+    async fn list(
+        &self,
+        prefix: &str,
+        after: Option<&str>,
+        limit: usize,
+    ) -> Result<Vec<BlobEntry>, Error> {
         let from = after.filter(|a| *a > prefix).unwrap_or(prefix);
         let end = range_end(prefix);
-        let few = self.0.read(|db| list_entries(db, from, &end, limit.min(MAX_INLINE_ENTRIES)))?;
+        let few = self
+            .0
+            .read(|db| list_entries(db, from, &end, limit.min(MAX_INLINE_ENTRIES)))?;
         if few.len() < MAX_INLINE_ENTRIES || few.len() == limit {
             return Ok(few);
         }
         let from = from.to_owned();
-        Ok(self.0.scan(move |db| list_entries(db, &from, &end, limit)).await?)
+        Ok(self
+            .0
+            .scan(move |db| list_entries(db, &from, &end, limit))
+            .await?)
     }
 
     async fn delete(&self, key: &str) -> Result<(), Error> {
         let key = key.to_owned();
         let delete = move |tx: &Transaction<'_>| {
             let has_deleted = tx.prepare_cached(DELETE)?.execute([&key])? > 0;
-            if has_deleted && !key.starts_with(ROTATING_PREFIX) { embedded::note_erasure(tx) } else { Ok(()) }
+            if has_deleted && !key.starts_with(ROTATING_PREFIX) {
+                embedded::note_erasure(tx)
+            } else {
+                Ok(())
+            }
         };
         Ok(self.0.write(delete).await?)
     }

@@ -24,7 +24,10 @@ impl dyn Blobs {
 
     /// Reads a record.
     pub async fn read_json<T: DeserializeOwned>(&self, key: &str) -> Result<Option<T>, Error> {
-        self.get(key).await?.map(|body| decode(key, &body)).transpose()
+        self.get(key)
+            .await?
+            .map(|body| decode(key, &body))
+            .transpose()
     }
 }
 
@@ -33,7 +36,9 @@ impl dyn Blobs {
 /// # Panics
 /// If the record has a map whose keys are not strings.
 pub fn encode<T: Serialize>(record: &T) -> Bytes {
-    serde_json::to_vec(record).expect("records have string keys and finite numbers only").into()
+    serde_json::to_vec(record)
+        .expect("records have string keys and finite numbers only")
+        .into()
 }
 
 /// Decodes the record with this key.
@@ -46,6 +51,9 @@ pub fn decode<T: DeserializeOwned>(key: &str, body: &[u8]) -> Result<T, Error> {
             Category::Syntax | Category::Io => "it is not JSON",
         };
         let reason = format!("{fault} (line {}, column {})", error.line(), error.column());
-        Error::Corrupt { key: key.to_owned(), reason }
+        Error::Corrupt {
+            key: key.to_owned(),
+            reason,
+        }
     })
 }

@@ -94,7 +94,12 @@ pub trait Blobs: Send + Sync + 'static {
 
     /// Lists up to `limit` blobs after the key `after` that begin with `prefix`, sorted by key. `prefix` is empty or
     /// ends with `/`.
-    async fn list(&self, prefix: &str, after: Option<&str>, limit: usize) -> Result<Vec<BlobEntry>, Error>;
+    async fn list(
+        &self,
+        prefix: &str,
+        after: Option<&str>,
+        limit: usize,
+    ) -> Result<Vec<BlobEntry>, Error>;
 
     /// Deletes a blob if it exists. Durable on return.
     async fn delete(&self, key: &str) -> Result<(), Error>;
@@ -103,12 +108,22 @@ pub trait Blobs: Send + Sync + 'static {
 impl dyn Blobs {
     /// Deletes all blobs that begin with `prefix`, which ends with `/`.
     pub async fn delete_folder(&self, prefix: &str) -> Result<(), Error> {
-        self.delete_all(self.list(prefix, None, usize::MAX).await?.into_iter().map(|entry| entry.key).collect()).await
+        self.delete_all(
+            self.list(prefix, None, usize::MAX)
+                .await?
+                .into_iter()
+                .map(|entry| entry.key)
+                .collect(),
+        )
+        .await
     }
 
     /// Deletes blobs, several at the same time.
     pub async fn delete_all(&self, keys: Vec<String>) -> Result<(), Error> {
         let deletions = stream::iter(keys).map(|key| async move { self.delete(&key).await });
-        deletions.buffer_unordered(CONCURRENT_DELETIONS).try_collect().await
+        deletions
+            .buffer_unordered(CONCURRENT_DELETIONS)
+            .try_collect()
+            .await
     }
 }

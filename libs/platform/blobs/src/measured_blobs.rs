@@ -34,7 +34,10 @@ pub struct MeasuredBlobs {
 impl MeasuredBlobs {
     /// Wraps a store.
     pub fn new(inner: Arc<dyn Blobs>) -> Self {
-        Self { inner, failed_write: Mutex::default() }
+        Self {
+            inner,
+            failed_write: Mutex::default(),
+        }
     }
 
     fn note_write<T>(&self, result: Result<T, Error>) -> Result<T, Error> {
@@ -46,21 +49,30 @@ impl MeasuredBlobs {
     }
 }
 
-fn record_duration<T>(operation: &'static str, began: Instant, result: Result<T, Error>) -> Result<T, Error> {
+fn record_duration<T>(
+    operation: &'static str,
+    began: Instant,
+    result: Result<T, Error>,
+) -> Result<T, Error> {
     let outcome = match &result {
         Ok(_) => "ok",
         Err(Error::Unavailable(_)) => "unavailable",
         Err(Error::Refused(_) | Error::Denied(_)) => "refused",
         Err(Error::Corrupt { .. }) => "corrupt",
     };
-    metrics::histogram!(OPERATION_SECONDS, "operation" => operation, "outcome" => outcome).record(began.elapsed());
+    metrics::histogram!(OPERATION_SECONDS, "operation" => operation, "outcome" => outcome)
+        .record(began.elapsed());
     result
 }
 
 #[async_trait]
 impl Blobs for MeasuredBlobs {
     async fn create(&self, key: &str, body: Bytes) -> Result<bool, Error> {
-        self.note_write(record_duration("create", Instant::now(), self.inner.create(key, body).await))
+        self.note_write(record_duration(
+            "create",
+            Instant::now(),
+            self.inner.create(key, body).await,
+        ))
     }
 
     async fn check(&self) -> Result<(), Error> {
@@ -68,12 +80,19 @@ impl Blobs for MeasuredBlobs {
     }
 
     async fn put(&self, key: &str, body: Bytes) -> Result<(), Error> {
-        self.note_write(record_duration("put", Instant::now(), self.inner.put(key, body).await))
+        self.note_write(record_duration(
+            "put",
+            Instant::now(),
+            self.inner.put(key, body).await,
+        ))
     }
 
     async fn find_write_refusal(&self) -> Option<String> {
         self.failed_write.lock().as_ref()?;
-        let key = format!("{WRITE_TESTS}{}", jiff::Timestamp::now().subsec_microsecond() % WRITE_TEST_KEYS);
+        let key = format!(
+            "{WRITE_TESTS}{}",
+            jiff::Timestamp::now().subsec_microsecond() % WRITE_TEST_KEYS
+        );
         let test = self.put(&key, Bytes::from_static(&WRITE_TEST_BODY));
         let _elapsed = tokio::time::timeout(WRITE_TEST_TIMEOUT, test).await;
         self.failed_write.lock().clone()
@@ -83,8 +102,17 @@ impl Blobs for MeasuredBlobs {
         record_duration("get", Instant::now(), self.inner.get(key).await)
     }
 
-    async fn list(&self, prefix: &str, after: Option<&str>, limit: usize) -> Result<Vec<BlobEntry>, Error> {
-        record_duration("list", Instant::now(), self.inner.list(prefix, after, limit).await)
+    async fn list(
+        &self,
+        prefix: &str,
+        after: Option<&str>,
+        limit: usize,
+    ) -> Result<Vec<BlobEntry>, Error> {
+        record_duration(
+            "list",
+            Instant::now(),
+            self.inner.list(prefix, after, limit).await,
+        )
     }
 
     async fn delete(&self, key: &str) -> Result<(), Error> {

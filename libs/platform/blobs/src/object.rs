@@ -50,7 +50,9 @@ impl ObjectBlobs {
         &self,
         call: impl Future<Output = object_store::Result<T>>,
     ) -> Result<StoreResponse<T>, Error> {
-        self.run_reporting_denial(call).await.map_err(count_as_outage)
+        self.run_reporting_denial(call)
+            .await
+            .map_err(count_as_outage)
     }
 
     /// Like [`Self::run_with_deadline`], but returns [`Error::Denied`] if the store denies access.
@@ -59,14 +61,18 @@ impl ObjectBlobs {
         call: impl Future<Output = object_store::Result<T>>,
     ) -> Result<StoreResponse<T>, Error> {
         let Ok(result) = tokio::time::timeout(self.deadline, call).await else {
-            return Err(Error::Unavailable(format!("no response within {} s", self.deadline.as_secs_f32())));
+            return Err(Error::Unavailable(format!(
+                "no response within {} s",
+                self.deadline.as_secs_f32()
+            )));
         };
         match result {
             Ok(value) => Ok(StoreResponse::Done(value)),
             Err(object_store::Error::NotFound { .. }) => Ok(StoreResponse::Absent),
             Err(object_store::Error::AlreadyExists { .. }) => Ok(StoreResponse::Present),
             Err(
-                error @ (object_store::Error::PermissionDenied { .. } | object_store::Error::Unauthenticated { .. }),
+                error @ (object_store::Error::PermissionDenied { .. }
+                | object_store::Error::Unauthenticated { .. }),
             ) => Err(Error::Denied(error.to_string())),
             Err(error) => Err(match &self.folder {
                 Some(folder) => folder.explain_error(&error),
@@ -86,17 +92,22 @@ impl ObjectBlobs {
             if self.try_create(path, body).await? {
                 return Ok(true);
             }
-            if let StoreResponse::Done(_) = self.run_reporting_denial(self.store.head(path)).await? {
+            if let StoreResponse::Done(_) = self.run_reporting_denial(self.store.head(path)).await?
+            {
                 return Ok(false);
             }
         }
-        Err(Error::Unavailable("other writers block the key; try again".to_owned()))
+        Err(Error::Unavailable(
+            "other writers block the key; try again".to_owned(),
+        ))
     }
 
     /// Returns `false` if the object exists, or if another writer may be creating it.
     async fn try_create(&self, path: &Path, body: &Bytes) -> Result<bool, Error> {
-        let put =
-            repeat_throttled(self.deadline, || self.store.put_opts(path, body.clone().into(), PutMode::Create.into()));
+        let put = repeat_throttled(self.deadline, || {
+            self.store
+                .put_opts(path, body.clone().into(), PutMode::Create.into())
+        });
         match self.run_reporting_denial(put).await? {
             StoreResponse::Done(_) => Ok(true),
             StoreResponse::Present => Ok(false),
@@ -113,7 +124,10 @@ enum StoreResponse<T> {
 }
 
 fn invalid_key(key: &str, reason: &dyn std::fmt::Display) -> Error {
-    Error::Corrupt { key: key.to_owned(), reason: reason.to_string() }
+    Error::Corrupt {
+        key: key.to_owned(),
+        reason: reason.to_string(),
+    }
 }
 
 /// Turns the permanent errors of [`Blobs::check`] into a temporary one. They end only the start of a service. A running
@@ -139,14 +153,19 @@ impl Blobs for ObjectBlobs {
         // A service also starts while the store is unavailable and cannot be checked. Check the store here, because
         // records must not go to a store that might overwrite them.
         self.check().await.map_err(count_as_outage)?;
-        self.create_object(&path, &body).await.map_err(count_as_outage)
+        self.create_object(&path, &body)
+            .await
+            .map_err(count_as_outage)
     }
 
     async fn check(&self) -> Result<(), Error> {
         if self.folder.is_some() {
             return Ok(());
         }
-        self.conditional_writes_checked.get_or_try_init(|| self.probe_conditional_writes()).await.copied()
+        self.conditional_writes_checked
+            .get_or_try_init(|| self.probe_conditional_writes())
+            .await
+            .copied()
     }
 
     async fn put(&self, key: &str, body: Bytes) -> Result<(), Error> {
@@ -155,7 +174,9 @@ impl Blobs for ObjectBlobs {
         match self.run_with_deadline(put).await? {
             StoreResponse::Done(_) => Ok(()),
             StoreResponse::Absent => Err(missing_bucket()),
-            StoreResponse::Present => Err(Error::Unavailable("another writer blocks the key; try again".to_owned())),
+            StoreResponse::Present => Err(Error::Unavailable(
+                "another writer blocks the key; try again".to_owned(),
+            )),
         }
     }
 
@@ -164,19 +185,29 @@ impl Blobs for ObjectBlobs {
         if let Some(folder) = &self.folder {
             return folder.get(path.as_ref()).await;
         }
-        match self.run_with_deadline(async { self.store.get(&path).await?.bytes().await }).await? {
+        match self
+            .run_with_deadline(async { self.store.get(&path).await?.bytes().await })
+            .await?
+        {
             StoreResponse::Done(body) => Ok(Some(body)),
             StoreResponse::Absent | StoreResponse::Present => Ok(None),
         }
     }
 
-    async fn list(&self, prefix: &str, after: Option<&str>, limit: usize) -> Result<Vec<BlobEntry>, Error> {
+    async fn list(
+        &self,
+        prefix: &str,
+        after: Option<&str>,
+        limit: usize,
+    ) -> Result<Vec<BlobEntry>, Error> {
         if let Some(folder) = &self.folder {
             return folder.list(prefix, after, limit).await;
         }
         let under = self.object_path(prefix)?;
         let listed = match after {
-            Some(after) => self.store.list_with_offset(Some(&under), &self.object_path(after)?),
+            Some(after) => self
+                .store
+                .list_with_offset(Some(&under), &self.object_path(after)?),
             None => self.store.list(Some(&under)),
         };
         let mut listed = listed.take(limit);
@@ -196,6 +227,8 @@ impl Blobs for ObjectBlobs {
         if let Some(folder) = &self.folder {
             return folder.delete(path.as_ref()).await;
         }
-        self.run_with_deadline(repeat_throttled(self.deadline, || self.store.delete(&path))).await.map(drop)
+        self.run_with_deadline(repeat_throttled(self.deadline, || self.store.delete(&path)))
+            .await
+            .map(drop)
     }
 }

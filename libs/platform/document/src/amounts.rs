@@ -5,7 +5,11 @@ pub fn format_number(number: impl TryInto<i128>) -> String {
     let number = number.try_into().unwrap_or(i128::MAX);
     let sign = if number < 0 { "−" } else { "" };
     let digits = number.unsigned_abs().to_string();
-    let groups = digits.as_bytes().rchunks(3).rev().map(String::from_utf8_lossy);
+    let groups = digits
+        .as_bytes()
+        .rchunks(3)
+        .rev()
+        .map(String::from_utf8_lossy);
     format!("{sign}{}", groups.collect::<Vec<_>>().join(","))
 }
 
@@ -17,12 +21,20 @@ pub fn format_count(number: impl TryInto<i128>, noun: &str) -> String {
 /// Returns a number with the words that agree with it: `1 task needs`, `2,000 tasks need`.
 pub fn format_phrase(number: impl TryInto<i128>, singular: &str, plural: &str) -> String {
     let number = number.try_into().unwrap_or(i128::MAX);
-    format!("{} {}", format_number(number), choose_form(number, singular, plural))
+    format!(
+        "{} {}",
+        format_number(number),
+        choose_form(number, singular, plural)
+    )
 }
 
 /// Returns the words that agree with a number.
 pub fn choose_form<'a>(number: impl TryInto<i128>, singular: &'a str, plural: &'a str) -> &'a str {
-    if matches!(number.try_into(), Ok(1)) { singular } else { plural }
+    if matches!(number.try_into(), Ok(1)) {
+        singular
+    } else {
+        plural
+    }
 }
 
 /// Returns a size in the largest binary unit: `12 bytes`, `1.5 MiB`.
@@ -44,8 +56,17 @@ mod tests {
     #[test]
     fn amounts_have_separators_plurals_and_units() {
         assert_eq!(format_number(-1_234_567), "−1,234,567");
-        assert_eq!([0, 1, 2_000].map(|count| format_count(count, "piece")), ["0 pieces", "1 piece", "2,000 pieces"]);
-        assert_eq!([1, 1_000].map(|count| format_phrase(count, "is", "are")), ["1 is", "1,000 are"]);
-        assert_eq!([1, 1_536, 20 << 20].map(format_bytes), ["1 byte", "1.5 KiB", "20 MiB"]);
+        assert_eq!(
+            [0, 1, 2_000].map(|count| format_count(count, "piece")),
+            ["0 pieces", "1 piece", "2,000 pieces"]
+        );
+        assert_eq!(
+            [1, 1_000].map(|count| format_phrase(count, "is", "are")),
+            ["1 is", "1,000 are"]
+        );
+        assert_eq!(
+            [1, 1_536, 20 << 20].map(format_bytes),
+            ["1 byte", "1.5 KiB", "20 MiB"]
+        );
     }
 }

@@ -27,11 +27,17 @@ pub struct Dialect {
 
 impl Dialect {
     /// Dialect for a heading that has not been read yet.
-    pub const UNKNOWN: Self = Self { separators: SEPARATORS, spaced: true };
+    pub const UNKNOWN: Self = Self {
+        separators: SEPARATORS,
+        spaced: true,
+    };
 
     /// Returns the dialect in which a heading with these separators is written.
     pub fn of_heading(text: &str, separators: &'static [u8]) -> Self {
-        Self { separators, spaced: has_space_behind_each(text, separators) }
+        Self {
+            separators,
+            spaced: has_space_behind_each(text, separators),
+        }
     }
 
     fn separates(self, byte: u8) -> bool {
@@ -74,8 +80,16 @@ pub struct Row {
 }
 
 /// Reads the next row, which may span several lines, and adds their number to `lines`. Skips blank lines.
-pub fn read_row(reader: &mut impl BufRead, dialect: Dialect, lines: &mut u64) -> io::Result<Option<Row>> {
-    let mut row = Row { line: 0, text: Vec::new(), open: false };
+pub fn read_row(
+    reader: &mut impl BufRead,
+    dialect: Dialect,
+    lines: &mut u64,
+) -> io::Result<Option<Row>> {
+    let mut row = Row {
+        line: 0,
+        text: Vec::new(),
+        open: false,
+    };
     let mut position = Position::Start;
     loop {
         let before = row.text.len();
@@ -89,13 +103,18 @@ pub fn read_row(reader: &mut impl BufRead, dialect: Dialect, lines: &mut u64) ->
         }
         let added = row.text.get(before..).unwrap_or_default();
         if before == 0 {
-            if added.iter().all(|byte| matches!(byte, b' ' | b'\r' | b'\n')) {
+            if added
+                .iter()
+                .all(|byte| matches!(byte, b' ' | b'\r' | b'\n'))
+            {
                 row.text.clear();
                 continue;
             }
             row.line = *lines;
         }
-        position = added.iter().fold(position, |position, byte| dialect.advance(position, *byte));
+        position = added
+            .iter()
+            .fold(position, |position, byte| dialect.advance(position, *byte));
         row.open = position == Position::Quoted;
         if !row.open || row.text.len() > ROW_BYTES {
             return Ok(Some(row));
@@ -140,18 +159,28 @@ pub fn skip_byte_order_mark(text: &[u8]) -> &[u8] {
 
 /// Returns the name of a column in lower case, with `_` between its words, so that other spellings are equal.
 pub fn normalize_name(name: &str) -> String {
-    let words = name.split(|c: char| c.is_whitespace() || matches!(c, '-' | '_')).filter(|word| !word.is_empty());
+    let words = name
+        .split(|c: char| c.is_whitespace() || matches!(c, '-' | '_'))
+        .filter(|word| !word.is_empty());
     words.map(str::to_lowercase).collect::<Vec<_>>().join("_")
 }
 
 /// Returns the separator that a first line such as `sep=;` declares for Excel.
 pub fn declared_separator(row: &Row) -> Option<&'static [u8]> {
-    let separator = row.text.strip_prefix(b"sep=").or_else(|| row.text.strip_prefix(b"\"sep="))?.first()?;
-    SEPARATORS.chunks(1).find(|known| known.first() == Some(separator))
+    let separator = row
+        .text
+        .strip_prefix(b"sep=")
+        .or_else(|| row.text.strip_prefix(b"\"sep="))?
+        .first()?;
+    SEPARATORS
+        .chunks(1)
+        .find(|known| known.first() == Some(separator))
 }
 
 fn has_space_behind_each(text: &str, separators: &[u8]) -> bool {
-    let mut parts = text.trim_end().split(|c: char| u8::try_from(c).is_ok_and(|byte| separators.contains(&byte)));
+    let mut parts = text
+        .trim_end()
+        .split(|c: char| u8::try_from(c).is_ok_and(|byte| separators.contains(&byte)));
     parts.next();
     let mut parts = parts.peekable();
     parts.peek().is_some() && parts.all(|part| part.starts_with(' '))
@@ -168,7 +197,8 @@ pub fn csv_line<'a>(cells: impl IntoIterator<Item = &'a str>) -> String {
 
 /// Returns true if a spreadsheet may run this text as a formula.
 fn looks_like_formula(text: &str) -> bool {
-    text.trim_start().starts_with(['=', '+', '-', '@', '＝', '＋', '－', '＠'])
+    text.trim_start()
+        .starts_with(['=', '+', '-', '@', '＝', '＋', '－', '＠'])
 }
 
 /// Puts an apostrophe before a text that a spreadsheet may run as a formula. Also after a semicolon, at which
@@ -177,6 +207,12 @@ pub fn escape_formula(text: &str) -> Cow<'_, str> {
     if !text.split(';').any(looks_like_formula) {
         return text.into();
     }
-    let parts = text.split(';').map(|part| if looks_like_formula(part) { format!("'{part}") } else { part.to_owned() });
+    let parts = text.split(';').map(|part| {
+        if looks_like_formula(part) {
+            format!("'{part}")
+        } else {
+            part.to_owned()
+        }
+    });
     parts.collect::<Vec<_>>().join(";").into()
 }

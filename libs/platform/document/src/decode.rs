@@ -18,7 +18,11 @@ pub fn decode(bytes: &[u8]) -> Result<Cow<'_, str>, Problem> {
         Ok(owned) => Ok(owned),
         Err(error) => {
             let problem = Problem::error("encoding", error.to_string());
-            Err(Problem { line: error.line, column: error.column, ..problem })
+            Err(Problem {
+                line: error.line,
+                column: error.column,
+                ..problem
+            })
         }
     }
 }

@@ -19,8 +19,13 @@ pub fn parse(text: &str) -> Option<Duration> {
     }
 
     // Only a `Span` has days and weeks, and only a `SignedDuration` has no limit per unit.
-    let span = text.parse::<Span>().and_then(|span| span.to_duration(SpanRelativeTo::days_are_24_hours()));
-    span.or_else(|_| text.parse::<SignedDuration>()).ok()?.try_into().ok()
+    let span = text
+        .parse::<Span>()
+        .and_then(|span| span.to_duration(SpanRelativeTo::days_are_24_hours()));
+    span.or_else(|_| text.parse::<SignedDuration>())
+        .ok()?
+        .try_into()
+        .ok()
 }
 
 /// Parses the header `Retry-After` of HTTP, which has seconds or a date. Returns `None` for a date before `now`.
@@ -36,7 +41,9 @@ pub fn parse_retry_after(header: &str, now: Timestamp) -> Option<Duration> {
 /// Like [`parse`], but rounds up to whole seconds, and refuses zero and more than a hundred years.
 pub fn parse_positive(text: &str) -> Option<Duration> {
     let seconds = u64::try_from(parse(text)?.as_nanos().div_ceil(1_000_000_000)).ok()?;
-    (1..=MAX_SECONDS).contains(&seconds).then(|| Duration::from_secs(seconds))
+    (1..=MAX_SECONDS)
+        .contains(&seconds)
+        .then(|| Duration::from_secs(seconds))
 }
 
 /// Returns `None` for a number without a unit. For places where `30` must not be mistaken for 30 seconds.
@@ -58,7 +65,10 @@ fn parse_single_amount(text: &str) -> Option<Duration> {
 
     match number.parse::<u64>() {
         Ok(whole) => Duration::from_millis(whole).checked_mul(milliseconds),
-        Err(_) => Duration::try_from_secs_f64(number.parse::<f64>().ok()? * f64::from(milliseconds) / 1_000.0).ok(),
+        Err(_) => Duration::try_from_secs_f64(
+            number.parse::<f64>().ok()? * f64::from(milliseconds) / 1_000.0,
+        )
+        .ok(),
     }
 }
 
@@ -69,6 +79,11 @@ fn is_part_of_number(c: char) -> bool {
 /// Formats whole seconds in the largest unit that divides them, so that [`parse`] reads them back.
 pub fn format(duration: Duration) -> String {
     let seconds = duration.as_secs();
-    let largest = UNITS.iter().find(|(_, factor)| seconds > 0 && seconds.is_multiple_of(*factor));
-    largest.map_or_else(|| format!("{seconds}s"), |(unit, factor)| format!("{}{unit}", seconds / factor))
+    let largest = UNITS
+        .iter()
+        .find(|(_, factor)| seconds > 0 && seconds.is_multiple_of(*factor));
+    largest.map_or_else(
+        || format!("{seconds}s"),
+        |(unit, factor)| format!("{}{unit}", seconds / factor),
+    )
 }

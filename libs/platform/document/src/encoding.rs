@@ -29,19 +29,27 @@ pub struct DecodeError {
 /// Fails if the file uses another encoding. The message names the likely encoding and the fix.
 pub fn decode_text(bytes: &[u8]) -> Result<Cow<'_, str>, DecodeError> {
     match bytes {
-        [0xff, 0xfe, 0, 0, ..] | [0, 0, 0xfe, 0xff, ..] => {
-            Err(DecodeError::at_end_of("", "the file is in UTF-32; save it as UTF-8"))
-        }
+        [0xff, 0xfe, 0, 0, ..] | [0, 0, 0xfe, 0xff, ..] => Err(DecodeError::at_end_of(
+            "",
+            "the file is in UTF-32; save it as UTF-8",
+        )),
         [0xff, 0xfe, rest @ ..] => decode_utf_16(rest, u16::from_le_bytes).map(Cow::Owned),
         [0xfe, 0xff, rest @ ..] => decode_utf_16(rest, u16::from_be_bytes).map(Cow::Owned),
-        [1..=255, 0, 1..=255, 0, ..] | [0, 1..=255, 0, 1..=255, ..] => {
-            Err(DecodeError::at_end_of("", "the file is in UTF-16 and has no byte-order mark; save it as UTF-8"))
-        }
-        [b'P', b'K', 3, 4, ..] => {
-            Err(DecodeError::at_end_of("", "the file is a ZIP archive; unpack it, and send the files in it"))
-        }
-        [0x1f, 0x8b, ..] => Err(DecodeError::at_end_of("", "the file is compressed with gzip; decompress it first")),
-        _ => std::str::from_utf8(bytes).map(Cow::Borrowed).map_err(|error| explain_invalid_utf_8(bytes, &error)),
+        [1..=255, 0, 1..=255, 0, ..] | [0, 1..=255, 0, 1..=255, ..] => Err(DecodeError::at_end_of(
+            "",
+            "the file is in UTF-16 and has no byte-order mark; save it as UTF-8",
+        )),
+        [b'P', b'K', 3, 4, ..] => Err(DecodeError::at_end_of(
+            "",
+            "the file is a ZIP archive; unpack it, and send the files in it",
+        )),
+        [0x1f, 0x8b, ..] => Err(DecodeError::at_end_of(
+            "",
+            "the file is compressed with gzip; decompress it first",
+        )),
+        _ => std::str::from_utf8(bytes)
+            .map(Cow::Borrowed)
+            .map_err(|error| explain_invalid_utf_8(bytes, &error)),
     }
 }
 
@@ -57,14 +65,14 @@ fn decode_utf_16(bytes: &[u8], read_unit: fn([u8; 2]) -> u16) -> Result<String, 
         match decoded {
             Ok(c) => text.push(c),
             Err(_) => {
-                let message = "the file is in UTF-16 and contains half a character here; save it as UTF-8";
+                let message =
+                    "the file is in UTF-16 and contains half a character here; save it as UTF-8";
                 return Err(DecodeError::at_end_of(&text, message));
             }
         }
     }
     if !rest.is_empty() {
-        let message =
-            "the file is in UTF-16 and ends in the middle of a character: it is truncated, or UTF-8 was appended to it";
+        let message = "the file is in UTF-16 and ends in the middle of a character: it is truncated, or UTF-8 was appended to it";
         return Err(DecodeError::at_end_of(&text, message));
     }
     Ok(text)
@@ -80,7 +88,10 @@ fn explain_invalid_utf_8(bytes: &[u8], error: &std::str::Utf8Error) -> DecodeErr
             );
             DecodeError::at_end_of(&valid, message)
         }
-        _ => DecodeError::at_end_of(&valid, "the file ends in the middle of a character: it is truncated"),
+        _ => DecodeError::at_end_of(
+            &valid,
+            "the file ends in the middle of a character: it is truncated",
+        ),
     }
 }
 
@@ -90,6 +101,10 @@ impl DecodeError {
         let saturate = |n: usize| u32::try_from(n).unwrap_or(u32::MAX);
         let last_line = valid.rsplit('\n').next().unwrap_or_default();
         let column = strip_byte_order_mark(last_line).chars().count() + 1;
-        Self { line: saturate(valid.matches('\n').count() + 1), column: saturate(column), message: message.into() }
+        Self {
+            line: saturate(valid.matches('\n').count() + 1),
+            column: saturate(column),
+            message: message.into(),
+        }
     }
 }

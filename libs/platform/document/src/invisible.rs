@@ -21,7 +21,14 @@ impl StrayCharacter {
         let (before, rest) = text.split_at(byte);
         Some(Self {
             line: narrow(before.matches('\n').count() + 1),
-            column: narrow(before.chars().rev().take_while(|character| *character != '\n').count() + 1),
+            column: narrow(
+                before
+                    .chars()
+                    .rev()
+                    .take_while(|character| *character != '\n')
+                    .count()
+                    + 1,
+            ),
             description: describe_invisible(rest)?,
         })
     }
@@ -46,7 +53,11 @@ pub(crate) fn describe_invisible(text: &str) -> Option<String> {
         _ if character.is_whitespace() => "a special space",
         _ => "an invisible character",
     };
-    let advice = if character.is_whitespace() { "replace it with a plain space" } else { "delete it" };
+    let advice = if character.is_whitespace() {
+        "replace it with a plain space"
+    } else {
+        "delete it"
+    };
     Some(format!("{name} (U+{:04X}); {advice}", u32::from(character)))
 }
 
@@ -56,7 +67,9 @@ pub fn find_stray_character(text: &str) -> Option<StrayCharacter> {
     let mut start = 0;
     for line in text.split_inclusive('\n') {
         let is_comment = line.trim_ascii_start().starts_with('#');
-        if !is_comment && let Some((at, _)) = line.char_indices().find(|(at, c)| is_stray(line, *at, *c)) {
+        if !is_comment
+            && let Some((at, _)) = line.char_indices().find(|(at, c)| is_stray(line, *at, *c))
+        {
             return StrayCharacter::at(text, start + at);
         }
         start += line.len();
@@ -74,7 +87,8 @@ fn is_stray(line: &str, at: usize, character: char) -> bool {
     let next = after.chars().next();
     if character.is_whitespace() {
         // The places where YAML expects a space.
-        return matches!(previous, None | Some(' ' | ':' | '-')) || matches!(next, None | Some('\r' | '\n'));
+        return matches!(previous, None | Some(' ' | ':' | '-'))
+            || matches!(next, None | Some('\r' | '\n'));
     }
     previous.is_none_or(|c| c.is_ascii()) && next.is_none_or(|c| c.is_ascii() || c == character)
 }
@@ -85,7 +99,11 @@ pub fn find_invisible_cause(
     error: &Problem,
     find_error: impl Fn(&str) -> Option<Problem>,
 ) -> Option<StrayCharacter> {
-    let suspects: Vec<usize> = text.char_indices().filter(|(_, c)| is_disguised(*c)).map(|(at, _)| at).collect();
+    let suspects: Vec<usize> = text
+        .char_indices()
+        .filter(|(_, c)| is_disguised(*c))
+        .map(|(at, _)| at)
+        .collect();
     // Such characters are harmless in values and comments. The cause is the first one whose correction has an effect.
     let keeps_error = |last: &usize| {
         find_error(&correct_up_to(text, *last))

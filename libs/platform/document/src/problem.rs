@@ -50,7 +50,10 @@ pub struct Problem {
     pub message: String,
 }
 
-#[expect(clippy::trivially_copy_pass_by_ref, reason = "serde passes a reference")]
+#[expect(
+    clippy::trivially_copy_pass_by_ref,
+    reason = "serde passes a reference"
+)]
 fn is_zero(n: &u32) -> bool {
     *n == 0
 }
@@ -58,12 +61,19 @@ fn is_zero(n: &u32) -> bool {
 impl Problem {
     /// Creates an error without a location.
     pub fn error(code: &str, message: impl Into<String>) -> Self {
-        Self { code: code.to_owned(), message: message.into(), ..Self::default() }
+        Self {
+            code: code.to_owned(),
+            message: message.into(),
+            ..Self::default()
+        }
     }
 
     /// Creates a warning without a location.
     pub fn warning(code: &str, message: impl Into<String>) -> Self {
-        Self { severity: Severity::Warning, ..Self::error(code, message) }
+        Self {
+            severity: Severity::Warning,
+            ..Self::error(code, message)
+        }
     }
 
     /// Sets the object that the problem is about, as `Kind/name`.
@@ -95,7 +105,11 @@ impl fmt::Display for Problem {
             (false, line) if self.column == 0 => write!(f, "{}:{line}: ", self.file)?,
             (false, line) => write!(f, "{}:{line}:{}: ", self.file, self.column)?,
         }
-        f.write_str(if self.is_error() { "error: " } else { "warning: " })?;
+        f.write_str(if self.is_error() {
+            "error: "
+        } else {
+            "warning: "
+        })?;
         for part in [&self.object, &self.field] {
             if !part.is_empty() {
                 write!(f, "{part}: ")?;

@@ -30,7 +30,12 @@ impl<'n> YamlValue<'n> {
 
     fn new(node: &'n Root, path: String) -> Self {
         let location = &node.referenced;
-        Self { node: &node.value, path, line: narrow(location.line()), column: narrow(location.column()) }
+        Self {
+            node: &node.value,
+            path,
+            line: narrow(location.line()),
+            column: narrow(location.column()),
+        }
     }
 
     /// Returns line and path for a message, for example `line 7, rules[0].metrics[1]`.
@@ -50,7 +55,11 @@ impl<'n> YamlValue<'n> {
     }
 
     fn child_path(&self, key: &str) -> String {
-        if self.path.is_empty() { key.to_owned() } else { format!("{}.{key}", self.path) }
+        if self.path.is_empty() {
+            key.to_owned()
+        } else {
+            format!("{}.{key}", self.path)
+        }
     }
 }
 
@@ -65,7 +74,11 @@ pub struct YamlMap<'n> {
 impl<'n> YamlMap<'n> {
     /// Returns the value of a key; `null` counts as absent.
     pub fn get(&self, key: &str) -> Option<&YamlValue<'n>> {
-        let found = self.entries.iter().find(|(name, _)| *name == key).map(|(_, value)| value);
+        let found = self
+            .entries
+            .iter()
+            .find(|(name, _)| *name == key)
+            .map(|(_, value)| value);
         found.filter(|value| !matches!(value.node, Node::Null))
     }
 
@@ -102,7 +115,12 @@ impl Reader {
     }
 
     /// Reports a problem at a value, and names an invisible character that may cause it.
-    pub fn report_problem(&mut self, value: &YamlValue<'_>, code: &str, message: impl Into<String>) {
+    pub fn report_problem(
+        &mut self,
+        value: &YamlValue<'_>,
+        code: &str,
+        message: impl Into<String>,
+    ) {
         let message = match value.describe_stray_character() {
             Some(stray) => format!("{}; {stray}", message.into()),
             None => message.into(),
@@ -111,12 +129,22 @@ impl Reader {
     }
 
     fn push_problem(&mut self, value: &YamlValue<'_>, code: &str, message: String) {
-        let problem = Problem { line: value.line, column: value.column, ..Problem::error(code, message) };
-        self.problems.push(problem.on(&self.object).at(value.path.clone()));
+        let problem = Problem {
+            line: value.line,
+            column: value.column,
+            ..Problem::error(code, message)
+        };
+        self.problems
+            .push(problem.on(&self.object).at(value.path.clone()));
     }
 
     /// Like [`Reader::report_problem`], for a value that is used nevertheless.
-    pub fn report_warning(&mut self, value: &YamlValue<'_>, code: &str, message: impl Into<String>) {
+    pub fn report_warning(
+        &mut self,
+        value: &YamlValue<'_>,
+        code: &str,
+        message: impl Into<String>,
+    ) {
         self.report_problem(value, code, message);
         if let Some(problem) = self.problems.last_mut() {
             problem.severity = Severity::Warning;
@@ -126,8 +154,13 @@ impl Reader {
     /// Reports a value of the wrong type.
     pub fn report_wrong_type<T>(&mut self, value: &YamlValue<'_>, expected: &str) -> Option<T> {
         let hint = match value.node {
-            Node::Integer(_) | Node::Number(_) | Node::Bool(_) if expected.contains("text") => "; quote it",
-            Node::Text(text) if expected.ends_with("number") && text.parse::<f64>().is_ok_and(f64::is_finite) => {
+            Node::Integer(_) | Node::Number(_) | Node::Bool(_) if expected.contains("text") => {
+                "; quote it"
+            }
+            Node::Text(text)
+                if expected.ends_with("number")
+                    && text.parse::<f64>().is_ok_and(f64::is_finite) =>
+            {
                 "; remove the quotes"
             }
             Node::Null if value.path.is_empty() => "; the file is empty",
@@ -136,29 +169,51 @@ impl Reader {
         self.report_problem(
             value,
             "wrong_type",
-            format!("expected {expected}, found {}{hint}", value.node.type_name()),
+            format!(
+                "expected {expected}, found {}{hint}",
+                value.node.type_name()
+            ),
         );
         None
     }
 
     /// Reports a missing key.
     pub fn report_missing<T>(&mut self, map: &YamlMap<'_>, key: &str, expected: &str) -> Option<T> {
-        let value = YamlValue { path: map.value.child_path(key), ..map.value.clone() };
-        let disguised = map.iter().filter(|(name, _)| name.contains(key)).find_map(|(name, entry)| {
-            Some(format!("; the key in line {} has {}", entry.line, find_stray_character(name)?.description))
-        });
-        self.push_problem(&value, "missing", format!("expected {expected}{}", disguised.unwrap_or_default()));
+        let value = YamlValue {
+            path: map.value.child_path(key),
+            ..map.value.clone()
+        };
+        let disguised =
+            map.iter()
+                .filter(|(name, _)| name.contains(key))
+                .find_map(|(name, entry)| {
+                    Some(format!(
+                        "; the key in line {} has {}",
+                        entry.line,
+                        find_stray_character(name)?.description
+                    ))
+                });
+        self.push_problem(
+            &value,
+            "missing",
+            format!("expected {expected}{}", disguised.unwrap_or_default()),
+        );
         None
     }
 
     /// Reads a map with any keys.
     pub fn open_map<'n>(&mut self, value: &YamlValue<'n>) -> Option<YamlMap<'n>> {
-        let Node::Map(entries) = value.node else { return self.report_wrong_type(value, "a map") };
+        let Node::Map(entries) = value.node else {
+            return self.report_wrong_type(value, "a map");
+        };
         let entries = entries.iter().map(|(key, node)| {
             let entry = YamlValue::new(node, value.child_path(&key.value));
             (key.value.as_str(), entry)
         });
-        Some(YamlMap { value: value.clone(), entries: entries.collect() })
+        Some(YamlMap {
+            value: value.clone(),
+            entries: entries.collect(),
+        })
     }
 
     /// Reads a map and reports unknown keys.
@@ -170,10 +225,18 @@ impl Reader {
 
     /// Reports the keys of a map that are not `known`, and suggests the nearest known one.
     pub fn check_keys(&mut self, map: &YamlMap<'_>, known: &[&str]) {
-        let Node::Map(entries) = map.value.node else { return };
-        for (key, node) in entries.iter().filter(|(key, _)| !known.contains(&key.value.as_str())) {
+        let Node::Map(entries) = map.value.node else {
+            return;
+        };
+        for (key, node) in entries
+            .iter()
+            .filter(|(key, _)| !known.contains(&key.value.as_str()))
+        {
             let name = &key.value;
-            let suggestion = match (describe_invisible(name), find_nearest(name, known.iter().copied())) {
+            let suggestion = match (
+                describe_invisible(name),
+                find_nearest(name, known.iter().copied()),
+            ) {
                 (Some(description), _) => format!("it has {description}"),
                 (None, Some(near)) => format!("did you mean `{near}`?"),
                 (None, None) => format!("expected one of {}", known.join(", ")),
@@ -181,17 +244,37 @@ impl Reader {
             // The value can begin several lines below its key.
             let line = narrow(key.referenced.line());
             let column = narrow(key.referenced.column());
-            let place = YamlValue { line, column, ..YamlValue::new(node, map.value.child_path(name)) };
-            self.push_problem(&place, "unknown_key", format!("`{name}` is not a setting here; {suggestion}"));
+            let place = YamlValue {
+                line,
+                column,
+                ..YamlValue::new(node, map.value.child_path(name))
+            };
+            self.push_problem(
+                &place,
+                "unknown_key",
+                format!("`{name}` is not a setting here; {suggestion}"),
+            );
         }
     }
 
     /// Reads a text.
     pub fn text<'n>(&mut self, value: &YamlValue<'n>) -> Option<&'n str> {
-        let Node::Text(text) = value.node else { return self.report_wrong_type(value, "a text") };
-        let follows_stray_character = find_stray_character(text).is_some_and(|at| (at.line, at.column) == (1, 1));
-        if follows_stray_character && text.chars().nth(1).is_some_and(|second| matches!(second, '"' | '\'')) {
-            self.report_warning(value, "invisible_character", "the quotes are read as part of the text");
+        let Node::Text(text) = value.node else {
+            return self.report_wrong_type(value, "a text");
+        };
+        let follows_stray_character =
+            find_stray_character(text).is_some_and(|at| (at.line, at.column) == (1, 1));
+        if follows_stray_character
+            && text
+                .chars()
+                .nth(1)
+                .is_some_and(|second| matches!(second, '"' | '\''))
+        {
+            self.report_warning(
+                value,
+                "invisible_character",
+                "the quotes are read as part of the text",
+            );
         }
         Some(text)
     }
@@ -201,18 +284,28 @@ impl Reader {
         let text = self.text(value)?;
         let found = words.iter().position(|word| *word == text);
         if found.is_none() {
-            self.report_problem(value, "unknown_word", format!("expected {}", join_words(words)));
+            self.report_problem(
+                value,
+                "unknown_word",
+                format!("expected {}", join_words(words)),
+            );
         }
         found
     }
 
     /// Reads a whole number between two limits.
     pub fn integer(&mut self, value: &YamlValue<'_>, min: i64, max: i64) -> Option<i64> {
-        let Node::Integer(number) = *value.node else { return self.report_wrong_type(value, "a whole number") };
+        let Node::Integer(number) = *value.node else {
+            return self.report_wrong_type(value, "a whole number");
+        };
         if (min..=max).contains(&number) {
             return Some(number);
         }
-        self.report_problem(value, "out_of_range", format!("expected a whole number from {min} to {max}"));
+        self.report_problem(
+            value,
+            "out_of_range",
+            format!("expected a whole number from {min} to {max}"),
+        );
         None
     }
 
@@ -223,7 +316,10 @@ impl Reader {
     }
 
     /// Reads a finite number, whole or not.
-    #[expect(clippy::cast_precision_loss, reason = "numbers above 2^53 are rounded, as everywhere in JSON")]
+    #[expect(
+        clippy::cast_precision_loss,
+        reason = "numbers above 2^53 are rounded, as everywhere in JSON"
+    )]
     pub fn number(&mut self, value: &YamlValue<'_>) -> Option<f64> {
         match *value.node {
             Node::Integer(number) => Some(number as f64),
@@ -242,7 +338,9 @@ impl Reader {
 
     /// Reads a list.
     pub fn list<'n>(&mut self, value: &YamlValue<'n>) -> Option<Vec<YamlValue<'n>>> {
-        let Node::List(items) = value.node else { return self.report_wrong_type(value, "a list") };
+        let Node::List(items) = value.node else {
+            return self.report_wrong_type(value, "a list");
+        };
         let item = |(i, item)| YamlValue::new(item, format!("{}[{i}]", value.path));
         Some(items.iter().enumerate().map(item).collect())
     }
@@ -250,12 +348,17 @@ impl Reader {
     /// Reads a length of time such as `30m`. A number without a unit gets the advice to add one.
     pub fn duration(&mut self, value: &YamlValue<'_>) -> Option<Duration> {
         let message = match value.node {
-            Node::Text(text) => match duration::require_unit(text).and_then(duration::parse_positive) {
-                Some(parsed) => return Some(parsed),
-                None => "expected a length of time such as 30m, 24h or 365d".to_owned(),
-            },
+            Node::Text(text) => {
+                match duration::require_unit(text).and_then(duration::parse_positive) {
+                    Some(parsed) => return Some(parsed),
+                    None => "expected a length of time such as 30m, 24h or 365d".to_owned(),
+                }
+            }
             Node::Integer(number) => {
-                format!("expected a length of time with its unit, for example {}s", (*number).max(1))
+                format!(
+                    "expected a length of time with its unit, for example {}s",
+                    (*number).max(1)
+                )
             }
             _ => return self.report_wrong_type(value, "a length of time such as 30m, 24h or 365d"),
         };
@@ -268,7 +371,11 @@ impl Reader {
         let text = self.text(value)?;
         let parsed = text.parse().ok();
         if parsed.is_none() {
-            self.report_problem(value, "not_a_time", "expected a time such as 2026-11-01T00:00:00Z");
+            self.report_problem(
+                value,
+                "not_a_time",
+                "expected a time such as 2026-11-01T00:00:00Z",
+            );
         }
         parsed
     }

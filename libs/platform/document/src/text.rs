@@ -31,7 +31,10 @@ const INVISIBLE_RANGES: [(char, char); 20] = [
 /// Returns true for a control or format character, or a line or paragraph separator. Many of them are harmless; text
 /// for people loses only those that are [disruptive](is_disruptive).
 pub fn is_invisible(c: char) -> bool {
-    c.is_control() || INVISIBLE_RANGES.iter().any(|(first, last)| (*first..=*last).contains(&c))
+    c.is_control()
+        || INVISIBLE_RANGES
+            .iter()
+            .any(|(first, last)| (*first..=*last).contains(&c))
 }
 
 /// Returns true for a character that acts on a terminal, breaks a line, or reorders or hides the text after it.
@@ -52,7 +55,10 @@ pub fn shorten_to_bytes(text: &str, max_bytes: usize) -> String {
     if text.len() <= max_bytes {
         return text.to_owned();
     }
-    format!("{}{ELLIPSIS}", &text[..text.floor_char_boundary(max_bytes.saturating_sub(ELLIPSIS.len_utf8()))])
+    format!(
+        "{}{ELLIPSIS}",
+        &text[..text.floor_char_boundary(max_bytes.saturating_sub(ELLIPSIS.len_utf8()))]
+    )
 }
 
 /// Returns the first character that could disguise a name, such as that of a file.
@@ -66,22 +72,37 @@ pub fn escape_invisible(name: &str) -> String {
     let is_disguise = select_disguises(name);
     let mut escaped = String::with_capacity(name.len());
     for c in name.chars() {
-        if is_disguise(c) { escaped.extend(c.escape_unicode()) } else { escaped.push(c) }
+        if is_disguise(c) {
+            escaped.extend(c.escape_unicode())
+        } else {
+            escaped.push(c)
+        }
     }
     escaped
 }
 
 /// Returns the test for characters that disguise a name. Among ASCII letters, a joiner only makes two names look alike.
 fn select_disguises(name: &str) -> fn(char) -> bool {
-    if name.chars().all(|c| c.is_ascii() || is_invisible(c)) { is_invisible } else { is_disruptive }
+    if name.chars().all(|c| c.is_ascii() || is_invisible(c)) {
+        is_invisible
+    } else {
+        is_disruptive
+    }
 }
 
 /// Returns the lines that a terminal would show, one after the other, for a line of a log: a progress bar separates its
 /// states by carriage returns. Removes colors and other control sequences. Returns at least one line.
 pub fn split_log_line(line: &str) -> Vec<String> {
-    let states = line.split('\r').map(remove_control_sequences).filter(|state| !state.trim().is_empty());
+    let states = line
+        .split('\r')
+        .map(remove_control_sequences)
+        .filter(|state| !state.trim().is_empty());
     let states: Vec<String> = states.collect();
-    if states.is_empty() { vec![String::new()] } else { states }
+    if states.is_empty() {
+        vec![String::new()]
+    } else {
+        states
+    }
 }
 
 fn remove_control_sequences(line: &str) -> String {

@@ -53,7 +53,8 @@ impl Node {
 pub fn parse(text: &str, max_bytes: usize) -> Result<Root, Vec<Problem>> {
     check_size(text, max_bytes)?;
     let root: Root = parse_with(text, |text| {
-        serde_saphyr::from_str_with_options(text, parser_options()).map_err(|error| Box::new(to_problem(&error)))
+        serde_saphyr::from_str_with_options(text, parser_options())
+            .map_err(|error| Box::new(to_problem(&error)))
     })?;
     check_keys(std::slice::from_ref(&root))?;
     Ok(root)
@@ -66,28 +67,47 @@ pub fn parse(text: &str, max_bytes: usize) -> Result<Root, Vec<Problem>> {
 pub fn parse_documents(text: &str, max_bytes: usize) -> Result<Vec<Root>, Vec<Problem>> {
     check_size(text, max_bytes)?;
     let roots: Vec<Root> = parse_with(text, |text| {
-        serde_saphyr::from_multiple_with_options(text, parser_options()).map_err(|error| Box::new(to_problem(&error)))
+        serde_saphyr::from_multiple_with_options(text, parser_options())
+            .map_err(|error| Box::new(to_problem(&error)))
     })?;
     check_keys(&roots)?;
     Ok(roots)
 }
 
 /// Runs a parser. If an invisible character causes its error, reports that character instead.
-fn parse_with<T>(text: &str, parser: impl Fn(&str) -> Result<T, Box<Problem>>) -> Result<T, Vec<Problem>> {
+fn parse_with<T>(
+    text: &str,
+    parser: impl Fn(&str) -> Result<T, Box<Problem>>,
+) -> Result<T, Vec<Problem>> {
     let find_error = |corrected: &str| parser(corrected).err().map(|error| *error);
-    parser(text).map_err(|error| match find_invisible_cause(text, &error, find_error) {
-        Some(StrayCharacter { line, column, description }) => {
-            vec![Problem { line, column, ..Problem::error("yaml", format!("this line has {description}")) }]
-        }
-        None => vec![add_advice(text, *error)],
-    })
+    parser(text).map_err(
+        |error| match find_invisible_cause(text, &error, find_error) {
+            Some(StrayCharacter {
+                line,
+                column,
+                description,
+            }) => {
+                vec![Problem {
+                    line,
+                    column,
+                    ..Problem::error("yaml", format!("this line has {description}"))
+                }]
+            }
+            None => vec![add_advice(text, *error)],
+        },
+    )
 }
 
 /// Adds the correction to an error in a line with a Markdown fence or with tabs.
 fn add_advice(text: &str, mut error: Problem) -> Problem {
-    let line = (1..).zip(text.lines()).find(|(number, _)| *number == error.line).map_or("", |(_, line)| line);
+    let line = (1..)
+        .zip(text.lines())
+        .find(|(number, _)| *number == error.line)
+        .map_or("", |(_, line)| line);
     if line.trim_start().starts_with("```") {
-        error.message.push_str("; remove the lines with ```, which are Markdown");
+        error
+            .message
+            .push_str("; remove the lines with ```, which are Markdown");
     } else if line.trim_start_matches(' ').starts_with('\t') {
         error.message.push_str("; indent with spaces");
     }
@@ -96,7 +116,10 @@ fn add_advice(text: &str, mut error: Problem) -> Problem {
 
 fn check_size(text: &str, max_bytes: usize) -> Result<(), Vec<Problem>> {
     if text.len() > max_bytes {
-        return Err(vec![Problem::error("too_large", format!("expected at most {max_bytes} bytes"))]);
+        return Err(vec![Problem::error(
+            "too_large",
+            format!("expected at most {max_bytes} bytes"),
+        )]);
     }
     Ok(())
 }
@@ -112,7 +135,9 @@ fn parser_options() -> serde_saphyr::Options {
 }
 
 fn to_problem(error: &serde_saphyr::Error) -> Problem {
-    let (line, column) = error.location().map_or((0, 0), |l| (narrow(l.line()), narrow(l.column())));
+    let (line, column) = error
+        .location()
+        .map_or((0, 0), |l| (narrow(l.line()), narrow(l.column())));
     let message = match error.without_snippet() {
         serde_saphyr::Error::MultipleDocuments { .. } => {
             "expected one YAML document; put each into a file of its own".to_owned()
@@ -121,25 +146,39 @@ fn to_problem(error: &serde_saphyr::Error) -> Problem {
             let text = other.render_with_formatter(&UserMessageFormatter);
             let first_line = text.lines().next().unwrap_or_default();
             // The problem has fields for its place, so the message does not repeat it.
-            first_line.trim_end_matches(&format!(" at line {line}, column {column}")).to_owned()
+            first_line
+                .trim_end_matches(&format!(" at line {line}, column {column}"))
+                .to_owned()
         }
     };
-    Problem { line, column, ..Problem::error("yaml", message) }
+    Problem {
+        line,
+        column,
+        ..Problem::error("yaml", message)
+    }
 }
 
 /// Refuses keys that occur twice in a map.
 fn check_keys(roots: &[Root]) -> Result<(), Vec<Problem>> {
     let mut problems = Vec::new();
-    roots.iter().for_each(|root| find_duplicate_keys(root, &mut problems));
+    roots
+        .iter()
+        .for_each(|root| find_duplicate_keys(root, &mut problems));
     problems.sort_by_key(|problem| (problem.line, problem.column));
     // Each alias repeats the map that it refers to, and therefore also the problems in this map.
     problems.dedup();
-    if problems.is_empty() { Ok(()) } else { Err(problems) }
+    if problems.is_empty() {
+        Ok(())
+    } else {
+        Err(problems)
+    }
 }
 
 fn find_duplicate_keys(value: &Root, problems: &mut Vec<Problem>) {
     match &value.value {
-        Node::List(items) => items.iter().for_each(|item| find_duplicate_keys(item, problems)),
+        Node::List(items) => items
+            .iter()
+            .for_each(|item| find_duplicate_keys(item, problems)),
         Node::Map(entries) => {
             let mut first_places = HashMap::new();
             for (key, value) in entries {
@@ -157,10 +196,19 @@ fn find_duplicate_keys(value: &Root, problems: &mut Vec<Problem>) {
 }
 
 fn duplicate_key(key: &Spanned<String>, first: Location) -> Problem {
-    let message = format!("duplicate key `{}`, first at {}:{}; keep one", key.value, first.line(), first.column());
+    let message = format!(
+        "duplicate key `{}`, first at {}:{}; keep one",
+        key.value,
+        first.line(),
+        first.column()
+    );
     let line = narrow(key.defined.line());
     let column = narrow(key.defined.column());
-    Problem { line, column, ..Problem::error("yaml", message) }
+    Problem {
+        line,
+        column,
+        ..Problem::error("yaml", message)
+    }
 }
 
 /// Converts a line or column, which the size limit keeps small.

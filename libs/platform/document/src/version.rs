@@ -8,5 +8,8 @@ pub const STORED_FORMAT: u32 = 8;
 /// would compile every service again after each commit.
 pub fn add_commit(version: &str) -> String {
     let commit = option_env!("SOURCE_COMMIT").filter(|commit| !commit.is_empty());
-    commit.map_or_else(|| version.to_owned(), |commit| format!("{version} ({commit:.8})"))
+    commit.map_or_else(
+        || version.to_owned(),
+        |commit| format!("{version} ({commit:.8})"),
+    )
 }

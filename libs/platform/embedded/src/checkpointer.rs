@@ -45,7 +45,11 @@ pub(crate) struct Checkpointer {
 
 impl Checkpointer {
     /// Starts the thread. `writer` is the connection that commits.
-    pub(crate) fn start(writer: &mut Connection, path: &Path, synchronous: &str) -> Result<Self, Error> {
+    pub(crate) fn start(
+        writer: &mut Connection,
+        path: &Path,
+        synchronous: &str,
+    ) -> Result<Self, Error> {
         let connection = open_write_connection(path, synchronous)?;
         let log_pages = Arc::new(AtomicI32::new(0));
         let committed = log_pages.clone();
@@ -57,7 +61,10 @@ impl Checkpointer {
         let (requests, requested) = channel();
         let (answer, answers) = channel();
         let pages = log_pages.clone();
-        #[expect(clippy::disallowed_methods, reason = "this thread runs no asynchronous code")]
+        #[expect(
+            clippy::disallowed_methods,
+            reason = "this thread runs no asynchronous code"
+        )]
         let copy = move || {
             for () in requested {
                 if let Err(error) = copy_most_pages(&connection, &pages) {
@@ -68,23 +75,39 @@ impl Checkpointer {
                 let _ended = answer.send(());
             }
         };
-        let thread = std::thread::Builder::new().name("embedded-checkpoint".to_owned()).spawn(copy);
-        let thread = thread.map_err(|source| Error::Folder { path: path.to_owned(), source: Arc::new(source) })?;
-        Ok(Self { log_pages, requests: Some(requests), answers, is_copying: false, thread: Some(thread) })
+        let thread = std::thread::Builder::new()
+            .name("embedded-checkpoint".to_owned())
+            .spawn(copy);
+        let thread = thread.map_err(|source| Error::Folder {
+            path: path.to_owned(),
+            source: Arc::new(source),
+        })?;
+        Ok(Self {
+            log_pages,
+            requests: Some(requests),
+            answers,
+            is_copying: false,
+            thread: Some(thread),
+        })
     }
 
     /// Begins or completes a checkpoint if it is time. The writer calls this after each commit.
     pub(crate) fn advance_checkpoint(&mut self, writer: &Connection) {
         let pages = self.log_pages.load(Ordering::Relaxed);
         if self.is_copying {
-            if self.answers.try_recv().is_ok() || (pages >= MAX_LOG_PAGES && self.answers.recv().is_ok()) {
+            if self.answers.try_recv().is_ok()
+                || (pages >= MAX_LOG_PAGES && self.answers.recv().is_ok())
+            {
                 self.is_copying = false;
                 if let Err(error) = copy_pages(writer) {
                     warn(&error);
                 }
             }
         } else if pages >= CHECKPOINT_START_PAGES {
-            self.is_copying = self.requests.as_ref().is_some_and(|requests| requests.send(()).is_ok());
+            self.is_copying = self
+                .requests
+                .as_ref()
+                .is_some_and(|requests| requests.send(()).is_ok());
         }
     }
 }
@@ -115,7 +138,9 @@ fn copy_most_pages(connection: &Connection, log_pages: &AtomicI32) -> rusqlite::
 /// Copies the pages of all commits that every active reader already sees. Returns how many pages of the log are copied
 /// now.
 fn copy_pages(connection: &Connection) -> rusqlite::Result<i32> {
-    connection.query_row("PRAGMA wal_checkpoint(PASSIVE)", [], |row| row.get("checkpointed"))
+    connection.query_row("PRAGMA wal_checkpoint(PASSIVE)", [], |row| {
+        row.get("checkpointed")
+    })
 }
 
 fn warn(error: &rusqlite::Error) {

@@ -20,7 +20,10 @@ const MAX_SMALL_BYTES: u64 = 64 << 20;
 /// # Errors
 /// If SQLite fails.
 pub fn note_erasure(transaction: &Transaction<'_>) -> rusqlite::Result<()> {
-    transaction.prepare_cached("CREATE TABLE IF NOT EXISTS pending_erasure (unused)")?.execute([]).map(drop)
+    transaction
+        .prepare_cached("CREATE TABLE IF NOT EXISTS pending_erasure (unused)")?
+        .execute([])
+        .map(drop)
 }
 
 /// Writes the database in `folder` again if it is small, or has deleted data of users. Calls `announce` with the size
@@ -30,7 +33,9 @@ pub fn note_erasure(transaction: &Transaction<'_>) -> rusqlite::Result<()> {
 /// If SQLite fails, for example because the disk has no room for two copies. The database is unchanged then.
 pub fn compact(folder: &Path, announce: impl FnOnce(u64)) -> Result<(), Error> {
     let path = folder.join(DATABASE_FILE);
-    let bytes = std::fs::metadata(&path).map_err(|error| Error::from_io(folder, error))?.len();
+    let bytes = std::fs::metadata(&path)
+        .map_err(|error| Error::from_io(folder, error))?
+        .len();
     let connection = open_write_connection(&path, "FULL")?;
     if bytes > MAX_SMALL_BYTES {
         if !connection.table_exists(None, "pending_erasure")? {
@@ -45,10 +50,14 @@ pub fn compact(folder: &Path, announce: impl FnOnce(u64)) -> Result<(), Error> {
 }
 
 fn empty_log(connection: &Connection) -> rusqlite::Result<()> {
-    let is_blocked: bool = connection.query_row("PRAGMA wal_checkpoint(TRUNCATE)", [], |row| row.get(0))?;
+    let is_blocked: bool =
+        connection.query_row("PRAGMA wal_checkpoint(TRUNCATE)", [], |row| row.get(0))?;
     if is_blocked {
         let busy = rusqlite::ffi::Error::new(rusqlite::ffi::SQLITE_BUSY);
-        return Err(rusqlite::Error::SqliteFailure(busy, Some("another program is reading the database".to_owned())));
+        return Err(rusqlite::Error::SqliteFailure(
+            busy,
+            Some("another program is reading the database".to_owned()),
+        ));
     }
     Ok(())
 }

@@ -55,18 +55,26 @@ impl Database {
         let temporary = tempfile::Builder::new()
             .prefix("marea-")
             .tempdir()
-            .map_err(|source| Error::Folder { path: std::env::temp_dir(), source: Arc::new(source) })?;
+            .map_err(|source| Error::Folder {
+                path: std::env::temp_dir(),
+                source: Arc::new(source),
+            })?;
         let folder = temporary.path().to_owned();
         Self::open_with(&folder, "OFF", Some(temporary))
     }
 
     /// Opens the database. `synchronous` is SQLite's pragma of that name.
-    fn open_with(folder: &Path, synchronous: &str, temporary: Option<TempDir>) -> Result<Self, Error> {
+    fn open_with(
+        folder: &Path,
+        synchronous: &str,
+        temporary: Option<TempDir>,
+    ) -> Result<Self, Error> {
         let lock = FolderLock::acquire(folder)?;
         let path = folder.join(DATABASE_FILE);
-        let mut connection = format::open_checked(&path, synchronous).map_err(|error| name_fault(error, &path))?;
-        let checkpointer =
-            Checkpointer::start(&mut connection, &path, synchronous).map_err(|error| name_fault(error, &path))?;
+        let mut connection =
+            format::open_checked(&path, synchronous).map_err(|error| name_fault(error, &path))?;
+        let checkpointer = Checkpointer::start(&mut connection, &path, synchronous)
+            .map_err(|error| name_fault(error, &path))?;
         let (sender, receiver) = mpsc::channel(writer::MAX_QUEUED_WRITES);
         let thread = std::thread::Builder::new()
             .name("embedded-writer".to_owned())
@@ -74,8 +82,17 @@ impl Database {
             .map_err(|source| Error::from_io(folder, source))?;
         let readers = ReaderPool::new(&path);
         let faults = FaultTracker::new(path);
-        let inner = Inner { readers, writer: Some((sender, thread)), _lock: lock, temporary, faults };
-        Ok(Self { inner: Arc::new(inner), syncs: true })
+        let inner = Inner {
+            readers,
+            writer: Some((sender, thread)),
+            _lock: lock,
+            temporary,
+            faults,
+        };
+        Ok(Self {
+            inner: Arc::new(inner),
+            syncs: true,
+        })
     }
 
     /// Returns a handle whose writes do not wait for the disk. They survive a crash of the process. A power loss may
@@ -84,7 +101,10 @@ impl Database {
     /// message is delivered again.
     #[must_use]
     pub fn without_sync(&self) -> Self {
-        Self { syncs: false, ..self.clone() }
+        Self {
+            syncs: false,
+            ..self.clone()
+        }
     }
 
     /// Removes the folder of a temporary database while clones still exist. Call this at the end of a process that
@@ -104,13 +124,18 @@ impl Database {
 
     /// Reports a record that a reader has skipped, like one on which a read has failed.
     pub fn note_unreadable_record(&self, reason: String) {
-        let cause = rusqlite::Error::FromSqlConversionFailure(0, rusqlite::types::Type::Text, reason.into());
+        let cause = rusqlite::Error::FromSqlConversionFailure(
+            0,
+            rusqlite::types::Type::Text,
+            reason.into(),
+        );
         self.inner.faults.track(Error::Sqlite(cause.into()));
     }
 
     /// Creates tables. The statements must say `IF NOT EXISTS`.
     pub async fn create_tables(&self, schema: &'static str) -> Result<(), Error> {
-        self.write(move |transaction| transaction.execute_batch(schema)).await
+        self.write(move |transaction| transaction.execute_batch(schema))
+            .await
     }
 
     /// Runs a write and returns after its group commit. The write is then durable, unless this handle is [without
@@ -144,14 +169,30 @@ impl Database {
         T: Send + 'static,
     {
         let (queued, result) = WriteClosure::new(write, atomicity, self.syncs);
-        let (sender, _) = self.inner.writer.as_ref().expect("the writer ends with the last handle");
-        sender.send(Box::new(queued)).await.map_err(|_closed| Error::Closed)?;
-        result.await.map_err(|_closed| Error::Closed)?.map_err(|error| self.inner.faults.track(error))
+        let (sender, _) = self
+            .inner
+            .writer
+            .as_ref()
+            .expect("the writer ends with the last handle");
+        sender
+            .send(Box::new(queued))
+            .await
+            .map_err(|_closed| Error::Closed)?;
+        result
+            .await
+            .map_err(|_closed| Error::Closed)?
+            .map_err(|error| self.inner.faults.track(error))
     }
 
     /// Reads on the caller's thread and sees every completed write. Only for look-ups that take microseconds.
-    pub fn read<T>(&self, read: impl FnOnce(&Connection) -> rusqlite::Result<T>) -> Result<T, Error> {
-        self.inner.readers.read(read).map_err(|error| self.inner.faults.track(error.into()))
+    pub fn read<T>(
+        &self,
+        read: impl FnOnce(&Connection) -> rusqlite::Result<T>,
+    ) -> Result<T, Error> {
+        self.inner
+            .readers
+            .read(read)
+            .map_err(|error| self.inner.faults.track(error.into()))
     }
 
     /// Reads on a thread that may block. For scans of many rows.
@@ -161,7 +202,9 @@ impl Database {
         T: Send + 'static,
     {
         let this = self.clone();
-        tokio::task::spawn_blocking(move || this.read(read)).await.unwrap_or(Err(Error::Panicked))
+        tokio::task::spawn_blocking(move || this.read(read))
+            .await
+            .unwrap_or(Err(Error::Panicked))
     }
 }
 
@@ -174,7 +217,9 @@ impl std::fmt::Debug for Database {
 impl Drop for Inner {
     /// Waits for queued writes, so that the folder can be opened again immediately.
     fn drop(&mut self) {
-        let Some((sender, thread)) = self.writer.take() else { return };
+        let Some((sender, thread)) = self.writer.take() else {
+            return;
+        };
         drop(sender);
         // A closure may own the last handle, and the writer's thread cannot join itself.
         if thread.thread().id() != std::thread::current().id() {

@@ -57,10 +57,16 @@ pub enum Error {
 impl Error {
     /// Converts the error of an operation on a file in the data folder.
     pub fn from_io(folder: &Path, error: io::Error) -> Self {
-        if matches!(error.kind(), io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded) {
+        if matches!(
+            error.kind(),
+            io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded
+        ) {
             return Fault::DiskFull.into_error(&folder.join(DATABASE_FILE));
         }
-        Self::Folder { path: folder.to_owned(), source: Arc::new(error) }
+        Self::Folder {
+            path: folder.to_owned(),
+            source: Arc::new(error),
+        }
     }
 }
 
@@ -103,7 +109,9 @@ pub enum Fault {
     #[error("cannot be written, because its disk is full; free some space")]
     DiskFull,
     /// The operating system refuses to read or write the file.
-    #[error("cannot be read or written ({reason}); check its permissions, and the space and health of its disk")]
+    #[error(
+        "cannot be read or written ({reason}); check its permissions, and the space and health of its disk"
+    )]
     Inaccessible {
         /// Message of SQLite.
         reason: String,
@@ -113,16 +121,22 @@ pub enum Fault {
 impl Fault {
     /// Returns the fault that caused an error, or `None` if the error concerns only its statement.
     pub(crate) fn from_sqlite(error: &rusqlite::Error) -> Option<Self> {
-        use rusqlite::Error::{FromSqlConversionFailure, IntegralValueOutOfRange, InvalidColumnType, Utf8Error};
+        use rusqlite::Error::{
+            FromSqlConversionFailure, IntegralValueOutOfRange, InvalidColumnType, Utf8Error,
+        };
         let reason = error.to_string();
         match error {
-            FromSqlConversionFailure(_, _, cause) => Some(Self::UnreadableRecord { reason: cause.to_string() }),
+            FromSqlConversionFailure(_, _, cause) => Some(Self::UnreadableRecord {
+                reason: cause.to_string(),
+            }),
             IntegralValueOutOfRange(..) | InvalidColumnType(..) | Utf8Error(..) => {
                 Some(Self::UnreadableRecord { reason })
             }
             _ => match error.sqlite_error_code()? {
                 ErrorCode::DiskFull => Some(Self::DiskFull),
-                ErrorCode::DatabaseCorrupt | ErrorCode::NotADatabase => Some(Self::Damaged { reason }),
+                ErrorCode::DatabaseCorrupt | ErrorCode::NotADatabase => {
+                    Some(Self::Damaged { reason })
+                }
                 ErrorCode::SystemIoFailure
                 | ErrorCode::CannotOpen
                 | ErrorCode::PermissionDenied
@@ -134,6 +148,9 @@ impl Fault {
 
     /// Returns the error for this fault of a file. The path is absolute, because clients see it in other folders.
     pub(crate) fn into_error(self, path: &Path) -> Error {
-        Error::Fault { path: std::path::absolute(path).unwrap_or_else(|_| path.to_owned()), fault: self }
+        Error::Fault {
+            path: std::path::absolute(path).unwrap_or_else(|_| path.to_owned()),
+            fault: self,
+        }
     }
 }

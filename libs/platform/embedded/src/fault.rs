@@ -30,7 +30,10 @@ pub(crate) struct FaultTracker {
 
 impl FaultTracker {
     pub(crate) fn new(path: PathBuf) -> Self {
-        Self { path, latest: Mutex::new(None) }
+        Self {
+            path,
+            latest: Mutex::new(None),
+        }
     }
 
     /// Like [`name_fault`]. Also remembers the fault, and logs it unless one is current.
@@ -48,6 +51,8 @@ impl FaultTracker {
     /// Returns the latest fault, unless it is older than [`FAULT_LIFETIME`].
     pub(crate) fn current(&self) -> Option<Error> {
         let latest = self.latest.lock().clone();
-        latest.filter(|(seen, _)| seen.elapsed() < FAULT_LIFETIME).map(|(_, error)| error)
+        latest
+            .filter(|(seen, _)| seen.elapsed() < FAULT_LIFETIME)
+            .map(|(_, error)| error)
     }
 }

@@ -8,7 +8,10 @@ use crate::readers::configure_statement_cache;
 
 pub(crate) const DATABASE_FILE: &str = "marea.db";
 
-pub(crate) fn open_write_connection(path: &Path, synchronous: &str) -> rusqlite::Result<Connection> {
+pub(crate) fn open_write_connection(
+    path: &Path,
+    synchronous: &str,
+) -> rusqlite::Result<Connection> {
     let connection = Connection::open(path)?;
     configure_statement_cache(&connection)?;
     connection.pragma_update(None, "journal_mode", "WAL")?;

@@ -53,7 +53,10 @@ fn find_fault(path: &Path) -> rusqlite::Result<Option<Fault>> {
     if found > STORED_FORMAT {
         return Ok(Some(Fault::NewerFormat { found }));
     }
-    let has_tables: bool = connection.query_row("SELECT EXISTS (SELECT 1 FROM sqlite_schema)", [], |row| row.get(0))?;
+    let has_tables: bool =
+        connection.query_row("SELECT EXISTS (SELECT 1 FROM sqlite_schema)", [], |row| {
+            row.get(0)
+        })?;
     if found == 0 && !has_tables {
         return Ok(Some(Fault::Emptied));
     }
@@ -62,7 +65,13 @@ fn find_fault(path: &Path) -> rusqlite::Result<Option<Fault>> {
     }
     let report: String = connection.query_row("PRAGMA quick_check(1)", [], |row| row.get(0))?;
     // A line with the name of the database may precede the problem.
-    Ok(report.lines().next_back().filter(|line| *line != "ok").map(|line| Fault::Damaged { reason: line.to_owned() }))
+    Ok(report
+        .lines()
+        .next_back()
+        .filter(|line| *line != "ok")
+        .map(|line| Fault::Damaged {
+            reason: line.to_owned(),
+        }))
 }
 
 /// Returns SQLite's `user_version`. It is 0 in formats 1 and 2, and 3 in formats 3 to 7.

@@ -24,14 +24,26 @@ impl FolderLock {
     pub fn acquire(folder: &Path) -> Result<Self, Error> {
         let failed = |source| Error::from_io(folder, source);
         // The data includes Kubernetes Secrets, so only the owner may read the folder.
-        DirBuilder::new().recursive(true).mode(0o700).create(folder).map_err(failed)?;
+        DirBuilder::new()
+            .recursive(true)
+            .mode(0o700)
+            .create(folder)
+            .map_err(failed)?;
         let mut file = open_lock_file(folder).map_err(failed)?;
         match file.try_lock() {
             Ok(()) => {}
-            Err(TryLockError::WouldBlock) => return Err(Error::InUse { pid: read_process_id(&mut file) }),
+            Err(TryLockError::WouldBlock) => {
+                return Err(Error::InUse {
+                    pid: read_process_id(&mut file),
+                });
+            }
             Err(TryLockError::Error(e)) => {
-                let hint = "if its file system has no locks, name a folder on a local disk with --data";
-                return Err(failed(io::Error::new(e.kind(), format!("it cannot be locked: {e}; {hint}"))));
+                let hint =
+                    "if its file system has no locks, name a folder on a local disk with --data";
+                return Err(failed(io::Error::new(
+                    e.kind(),
+                    format!("it cannot be locked: {e}; {hint}"),
+                )));
             }
         }
         write_process_id(&mut file).map_err(failed)?;
@@ -55,7 +67,12 @@ impl Drop for FolderLock {
 }
 
 fn open_lock_file(folder: &Path) -> io::Result<File> {
-    OpenOptions::new().read(true).write(true).create(true).truncate(false).open(folder.join(LOCK_FILE))
+    OpenOptions::new()
+        .read(true)
+        .write(true)
+        .create(true)
+        .truncate(false)
+        .open(folder.join(LOCK_FILE))
 }
 
 fn write_process_id(file: &mut File) -> io::Result<()> {
@@ -66,5 +83,8 @@ fn write_process_id(file: &mut File) -> io::Result<()> {
 
 fn read_process_id(file: &mut File) -> u32 {
     let mut pid = String::new();
-    file.read_to_string(&mut pid).ok().and_then(|_| pid.trim().parse().ok()).unwrap_or(0)
+    file.read_to_string(&mut pid)
+        .ok()
+        .and_then(|_| pid.trim().parse().ok())
+        .unwrap_or(0)
 }

@@ -20,11 +20,17 @@ pub(crate) struct ReaderPool {
 
 impl ReaderPool {
     pub(crate) fn new(path: &Path) -> Self {
-        Self { path: path.to_owned(), idle: Mutex::new(Vec::new()) }
+        Self {
+            path: path.to_owned(),
+            idle: Mutex::new(Vec::new()),
+        }
     }
 
     /// Runs the closure in one read transaction: all its statements see the same state.
-    pub(crate) fn read<T>(&self, read: impl FnOnce(&Connection) -> rusqlite::Result<T>) -> rusqlite::Result<T> {
+    pub(crate) fn read<T>(
+        &self,
+        read: impl FnOnce(&Connection) -> rusqlite::Result<T>,
+    ) -> rusqlite::Result<T> {
         let pooled = self.idle.lock().pop();
         let connection = pooled.map_or_else(|| self.open_connection(), Ok)?;
         // Cached statements, because parsing takes longer than many look-ups. A panic drops the connection.
@@ -61,5 +67,7 @@ fn execute_cached(connection: &Connection, sql: &str) -> rusqlite::Result<()> {
 /// suit all values.
 pub(crate) fn configure_statement_cache(connection: &Connection) -> rusqlite::Result<()> {
     connection.set_prepared_statement_cache_capacity(MAX_CACHED_STATEMENTS);
-    connection.set_db_config(DbConfig::SQLITE_DBCONFIG_ENABLE_QPSG, true).map(drop)
+    connection
+        .set_db_config(DbConfig::SQLITE_DBCONFIG_ENABLE_QPSG, true)
+        .map(drop)
 }

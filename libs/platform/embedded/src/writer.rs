@@ -54,7 +54,16 @@ impl<F, T> WriteClosure<F, T> {
         needs_sync: bool,
     ) -> (Self, oneshot::Receiver<Result<T, Error>>) {
         let (caller, result) = oneshot::channel();
-        (Self { closure: Some(closure), atomicity, needs_sync, result: Err(Error::Closed), caller }, result)
+        (
+            Self {
+                closure: Some(closure),
+                atomicity,
+                needs_sync,
+                result: Err(Error::Closed),
+                caller,
+            },
+            result,
+        )
     }
 }
 
@@ -104,14 +113,20 @@ pub(crate) fn run_writer(
     let mut synced = is_synced(&connection).then_some(true);
     while waiting.blocking_recv_many(&mut batch, MAX_BATCH_SIZE) > 0 {
         let began = Instant::now();
-        let committed = set_sync(&connection, &mut synced, batch.iter().any(|write| write.needs_sync()));
+        let committed = set_sync(
+            &connection,
+            &mut synced,
+            batch.iter().any(|write| write.needs_sync()),
+        );
         let committed = committed.and_then(|()| commit_batch(&mut connection, &mut batch)).map_err(|e| {
             tracing::error!(error = %e, batch.size = batch.len(), "a commit to the embedded database failed");
             Error::Commit(Arc::new(e))
         });
         metrics::histogram!("embedded_commit_batch_size").record(batch.len() as f64);
         metrics::histogram!("embedded_commit_seconds").record(began.elapsed());
-        batch.drain(..).for_each(|write| write.answer_caller(committed.clone()));
+        batch
+            .drain(..)
+            .for_each(|write| write.answer_caller(committed.clone()));
         checkpointer.advance_checkpoint(&connection);
     }
     drop(checkpointer);
@@ -120,12 +135,18 @@ pub(crate) fn run_writer(
 /// Returns true if SQLite syncs each commit.
 fn is_synced(connection: &Connection) -> bool {
     const FULL: i32 = 2;
-    connection.pragma_query_value(None, "synchronous", |row| row.get(0)).is_ok_and(|level: i32| level == FULL)
+    connection
+        .pragma_query_value(None, "synchronous", |row| row.get(0))
+        .is_ok_and(|level: i32| level == FULL)
 }
 
 /// Sets whether SQLite syncs the next commit, unless `synced` is `None`. Syncing a commit also syncs all earlier ones,
 /// because they are in the same log.
-fn set_sync(connection: &Connection, synced: &mut Option<bool>, needed: bool) -> rusqlite::Result<()> {
+fn set_sync(
+    connection: &Connection,
+    synced: &mut Option<bool>,
+    needed: bool,
+) -> rusqlite::Result<()> {
     if synced.is_some_and(|synced| synced != needed) {
         connection.pragma_update(None, "synchronous", if needed { "FULL" } else { "NORMAL" })?;
         *synced = Some(needed);
@@ -133,7 +154,10 @@ fn set_sync(connection: &Connection, synced: &mut Option<bool>, needed: bool) ->
     Ok(())
 }
 
-fn commit_batch(connection: &mut Connection, batch: &mut [Box<dyn QueuedWrite>]) -> rusqlite::Result<()> {
+fn commit_batch(
+    connection: &mut Connection,
+    batch: &mut [Box<dyn QueuedWrite>],
+) -> rusqlite::Result<()> {
     let transaction = Transaction::new(connection, TransactionBehavior::Immediate)?;
     for write in batch {
         match write.atomicity() {
@@ -145,12 +169,22 @@ fn commit_batch(connection: &mut Connection, batch: &mut [Box<dyn QueuedWrite>])
 }
 
 /// Runs a single-statement write. If it fails, the others are unaffected.
-fn run_single_statement(transaction: &Transaction<'_>, write: &mut dyn QueuedWrite) -> rusqlite::Result<()> {
-    if write.execute(transaction) { Ok(()) } else { check_transaction(transaction, write) }
+fn run_single_statement(
+    transaction: &Transaction<'_>,
+    write: &mut dyn QueuedWrite,
+) -> rusqlite::Result<()> {
+    if write.execute(transaction) {
+        Ok(())
+    } else {
+        check_transaction(transaction, write)
+    }
 }
 
 /// Runs a write in a savepoint, which is rolled back if the write fails.
-fn run_in_savepoint(transaction: &Transaction<'_>, write: &mut dyn QueuedWrite) -> rusqlite::Result<()> {
+fn run_in_savepoint(
+    transaction: &Transaction<'_>,
+    write: &mut dyn QueuedWrite,
+) -> rusqlite::Result<()> {
     let execute = |sql| transaction.prepare_cached(sql)?.execute([]).map(drop);
     execute("SAVEPOINT queued_write")?;
     if !write.execute(transaction) {
@@ -162,11 +196,16 @@ fn run_in_savepoint(transaction: &Transaction<'_>, write: &mut dyn QueuedWrite) 
 
 /// Fails the batch with the error of a write, if that error made SQLite roll back the whole transaction, as a full
 /// disk does.
-fn check_transaction(transaction: &Transaction<'_>, failed: &dyn QueuedWrite) -> rusqlite::Result<()> {
+fn check_transaction(
+    transaction: &Transaction<'_>,
+    failed: &dyn QueuedWrite,
+) -> rusqlite::Result<()> {
     // SQLite is in autocommit mode again only if it has rolled back.
     if !transaction.is_autocommit() {
         return Ok(());
     }
-    let cause = failed.sqlite_error().unwrap_or_else(|| ffi::Error::new(ffi::SQLITE_ABORT));
+    let cause = failed
+        .sqlite_error()
+        .unwrap_or_else(|| ffi::Error::new(ffi::SQLITE_ABORT));
     Err(rusqlite::Error::SqliteFailure(cause, None))
 }

@@ -30,7 +30,10 @@ use self::memory_queue::{MemoryQueue, MemoryQueues};
 use self::store::StoredMessage;
 use crate::processor::{DeliveryCounters, record_publish};
 use crate::topology::{self, DEAD_LETTER_QUEUE, Delay, QueueSet, TASK_QUEUES, consumed_queues};
-use crate::{BrokerError, Bus, DeadLetter, DeadLetterError, Handler, Message, PublishError, QueueDepth, Route};
+use crate::{
+    BrokerError, Bus, DeadLetter, DeadLetterError, Handler, Message, PublishError, QueueDepth,
+    Route,
+};
 
 /// Limit of bytes of ballots that wait in a group, in memory and on disk. Further ballots are refused.
 const MAX_GROUP_BYTES: usize = 256 << 20;
@@ -59,13 +62,26 @@ impl EmbeddedBus {
         let (acks, writer) = AckQueue::new(database.clone());
         let queues = MemoryQueues::default();
         let delayed = DelayedMessages::default();
-        let shared = Arc::new(BusState { database, queues, delayed, acks, next_seq: AtomicI64::new(next_seq) });
+        let shared = Arc::new(BusState {
+            database,
+            queues,
+            delayed,
+            acks,
+            next_seq: AtomicI64::new(next_seq),
+        });
         shared.enqueue(rows);
-        let bus = Self { shared, stop: CancellationToken::new(), tasks: TaskTracker::new() };
+        let bus = Self {
+            shared,
+            stop: CancellationToken::new(),
+            tasks: TaskTracker::new(),
+        };
         bus.tasks.spawn(writer.run(bus.stop.clone()));
         let shared = bus.shared.clone();
         let stop = bus.stop.clone();
-        bus.tasks.spawn(async move { stop.run_until_cancelled(delayed_messages::deliver_when_due(&shared)).await });
+        bus.tasks.spawn(async move {
+            stop.run_until_cancelled(delayed_messages::deliver_when_due(&shared))
+                .await
+        });
         Ok(bus)
     }
 
@@ -92,8 +108,12 @@ impl EmbeddedBus {
             return Err(PublishError::Refused("no queue is bound".to_owned()));
         }
         // In a separate Tokio task, so that a stored message reaches its consumer even if the caller stops waiting.
-        let stored = self.tasks.spawn(store_and_enqueue(self.shared.clone(), rows));
-        stored.await.unwrap_or_else(|e| Err(PublishError::Refused(e.to_string())))
+        let stored = self
+            .tasks
+            .spawn(store_and_enqueue(self.shared.clone(), rows));
+        stored
+            .await
+            .unwrap_or_else(|e| Err(PublishError::Refused(e.to_string())))
     }
 
     async fn store_dead_letter(
@@ -102,8 +122,11 @@ impl EmbeddedBus {
         message: Message,
         reason: String,
     ) -> Result<(), PublishError> {
-        let written =
-            self.shared.database.write(move |tx| store::insert_dead_letter(tx, queue, &message, &reason)).await;
+        let written = self
+            .shared
+            .database
+            .write(move |tx| store::insert_dead_letter(tx, queue, &message, &reason))
+            .await;
         written.map_err(|e| PublishError::Refused(e.to_string()))
     }
 }
@@ -114,9 +137,15 @@ impl Drop for EmbeddedBus {
     }
 }
 
-async fn store_and_enqueue(shared: Arc<BusState>, rows: Vec<StoredMessage>) -> Result<(), PublishError> {
+async fn store_and_enqueue(
+    shared: Arc<BusState>,
+    rows: Vec<StoredMessage>,
+) -> Result<(), PublishError> {
     let stored = rows.clone();
-    let written = shared.database.write_statement(move |tx| store::insert(tx, &stored)).await;
+    let written = shared
+        .database
+        .write_statement(move |tx| store::insert(tx, &stored))
+        .await;
     written.map_err(|e| PublishError::Refused(e.to_string()))?;
     shared.enqueue(rows);
     Ok(())
@@ -124,7 +153,10 @@ async fn store_and_enqueue(shared: Arc<BusState>, rows: Vec<StoredMessage>) -> R
 
 async fn requeue_dead_letter(shared: Arc<BusState>, id: String) -> Result<bool, DeadLetterError> {
     let seq = shared.next_seq.fetch_add(1, Ordering::Relaxed);
-    let requeued = shared.database.write(move |tx| store::requeue_dead_letter(tx, &id, seq)).await;
+    let requeued = shared
+        .database
+        .write(move |tx| store::requeue_dead_letter(tx, &id, seq))
+        .await;
     let row = requeued.map_err(broker_error)??;
     let found = row.is_some();
     shared.enqueue(row);
@@ -143,7 +175,9 @@ impl BusState {
         };
         match route {
             Route::Fact(kind) => {
-                let bound = TASK_QUEUES.into_iter().filter(|queue| queue.facts.contains(kind));
+                let bound = TASK_QUEUES
+                    .into_iter()
+                    .filter(|queue| queue.facts.contains(kind));
                 bound.map(|queue| row(queue, None)).collect()
             }
             Route::Queue(queue) | Route::Ballots { group: queue, .. } => vec![row(queue, None)],
@@ -178,13 +212,21 @@ impl BusState {
         if let Some(queue) = topology::find_queue(queue) {
             return Some(self.memory_queue(queue).depth());
         }
-        if let Some(queue) = consumed_queues().find(|q| topology::suspects_queue_name(q.name) == queue) {
-            return Some(QueueDepth { ready: self.memory_queue(queue).count_suspects(), ..QueueDepth::default() });
+        if let Some(queue) =
+            consumed_queues().find(|q| topology::suspects_queue_name(q.name) == queue)
+        {
+            return Some(QueueDepth {
+                ready: self.memory_queue(queue).count_suspects(),
+                ..QueueDepth::default()
+            });
         }
         for target in consumed_queues() {
             for &delay in target.delays() {
                 if topology::delay_queue_name(delay, target.name) == queue {
-                    return Some(QueueDepth { ready: self.delayed.count(target, delay), ..QueueDepth::default() });
+                    return Some(QueueDepth {
+                        ready: self.delayed.count(target, delay),
+                        ..QueueDepth::default()
+                    });
                 }
             }
         }
@@ -213,7 +255,12 @@ impl Bus for EmbeddedBus {
         wanted.min(1)
     }
 
-    async fn consume(&self, queue: &'static QueueSet, handler: Arc<dyn Handler>, shutdown: CancellationToken) {
+    async fn consume(
+        &self,
+        queue: &'static QueueSet,
+        handler: Arc<dyn Handler>,
+        shutdown: CancellationToken,
+    ) {
         consumer::run(&self.shared, queue, handler, shutdown).await;
     }
 
@@ -224,31 +271,54 @@ impl Bus for EmbeddedBus {
 
     async fn queue_depth(&self, queue: &str) -> Result<QueueDepth, BrokerError> {
         if queue == DEAD_LETTER_QUEUE {
-            let ready = self.shared.database.read(store::count_dead_letters).map_err(broker_error)?;
-            return Ok(QueueDepth { ready, ..QueueDepth::default() });
+            let ready = self
+                .shared
+                .database
+                .read(store::count_dead_letters)
+                .map_err(broker_error)?;
+            return Ok(QueueDepth {
+                ready,
+                ..QueueDepth::default()
+            });
         }
-        self.shared.find_depth(queue).ok_or_else(|| BrokerError(format!("there is no queue `{queue}`")))
+        self.shared
+            .find_depth(queue)
+            .ok_or_else(|| BrokerError(format!("there is no queue `{queue}`")))
     }
 
     async fn check_ready(&self) -> Result<(), BrokerError> {
         let write = self.shared.database.write(|_| Ok(()));
         let written = tokio::time::timeout(Duration::from_secs(1), write).await;
-        written.map_err(|_| BrokerError("the database did not commit within 1 s".to_owned()))?.map_err(broker_error)
+        written
+            .map_err(|_| BrokerError("the database did not commit within 1 s".to_owned()))?
+            .map_err(broker_error)
     }
 
     async fn list_dead_letters(&self, limit: usize) -> Result<Vec<DeadLetter>, BrokerError> {
-        self.shared.database.scan(move |c| store::list_dead_letters(c, limit)).await.map_err(broker_error)
+        self.shared
+            .database
+            .scan(move |c| store::list_dead_letters(c, limit))
+            .await
+            .map_err(broker_error)
     }
 
     async fn requeue_dead_letter(&self, id: &str) -> Result<bool, DeadLetterError> {
         // In a separate Tokio task, so that the message reaches its consumer even if the caller stops waiting.
-        let requeued = self.tasks.spawn(requeue_dead_letter(self.shared.clone(), id.to_owned()));
-        requeued.await.unwrap_or_else(|e| Err(BrokerError(e.to_string()).into()))
+        let requeued = self
+            .tasks
+            .spawn(requeue_dead_letter(self.shared.clone(), id.to_owned()));
+        requeued
+            .await
+            .unwrap_or_else(|e| Err(BrokerError(e.to_string()).into()))
     }
 
     async fn delete_dead_letter(&self, id: &str) -> Result<bool, DeadLetterError> {
         let id = id.to_owned();
-        let deleted = self.shared.database.write(move |tx| store::delete_dead_letter(tx, &id)).await;
+        let deleted = self
+            .shared
+            .database
+            .write(move |tx| store::delete_dead_letter(tx, &id))
+            .await;
         Ok(deleted.map_err(broker_error)?)
     }
 }

@@ -77,13 +77,23 @@ pub trait Bus: Send + Sync + 'static {
 
     /// Declares a single queue, or the first `queues` queues of a group, so that no message waits for a declaration.
     /// Leaves existing queues unchanged.
-    async fn declare_queues(&self, _group: &'static QueueSet, _queues: usize) -> Result<(), BrokerError> {
+    async fn declare_queues(
+        &self,
+        _group: &'static QueueSet,
+        _queues: usize,
+    ) -> Result<(), BrokerError> {
         Ok(())
     }
 
     /// Restores the first `queues` queues of a group and their bindings whenever somebody deletes them. `create_probe`
     /// returns a message that the group's consumers ignore.
-    fn keep_queues(&self, _group: &'static QueueSet, _queues: usize, _create_probe: fn() -> Message) {}
+    fn keep_queues(
+        &self,
+        _group: &'static QueueSet,
+        _queues: usize,
+        _create_probe: fn() -> Message,
+    ) {
+    }
 
     /// Returns the number of queues of a group that a publisher should use: `wanted`, unless the bus has a single queue
     /// per group.
@@ -99,7 +109,12 @@ pub trait Bus: Send + Sync + 'static {
 
     /// Passes the messages of a queue, or of all current and future queues of a group, to the handler. Reconnects until
     /// `shutdown`, then waits for running handlers.
-    async fn consume(&self, queue: &'static QueueSet, handler: Arc<dyn Handler>, shutdown: CancellationToken);
+    async fn consume(
+        &self,
+        queue: &'static QueueSet,
+        handler: Arc<dyn Handler>,
+        shutdown: CancellationToken,
+    );
 
     /// Returns the depth of a queue including its overflow queue, or the sum over a group's queues.
     async fn queue_depth(&self, queue: &str) -> Result<QueueDepth, BrokerError>;
@@ -108,11 +123,19 @@ pub trait Bus: Send + Sync + 'static {
     /// consumer. Includes delivered messages only if the bus reports their number. Counts delay queues before the main
     /// queue, so that a message that moves to the main queue during the count is not missed.
     async fn count_waiting(&self, queue: &'static QueueSet) -> Result<u64, BrokerError> {
-        let delay_queues: Vec<_> = queue.delays().iter().map(|delay| delay_queue_name(*delay, queue.name)).collect();
+        let delay_queues: Vec<_> = queue
+            .delays()
+            .iter()
+            .map(|delay| delay_queue_name(*delay, queue.name))
+            .collect();
         let mut waiting = 0;
         // From the longest delay on: the embedded bus counts a message by its remaining delay, so it could otherwise
         // move to a queue that was already counted.
-        for name in delay_queues.iter().rev().chain([&suspects_queue_name(queue.name)]) {
+        for name in delay_queues
+            .iter()
+            .rev()
+            .chain([&suspects_queue_name(queue.name)])
+        {
             waiting += self.queue_depth(name).await?.ready;
         }
         let depth = self.queue_depth(queue.name).await?;
@@ -122,7 +145,10 @@ pub trait Bus: Send + Sync + 'static {
     /// Returns the depth of each queue of a group, by index. RabbitMQ counts a lost consumer until the consumer's
     /// deliveries are back in the queue, and reports 0 messages and 0 consumers if the queue's leader does not answer.
     /// `None` if this bus has a single queue per group; [`Bus::count_waiting`] is then exact.
-    async fn group_depths(&self, _group: &'static QueueSet) -> Result<Option<Vec<QueueDepth>>, BrokerError> {
+    async fn group_depths(
+        &self,
+        _group: &'static QueueSet,
+    ) -> Result<Option<Vec<QueueDepth>>, BrokerError> {
         Ok(None)
     }
 
@@ -167,7 +193,12 @@ pub trait Bus: Send + Sync + 'static {
             let mut letters = self.list_dead_letters(MAX_SEARCHED_LETTERS).await?;
             let is_all = letters.len() < MAX_SEARCHED_LETTERS;
             letters.retain(is_selected);
-            try_join_all(letters.iter().map(|letter| self.delete_dead_letter(&letter.id))).await?;
+            try_join_all(
+                letters
+                    .iter()
+                    .map(|letter| self.delete_dead_letter(&letter.id)),
+            )
+            .await?;
             if is_all || letters.is_empty() {
                 return Ok(());
             }

@@ -81,7 +81,9 @@ const MAX_REASON_BYTES: usize = 4 << 10;
 impl DeadLetter {
     /// Decodes the data in the CloudEvent. `None` if it has another type or the message is binary.
     pub fn decode_data<T: serde::de::DeserializeOwned>(&self) -> Option<T> {
-        serde_json::from_str::<CloudEvent<T>>(&self.body).ok().map(|event| event.data)
+        serde_json::from_str::<CloudEvent<T>>(&self.body)
+            .ok()
+            .map(|event| event.data)
     }
 
     /// Shortens a reason to the limit.
@@ -96,7 +98,11 @@ impl DeadLetter {
 
     /// Returns the body as text, or in base64 if the message is binary.
     pub(crate) fn body_as_text(message: &Message) -> String {
-        let text = if message.is_binary() { None } else { std::str::from_utf8(&message.body).ok() };
+        let text = if message.is_binary() {
+            None
+        } else {
+            std::str::from_utf8(&message.body).ok()
+        };
         text.map_or_else(|| BASE64.encode(&message.body), str::to_owned)
     }
 }
@@ -148,9 +154,10 @@ pub struct DecodeError {
 /// Returns serde's message without names of Rust types, because people read it as the reason of a dead letter.
 fn describe_fault(error: &serde_json::Error) -> String {
     let text = error.to_string();
-    for (type_kind, expected) in
-        [("expected struct ", "expected an object"), ("expected enum ", "expected a known value")]
-    {
+    for (type_kind, expected) in [
+        ("expected struct ", "expected an object"),
+        ("expected enum ", "expected a known value"),
+    ] {
         if let Some((found, rest)) = text.split_once(type_kind) {
             let place = rest.split_once(' ').map_or("", |(_name, place)| place);
             return format!("{found}{expected} {place}");
@@ -161,7 +168,13 @@ fn describe_fault(error: &serde_json::Error) -> String {
 
 impl Message {
     /// Returns a message with `data` in a CloudEvent of type `dev.marea.<name>.v1`.
-    pub fn event<T: Serialize>(name: &str, id: String, subject: String, time: Timestamp, data: &T) -> Self {
+    pub fn event<T: Serialize>(
+        name: &str,
+        id: String,
+        subject: String,
+        time: Timestamp,
+        data: &T,
+    ) -> Self {
         let kind = format!("dev.marea.{name}.v1");
         let event = CloudEvent {
             specversion: "1.0".to_owned(),
@@ -174,7 +187,12 @@ impl Message {
             data,
         };
         let body = serde_json::to_vec(&event).expect("our own types have string keys only");
-        Self { id, kind, body: body.into(), headers: BTreeMap::new() }
+        Self {
+            id,
+            kind,
+            body: body.into(),
+            headers: BTreeMap::new(),
+        }
     }
 
     /// Returns a CloudEvent in binary mode: the body is the data, and headers `ce-…` hold the attributes.
@@ -187,8 +205,16 @@ impl Message {
             (TIME_HEADER, time.to_string()),
             (SUBJECT_HEADER, subject.to_owned()),
         ];
-        let headers = attributes.into_iter().map(|(name, value)| (name.to_owned(), value)).collect();
-        Self { id, kind: kind.to_owned(), body, headers }
+        let headers = attributes
+            .into_iter()
+            .map(|(name, value)| (name.to_owned(), value))
+            .collect();
+        Self {
+            id,
+            kind: kind.to_owned(),
+            body,
+            headers,
+        }
     }
 
     /// Returns true if this is a CloudEvent in binary mode.
@@ -205,14 +231,17 @@ impl Message {
         if self.is_binary() {
             return self.headers.get(TIME_HEADER)?.parse().ok();
         }
-        serde_json::from_slice(&self.body).ok().map(|EventTime { time }| time)
+        serde_json::from_slice(&self.body)
+            .ok()
+            .map(|EventTime { time }| time)
     }
 
     /// Adds the header `traceparent`, if any.
     #[must_use]
     pub fn with_traceparent(mut self, traceparent: Option<&str>) -> Self {
         if let Some(parent) = traceparent {
-            self.headers.insert("traceparent".to_owned(), parent.to_owned());
+            self.headers
+                .insert("traceparent".to_owned(), parent.to_owned());
         }
         self
     }
@@ -221,7 +250,10 @@ impl Message {
     pub fn decode_data<T: serde::de::DeserializeOwned>(&self) -> Result<T, DecodeError> {
         match serde_json::from_slice::<CloudEvent<T>>(&self.body) {
             Ok(event) => Ok(event.data),
-            Err(error) => Err(DecodeError { kind: self.kind.clone(), fault: describe_fault(&error) }),
+            Err(error) => Err(DecodeError {
+                kind: self.kind.clone(),
+                fault: describe_fault(&error),
+            }),
         }
     }
 }
@@ -230,7 +262,10 @@ pub(crate) fn check_queue_index(group: &QueueSet, index: usize) -> Result<(), Pu
     if group.is_group && index < MAX_GROUP_QUEUES {
         return Ok(());
     }
-    Err(PublishError::Refused(format!("`{}` has no queue {index}", group.name)))
+    Err(PublishError::Refused(format!(
+        "`{}` has no queue {index}",
+        group.name
+    )))
 }
 
 /// Refuses a body over the limit. Bodies contain no manifests: consumers read them from object storage.
@@ -240,5 +275,7 @@ pub(crate) fn check_size(message: &Message) -> Result<(), PublishError> {
     if bytes <= limit {
         return Ok(());
     }
-    Err(PublishError::Refused(format!("its body has {bytes} bytes; the limit is {limit}")))
+    Err(PublishError::Refused(format!(
+        "its body has {bytes} bytes; the limit is {limit}"
+    )))
 }

@@ -18,7 +18,9 @@ use tokio::time::Instant;
 use tracing::Instrument;
 
 pub(crate) use self::outage::Outage;
-use crate::topology::{Delay, HANDLE_TIMEOUT, MAX_CRASHES, MAX_PANICS, MIN_SUSPECT_REDELIVERIES, QueueSet};
+use crate::topology::{
+    Delay, HANDLE_TIMEOUT, MAX_CRASHES, MAX_PANICS, MIN_SUSPECT_REDELIVERIES, QueueSet,
+};
 use crate::{DeadLetter, Delivery, DeliveryGuard, Handler, HandlerError, Message};
 
 /// Attempts before a message is postponed. Most short failures of a store pass within a second.
@@ -79,12 +81,21 @@ impl DeliveryProcessor {
         for outcome in ["handled", "retried", "dead"] {
             metrics::counter!("messaging_deliveries_total", "queue" => queue.name, "outcome" => outcome).increment(0);
         }
-        Self { queue, handler, handler_lock: RwLock::default(), outage: Outage::default() }
+        Self {
+            queue,
+            handler,
+            handler_lock: RwLock::default(),
+            outage: Outage::default(),
+        }
     }
 
     /// Runs the handler concurrently with others, but not while a suspect is handled. Takes at most [`HANDLE_TIMEOUT`]
     /// and never panics.
-    pub(crate) async fn process(&self, message: Message, counters: DeliveryCounters) -> DeliveryVerdict {
+    pub(crate) async fn process(
+        &self,
+        message: Message,
+        counters: DeliveryCounters,
+    ) -> DeliveryVerdict {
         self.process_and_record(message, counters, None).await
     }
 
@@ -116,39 +127,76 @@ impl DeliveryProcessor {
         if self.handler.is_signal(&message) {
             return DeliveryVerdict::Acknowledge;
         }
-        let span = tracing::info_span!("deliver", queue = self.queue.name, message.id, message.kind);
+        let span =
+            tracing::info_span!("deliver", queue = self.queue.name, message.id, message.kind);
         let id = message.id.clone();
         record_message_age(self.queue, &message);
         let began = Instant::now();
-        let verdict = self.run_handler(message, counters, alone.is_some()).instrument(span).await;
+        let verdict = self
+            .run_handler(message, counters, alone.is_some())
+            .instrument(span)
+            .await;
         self.record_verdict(&id, &verdict, began.elapsed());
         verdict
     }
 
-    async fn run_handler(&self, message: Message, counters: DeliveryCounters, alone: bool) -> DeliveryVerdict {
+    async fn run_handler(
+        &self,
+        message: Message,
+        counters: DeliveryCounters,
+        alone: bool,
+    ) -> DeliveryVerdict {
         if counters.crashes >= MAX_CRASHES {
             let times = counters.crashes;
             return DeliveryVerdict::GiveUp(format!(
                 "its consumer crashed {times} times while it handled only this message"
             ));
         }
-        let DeliveryCounters { postponements, panics, redeliveries, crashes } = counters;
+        let DeliveryCounters {
+            postponements,
+            panics,
+            redeliveries,
+            crashes,
+        } = counters;
         let maybe_repeated = postponements > 0 || panics > 0 || redeliveries > 0 || crashes > 0;
-        let delivery = Delivery { message, redeliveries, maybe_repeated };
-        let handled = tokio::time::timeout(HANDLE_TIMEOUT, self.handle_with_retries(delivery, alone));
+        let delivery = Delivery {
+            message,
+            redeliveries,
+            maybe_repeated,
+        };
+        let handled =
+            tokio::time::timeout(HANDLE_TIMEOUT, self.handle_with_retries(delivery, alone));
         let failure = match handled.await {
             Ok(Ok(())) => return DeliveryVerdict::Acknowledge,
             Ok(Err(failure)) => failure,
-            Err(_elapsed) => HandlerFailure::Retry(format!("not handled within {HANDLE_TIMEOUT:?}").into()),
+            Err(_elapsed) => {
+                HandlerFailure::Retry(format!("not handled within {HANDLE_TIMEOUT:?}").into())
+            }
         };
         // The message did not crash the process when handled alone, so other messages caused its redeliveries.
         let redeliveries = if alone { 0 } else { counters.redeliveries };
-        choose_verdict(self.queue, failure, DeliveryCounters { redeliveries, ..counters })
+        choose_verdict(
+            self.queue,
+            failure,
+            DeliveryCounters {
+                redeliveries,
+                ..counters
+            },
+        )
     }
 
-    async fn handle_with_retries(&self, mut delivery: Delivery, alone: bool) -> Result<(), HandlerFailure> {
-        let _regular_turn = if alone { None } else { Some(self.handler_lock.read().await) };
-        let mut backoff = Backoff::new(Duration::from_millis(100), Duration::from_secs(1)).with_full_jitter();
+    async fn handle_with_retries(
+        &self,
+        mut delivery: Delivery,
+        alone: bool,
+    ) -> Result<(), HandlerFailure> {
+        let _regular_turn = if alone {
+            None
+        } else {
+            Some(self.handler_lock.read().await)
+        };
+        let mut backoff =
+            Backoff::new(Duration::from_millis(100), Duration::from_secs(1)).with_full_jitter();
         for _ in 1..IMMEDIATE_ATTEMPTS {
             match self.call_handler(delivery.clone()).await {
                 Err(HandlerFailure::Retry(_)) if !self.outage.is_ongoing() => {
@@ -162,7 +210,9 @@ impl DeliveryProcessor {
     }
 
     async fn call_handler(&self, delivery: Delivery) -> Result<(), HandlerFailure> {
-        let handled = AssertUnwindSafe(self.handler.handle(delivery)).catch_unwind().await;
+        let handled = AssertUnwindSafe(self.handler.handle(delivery))
+            .catch_unwind()
+            .await;
         match handled {
             Ok(Ok(())) => {
                 self.outage.end();
@@ -180,7 +230,8 @@ impl DeliveryProcessor {
 
     /// Waits until the handler's dependencies are available, with backoff.
     pub(crate) async fn wait_for_recovery(&self) {
-        let mut backoff = Backoff::new(Duration::from_millis(250), Duration::from_secs(5)).with_full_jitter();
+        let mut backoff =
+            Backoff::new(Duration::from_millis(250), Duration::from_secs(5)).with_full_jitter();
         while !self.is_handler_healthy().await {
             tokio::time::sleep(backoff.next_pause()).await;
         }
@@ -189,7 +240,10 @@ impl DeliveryProcessor {
 
     async fn is_handler_healthy(&self) -> bool {
         let probe = AssertUnwindSafe(self.handler.is_healthy()).catch_unwind();
-        matches!(tokio::time::timeout(Duration::from_secs(5), probe).await, Ok(Ok(true)))
+        matches!(
+            tokio::time::timeout(Duration::from_secs(5), probe).await,
+            Ok(Ok(true))
+        )
     }
 
     fn record_verdict(&self, id: &str, verdict: &DeliveryVerdict, took: Duration) {
@@ -203,7 +257,8 @@ impl DeliveryProcessor {
                 "dead"
             }
         };
-        metrics::counter!("messaging_deliveries_total", "queue" => queue, "outcome" => outcome).increment(1);
+        metrics::counter!("messaging_deliveries_total", "queue" => queue, "outcome" => outcome)
+            .increment(1);
         metrics::histogram!("messaging_handle_seconds", "queue" => queue).record(took);
     }
 }
@@ -211,10 +266,18 @@ impl DeliveryProcessor {
 /// Returns the reason as far as it may be logged. A reason about ballots may quote votes, and appears only in the dead
 /// letter.
 fn redact_reason<'a>(queue: &QueueSet, reason: &'a str) -> Cow<'a, str> {
-    if queue.is_group { Cow::Borrowed("in the dead letter") } else { DeadLetter::shorten_reason(reason) }
+    if queue.is_group {
+        Cow::Borrowed("in the dead letter")
+    } else {
+        DeadLetter::shorten_reason(reason)
+    }
 }
 
-fn choose_verdict(queue: &QueueSet, failure: HandlerFailure, counters: DeliveryCounters) -> DeliveryVerdict {
+fn choose_verdict(
+    queue: &QueueSet,
+    failure: HandlerFailure,
+    counters: DeliveryCounters,
+) -> DeliveryVerdict {
     match failure {
         HandlerFailure::Fail(error) => DeliveryVerdict::GiveUp(join_causes(error.as_ref())),
         HandlerFailure::Retry(error) => {
@@ -228,31 +291,64 @@ fn choose_verdict(queue: &QueueSet, failure: HandlerFailure, counters: DeliveryC
         HandlerFailure::Postpone(error) => postpone(Delay::S15, error.as_ref(), counters),
         HandlerFailure::Panic(message) if counters.panics + 1 >= MAX_PANICS => {
             let cause = "because of a bug in Marea";
-            DeliveryVerdict::GiveUp(format!("handling the message failed {MAX_PANICS} times {cause}: {message}"))
+            DeliveryVerdict::GiveUp(format!(
+                "handling the message failed {MAX_PANICS} times {cause}: {message}"
+            ))
         }
         HandlerFailure::Panic(message) => {
             tracing::error!(queue = queue.name, panic = %redact_reason(queue, &message), "a handler panicked");
-            DeliveryVerdict::Postpone(Delay::S1, DeliveryCounters { panics: counters.panics + 1, ..counters })
+            DeliveryVerdict::Postpone(
+                Delay::S1,
+                DeliveryCounters {
+                    panics: counters.panics + 1,
+                    ..counters
+                },
+            )
         }
     }
 }
 
-fn postpone(delay: Delay, error: &(dyn Error + 'static), counters: DeliveryCounters) -> DeliveryVerdict {
-    tracing::warn!(error = join_causes(error), retries = counters.postponements, "message failed; trying again later");
-    DeliveryVerdict::Postpone(delay, DeliveryCounters { postponements: counters.postponements + 1, ..counters })
+fn postpone(
+    delay: Delay,
+    error: &(dyn Error + 'static),
+    counters: DeliveryCounters,
+) -> DeliveryVerdict {
+    tracing::warn!(
+        error = join_causes(error),
+        retries = counters.postponements,
+        "message failed; trying again later"
+    );
+    DeliveryVerdict::Postpone(
+        delay,
+        DeliveryCounters {
+            postponements: counters.postponements + 1,
+            ..counters
+        },
+    )
 }
 
 /// Joins an error and its causes in a line.
 fn join_causes(error: &(dyn Error + 'static)) -> String {
     let causes = std::iter::successors(Some(error), |&e| e.source()).map(ToString::to_string);
-    causes.reduce(|all, cause| if all.contains(&cause) { all } else { format!("{all}: {cause}") }).unwrap_or_default()
+    causes
+        .reduce(|all, cause| {
+            if all.contains(&cause) {
+                all
+            } else {
+                format!("{all}: {cause}")
+            }
+        })
+        .unwrap_or_default()
 }
 
 fn panic_message(panic: &(dyn std::any::Any + Send)) -> String {
     if let Some(message) = panic.downcast_ref::<&str>() {
         return (*message).to_owned();
     }
-    panic.downcast_ref::<String>().cloned().unwrap_or_else(|| "without a message".to_owned())
+    panic
+        .downcast_ref::<String>()
+        .cloned()
+        .unwrap_or_else(|| "without a message".to_owned())
 }
 
 fn record_message_age(queue: &QueueSet, message: &Message) {
@@ -268,5 +364,6 @@ pub(crate) fn record_publish(began: Instant, result: &Result<(), crate::PublishE
         Err(crate::PublishError::Refused(_)) => "refused",
         Err(crate::PublishError::Unreachable(_)) => "unreachable",
     };
-    metrics::histogram!("messaging_publish_confirm_seconds", "outcome" => outcome).record(began.elapsed());
+    metrics::histogram!("messaging_publish_confirm_seconds", "outcome" => outcome)
+        .record(began.elapsed());
 }

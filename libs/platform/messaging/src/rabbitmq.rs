@@ -40,7 +40,10 @@ use self::keeper::{KeptGroups, KeptMembers};
 use self::publisher::{Publisher, Target};
 use crate::processor::DeliveryCounters;
 use crate::topology::{self, CONFIRM_TIMEOUT, QueueSet};
-use crate::{BrokerError, Bus, DeadLetter, DeadLetterError, Handler, Message, PublishError, QueueDepth, Route};
+use crate::{
+    BrokerError, Bus, DeadLetter, DeadLetterError, Handler, Message, PublishError, QueueDepth,
+    Route,
+};
 
 /// Limit of the wait for a broker at start. After that, the bus starts unconnected and not ready.
 const FIRST_CONNECT_TIMEOUT: Duration = Duration::from_secs(6);
@@ -62,14 +65,21 @@ pub struct Config {
 impl Config {
     /// Returns settings for a single node, without a prefix.
     pub fn new(url: impl Into<String>) -> Self {
-        Self { urls: vec![url.into()], prefix: String::new(), name: "marea".to_owned() }
+        Self {
+            urls: vec![url.into()],
+            prefix: String::new(),
+            name: "marea".to_owned(),
+        }
     }
 }
 
 /// Leaves out URLs, because they contain passwords.
 impl fmt::Debug for Config {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Config").field("urls", &self.urls.len()).field("prefix", &self.prefix).finish_non_exhaustive()
+        f.debug_struct("Config")
+            .field("urls", &self.urls.len())
+            .field("prefix", &self.prefix)
+            .finish_non_exhaustive()
     }
 }
 
@@ -115,7 +125,10 @@ impl RabbitMqBus {
     /// Like [`Self::connect`], for tests that use few queues, because each quorum queue is costly to create. Other task
     /// queues are not declared, so they miss their facts. Other groups are declared only when they are published to or
     /// consumed: [`Bus::declare_queues`] and [`Bus::keep_queues`] skip them.
-    pub async fn connect_for(config: Config, queues: &[&'static QueueSet]) -> Result<Self, ConnectError> {
+    pub async fn connect_for(
+        config: Config,
+        queues: &[&'static QueueSet],
+    ) -> Result<Self, ConnectError> {
         Self::connect_to(Broker::new(config, Some(queues.to_vec()))).await
     }
 
@@ -132,27 +145,53 @@ impl RabbitMqBus {
             let _unreachable = timeout_at(deadline, publisher.wait_until_up()).await;
         }
         let (ballots, subscriptions, dead_letters, kept_groups) = Default::default();
-        let bus =
-            Self { broker, publisher, ballots, subscriptions, admin, dead_letters, kept_groups, _stop_keeper: None };
+        let bus = Self {
+            broker,
+            publisher,
+            ballots,
+            subscriptions,
+            admin,
+            dead_letters,
+            kept_groups,
+            _stop_keeper: None,
+        };
         let stop = CancellationToken::new();
         let kept = bus.clone();
-        tokio::spawn(stop.clone().run_until_cancelled_owned(async move { keeper::restore_regularly(&kept).await }));
-        Ok(Self { _stop_keeper: Some(Arc::new(stop.drop_guard())), ..bus })
+        tokio::spawn(
+            stop.clone()
+                .run_until_cancelled_owned(async move { keeper::restore_regularly(&kept).await }),
+        );
+        Ok(Self {
+            _stop_keeper: Some(Arc::new(stop.drop_guard())),
+            ..bus
+        })
     }
 
     async fn admin_connection(&self) -> Result<Arc<Connection>, BrokerError> {
-        self.admin.wait_until_up(ANSWER_TIMEOUT).await.map_err(BrokerError)
+        self.admin
+            .wait_until_up(ANSWER_TIMEOUT)
+            .await
+            .map_err(BrokerError)
     }
 
     fn target(&self, route: &Route) -> Target {
-        let queue = |name: &str| Target { exchange: String::new(), key: self.broker.names.add_prefix(name) };
+        let queue = |name: &str| Target {
+            exchange: String::new(),
+            key: self.broker.names.add_prefix(name),
+        };
         match route {
-            Route::Fact(kind) => Target { exchange: self.broker.names.tasks_exchange(), key: (*kind).to_owned() },
+            Route::Fact(kind) => Target {
+                exchange: self.broker.names.tasks_exchange(),
+                key: (*kind).to_owned(),
+            },
             Route::Queue(to) => queue(&to.first_queue_name()),
             Route::Delayed(delay, to) => queue(&topology::delay_queue_name(*delay, to.name)),
             Route::Ballots { key, group, index } => {
                 let key = format!("{key}.{}.{index}", group.short_name());
-                Target { exchange: self.broker.names.ballots_exchange(), key }
+                Target {
+                    exchange: self.broker.names.ballots_exchange(),
+                    key,
+                }
             }
             Route::Dead(..) => queue(topology::DEAD_LETTER_QUEUE),
         }
@@ -166,18 +205,37 @@ impl Bus for RabbitMqBus {
         let build_headers = || properties::build_headers(&message, DeliveryCounters::default());
         match route {
             Route::Ballots { group, index, .. } => {
-                self.ballots.publish(self, group, *index, self.target(route), &message, build_headers).await
+                self.ballots
+                    .publish(
+                        self,
+                        group,
+                        *index,
+                        self.target(route),
+                        &message,
+                        build_headers,
+                    )
+                    .await
             }
             Route::Dead(queue, reason) => {
                 let mut headers = build_headers();
                 properties::add_reason_headers(&mut headers, queue.name, reason);
-                self.publisher.publish(self.target(route), &message, headers).await
+                self.publisher
+                    .publish(self.target(route), &message, headers)
+                    .await
             }
-            _ => self.publisher.publish(self.target(route), &message, build_headers()).await,
+            _ => {
+                self.publisher
+                    .publish(self.target(route), &message, build_headers())
+                    .await
+            }
         }
     }
 
-    async fn declare_queues(&self, group: &'static QueueSet, queues: usize) -> Result<(), BrokerError> {
+    async fn declare_queues(
+        &self,
+        group: &'static QueueSet,
+        queues: usize,
+    ) -> Result<(), BrokerError> {
         if !group.is_group {
             keeper::declare_and_keep(self, group).await
         } else if self.broker.needs_queue(group) {
@@ -189,17 +247,33 @@ impl Bus for RabbitMqBus {
 
     fn keep_queues(&self, group: &'static QueueSet, queues: usize, create_probe: fn() -> Message) {
         if self.broker.needs_queue(group) {
-            self.kept_groups.add(group, Some(KeptMembers { count: queues, create_probe }));
+            self.kept_groups.add(
+                group,
+                Some(KeptMembers {
+                    count: queues,
+                    create_probe,
+                }),
+            );
         }
     }
 
-    async fn consume(&self, queue: &'static QueueSet, handler: Arc<dyn Handler>, shutdown: CancellationToken) {
+    async fn consume(
+        &self,
+        queue: &'static QueueSet,
+        handler: Arc<dyn Handler>,
+        shutdown: CancellationToken,
+    ) {
         consumer::run(self, queue, handler, shutdown).await;
     }
 
-    async fn group_depths(&self, group: &'static QueueSet) -> Result<Option<Vec<QueueDepth>>, BrokerError> {
+    async fn group_depths(
+        &self,
+        group: &'static QueueSet,
+    ) -> Result<Option<Vec<QueueDepth>>, BrokerError> {
         let connection = self.admin_connection().await?;
-        groups::list_depths(self, &connection, group).await.map(Some)
+        groups::list_depths(self, &connection, group)
+            .await
+            .map(Some)
     }
 
     fn count_subscriptions(&self) -> u64 {
@@ -217,11 +291,18 @@ impl Bus for RabbitMqBus {
         }
 
         let names = &self.broker.names;
-        let mut depth =
-            await_answer(ANSWER_TIMEOUT, declare::read_depth(&connection, &names.add_prefix(queue))).await?;
-        if let Some(overflow) = topology::find_queue(queue).and_then(QueueSet::overflow_queue_name) {
+        let mut depth = await_answer(
+            ANSWER_TIMEOUT,
+            declare::read_depth(&connection, &names.add_prefix(queue)),
+        )
+        .await?;
+        if let Some(overflow) = topology::find_queue(queue).and_then(QueueSet::overflow_queue_name)
+        {
             let overflow = names.add_prefix(&overflow);
-            depth.ready += await_answer(ANSWER_TIMEOUT, declare::read_depth(&connection, &overflow)).await?.ready;
+            depth.ready +=
+                await_answer(ANSWER_TIMEOUT, declare::read_depth(&connection, &overflow))
+                    .await?
+                    .ready;
         }
         Ok(depth)
     }
@@ -229,13 +310,20 @@ impl Bus for RabbitMqBus {
     async fn check_ready(&self) -> Result<(), BrokerError> {
         self.publisher.check_ready().map_err(BrokerError)?;
         self.ballots.check_ready().map_err(BrokerError)?;
-        let connection = self.admin.wait_until_up(Duration::ZERO).await.map_err(BrokerError)?;
+        let connection = self
+            .admin
+            .wait_until_up(Duration::ZERO)
+            .await
+            .map_err(BrokerError)?;
         let queue = self.broker.names.add_prefix(topology::DEAD_LETTER_QUEUE);
-        await_answer(READINESS_TIMEOUT, declare::read_depth(&connection, &queue)).await.map(drop)
+        await_answer(READINESS_TIMEOUT, declare::read_depth(&connection, &queue))
+            .await
+            .map(drop)
     }
 
     fn find_write_refusal(&self) -> Option<String> {
-        (self.publisher.is_refused() || self.ballots.is_refused()).then(|| publisher::NACK_REASON.to_owned())
+        (self.publisher.is_refused() || self.ballots.is_refused())
+            .then(|| publisher::NACK_REASON.to_owned())
     }
 
     fn may_drop_when_full(&self) -> bool {
@@ -256,7 +344,10 @@ impl Bus for RabbitMqBus {
 }
 
 /// Limits how long a request to the broker may take.
-async fn await_answer<T>(limit: Duration, request: impl Future<Output = lapin::Result<T>>) -> Result<T, BrokerError> {
+async fn await_answer<T>(
+    limit: Duration,
+    request: impl Future<Output = lapin::Result<T>>,
+) -> Result<T, BrokerError> {
     match tokio::time::timeout(limit, request).await {
         Ok(answer) => answer.map_err(|e| BrokerError(e.to_string())),
         Err(_elapsed) => Err(BrokerError(format!("no answer within {limit:?}"))),

@@ -48,13 +48,23 @@ pub struct QueueSet {
 impl QueueSet {
     /// Returns a single queue that receives these types of facts.
     const fn single(name: &'static str, facts: &'static [&'static str], prefetch: u16) -> Self {
-        Self { name, facts, prefetch, is_group: false }
+        Self {
+            name,
+            facts,
+            prefetch,
+            is_group: false,
+        }
     }
 
     /// Returns a group of ballot queues. The prefetch lets `tally` count many batches at once. A batch has up to
     /// 256 KiB with thousands of ballots, so a consumer of ten queues has at most 60 MiB in memory.
     const fn group(name: &'static str) -> Self {
-        Self { name, facts: &[], prefetch: 24, is_group: true }
+        Self {
+            name,
+            facts: &[],
+            prefetch: 24,
+            is_group: true,
+        }
     }
 
     /// Returns how many handled deliveries are acknowledged together. A quorum queue writes each acknowledgement to its
@@ -71,12 +81,17 @@ impl QueueSet {
 
     /// Returns the name of the queue on RabbitMQ in which bursts wait. It has the same consumers and its own prefetch.
     pub(crate) fn overflow_queue_name(&self) -> Option<String> {
-        self.separates_tenants().then(|| format!("{}.overflow", self.name))
+        self.separates_tenants()
+            .then(|| format!("{}.overflow", self.name))
     }
 
     /// Returns the delays that messages to this set can have, shortest first.
     pub fn delays(&self) -> &'static [Delay] {
-        if *self == NOTIFICATIONS { &Delay::FOR_RECEIVERS } else { &Delay::SHORT }
+        if *self == NOTIFICATIONS {
+            &Delay::FOR_RECEIVERS
+        } else {
+            &Delay::SHORT
+        }
     }
 
     /// Returns the name of the group's queue with an index.
@@ -87,7 +102,11 @@ impl QueueSet {
     /// Returns the name of the queue for messages to the set as a whole: the single queue, or queue 0 of a group. Such
     /// messages are those with [`Route::Queue`](crate::Route::Queue), delayed messages, and requeued dead letters.
     pub fn first_queue_name(&self) -> String {
-        if self.is_group { self.member_name(0) } else { self.name.to_owned() }
+        if self.is_group {
+            self.member_name(0)
+        } else {
+            self.name.to_owned()
+        }
     }
 
     /// Returns the last word of a group's name, for example `votes` of `marea.ballots.votes`. Routing keys contain this
@@ -181,7 +200,14 @@ impl Delay {
     /// Delays of tasks and ballots, shortest first.
     pub const SHORT: [Delay; 4] = [Delay::Ms250, Delay::S1, Delay::S5, Delay::S15];
     /// Delays of [`NOTIFICATIONS`], shortest first.
-    const FOR_RECEIVERS: [Delay; 6] = [Delay::S1, Delay::S5, Delay::S15, Delay::M1, Delay::M10, Delay::H1];
+    const FOR_RECEIVERS: [Delay; 6] = [
+        Delay::S1,
+        Delay::S5,
+        Delay::S15,
+        Delay::M1,
+        Delay::M10,
+        Delay::H1,
+    ];
 
     /// Returns the delay as a duration.
     pub const fn duration(self) -> Duration {
@@ -226,7 +252,9 @@ pub struct BrokerNames {
 impl BrokerNames {
     /// `prefix` may be empty.
     pub fn new(prefix: &str) -> Self {
-        Self { prefix: prefix.into() }
+        Self {
+            prefix: prefix.into(),
+        }
     }
 
     /// Returns the name of the exchange for facts.

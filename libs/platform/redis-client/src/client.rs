@@ -64,9 +64,17 @@ pub struct Client {
 impl Client {
     /// Creates a client without a connection.
     pub fn new(endpoint: Endpoint) -> io::Result<Self> {
-        let connector = DirectConnector::with_certificates(endpoint.login, endpoint.tls, endpoint.certificates)?;
+        let connector = DirectConnector::with_certificates(
+            endpoint.login,
+            endpoint.tls,
+            endpoint.certificates,
+        )?;
         let connector: Arc<dyn Connector> = Arc::new(connector);
-        let first = Arc::new(Node::new(endpoint.servers[0].clone(), connector.clone(), ANSWER_TIMEOUT));
+        let first = Arc::new(Node::new(
+            endpoint.servers[0].clone(),
+            connector.clone(),
+            ANSWER_TIMEOUT,
+        ));
         Ok(Self {
             seeds: endpoint.servers,
             connector,
@@ -80,7 +88,11 @@ impl Client {
     }
 
     /// Runs a command on the server that holds `key`.
-    pub async fn run<T: FromRedisValue>(&self, key: &str, command: &Cmd) -> Result<T, CommandError> {
+    pub async fn run<T: FromRedisValue>(
+        &self,
+        key: &str,
+        command: &Cmd,
+    ) -> Result<T, CommandError> {
         let slot = slot_of(key);
         let began = Instant::now();
         let mut destination = Destination::Master;
@@ -105,7 +117,11 @@ impl Client {
     }
 
     /// Runs a command on a specific server.
-    pub async fn run_on<T: FromRedisValue>(&self, server: &Server, command: &Cmd) -> Result<T, CommandError> {
+    pub async fn run_on<T: FromRedisValue>(
+        &self,
+        server: &Server,
+        command: &Cmd,
+    ) -> Result<T, CommandError> {
         convert_value(&server.0, server.0.send(command, false).await?)
     }
 
@@ -113,13 +129,23 @@ impl Client {
     pub async fn list_masters(&self) -> Result<Vec<Server>, CommandError> {
         self.invalidate_slot_map();
         self.update_slot_map().await?;
-        Ok(self.slot_map.read().masters().into_values().map(Server).collect())
+        Ok(self
+            .slot_map
+            .read()
+            .masters()
+            .into_values()
+            .map(Server)
+            .collect())
     }
 
     /// Returns the next destination of a failed command, or `None` if the server may have run the command or would
     /// refuse it again.
     fn choose_destination(&self, slot: u16, error: &CommandError) -> Option<Destination> {
-        let redirected = || error.redirect_address().map(|address| self.find_or_add_node(&address));
+        let redirected = || {
+            error
+                .redirect_address()
+                .map(|address| self.find_or_add_node(&address))
+        };
         match (error, error.refusal()) {
             (_, Some(ServerErrorKind::Moved)) => {
                 self.clustered.store(true, Ordering::Relaxed);
@@ -155,8 +181,10 @@ impl Client {
 
     /// Reads a cluster's slot map again if it may be outdated.
     async fn update_slot_map(&self) -> Result<(), CommandError> {
-        let is_outdated =
-            || self.handled_invalidations.load(Ordering::Relaxed) < self.invalidations.load(Ordering::Relaxed);
+        let is_outdated = || {
+            self.handled_invalidations.load(Ordering::Relaxed)
+                < self.invalidations.load(Ordering::Relaxed)
+        };
         if !self.clustered.load(Ordering::Relaxed) || !is_outdated() {
             return Ok(());
         }
@@ -178,12 +206,14 @@ impl Client {
         if read.is_err() {
             read = self.read_slots(self.seeds.clone()).await;
         }
-        let ranges = read.inspect_err(|error| *last_failure = Some(TimedFailure::now(error.clone())))?;
+        let ranges =
+            read.inspect_err(|error| *last_failure = Some(TimedFailure::now(error.clone())))?;
         let slot_map = SlotMap::new(&ranges, |address| self.find_or_add_node(address));
         // Closes connections to servers without slots.
         *self.nodes.lock() = slot_map.masters();
         *self.slot_map.write() = slot_map;
-        self.handled_invalidations.store(invalidations, Ordering::Relaxed);
+        self.handled_invalidations
+            .store(invalidations, Ordering::Relaxed);
         Ok(())
     }
 
@@ -200,8 +230,10 @@ impl Client {
             let command = &command;
             async move {
                 let answer = node.send(command, false).await?;
-                let no_slots =
-                    || CommandError::Unreachable { address: address.clone(), reason: "it has no slots yet".into() };
+                let no_slots = || CommandError::Unreachable {
+                    address: address.clone(),
+                    reason: "it has no slots yet".into(),
+                };
                 parse_slots(&answer, &address).ok_or_else(no_slots)
             }
         };
@@ -211,18 +243,30 @@ impl Client {
                 match answer {
                     Ok(ranges) => return Some(ranges),
                     // A server's refusal explains more than a time-out.
-                    Err(error) if !matches!(failure, CommandError::Refused { .. }) => failure = error,
+                    Err(error) if !matches!(failure, CommandError::Refused { .. }) => {
+                        failure = error
+                    }
                     Err(_) => {}
                 }
             }
             None
         };
-        timeout(SLOT_MAP_TIMEOUT, first).await.ok().flatten().ok_or(failure)
+        timeout(SLOT_MAP_TIMEOUT, first)
+            .await
+            .ok()
+            .flatten()
+            .ok_or(failure)
     }
 
     fn find_or_add_node(&self, address: &Address) -> Arc<Node> {
         let mut nodes = self.nodes.lock();
-        let create = || Arc::new(Node::new(address.clone(), self.connector.clone(), ANSWER_TIMEOUT));
+        let create = || {
+            Arc::new(Node::new(
+                address.clone(),
+                self.connector.clone(),
+                ANSWER_TIMEOUT,
+            ))
+        };
         nodes.entry(address.clone()).or_insert_with(create).clone()
     }
 }
@@ -237,6 +281,8 @@ impl std::fmt::Display for Server {
 }
 
 fn convert_value<T: FromRedisValue>(node: &Node, value: redis::Value) -> Result<T, CommandError> {
-    redis::from_redis_value(value)
-        .map_err(|error| CommandError::Refused { address: node.address.clone(), error: error.into() })
+    redis::from_redis_value(value).map_err(|error| CommandError::Refused {
+        address: node.address.clone(),
+        error: error.into(),
+    })
 }

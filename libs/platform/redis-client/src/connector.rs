@@ -49,7 +49,10 @@ impl DirectConnector {
         } else if !files.is_empty() {
             tracing::warn!(target: LOG_TARGET, server = "Redis", "{}", CertificateFiles::UNUSED);
         }
-        Ok(Self { login, tls: tls.then_some(files) })
+        Ok(Self {
+            login,
+            tls: tls.then_some(files),
+        })
     }
 }
 
@@ -58,9 +61,13 @@ impl Connector for DirectConnector {
     async fn open_socket(&self, address: &Address) -> io::Result<Box<dyn Socket>> {
         let socket = TcpStream::connect((address.host.as_str(), address.port)).await?;
         socket.set_nodelay(true)?;
-        let Some(files) = self.tls.clone() else { return Ok(Box::new(socket)) };
+        let Some(files) = self.tls.clone() else {
+            return Ok(Box::new(socket));
+        };
         let connector = spawn_blocking(move || files.read()?.create_connector()).await??;
-        Ok(Box::new(tls::encrypt(&connector, &address.host, socket).await?))
+        Ok(Box::new(
+            tls::encrypt(&connector, &address.host, socket).await?,
+        ))
     }
 
     async fn read_login(&self) -> Result<Login, String> {

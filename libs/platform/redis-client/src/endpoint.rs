@@ -21,7 +21,10 @@ impl Address {
     /// Parses `host:port`. An IPv6 host may have brackets, and the host may be empty.
     pub fn parse(text: &str) -> Option<Self> {
         let (host, port) = text.rsplit_once(':')?;
-        Some(Self { host: without_brackets(host).to_owned(), port: port.parse().ok()? })
+        Some(Self {
+            host: without_brackets(host).to_owned(),
+            port: port.parse().ok()?,
+        })
     }
 }
 
@@ -66,39 +69,68 @@ impl Endpoint {
             "rediss" => (true, false),
             "redis-cluster" => (false, true),
             "rediss-cluster" => (true, true),
-            _ => return Err("its scheme is not redis, rediss, redis-cluster or rediss-cluster".to_owned()),
+            _ => {
+                return Err(
+                    "its scheme is not redis, rediss, redis-cluster or rediss-cluster".to_owned(),
+                );
+            }
         };
-        let host = url.host_str().filter(|host| !host.is_empty()).ok_or("it has no host")?;
-        let first = Address { host: without_brackets(host).to_owned(), port: url.port().unwrap_or(DEFAULT_PORT) };
+        let host = url
+            .host_str()
+            .filter(|host| !host.is_empty())
+            .ok_or("it has no host")?;
+        let first = Address {
+            host: without_brackets(host).to_owned(),
+            port: url.port().unwrap_or(DEFAULT_PORT),
+        };
         let mut servers = vec![first];
         if clustered {
             for (_, node) in url.query_pairs().filter(|(key, _)| key == "node") {
-                servers.push(Address::parse(&node).ok_or_else(|| format!("node={node} is not host:port"))?);
+                servers.push(
+                    Address::parse(&node).ok_or_else(|| format!("node={node} is not host:port"))?,
+                );
             }
         }
         let login = Login {
             username: decode(url.username())?,
             password: decode(url.password().unwrap_or_default())?,
-            database: if clustered { None } else { parse_database(url.path())? },
+            database: if clustered {
+                None
+            } else {
+                parse_database(url.path())?
+            },
         };
         let certificates = CertificateFiles::from_query(url.query_pairs());
-        Ok(Self { clustered, tls, certificates, servers, login })
+        Ok(Self {
+            clustered,
+            tls,
+            certificates,
+            servers,
+            login,
+        })
     }
 }
 
 fn without_brackets(host: &str) -> &str {
-    host.strip_prefix('[').and_then(|host| host.strip_suffix(']')).unwrap_or(host)
+    host.strip_prefix('[')
+        .and_then(|host| host.strip_suffix(']'))
+        .unwrap_or(host)
 }
 
 fn decode(text: &str) -> Result<Option<String>, String> {
-    let decoded = percent_decode_str(text).decode_utf8().map_err(|_| "its user or password is not UTF-8".to_owned())?;
+    let decoded = percent_decode_str(text)
+        .decode_utf8()
+        .map_err(|_| "its user or password is not UTF-8".to_owned())?;
     Ok(Some(decoded.into_owned()).filter(|text| !text.is_empty()))
 }
 
 fn parse_database(path: &str) -> Result<Option<u8>, String> {
     match path.trim_start_matches('/') {
         "" => Ok(None),
-        number => number.parse().map(Some).map_err(|_| "its path is not a database number".to_owned()),
+        number => number
+            .parse()
+            .map(Some)
+            .map_err(|_| "its path is not a database number".to_owned()),
     }
 }
 

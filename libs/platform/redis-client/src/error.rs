@@ -53,7 +53,10 @@ pub(crate) struct TimedFailure {
 
 impl TimedFailure {
     pub(crate) fn now(error: CommandError) -> Self {
-        Self { at: Instant::now(), error }
+        Self {
+            at: Instant::now(),
+            error,
+        }
     }
 }
 
@@ -66,13 +69,18 @@ impl CommandError {
     /// Returns true if the server answered with an error that trying again does not resolve.
     pub fn is_refusal(&self) -> bool {
         use ServerErrorKind::{BusyLoading, ClusterDown, MasterDown, TryAgain};
-        let passing = matches!(self.refusal(), Some(BusyLoading | ClusterDown | MasterDown | TryAgain));
+        let passing = matches!(
+            self.refusal(),
+            Some(BusyLoading | ClusterDown | MasterDown | TryAgain)
+        );
         matches!(self, Self::Refused { .. }) && !passing
     }
 
     /// Returns the server to which a cluster redirects the command.
     pub fn redirect_address(&self) -> Option<Address> {
-        let Self::Refused { address, error } = self else { return None };
+        let Self::Refused { address, error } = self else {
+            return None;
+        };
         let mut next = Address::parse(error.redirect_node()?.0)?;
         // A server that does not know its own host omits it.
         if next.host.is_empty() {

@@ -10,8 +10,8 @@ use std::{
 };
 
 use redis::{
-    AsyncConnectionConfig, Cmd, Pipeline, RedisConnectionInfo, RedisError, RedisResult, ServerErrorKind, Value,
-    aio::MultiplexedConnection,
+    AsyncConnectionConfig, Cmd, Pipeline, RedisConnectionInfo, RedisError, RedisResult,
+    ServerErrorKind, Value, aio::MultiplexedConnection,
 };
 use tokio::{
     sync::Mutex,
@@ -64,18 +64,30 @@ impl Drop for Connection {
 impl Node {
     /// Creates the server without connecting to it. `answer_timeout` limits the time for each command.
     pub fn new(address: Address, connector: Arc<dyn Connector>, answer_timeout: Duration) -> Self {
-        Self { address, connector, answer_timeout, state: Mutex::default() }
+        Self {
+            address,
+            connector,
+            answer_timeout,
+            state: Mutex::default(),
+        }
     }
 
     /// Sends a command. `asking` precedes it with `ASKING`, for a server that is still importing the slot.
     pub async fn send(&self, command: &Cmd, asking: bool) -> Result<Value, CommandError> {
         let connection = self.connect().await?;
         let before = connection.answers.load(Ordering::Relaxed);
-        match timeout(self.answer_timeout, exchange(&connection.requests, command, asking)).await {
+        match timeout(
+            self.answer_timeout,
+            exchange(&connection.requests, command, asking),
+        )
+        .await
+        {
             Ok(Ok(value)) => {
                 connection.answers.fetch_add(1, Ordering::Relaxed);
                 let answer = value.extract_error().map_err(|error| self.refused(error));
-                let is_replica = answer.as_ref().is_err_and(|error| error.refusal() == Some(ServerErrorKind::ReadOnly));
+                let is_replica = answer
+                    .as_ref()
+                    .is_err_and(|error| error.refusal() == Some(ServerErrorKind::ReadOnly));
                 // After a fail-over, a new connection to the same address reaches the new master. The minimum age
                 // limits the rate of connections while the address still leads to a replica.
                 if is_replica && connection.opened_at.elapsed() >= CONNECT_PAUSE {
@@ -93,14 +105,21 @@ impl Node {
                 if connection.answers.load(Ordering::Relaxed) == before {
                     self.disconnect(&connection).await;
                 }
-                Err(self.unanswered(format!("no answer within {} s", self.answer_timeout.as_secs_f32())))
+                Err(self.unanswered(format!(
+                    "no answer within {} s",
+                    self.answer_timeout.as_secs_f32()
+                )))
             }
         }
     }
 
     async fn connect(&self) -> Result<Arc<Connection>, CommandError> {
         let mut state = self.state.lock().await;
-        if let Some(open) = state.connection.as_ref().filter(|connection| !connection.driver.is_finished()) {
+        if let Some(open) = state
+            .connection
+            .as_ref()
+            .filter(|connection| !connection.driver.is_finished())
+        {
             return Ok(open.clone());
         }
         state.connection = None;
@@ -111,7 +130,10 @@ impl Node {
         }
         let opened = match timeout(CONNECT_TIMEOUT, self.open_connection()).await {
             Ok(opened) => opened,
-            Err(_) => Err(self.unreachable(format!("no connection within {} s", CONNECT_TIMEOUT.as_secs()))),
+            Err(_) => Err(self.unreachable(format!(
+                "no connection within {} s",
+                CONNECT_TIMEOUT.as_secs()
+            ))),
         };
         match opened {
             Ok(connection) => Ok(state.connection.insert(Arc::new(connection)).clone()),
@@ -125,13 +147,20 @@ impl Node {
     async fn open_connection(&self) -> Result<Connection, CommandError> {
         let socket = self.connector.open_socket(&self.address).await;
         let socket = socket.map_err(|error| self.unreachable(error.to_string()))?;
-        let connection = start_connection(socket).await.map_err(|error| self.unreachable(error.to_string()))?;
-        let no_login = |reason| CommandError::NoLogin { address: self.address.clone(), reason };
+        let connection = start_connection(socket)
+            .await
+            .map_err(|error| self.unreachable(error.to_string()))?;
+        let no_login = |reason| CommandError::NoLogin {
+            address: self.address.clone(),
+            reason,
+        };
         let login = self.connector.read_login().await.map_err(no_login)?;
         for command in login_commands(&login) {
             let answer = exchange(&connection.requests, &command, false).await;
             let answer = answer.map_err(|error| self.unreachable(error.to_string()))?;
-            answer.extract_error().map_err(|error| self.refused(error))?;
+            answer
+                .extract_error()
+                .map_err(|error| self.refused(error))?;
         }
         Ok(connection)
     }
@@ -139,7 +168,11 @@ impl Node {
     /// Sends no further commands on a connection. It closes when the commands that were sent have their answers.
     async fn retire(&self, connection: &Arc<Connection>) {
         let mut state = self.state.lock().await;
-        if state.connection.as_ref().is_some_and(|open| Arc::ptr_eq(open, connection)) {
+        if state
+            .connection
+            .as_ref()
+            .is_some_and(|open| Arc::ptr_eq(open, connection))
+        {
             state.connection = None;
         }
     }
@@ -152,15 +185,24 @@ impl Node {
     }
 
     fn unreachable(&self, reason: String) -> CommandError {
-        CommandError::Unreachable { address: self.address.clone(), reason }
+        CommandError::Unreachable {
+            address: self.address.clone(),
+            reason,
+        }
     }
 
     fn unanswered(&self, reason: String) -> CommandError {
-        CommandError::Unanswered { address: self.address.clone(), reason }
+        CommandError::Unanswered {
+            address: self.address.clone(),
+            reason,
+        }
     }
 
     fn refused(&self, error: RedisError) -> CommandError {
-        CommandError::Refused { address: self.address.clone(), error }
+        CommandError::Refused {
+            address: self.address.clone(),
+            error,
+        }
     }
 }
 
@@ -169,7 +211,12 @@ async fn start_connection(socket: Box<dyn Socket>) -> RedisResult<Connection> {
     let info = RedisConnectionInfo::default().set_skip_set_lib_name();
     let config = AsyncConnectionConfig::new().set_response_timeout(None);
     let (requests, driver) = MultiplexedConnection::new_with_config(&info, socket, config).await?;
-    Ok(Connection { requests, driver: tokio::spawn(driver), answers: AtomicU64::new(0), opened_at: Instant::now() })
+    Ok(Connection {
+        requests,
+        driver: tokio::spawn(driver),
+        answers: AtomicU64::new(0),
+        opened_at: Instant::now(),
+    })
 }
 
 /// Returns the first commands of a connection.
@@ -191,7 +238,11 @@ fn login_commands(login: &Login) -> Vec<Cmd> {
 }
 
 /// Writes a command once and reads the answer, which may be a server error.
-async fn exchange(requests: &MultiplexedConnection, command: &Cmd, asking: bool) -> RedisResult<Value> {
+async fn exchange(
+    requests: &MultiplexedConnection,
+    command: &Cmd,
+    asking: bool,
+) -> RedisResult<Value> {
     let mut requests = requests.clone();
     if !asking {
         return requests.send_packed_command(command).await;

@@ -17,7 +17,10 @@ pub struct Script {
 impl Script {
     /// Creates a script from its text.
     pub const fn new(text: &'static str) -> Self {
-        Self { text, hash: OnceLock::new() }
+        Self {
+            text,
+            hash: OnceLock::new(),
+        }
     }
 
     /// Runs the script on the server that holds its first key. All keys must be in the same slot.
@@ -32,9 +35,13 @@ impl Script {
             command.arg(script).arg(keys.len()).arg(keys).arg(arguments);
             command
         };
-        let hash = self.hash.get_or_init(|| redis::Script::new(self.text).get_hash().to_owned());
+        let hash = self
+            .hash
+            .get_or_init(|| redis::Script::new(self.text).get_hash().to_owned());
         match client.run(&keys[0], &call("EVALSHA", hash)).await {
-            Err(error) if error.is_unknown_script() => client.run(&keys[0], &call("EVAL", self.text)).await,
+            Err(error) if error.is_unknown_script() => {
+                client.run(&keys[0], &call("EVAL", self.text)).await
+            }
             answer => answer,
         }
     }

@@ -11,7 +11,10 @@ const SLOTS: u16 = 16_384;
 /// Returns a key's slot. If the key has braces, only the part between the first pair counts, so that related keys share
 /// a slot.
 pub(crate) fn slot_of(key: &str) -> u16 {
-    let tag = key.split_once('{').and_then(|(_, rest)| rest.split_once('}')).map(|(tag, _)| tag);
+    let tag = key
+        .split_once('{')
+        .and_then(|(_, rest)| rest.split_once('}'))
+        .map(|(tag, _)| tag);
     let hashed = tag.filter(|tag| !tag.is_empty()).unwrap_or(key);
     crc16::State::<crc16::XMODEM>::calculate(hashed.as_bytes()) % SLOTS
 }
@@ -49,8 +52,15 @@ impl SlotMap {
     pub(crate) fn masters(&self) -> BTreeMap<Address, Arc<Node>> {
         let mut masters = BTreeMap::new();
         // Adjacent slots usually have the same master.
-        for run in self.0.chunk_by(|slot, next| slot.as_ref().map(Arc::as_ptr) == next.as_ref().map(Arc::as_ptr)) {
-            masters.extend(run[0].iter().map(|node| (node.address.clone(), node.clone())));
+        for run in self
+            .0
+            .chunk_by(|slot, next| slot.as_ref().map(Arc::as_ptr) == next.as_ref().map(Arc::as_ptr))
+        {
+            masters.extend(
+                run[0]
+                    .iter()
+                    .map(|node| (node.address.clone(), node.clone())),
+            );
         }
         masters
     }
@@ -69,28 +79,53 @@ pub(crate) struct SlotRange {
 /// it. Returns `None` for other answers and for an empty list, which a server returns after its start.
 pub(crate) fn parse_slots(answer: &Value, queried: &Address) -> Option<Vec<SlotRange>> {
     let ranges = elements(answer)?.iter().map(|range| {
-        let [first, last, master, ..] = elements(range)? else { return None };
-        let [host, port, ..] = elements(master)? else { return None };
+        let [first, last, master, ..] = elements(range)? else {
+            return None;
+        };
+        let [host, port, ..] = elements(master)? else {
+            return None;
+        };
         let host = match host {
             Value::BulkString(host) => String::from_utf8(host.clone()).ok()?,
             Value::SimpleString(host) => host.clone(),
             _ => String::new(),
         };
-        let host = if host.is_empty() || host == "?" { queried.host.clone() } else { host };
+        let host = if host.is_empty() || host == "?" {
+            queried.host.clone()
+        } else {
+            host
+        };
         let first = number(first)?;
         let last = number(last)?;
-        let master = Address { host, port: number(port)? };
-        (first <= last && last < SLOTS).then_some(SlotRange { first, last, master })
+        let master = Address {
+            host,
+            port: number(port)?,
+        };
+        (first <= last && last < SLOTS).then_some(SlotRange {
+            first,
+            last,
+            master,
+        })
     });
-    ranges.collect::<Option<Vec<_>>>().filter(|ranges| !ranges.is_empty())
+    ranges
+        .collect::<Option<Vec<_>>>()
+        .filter(|ranges| !ranges.is_empty())
 }
 
 fn elements(value: &Value) -> Option<&[Value]> {
-    if let Value::Array(elements) = value { Some(elements) } else { None }
+    if let Value::Array(elements) = value {
+        Some(elements)
+    } else {
+        None
+    }
 }
 
 fn number(value: &Value) -> Option<u16> {
-    if let Value::Int(number) = value { u16::try_from(*number).ok() } else { None }
+    if let Value::Int(number) = value {
+        u16::try_from(*number).ok()
+    } else {
+        None
+    }
 }
 
 #[cfg(test)]

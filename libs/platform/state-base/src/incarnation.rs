@@ -17,5 +17,8 @@ pub async fn read_incarnation(client: &Client) -> Result<String, Error> {
 }
 
 fn find_run_id(info: &str) -> &str {
-    info.lines().find_map(|line| line.strip_prefix("run_id:")).unwrap_or_default().trim()
+    info.lines()
+        .find_map(|line| line.strip_prefix("run_id:"))
+        .unwrap_or_default()
+        .trim()
 }

@@ -15,10 +15,21 @@ pub async fn find_write_refusal(client: &Client) -> Option<String> {
     let masters = client.list_masters().await.ok()?;
     let mut command = cmd("EVAL");
     command.arg(EMPTY_WRITE).arg(0);
-    let answers = join_all(masters.iter().map(|master| client.run_on::<i64>(master, &command))).await;
+    let answers = join_all(
+        masters
+            .iter()
+            .map(|master| client.run_on::<i64>(master, &command)),
+    )
+    .await;
     let is_refusal = |failure: &CommandError| match failure {
-        CommandError::Refused { error, .. } => error.code().is_some_and(|code| REFUSAL_CODES.contains(&code)),
+        CommandError::Refused { error, .. } => error
+            .code()
+            .is_some_and(|code| REFUSAL_CODES.contains(&code)),
         _ => false,
     };
-    answers.into_iter().filter_map(Result::err).find(is_refusal).map(|refusal| refusal.to_string())
+    answers
+        .into_iter()
+        .filter_map(Result::err)
+        .find(is_refusal)
+        .map(|refusal| refusal.to_string())
 }

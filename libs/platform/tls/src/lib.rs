@@ -33,8 +33,13 @@ pub fn read_system_roots() -> io::Result<RootCertStore> {
     let mut roots = RootCertStore::empty();
     roots.add_parsable_certificates(found.certs);
     if roots.is_empty() {
-        let reason = found.errors.first().map_or_else(|| "none is installed".to_owned(), ToString::to_string);
-        return Err(io::Error::other(format!("no root certificate for TLS: {reason}")));
+        let reason = found
+            .errors
+            .first()
+            .map_or_else(|| "none is installed".to_owned(), ToString::to_string);
+        return Err(io::Error::other(format!(
+            "no root certificate for TLS: {reason}"
+        )));
     }
     Ok(roots)
 }
@@ -44,7 +49,10 @@ pub fn read_system_roots() -> io::Result<RootCertStore> {
 ///
 /// # Errors
 /// If the provider supports no version of TLS.
-pub fn create_connector(roots: impl Into<Arc<RootCertStore>>, protocol: &str) -> io::Result<TlsConnector> {
+pub fn create_connector(
+    roots: impl Into<Arc<RootCertStore>>,
+    protocol: &str,
+) -> io::Result<TlsConnector> {
     let mut config = create_config(roots)?;
     if !protocol.is_empty() {
         config.alpn_protocols = vec![protocol.into()];
@@ -54,7 +62,9 @@ pub fn create_connector(roots: impl Into<Arc<RootCertStore>>, protocol: &str) ->
 
 fn create_config(roots: impl Into<Arc<RootCertStore>>) -> io::Result<ClientConfig> {
     let config = ClientConfig::builder_with_provider(Arc::new(ring::default_provider()));
-    let config = config.with_safe_default_protocol_versions().map_err(io::Error::other)?;
+    let config = config
+        .with_safe_default_protocol_versions()
+        .map_err(io::Error::other)?;
     Ok(config.with_root_certificates(roots).with_no_client_auth())
 }
 

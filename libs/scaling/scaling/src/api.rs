@@ -5,7 +5,9 @@ use serde::{Deserialize, Serialize};
 use task_model::Problem;
 use utoipa::ToSchema;
 
-use crate::{ManualReplicas, MetricProposal, Mode, Pause, RecordedDecision, ReplicaLimits, WorkloadRef};
+use crate::{
+    ManualReplicas, MetricProposal, Mode, Pause, RecordedDecision, ReplicaLimits, WorkloadRef,
+};
 
 /// All scaling rules, and the problems of their files.
 #[derive(Debug, Clone, PartialEq, Default, Serialize, Deserialize, ToSchema)]
@@ -86,7 +88,10 @@ impl RuleCondition {
 impl RuleStatus {
     /// Returns the rule's condition. If several apply, returns the one that matters most.
     pub fn condition(&self) -> RuleCondition {
-        let mut metrics = self.last_decision.iter().flat_map(|recorded| &recorded.decision.metrics);
+        let mut metrics = self
+            .last_decision
+            .iter()
+            .flat_map(|recorded| &recorded.decision.metrics);
         let is_missing = metrics.any(MetricProposal::is_missing);
         match self.pause {
             _ if self.problem.is_some() => RuleCondition::NotApplied,

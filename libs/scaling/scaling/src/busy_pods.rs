@@ -9,8 +9,8 @@ use document::amounts::{choose_form, format_count, format_phrase};
 use jiff::Timestamp;
 
 use crate::{
-    BusyPodsRule, BusyPolicy, Cause, Decision, MissingReason, Reason, Rule, RuleMemory, WorkloadKind,
-    time_format::format_time,
+    BusyPodsRule, BusyPolicy, Cause, Decision, MissingReason, Reason, Rule, RuleMemory,
+    WorkloadKind, time_format::format_time,
 };
 
 #[cfg(test)]
@@ -70,7 +70,11 @@ pub fn spare_busy_pods(
 ) -> SparedStep {
     let mut memory = memory.clone();
     let Some(busy) = rule.busy.as_ref().filter(|_| decision.to < decision.from) else {
-        return SparedStep { decision, memory, deletion_costs: vec![] };
+        return SparedStep {
+            decision,
+            memory,
+            deletion_costs: vec![],
+        };
     };
     let removal_order = order_pods(rule.workload.kind, busy, pods, work);
     let count = count_replicas(rule.workload.kind, decision.from, pods);
@@ -80,18 +84,37 @@ pub fn spare_busy_pods(
     let has_waited_enough = since + busy.wait_at_most <= now;
     if busy.policy == BusyPolicy::IdleFirst || free >= removed || has_waited_enough {
         let deletion_costs = plan_deletion_costs(rule.workload.kind, &removal_order, removed);
-        return SparedStep { decision, memory, deletion_costs };
+        return SparedStep {
+            decision,
+            memory,
+            deletion_costs,
+        };
     }
     memory.busy_since = Some(since);
-    let to = u32::try_from(count - free).unwrap_or(u32::MAX).min(decision.from);
+    let to = u32::try_from(count - free)
+        .unwrap_or(u32::MAX)
+        .min(decision.from);
     let until = format_time(since + busy.wait_at_most);
     let because = explain_busy_pods(rule, busy, &removal_order, free, work);
-    let text =
-        format!("{}; {because}, so the step to {} waits until {until} at most", decision.reason.text, decision.to);
+    let text = format!(
+        "{}; {because}, so the step to {} waits until {until} at most",
+        decision.reason.text, decision.to
+    );
     let reason = Reason::new(Cause::BusyPods, text);
-    let deletion_costs =
-        if to < decision.from { plan_deletion_costs(rule.workload.kind, &removal_order, free) } else { vec![] };
-    SparedStep { decision: Decision { to, reason, ..decision }, memory, deletion_costs }
+    let deletion_costs = if to < decision.from {
+        plan_deletion_costs(rule.workload.kind, &removal_order, free)
+    } else {
+        vec![]
+    };
+    SparedStep {
+        decision: Decision {
+            to,
+            reason,
+            ..decision
+        },
+        memory,
+        deletion_costs,
+    }
 }
 
 /// Returns why the pods after the first `free` ones stay.
@@ -106,12 +129,25 @@ fn explain_busy_pods(
     if let Err(reason) = work {
         return format!("it is not known which pods are working ({place}: {reason})");
     }
-    let unknown = removal_order.iter().filter(|candidate| candidate.work.is_infinite()).count();
-    let working = removal_order.iter().filter(|candidate| candidate.work > 0.0).count() - unknown;
+    let unknown = removal_order
+        .iter()
+        .filter(|candidate| candidate.work.is_infinite())
+        .count();
+    let working = removal_order
+        .iter()
+        .filter(|candidate| candidate.work > 0.0)
+        .count()
+        - unknown;
     let pods = format_count(removal_order.len(), "pod");
-    let mut text = format!("{working} of {pods} {} working", choose_form(working, "is", "are"));
+    let mut text = format!(
+        "{working} of {pods} {} working",
+        choose_form(working, "is", "are")
+    );
     if unknown > 0 {
-        text = format!("{text}, and {} no value ({place})", format_phrase(unknown, "has", "have"));
+        text = format!(
+            "{text}, and {} no value ({place})",
+            format_phrase(unknown, "has", "have")
+        );
     }
     match removal_order.get(free) {
         Some(next) if rule.workload.kind == WorkloadKind::StatefulSet => {
@@ -150,11 +186,13 @@ fn order_pods<'p>(
     pods: &'p [PodState],
     work: &WorkPerPod,
 ) -> Vec<PodWork<'p>> {
-    let mut removal_order: Vec<_> = pods.iter().map(|pod| PodWork::new(pod, busy, work)).collect();
+    let mut removal_order: Vec<_> = pods
+        .iter()
+        .map(|pod| PodWork::new(pod, busy, work))
+        .collect();
     match kind {
-        WorkloadKind::StatefulSet => {
-            removal_order.sort_by_key(|candidate| std::cmp::Reverse(read_ordinal(&candidate.pod.name)))
-        }
+        WorkloadKind::StatefulSet => removal_order
+            .sort_by_key(|candidate| std::cmp::Reverse(read_ordinal(&candidate.pod.name))),
         WorkloadKind::Deployment => {
             removal_order.sort_by(|candidate, other| candidate.work.total_cmp(&other.work));
             // The ReplicaSet removes pods that are not ready first, whatever they cost.
@@ -165,7 +203,10 @@ fn order_pods<'p>(
 }
 
 fn read_ordinal(pod: &str) -> u32 {
-    pod.rsplit('-').next().and_then(|ordinal| ordinal.parse().ok()).unwrap_or_default()
+    pod.rsplit('-')
+        .next()
+        .and_then(|ordinal| ordinal.parse().ok())
+        .unwrap_or_default()
 }
 
 /// Returns the number of replicas from which a step down starts.
@@ -179,18 +220,34 @@ fn count_replicas(kind: WorkloadKind, from: u32, pods: &[PodState]) -> usize {
 
 /// Returns the number of pods that can be removed without touching a working one.
 fn count_free_pods(kind: WorkloadKind, removal_order: &[PodWork<'_>]) -> usize {
-    let free = removal_order.iter().take_while(|candidate| candidate.work <= 0.0).count();
-    if free < removal_order.len() && is_rollout(kind, removal_order) { 0 } else { free }
+    let free = removal_order
+        .iter()
+        .take_while(|candidate| candidate.work <= 0.0)
+        .count();
+    if free < removal_order.len() && is_rollout(kind, removal_order) {
+        0
+    } else {
+        free
+    }
 }
 
 /// Returns true if a Deployment has pods of several ReplicaSets. Kubernetes then chooses how many pods each one loses.
 fn is_rollout(kind: WorkloadKind, removal_order: &[PodWork<'_>]) -> bool {
-    let first = removal_order.first().map(|candidate| &candidate.pod.revision);
-    kind == WorkloadKind::Deployment && removal_order.iter().any(|candidate| Some(&candidate.pod.revision) != first)
+    let first = removal_order
+        .first()
+        .map(|candidate| &candidate.pod.revision);
+    kind == WorkloadKind::Deployment
+        && removal_order
+            .iter()
+            .any(|candidate| Some(&candidate.pod.revision) != first)
 }
 
 /// Returns the costs that make Kubernetes remove the first `removed` pods.
-fn plan_deletion_costs(kind: WorkloadKind, removal_order: &[PodWork<'_>], removed: usize) -> Vec<DeletionCost> {
+fn plan_deletion_costs(
+    kind: WorkloadKind,
+    removal_order: &[PodWork<'_>],
+    removed: usize,
+) -> Vec<DeletionCost> {
     if kind == WorkloadKind::StatefulSet {
         return vec![];
     }
@@ -201,7 +258,10 @@ fn plan_deletion_costs(kind: WorkloadKind, removal_order: &[PodWork<'_>], remove
             left if left <= COST_OF_REMOVED_PODS => 0,
             kept => kept,
         };
-        (cost != candidate.pod.deletion_cost).then(|| DeletionCost { pod: candidate.pod.name.clone(), cost })
+        (cost != candidate.pod.deletion_cost).then(|| DeletionCost {
+            pod: candidate.pod.name.clone(),
+            cost,
+        })
     };
     removal_order.iter().enumerate().filter_map(cost).collect()
 }

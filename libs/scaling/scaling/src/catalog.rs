@@ -54,7 +54,12 @@ impl Catalog {
         let check_quantity: QuantityCheck = |_, _, _| None;
         let strategies = strategy::BUILT_IN.to_vec();
         let sources = sources.into_iter().collect();
-        Self { strategies, sources, check_source, check_quantity }
+        Self {
+            strategies,
+            sources,
+            check_source,
+            check_quantity,
+        }
     }
 
     /// Adds a strategy.
@@ -98,10 +103,15 @@ impl SourceType {
 /// # Errors
 /// A problem without a location. Its message does not repeat the text, which may contain a password.
 pub fn check_url(text: &str, schemes: &[&str]) -> Result<(), Box<Problem>> {
-    let url = Url::parse(text).ok().filter(|url| schemes.contains(&url.scheme()) && url.has_host());
+    let url = Url::parse(text)
+        .ok()
+        .filter(|url| schemes.contains(&url.scheme()) && url.has_host());
     let Some(url) = url else {
         let example = schemes.first().map_or("http", |scheme| scheme);
-        return Err(Box::new(Problem::error("not_a_url", format!("expected a URL such as {example}://host:1234"))));
+        return Err(Box::new(Problem::error(
+            "not_a_url",
+            format!("expected a URL such as {example}://host:1234"),
+        )));
     };
     if url.password().is_some() {
         let message = "expected a URL without a password; refer to the password in its own setting";
@@ -128,7 +138,13 @@ pub struct Key {
 impl Key {
     /// Creates a key that must be present.
     pub const fn required(name: &'static str, value: ValueType) -> Self {
-        Self { name, value, required: true, required_for: None, without_pod_values: &[] }
+        Self {
+            name,
+            value,
+            required: true,
+            required_for: None,
+            without_pod_values: &[],
+        }
     }
 
     /// Creates a key that must be present if the key `other` has one of these values.
@@ -138,18 +154,27 @@ impl Key {
         other: &'static str,
         values: &'static [&'static str],
     ) -> Self {
-        Self { required_for: Some((other, values)), ..Self::optional(name, value) }
+        Self {
+            required_for: Some((other, values)),
+            ..Self::optional(name, value)
+        }
     }
 
     /// Creates a key that may be absent.
     pub const fn optional(name: &'static str, value: ValueType) -> Self {
-        Self { required: false, ..Self::required(name, value) }
+        Self {
+            required: false,
+            ..Self::required(name, value)
+        }
     }
 
     /// Declares the values with which a query has no value per pod.
     #[must_use]
     pub const fn without_pod_values(self, values: &'static [&'static str]) -> Self {
-        Self { without_pod_values: values, ..self }
+        Self {
+            without_pod_values: values,
+            ..self
+        }
     }
 }
 

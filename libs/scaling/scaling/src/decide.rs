@@ -41,12 +41,17 @@ pub struct Reason {
 
 impl Reason {
     pub(crate) fn new(cause: Cause, text: impl Into<String>) -> Self {
-        Self { cause, text: text.into() }
+        Self {
+            cause,
+            text: text.into(),
+        }
     }
 }
 
 /// Part of a rule that determines the number of replicas.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, ToSchema)]
+#[derive(
+    Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, ToSchema,
+)]
 #[serde(rename_all = "snake_case")]
 pub enum Cause {
     /// A metric asked for this number of replicas.
@@ -94,7 +99,12 @@ impl fmt::Display for Decision {
 ///
 /// Returns the decision and the memory of the rule to use next time. If the number of replicas changes and was written
 /// to the cluster, call [`RuleMemory::record_step`].
-pub fn decide(rule: &Rule, input: &DecisionInput<'_>, memory: &RuleMemory, now: Timestamp) -> (Decision, RuleMemory) {
+pub fn decide(
+    rule: &Rule,
+    input: &DecisionInput<'_>,
+    memory: &RuleMemory,
+    now: Timestamp,
+) -> (Decision, RuleMemory) {
     let from = input.workload.replicas;
     let mut next = RuleMemory {
         pause: memory.active_pause(now),
@@ -112,15 +122,35 @@ pub fn decide(rule: &Rule, input: &DecisionInput<'_>, memory: &RuleMemory, now: 
         next.missing_since.clear();
     }
     let demand = Demand::largest(&metrics, from);
-    next.low_demand = update_low_demand(next.low_demand, from, current.limits.clamp(demand.replicas), now);
+    next.low_demand = update_low_demand(
+        next.low_demand,
+        from,
+        current.limits.clamp(demand.replicas),
+        now,
+    );
     if next.low_demand.is_none() {
         next.busy_since = None;
     }
-    let ReplicaChoice { replicas: to, reason } = match find_override(rule, &next) {
-        Some(reason) => ReplicaChoice { replicas: from, reason },
+    let ReplicaChoice {
+        replicas: to,
+        reason,
+    } = match find_override(rule, &next) {
+        Some(reason) => ReplicaChoice {
+            replicas: from,
+            reason,
+        },
         None => demand.choose_replicas(rule, &next, &current, from, now),
     };
-    (Decision { from, to, reason, limits: current.limits, metrics }, next)
+    (
+        Decision {
+            from,
+            to,
+            reason,
+            limits: current.limits,
+            metrics,
+        },
+        next,
+    )
 }
 
 /// Next number of replicas, and the reason for it.
@@ -135,12 +165,18 @@ fn find_override(rule: &Rule, memory: &RuleMemory) -> Option<Reason> {
         return Some(Reason::new(Cause::Paused, "paused by its rule"));
     }
     if let Some(pause) = memory.pause.filter(|pause| !pause.down_only) {
-        let end = pause.until.map_or("somebody resumes the rule".to_owned(), format_time);
+        let end = pause
+            .until
+            .map_or("somebody resumes the rule".to_owned(), format_time);
         return Some(Reason::new(Cause::Paused, format!("paused until {end}")));
     }
     let text = match memory.manual? {
-        ManualReplicas::Zero => "set to zero by hand; scale up or resume the rule to continue".to_owned(),
-        ManualReplicas::Held { until } => format!("set by hand and kept until {}", format_time(until)),
+        ManualReplicas::Zero => {
+            "set to zero by hand; scale up or resume the rule to continue".to_owned()
+        }
+        ManualReplicas::Held { until } => {
+            format!("set by hand and kept until {}", format_time(until))
+        }
     };
     Some(Reason::new(Cause::Manual, text))
 }
@@ -155,14 +191,24 @@ struct Demand<'m> {
 impl<'m> Demand<'m> {
     fn largest(proposals: &'m [MetricProposal], from: u32) -> Self {
         // Of equal proposals, one that is based on a measurement explains more.
-        let largest = proposals.iter().max_by_key(|proposal| (proposal.replicas, !proposal.is_missing()));
+        let largest = proposals
+            .iter()
+            .max_by_key(|proposal| (proposal.replicas, !proposal.is_missing()));
         match largest {
             Some(proposal) => Self {
                 replicas: proposal.replicas,
-                cause: if proposal.is_missing() { Cause::Missing } else { Cause::Metric },
+                cause: if proposal.is_missing() {
+                    Cause::Missing
+                } else {
+                    Cause::Metric
+                },
                 text: &proposal.text,
             },
-            None => Self { replicas: from, cause: Cause::Limits, text: "" },
+            None => Self {
+                replicas: from,
+                cause: Cause::Limits,
+                text: "",
+            },
         }
     }
 
@@ -185,24 +231,42 @@ impl<'m> Demand<'m> {
             Step::WaitUntil(_) => nearest_allowed,
         };
         if to < from && memory.pause.is_some() {
-            let text = if self.cause == Cause::Limits { current.explain(from) } else { text.to_owned() };
+            let text = if self.cause == Cause::Limits {
+                current.explain(from)
+            } else {
+                text.to_owned()
+            };
             let reason = Reason::new(Cause::Paused, format!("{text}; steps down are paused"));
-            return ReplicaChoice { replicas: from, reason };
+            return ReplicaChoice {
+                replicas: from,
+                reason,
+            };
         }
         let is_set_by_limits = self.cause == Cause::Limits || (to != from && to == nearest_allowed);
         let reason = match step {
             _ if is_set_by_limits => Reason::new(Cause::Limits, current.explain(from)),
             Step::WaitUntil(end) => {
                 let end = format_time(end);
-                Reason::new(Cause::Waiting, format!("{text}; the step to {goal} waits until {end}"))
+                Reason::new(
+                    Cause::Waiting,
+                    format!("{text}; the step to {goal} waits until {end}"),
+                )
             }
             _ if to == from && self.replicas != goal => {
                 let limit = current.explain(self.replicas);
-                Reason::new(Cause::Limits, format!("{text}, which asks for {}, but {limit}", self.replicas))
+                Reason::new(
+                    Cause::Limits,
+                    format!("{text}, which asks for {}, but {limit}", self.replicas),
+                )
             }
-            _ if to != from && to != goal => Reason::new(self.cause, format!("{text}; a step towards {goal}")),
+            _ if to != from && to != goal => {
+                Reason::new(self.cause, format!("{text}; a step towards {goal}"))
+            }
             _ => Reason::new(self.cause, text),
         };
-        ReplicaChoice { replicas: to, reason }
+        ReplicaChoice {
+            replicas: to,
+            reason,
+        }
     }
 }

@@ -10,7 +10,11 @@ pub fn read_duration(reader: &mut Reader, value: &YamlValue<'_>) -> Option<Durat
 }
 
 /// Reads a length of time up to a maximum. A longer one gets a warning and counts as the maximum.
-pub(crate) fn read_duration_up_to(reader: &mut Reader, value: &YamlValue<'_>, max: Duration) -> Option<Duration> {
+pub(crate) fn read_duration_up_to(
+    reader: &mut Reader,
+    value: &YamlValue<'_>,
+    max: Duration,
+) -> Option<Duration> {
     let length = read_duration(reader, value)?;
     if length > max {
         let limit = duration::format(max);

@@ -48,8 +48,8 @@ pub use query::{CredentialRef, Query, SourceDefinition};
 pub use recording::{RecordedDecision, Recording};
 pub use replay::replay;
 pub use rule::{
-    BusyPodsRule, BusyPolicy, MetricInput, MetricRule, MissingFallback, Mode, ReplicaLimits, Rule, StepLimits,
-    StepSize, WhenMissing, WorkloadKind, WorkloadRef,
+    BusyPodsRule, BusyPolicy, MetricInput, MetricRule, MissingFallback, Mode, ReplicaLimits, Rule,
+    StepLimits, StepSize, WhenMissing, WorkloadKind, WorkloadRef,
 };
 pub use rule_file::{RuleFile, TenantScope};
 pub use rule_memory::{LowDemand, Pause, RuleMemory};

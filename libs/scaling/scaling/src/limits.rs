@@ -31,16 +31,26 @@ impl Rule {
             limits.max = limits.min;
         }
         let active = self.metrics.iter().find(|metric| {
-            metrics.iter().any(|proposal| proposal.name == metric.name && metric.is_active(&proposal.measurement))
+            metrics.iter().any(|proposal| {
+                proposal.name == metric.name && metric.is_active(&proposal.measurement)
+            })
         });
         // The maximum of a window may be lower.
-        let min_when_active = active.and(self.min_when_active).unwrap_or_default().min(limits.max);
+        let min_when_active = active
+            .and(self.min_when_active)
+            .unwrap_or_default()
+            .min(limits.max);
         CurrentLimits {
-            limits: ReplicaLimits { min: limits.min.max(min_when_active), ..limits },
+            limits: ReplicaLimits {
+                min: limits.min.max(min_when_active),
+                ..limits
+            },
             window,
             is_minimum_when_active: min_when_active > limits.min,
             is_fixed,
-            active_above: active.and_then(|metric| metric.active_above).unwrap_or_default(),
+            active_above: active
+                .and_then(|metric| metric.active_above)
+                .unwrap_or_default(),
         }
     }
 }
@@ -49,7 +59,10 @@ impl Window {
     /// Returns the limits in this window, given the rule's.
     pub fn limits(&self, rule: ReplicaLimits) -> ReplicaLimits {
         let default_min = if self.max == Some(0) { 0 } else { rule.min };
-        ReplicaLimits { min: self.min.unwrap_or(default_min), max: self.max.unwrap_or(rule.max) }
+        ReplicaLimits {
+            min: self.min.unwrap_or(default_min),
+            max: self.max.unwrap_or(rule.max),
+        }
     }
 }
 
@@ -57,16 +70,34 @@ impl CurrentLimits<'_> {
     /// Names the limit that `replicas` violates, for example `the minimum is 6 (mon–fri 08:00–20:00 UTC)`.
     pub(crate) fn explain(&self, replicas: u32) -> String {
         if self.is_fixed {
-            let origin = self.window.map_or("outside of its windows".to_owned(), ToString::to_string);
+            let origin = self
+                .window
+                .map_or("outside of its windows".to_owned(), ToString::to_string);
             return format!("the schedule sets {} ({origin})", self.limits.min);
         }
         let is_low = replicas < self.limits.min;
-        let (name, limit) = if is_low { ("minimum", self.limits.min) } else { ("maximum", self.limits.max) };
+        let (name, limit) = if is_low {
+            ("minimum", self.limits.min)
+        } else {
+            ("maximum", self.limits.max)
+        };
         if is_low && self.is_minimum_when_active {
-            return format!("the minimum is {limit} while a metric is above {}", self.active_above);
+            return format!(
+                "the minimum is {limit} while a metric is above {}",
+                self.active_above
+            );
         }
-        let sets_limit = |window: &&Window| if is_low { window.min.is_some() } else { window.max.is_some() };
-        let origin = self.window.filter(sets_limit).map_or(String::new(), |window| format!(" ({window})"));
+        let sets_limit = |window: &&Window| {
+            if is_low {
+                window.min.is_some()
+            } else {
+                window.max.is_some()
+            }
+        };
+        let origin = self
+            .window
+            .filter(sets_limit)
+            .map_or(String::new(), |window| format!(" ({window})"));
         format!("the {name} is {limit}{origin}")
     }
 }

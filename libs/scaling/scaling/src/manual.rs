@@ -37,7 +37,9 @@ pub(crate) fn find_manual_replicas(
         return None;
     }
     let was_zero = memory.manual == Some(ManualReplicas::Zero);
-    let has_changed = memory.replicas.is_some_and(|known| known != workload.replicas);
+    let has_changed = memory
+        .replicas
+        .is_some_and(|known| known != workload.replicas);
     if workload.replicas == 0 {
         // If the memory of the rule was lost, only the minimum shows that the autoscaler cannot have chosen zero.
         let min = rule.replicas.min.min(rule.limits_at(now, &[]).limits.min);
@@ -48,7 +50,9 @@ pub(crate) fn find_manual_replicas(
         // Scaling up from zero returns the workload to the rule.
         _ if was_zero => None,
         _ if has_changed && workload.writer == ReplicasWriter::Person => {
-            Some(ManualReplicas::Held { until: now + rule.hold_manual_for })
+            Some(ManualReplicas::Held {
+                until: now + rule.hold_manual_for,
+            })
         }
         Some(held @ ManualReplicas::Held { until }) if !has_changed && until > now => Some(held),
         _ => None,

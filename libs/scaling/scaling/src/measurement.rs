@@ -29,12 +29,22 @@ pub enum Measurement {
 impl Measurement {
     /// Creates a measurement from the source's number.
     pub fn of(value: f64) -> Self {
-        if value.is_finite() { Self::Value(value) } else { Self::Missing(MissingReason::NotANumber) }
+        if value.is_finite() {
+            Self::Value(value)
+        } else {
+            Self::Missing(MissingReason::NotANumber)
+        }
     }
 
     /// Creates a measurement from a sample with its age. A sample older than `max_age` is missing.
     pub fn of_sample(value: f64, age: Duration, max_age: Duration) -> Self {
-        if age > max_age { Self::Missing(MissingReason::Stale { seconds: age.as_secs() }) } else { Self::of(value) }
+        if age > max_age {
+            Self::Missing(MissingReason::Stale {
+                seconds: age.as_secs(),
+            })
+        } else {
+            Self::of(value)
+        }
     }
 }
 
@@ -73,7 +83,10 @@ impl fmt::Display for MissingReason {
             Self::NotANumber => f.write_str("the value is not a number"),
             Self::Stale { seconds } => write!(f, "the newest value is {seconds} s old"),
             Self::ManySeries { count } => {
-                write!(f, "the query returns {count} series; aggregate them, for example with sum(…)")
+                write!(
+                    f,
+                    "the query returns {count} series; aggregate them, for example with sum(…)"
+                )
             }
         }
     }

@@ -5,8 +5,8 @@ use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
 use crate::{
-    DecisionInput, Measurement, MetricRule, MissingFallback, MissingReason, Rule, RuleMemory, StrategyInput,
-    rule::MetricInput, time_format::format_time,
+    DecisionInput, Measurement, MetricRule, MissingFallback, MissingReason, Rule, RuleMemory,
+    StrategyInput, rule::MetricInput, time_format::format_time,
 };
 
 /// Number of replicas that a metric asks for, with the measured value.
@@ -58,14 +58,20 @@ pub(crate) fn propose_replicas(
     for metric in &rule.metrics {
         let mut remembered = remembered_before.get(&metric.name).copied();
         let proposal = match read_values(metric, input) {
-            Ok(values) => apply_activity(metric, ask_strategy(metric, input, &values, &mut remembered, now), may_stop),
+            Ok(values) => apply_activity(
+                metric,
+                ask_strategy(metric, input, &values, &mut remembered, now),
+                may_stop,
+            ),
             Err(missing) => {
                 let since = missing_before.get(&metric.name).copied().unwrap_or(now);
                 memory.missing_since.insert(metric.name.clone(), since);
                 replace_missing(rule, metric, missing, input.workload.replicas, since, now)
             }
         };
-        memory.remembered.extend(remembered.map(|value| (metric.name.clone(), value)));
+        memory
+            .remembered
+            .extend(remembered.map(|value| (metric.name.clone(), value)));
         proposals.push(proposal);
     }
     proposals
@@ -78,16 +84,27 @@ fn read_values<'m>(
 ) -> Result<Vec<(&'static str, f64)>, MissingValue<'m>> {
     let read = |metric_input: &'m MetricInput| match read_value(metric_input, input) {
         Ok(value) => Ok((metric_input.key, value)),
-        Err(reason) => Err(MissingValue { metric_input, reason }),
+        Err(reason) => Err(MissingValue {
+            metric_input,
+            reason,
+        }),
     };
     metric.inputs.iter().map(read).collect()
 }
 
 /// Returns the value of a query. The rule may name one for an empty answer.
 fn read_value(metric_input: &MetricInput, input: &DecisionInput<'_>) -> Result<f64, MissingReason> {
-    match (input.measurements.get(&metric_input.query), metric_input.when_empty) {
-        (Some(Measurement::Value(value) | Measurement::PartialAverage { value, .. }), _) => Ok(*value),
-        (Some(Measurement::Missing(MissingReason::Empty | MissingReason::Simulated)), Some(value)) => Ok(value),
+    match (
+        input.measurements.get(&metric_input.query),
+        metric_input.when_empty,
+    ) {
+        (Some(Measurement::Value(value) | Measurement::PartialAverage { value, .. }), _) => {
+            Ok(*value)
+        }
+        (
+            Some(Measurement::Missing(MissingReason::Empty | MissingReason::Simulated)),
+            Some(value),
+        ) => Ok(value),
         (Some(Measurement::Missing(reason)), _) => Err(reason.clone()),
         (None, _) => Err(MissingReason::Error("its source was not asked".to_owned())),
     }
@@ -102,43 +119,71 @@ fn ask_strategy(
     now: Timestamp,
 ) -> MetricProposal {
     let value = values.first().map_or(0.0, |(_, value)| *value);
-    let measured_pods = metric.inputs.first().and_then(|main| input.measurements.count_measured_pods(&main.query));
+    let measured_pods = metric
+        .inputs
+        .first()
+        .and_then(|main| input.measurements.count_measured_pods(&main.query));
     let proposal = metric.strategy.desired_replicas(&StrategyInput {
         value,
         additional: values.get(1..).unwrap_or_default(),
         replicas: input.workload.replicas,
         ready: input.workload.ready.min(measured_pods.unwrap_or(u32::MAX)),
         remembered: *remembered,
-        pattern: metric.inputs.first().and_then(|main| input.patterns.get(&main.query)),
+        pattern: metric
+            .inputs
+            .first()
+            .and_then(|main| input.patterns.get(&main.query)),
         now,
         unit: &metric.unit,
     });
     *remembered = proposal.remember;
     let replicas = proposal.replicas;
-    let text = if is_simulated(metric, input) { format!("{} (simulated)", proposal.text) } else { proposal.text };
-    MetricProposal { name: metric.name.clone(), measurement: Measurement::Value(value), replicas, text }
+    let text = if is_simulated(metric, input) {
+        format!("{} (simulated)", proposal.text)
+    } else {
+        proposal.text
+    };
+    MetricProposal {
+        name: metric.name.clone(),
+        measurement: Measurement::Value(value),
+        replicas,
+        text,
+    }
 }
 
 /// Decides between no replica and the first one. `may_stop` is true if the minimum in force is 0.
-fn apply_activity(metric: &MetricRule, mut proposal: MetricProposal, may_stop: bool) -> MetricProposal {
+fn apply_activity(
+    metric: &MetricRule,
+    mut proposal: MetricProposal,
+    may_stop: bool,
+) -> MetricProposal {
     let limit = metric.active_above.unwrap_or_default();
     let is_active = metric.is_active(&proposal.measurement);
     if is_active && proposal.replicas == 0 {
         // With zero replicas, nothing would process the remaining load.
         proposal.replicas = 1;
         if may_stop {
-            proposal.text = format!("{}, but a value above {limit} (`active_above`) needs one replica", proposal.text);
+            proposal.text = format!(
+                "{}, but a value above {limit} (`active_above`) needs one replica",
+                proposal.text
+            );
         }
     } else if !is_active && may_stop && metric.active_above.is_some() {
         proposal.replicas = 0;
-        proposal.text = format!("{}; a value up to {limit} (`active_above`) needs no replica", proposal.text);
+        proposal.text = format!(
+            "{}; a value up to {limit} (`active_above`) needs no replica",
+            proposal.text
+        );
     }
     proposal
 }
 
 fn is_simulated(metric: &MetricRule, input: &DecisionInput<'_>) -> bool {
     let simulated = Measurement::Missing(MissingReason::Simulated);
-    metric.inputs.iter().any(|one| input.measurements.get(&one.query) == Some(&simulated))
+    metric
+        .inputs
+        .iter()
+        .any(|one| input.measurements.get(&one.query) == Some(&simulated))
 }
 
 /// Returns the proposal of a missing metric: the current number of replicas, or the rule's fallback.
@@ -150,16 +195,34 @@ fn replace_missing(
     since: Timestamp,
     now: Timestamp,
 ) -> MetricProposal {
-    let MissingValue { metric_input, reason } = missing;
+    let MissingValue {
+        metric_input,
+        reason,
+    } = missing;
     let name = metric.name.clone();
-    let fallback = rule.when_missing.fallback.filter(|fallback| since + fallback.hold_for <= now);
+    let fallback = rule
+        .when_missing
+        .fallback
+        .filter(|fallback| since + fallback.hold_for <= now);
     let (replicas, effect) = match fallback {
-        Some(MissingFallback { replicas, .. }) => (replicas, format!("`then_replicas` asks for {replicas}")),
+        Some(MissingFallback { replicas, .. }) => {
+            (replicas, format!("`then_replicas` asks for {replicas}"))
+        }
         None => (replicas, "the number stays".to_owned()),
     };
     let place = &metric_input.place;
     let since = format_time(since);
-    let text = format!("metric `{name}` ({place}) has been missing since {since}: {reason}; {effect}");
-    let reason = if reason == MissingReason::Simulated { MissingReason::Empty } else { reason };
-    MetricProposal { name, measurement: Measurement::Missing(reason), replicas, text }
+    let text =
+        format!("metric `{name}` ({place}) has been missing since {since}: {reason}; {effect}");
+    let reason = if reason == MissingReason::Simulated {
+        MissingReason::Empty
+    } else {
+        reason
+    };
+    MetricProposal {
+        name,
+        measurement: Measurement::Missing(reason),
+        replicas,
+        text,
+    }
 }

@@ -37,11 +37,18 @@ impl WeeklyPattern {
     pub fn add(&mut self, at: Timestamp, value: f64) {
         let number = at.as_second().div_euclid(SLOT_SECONDS);
         if self.slots.is_empty() {
-            self.slots.resize(to_index(WEEKS * SLOTS_PER_WEEK), Slot::default());
+            self.slots
+                .resize(to_index(WEEKS * SLOTS_PER_WEEK), Slot::default());
         }
-        let Some(slot) = self.slots.get_mut(find_index(number)) else { return };
+        let Some(slot) = self.slots.get_mut(find_index(number)) else {
+            return;
+        };
         if slot.number < number {
-            *slot = Slot { number, sum: 0.0, count: 0 };
+            *slot = Slot {
+                number,
+                sum: 0.0,
+                count: 0,
+            };
         }
         if slot.number == number {
             slot.sum += value as f32;
@@ -56,7 +63,9 @@ impl WeeklyPattern {
         let present = self.typical_value(start).filter(|value| *value > 0.0)?;
         let step = usize::try_from(SLOT_SECONDS).ok()?;
         let times = (start..end).step_by(step).skip(1).chain([end]);
-        let highest = times.filter_map(|time| self.typical_value(time)).fold(0.0, f64::max);
+        let highest = times
+            .filter_map(|time| self.typical_value(time))
+            .fold(0.0, f64::max);
         Some(highest / present)
     }
 
@@ -80,12 +89,19 @@ impl WeeklyPattern {
             means
         };
         let weekly = values(SLOTS_PER_WEEK, WEEKS);
-        let values = if weekly.is_empty() { values(SLOTS_PER_DAY, 6) } else { weekly };
+        let values = if weekly.is_empty() {
+            values(SLOTS_PER_DAY, 6)
+        } else {
+            weekly
+        };
         values.get(values.len().saturating_sub(1) / 2).copied()
     }
 
     fn mean(&self, number: i64) -> Option<f64> {
-        let slot = self.slots.get(find_index(number)).filter(|slot| slot.number == number && slot.count > 0)?;
+        let slot = self
+            .slots
+            .get(find_index(number))
+            .filter(|slot| slot.number == number && slot.count > 0)?;
         Some(f64::from(slot.sum) / f64::from(slot.count))
     }
 }

@@ -65,8 +65,14 @@ impl fmt::Display for Query {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{}:", self.source)?;
         for (key, value) in &self.settings {
-            if key == "query" { write!(f, " {value}")? } else { write!(f, " {key}={value}")? }
+            if key == "query" {
+                write!(f, " {value}")?
+            } else {
+                write!(f, " {key}={value}")?
+            }
         }
-        self.workload.as_ref().map_or(Ok(()), |workload| write!(f, " of {workload}"))
+        self.workload
+            .as_ref()
+            .map_or(Ok(()), |workload| write!(f, " of {workload}"))
     }
 }

@@ -52,14 +52,24 @@ pub struct RecordedDecision {
 impl RecordedDecision {
     /// Returns the replicas of the workload after the decision.
     pub fn replicas(&self) -> u32 {
-        if self.applied { self.decision.to } else { self.decision.from }
+        if self.applied {
+            self.decision.to
+        } else {
+            self.decision.from
+        }
     }
 
     /// Returns true if `later` shows nothing new. Measured values change in every round and do not count.
     fn is_repeated_by(&self, later: &Self) -> bool {
         let outcome = |one: &Self| {
             let decision = &one.decision;
-            (one.applied, decision.from, decision.to, decision.reason.cause, decision.limits)
+            (
+                one.applied,
+                decision.from,
+                decision.to,
+                decision.reason.cause,
+                decision.limits,
+            )
         };
         self.workload == later.workload && outcome(self) == outcome(later)
     }
@@ -86,19 +96,31 @@ impl Recording {
     }
 
     /// Adds one measurement. It is ignored if the query already has one for this second or a later one.
-    pub fn add_measurement(&mut self, query: &Arc<Query>, at: Timestamp, measurement: &Measurement) {
+    pub fn add_measurement(
+        &mut self,
+        query: &Arc<Query>,
+        at: Timestamp,
+        measurement: &Measurement,
+    ) {
         if let Some(series) = self.series.get_mut(query) {
             series.push(at.as_second(), measurement);
         } else {
-            self.series.entry(query.clone()).or_default().push(at.as_second(), measurement);
+            self.series
+                .entry(query.clone())
+                .or_default()
+                .push(at.as_second(), measurement);
         }
     }
 
     /// Adds a decision unless it repeats the previous one of its rule.
     pub fn add_decision(&mut self, decision: RecordedDecision) {
-        let previous = self.last.get(&decision.rule).and_then(|position| self.decisions.get(*position));
+        let previous = self
+            .last
+            .get(&decision.rule)
+            .and_then(|position| self.decisions.get(*position));
         if !previous.is_some_and(|previous| previous.is_repeated_by(&decision)) {
-            self.last.insert(decision.rule.clone(), self.decisions.len());
+            self.last
+                .insert(decision.rule.clone(), self.decisions.len());
             self.decisions.push(decision);
         }
     }
@@ -110,17 +132,28 @@ impl Recording {
             if own.is_empty() {
                 *own = series;
             } else {
-                series.iter().for_each(|(seconds, measurement)| own.push(seconds, &measurement));
+                series
+                    .iter()
+                    .for_each(|(seconds, measurement)| own.push(seconds, &measurement));
             }
         }
-        later.decisions.into_iter().for_each(|decision| self.add_decision(decision));
+        later
+            .decisions
+            .into_iter()
+            .for_each(|decision| self.add_decision(decision));
     }
 
     /// Returns a copy without the measurements of queries that do not match.
     pub fn copy_matching(&self, matches: impl Fn(&Query) -> bool) -> Self {
         let wanted = self.series.iter().filter(|(query, _)| matches(query));
-        let series = wanted.map(|(query, series)| (Arc::clone(query), series.clone())).collect();
-        Self { series, decisions: self.decisions.clone(), last: self.last.clone() }
+        let series = wanted
+            .map(|(query, series)| (Arc::clone(query), series.clone()))
+            .collect();
+        Self {
+            series,
+            decisions: self.decisions.clone(),
+            last: self.last.clone(),
+        }
     }
 
     /// Removes the measurements of queries that do not match, for example before a replay.
@@ -131,14 +164,21 @@ impl Recording {
     /// Removes the decisions that do not match.
     pub fn retain_decisions(&mut self, matches: impl Fn(&RecordedDecision) -> bool) {
         self.last.clear();
-        std::mem::take(&mut self.decisions).into_iter().filter(matches).for_each(|kept| self.add_decision(kept));
+        std::mem::take(&mut self.decisions)
+            .into_iter()
+            .filter(matches)
+            .for_each(|kept| self.add_decision(kept));
     }
 
     /// Returns the approximate size in memory, in bytes.
     pub fn size(&self) -> usize {
         const DECISION_BYTES: usize = 600;
         const SERIES_BYTES: usize = 300;
-        let series: usize = self.series.values().map(|series| series.size() + SERIES_BYTES).sum();
+        let series: usize = self
+            .series
+            .values()
+            .map(|series| series.size() + SERIES_BYTES)
+            .sum();
         series + self.decisions.len() * DECISION_BYTES
     }
 
@@ -155,7 +195,9 @@ impl Recording {
     /// Iterates over the measurements of a query in the order of time. A failure of the source has no message.
     pub fn measurements(&self, query: &Query) -> impl Iterator<Item = (Timestamp, Measurement)> {
         let samples = self.series.get(query).into_iter().flat_map(Series::iter);
-        samples.filter_map(|(seconds, measurement)| Some((Timestamp::from_second(seconds).ok()?, measurement)))
+        samples.filter_map(|(seconds, measurement)| {
+            Some((Timestamp::from_second(seconds).ok()?, measurement))
+        })
     }
 
     /// Iterates over all decisions in the order of time.

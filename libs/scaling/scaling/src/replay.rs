@@ -10,8 +10,9 @@ use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
 use crate::{
-    DecisionInput, Measurement, Measurements, MissingReason, Mode, Patterns, Query, RecordedDecision, Recording,
-    ReplicasWriter, Rule, RuleMemory, WorkloadState, decide, metric_proposal::propose_replicas,
+    DecisionInput, Measurement, Measurements, MissingReason, Mode, Patterns, Query,
+    RecordedDecision, Recording, ReplicasWriter, Rule, RuleMemory, WorkloadState, decide,
+    metric_proposal::propose_replicas,
 };
 
 mod fleet;
@@ -61,16 +62,32 @@ pub struct Usage {
 /// Replays a rule over the period from `since` to the end of the recording. Earlier measurements only teach patterns.
 ///
 /// `start_up` is the time that a new replica needs until it takes load.
-pub fn replay(rule: &Rule, recording: &Recording, since: Timestamp, start_up: Duration) -> ReplayReport {
-    let rule = Rule { mode: Mode::Active, ..rule.clone() };
+pub fn replay(
+    rule: &Rule,
+    recording: &Recording,
+    since: Timestamp,
+    start_up: Duration,
+) -> ReplayReport {
+    let rule = Rule {
+        mode: Mode::Active,
+        ..rule.clone()
+    };
     let mut queries: Vec<_> = rule.queries().cloned().collect();
     queries.sort();
     queries.dedup();
-    let not_recorded = queries.iter().filter(|query| recording.measurements(query).next().is_none());
+    let not_recorded = queries
+        .iter()
+        .filter(|query| recording.measurements(query).next().is_none());
     let not_recorded = not_recorded.map(ToString::to_string).collect();
-    let decisions: Vec<_> = recording.decisions().filter(|decision| decision.workload == rule.workload).collect();
+    let decisions: Vec<_> = recording
+        .decisions()
+        .filter(|decision| decision.workload == rule.workload)
+        .collect();
     let mut replay = Replay::new(&rule, &decisions, since, start_up);
-    let mut samples: Vec<_> = queries.iter().flat_map(|query| read_samples(recording, query)).collect();
+    let mut samples: Vec<_> = queries
+        .iter()
+        .flat_map(|query| read_samples(recording, query))
+        .collect();
     samples.sort_by_key(|sample| sample.at);
     for round in samples.chunk_by(|one, other| one.at == other.at) {
         replay.add_samples(round, since);
@@ -92,9 +109,19 @@ pub fn replay_schedule(
     until: Timestamp,
     start_up: Duration,
 ) -> ReplayReport {
-    let rule = Rule { mode: Mode::Active, ..rule.clone() };
-    let decisions: Vec<_> = recording.decisions().filter(|decision| decision.workload == rule.workload).collect();
-    let mut now = decisions.first().map_or(since, |first| first.at).max(since).max(until - MAX_SCHEDULE_PERIOD);
+    let rule = Rule {
+        mode: Mode::Active,
+        ..rule.clone()
+    };
+    let decisions: Vec<_> = recording
+        .decisions()
+        .filter(|decision| decision.workload == rule.workload)
+        .collect();
+    let mut now = decisions
+        .first()
+        .map_or(since, |first| first.at)
+        .max(since)
+        .max(until - MAX_SCHEDULE_PERIOD);
     let mut replay = Replay::new(&rule, &decisions, now, start_up);
     let mut elapsed = Duration::ZERO;
     while now <= until {
@@ -102,7 +129,12 @@ pub fn replay_schedule(
         (now, elapsed) = (now + SCHEDULE_ROUND, SCHEDULE_ROUND);
     }
     let recorded = (!decisions.is_empty()).then_some(replay.recorded.usage);
-    ReplayReport { rule: rule.name.clone(), replayed: replay.simulated.usage, recorded, not_recorded: vec![] }
+    ReplayReport {
+        rule: rule.name.clone(),
+        replayed: replay.simulated.usage,
+        recorded,
+        not_recorded: vec![],
+    }
 }
 
 struct Sample<'r> {
@@ -111,8 +143,17 @@ struct Sample<'r> {
     measurement: Measurement,
 }
 
-fn read_samples<'r>(recording: &'r Recording, query: &'r Arc<Query>) -> impl Iterator<Item = Sample<'r>> {
-    recording.measurements(query).map(move |(at, measurement)| Sample { at, query, measurement })
+fn read_samples<'r>(
+    recording: &'r Recording,
+    query: &'r Arc<Query>,
+) -> impl Iterator<Item = Sample<'r>> {
+    recording
+        .measurements(query)
+        .map(move |(at, measurement)| Sample {
+            at,
+            query,
+            measurement,
+        })
 }
 
 struct Replay<'r> {
@@ -131,7 +172,12 @@ struct Replay<'r> {
 }
 
 impl<'r> Replay<'r> {
-    fn new(rule: &'r Rule, decisions: &'r [&'r RecordedDecision], since: Timestamp, start_up: Duration) -> Self {
+    fn new(
+        rule: &'r Rule,
+        decisions: &'r [&'r RecordedDecision],
+        since: Timestamp,
+        start_up: Duration,
+    ) -> Self {
         let position = decisions.partition_point(|decision| decision.at < since);
         let (earlier, decisions) = decisions.split_at(position);
         let before = earlier.last().map(|decision| decision.replicas());
@@ -152,23 +198,34 @@ impl<'r> Replay<'r> {
 
     /// Takes the measurements of one moment, and runs a round if the rule is due.
     fn add_samples(&mut self, samples: &[Sample<'_>], since: Timestamp) {
-        let Some(now) = samples.first().map(|sample| sample.at) else { return };
+        let Some(now) = samples.first().map(|sample| sample.at) else {
+            return;
+        };
         for sample in samples {
             self.latest.retain(|(query, ..)| query != sample.query);
-            self.latest.push((sample.query.clone(), now, sample.measurement.clone()));
+            self.latest
+                .push((sample.query.clone(), now, sample.measurement.clone()));
             if let Measurement::Value(value) = sample.measurement
-                && self.rule.pattern_queries().any(|query| query == sample.query)
+                && self
+                    .rule
+                    .pattern_queries()
+                    .any(|query| query == sample.query)
             {
                 self.patterns.learn(sample.query, now, value);
             }
         }
-        let elapsed = self.last_round.map(|last| Duration::try_from(now.duration_since(last)).unwrap_or_default());
+        let elapsed = self
+            .last_round
+            .map(|last| Duration::try_from(now.duration_since(last)).unwrap_or_default());
         // Recorded times vary by a second or so.
         if now < since || elapsed.is_some_and(|elapsed| elapsed < self.rule.check_every * 3 / 4) {
             return;
         }
         self.last_round = Some(now);
-        self.run_round(now, elapsed.unwrap_or_default().min(self.extend_limit(MAX_GAP)));
+        self.run_round(
+            now,
+            elapsed.unwrap_or_default().min(self.extend_limit(MAX_GAP)),
+        );
     }
 
     /// Returns the limit, or two intervals of the rule if these are longer.
@@ -178,14 +235,24 @@ impl<'r> Replay<'r> {
 
     fn run_round(&mut self, now: Timestamp, elapsed: Duration) {
         let measured = self.collect_measurements(now);
-        let ready =
-            ReadyReplicas { recorded: self.recorded.count_ready(now), simulated: self.simulated.count_ready(now) };
+        let ready = ReadyReplicas {
+            recorded: self.recorded.count_ready(now),
+            simulated: self.simulated.count_ready(now),
+        };
         let estimated = self.loads.estimate(self.rule, &measured, ready, elapsed);
-        self.recorded.add_usage(elapsed, self.is_above_limit(&measured, ready.recorded, now));
-        self.simulated.add_usage(elapsed, self.is_above_limit(&estimated, ready.simulated, now));
+        self.recorded
+            .add_usage(elapsed, self.is_above_limit(&measured, ready.recorded, now));
+        self.simulated.add_usage(
+            elapsed,
+            self.is_above_limit(&estimated, ready.simulated, now),
+        );
         self.follow_decisions(now);
         let workload = self.simulated.state(now);
-        let input = DecisionInput { workload, measurements: &estimated, patterns: &self.patterns };
+        let input = DecisionInput {
+            workload,
+            measurements: &estimated,
+            patterns: &self.patterns,
+        };
         let (decision, memory) = decide(self.rule, &input, &self.memory, now);
         self.memory = memory;
         if decision.to != decision.from {
@@ -198,10 +265,20 @@ impl<'r> Replay<'r> {
     fn is_above_limit(&self, measurements: &Measurements, ready: u32, now: Timestamp) -> bool {
         // Patterns are left out: a forecast asks for replicas that are not needed yet.
         let patterns = Patterns::default();
-        let workload = WorkloadState { replicas: ready, ready, writer: ReplicasWriter::Autoscaler };
-        let input = DecisionInput { workload, measurements, patterns: &patterns };
+        let workload = WorkloadState {
+            replicas: ready,
+            ready,
+            writer: ReplicasWriter::Autoscaler,
+        };
+        let input = DecisionInput {
+            workload,
+            measurements,
+            patterns: &patterns,
+        };
         let proposals = propose_replicas(self.rule, &input, &mut self.memory.clone(), now);
-        proposals.iter().any(|proposal| !proposal.is_missing() && proposal.replicas > ready)
+        proposals
+            .iter()
+            .any(|proposal| !proposal.is_missing() && proposal.replicas > ready)
     }
 
     fn collect_measurements(&self, now: Timestamp) -> Measurements {
@@ -209,15 +286,28 @@ impl<'r> Replay<'r> {
         let max_age = self.extend_limit(MAX_AGE);
         for (query, at, measurement) in &self.latest {
             let age = Duration::try_from(now.duration_since(*at)).unwrap_or_default();
-            let stale = Measurement::Missing(MissingReason::Stale { seconds: age.as_secs() });
-            measurements.insert(query.clone(), if age > max_age { stale } else { measurement.clone() });
+            let stale = Measurement::Missing(MissingReason::Stale {
+                seconds: age.as_secs(),
+            });
+            measurements.insert(
+                query.clone(),
+                if age > max_age {
+                    stale
+                } else {
+                    measurement.clone()
+                },
+            );
         }
         measurements
     }
 
     /// Repeats the recorded steps up to now.
     fn follow_decisions(&mut self, now: Timestamp) {
-        while let Some((next, rest)) = self.decisions.split_first().filter(|(next, _)| next.at <= now) {
+        while let Some((next, rest)) = self
+            .decisions
+            .split_first()
+            .filter(|(next, _)| next.at <= now)
+        {
             self.recorded.scale_to(next.decision.from, next.at);
             self.recorded.scale_to(next.replicas(), next.at);
             self.decisions = rest;

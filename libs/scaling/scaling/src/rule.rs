@@ -44,18 +44,29 @@ impl Rule {
     /// Iterates over the queries that [`decide`](crate::decide()) needs. The query for busy pods is not among them,
     /// because it is asked only before a step down.
     pub fn queries(&self) -> impl Iterator<Item = &Arc<Query>> {
-        self.metrics.iter().flat_map(|metric| &metric.inputs).map(|input| &input.query)
+        self.metrics
+            .iter()
+            .flat_map(|metric| &metric.inputs)
+            .map(|input| &input.query)
     }
 
     /// Iterates over the queries whose weekly pattern a strategy uses.
     pub fn pattern_queries(&self) -> impl Iterator<Item = &Arc<Query>> {
-        let learning = self.metrics.iter().filter(|metric| metric.strategy.uses_pattern());
-        learning.filter_map(|metric| metric.inputs.first()).map(|input| &input.query)
+        let learning = self
+            .metrics
+            .iter()
+            .filter(|metric| metric.strategy.uses_pattern());
+        learning
+            .filter_map(|metric| metric.inputs.first())
+            .map(|input| &input.query)
     }
 
     /// Renames the sources of all queries. Tenants may use the same names for different sources.
     pub fn rename_sources(&mut self, rename: impl Fn(&str) -> String) {
-        let inputs = self.metrics.iter_mut().flat_map(|metric| &mut metric.inputs);
+        let inputs = self
+            .metrics
+            .iter_mut()
+            .flat_map(|metric| &mut metric.inputs);
         let busy_query = self.busy.iter_mut().map(|busy| &mut busy.query);
         for query in inputs.map(|input| &mut input.query).chain(busy_query) {
             let query = Arc::make_mut(query);
@@ -83,7 +94,9 @@ impl fmt::Display for WorkloadRef {
 }
 
 /// Kinds that a rule can scale.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, ToSchema)]
+#[derive(
+    Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, ToSchema,
+)]
 #[expect(missing_docs, reason = "the variants are Kubernetes' own names")]
 pub enum WorkloadKind {
     Deployment,

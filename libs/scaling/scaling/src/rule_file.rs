@@ -51,10 +51,17 @@ impl TenantScope {
         max_replicas: u32,
         sources: impl IntoIterator<Item = &'s SourceDefinition>,
     ) -> Self {
-        let is_shared = |source: &&SourceDefinition| source.shared_with.iter().any(|name| name == namespace);
+        let is_shared =
+            |source: &&SourceDefinition| source.shared_with.iter().any(|name| name == namespace);
         let shared = sources.into_iter().filter(is_shared);
-        let shared_sources = shared.map(|source| (source.name.clone(), source.source_type.to_owned())).collect();
-        Self { namespace: namespace.to_owned(), max_replicas, shared_sources }
+        let shared_sources = shared
+            .map(|source| (source.name.clone(), source.source_type.to_owned()))
+            .collect();
+        Self {
+            namespace: namespace.to_owned(),
+            max_replicas,
+            shared_sources,
+        }
     }
 }
 
@@ -71,7 +78,11 @@ impl RuleFile {
     ///
     /// # Errors
     /// All problems, each with the rule's name, line, column and path.
-    pub fn parse_in_scope(text: &str, catalog: &Catalog, scope: Option<&TenantScope>) -> Result<Self, Vec<Problem>> {
+    pub fn parse_in_scope(
+        text: &str,
+        catalog: &Catalog,
+        scope: Option<&TenantScope>,
+    ) -> Result<Self, Vec<Problem>> {
         FileReader::new(catalog, scope).read(text)
     }
 
@@ -80,8 +91,16 @@ impl RuleFile {
     ///
     /// # Errors
     /// If the text is not a rule file.
-    pub fn parse_sound_parts(text: &str, catalog: &Catalog, scope: Option<&TenantScope>) -> Result<Self, Vec<Problem>> {
-        FileReader { keeps_sound_parts: true, ..FileReader::new(catalog, scope) }.read(text)
+    pub fn parse_sound_parts(
+        text: &str,
+        catalog: &Catalog,
+        scope: Option<&TenantScope>,
+    ) -> Result<Self, Vec<Problem>> {
+        FileReader {
+            keeps_sound_parts: true,
+            ..FileReader::new(catalog, scope)
+        }
+        .read(text)
     }
 }
 
@@ -102,30 +121,57 @@ struct FileReader<'c> {
 impl<'c> FileReader<'c> {
     fn new(catalog: &'c Catalog, scope: Option<&'c TenantScope>) -> Self {
         let shared = scope.iter().flat_map(|scope| &scope.shared_sources);
-        let find = |name: &String| catalog.sources.iter().find(|known| known.name == *name).copied();
-        let sources = shared.map(|(name, source_type)| (name.clone(), find(source_type))).collect();
-        Self { reader: Reader::default(), catalog, scope, sources, keeps_sound_parts: false, checked_bytes: 0 }
+        let find = |name: &String| {
+            catalog
+                .sources
+                .iter()
+                .find(|known| known.name == *name)
+                .copied()
+        };
+        let sources = shared
+            .map(|(name, source_type)| (name.clone(), find(source_type)))
+            .collect();
+        Self {
+            reader: Reader::default(),
+            catalog,
+            scope,
+            sources,
+            keeps_sound_parts: false,
+            checked_bytes: 0,
+        }
     }
 
     fn read(mut self, text: &str) -> Result<RuleFile, Vec<Problem>> {
         let roots = parse_documents(text, MAX_FILE_BYTES)?;
         if roots.is_empty() {
             // An editor may truncate a file before it writes the new content.
-            return Err(vec![Problem::error("missing", "expected `rules:`; the file is empty").at("rules")]);
+            return Err(vec![
+                Problem::error("missing", "expected `rules:`; the file is empty").at("rules"),
+            ]);
         }
-        let maps: Vec<_> = roots.iter().filter_map(|root| self.read_root(root)).collect();
+        let maps: Vec<_> = roots
+            .iter()
+            .filter_map(|root| self.read_root(root))
+            .collect();
         let sources = maps.iter().flat_map(|map| self.read_sources(map)).collect();
-        let (rules, values): (Vec<_>, Vec<_>) = maps.iter().flat_map(|map| self.read_rules(map)).unzip();
+        let (rules, values): (Vec<_>, Vec<_>) =
+            maps.iter().flat_map(|map| self.read_rules(map)).unzip();
         self.check_conflicts(&rules, &values);
         let problems = self.reader.into_problems();
         if !self.keeps_sound_parts && problems.iter().any(Problem::is_error) {
             return Err(problems);
         }
-        Ok(RuleFile { sources, rules, warnings: problems })
+        Ok(RuleFile {
+            sources,
+            rules,
+            warnings: problems,
+        })
     }
 
     fn read_root<'n>(&mut self, root: &'n Root) -> Option<YamlMap<'n>> {
-        let map = self.reader.map(&YamlValue::root(root), &["sources", "rules"])?;
+        let map = self
+            .reader
+            .map(&YamlValue::root(root), &["sources", "rules"])?;
         if map.get("rules").is_none() && map.get("sources").is_none() {
             return self.reader.report_missing(&map, "rules", "a list of rules");
         }

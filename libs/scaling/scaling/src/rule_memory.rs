@@ -87,7 +87,10 @@ impl RuleMemory {
             return;
         }
         if self.workload.is_some() {
-            *self = Self { pause: self.pause, ..Self::default() };
+            *self = Self {
+                pause: self.pause,
+                ..Self::default()
+            };
         }
         self.workload = Some(workload.clone());
     }
@@ -114,12 +117,15 @@ impl RuleMemory {
     /// Forgets a period of low demand if rounds are missing since then, for example after an outage or a time without a
     /// leader.
     pub fn forget_interrupted_demand(&mut self, now: Timestamp, check_every: Duration) {
-        self.low_demand = self.low_demand.filter(|low| now <= low.last_round + check_every * 2 + MAX_SILENCE);
+        self.low_demand = self
+            .low_demand
+            .filter(|low| now <= low.last_round + check_every * 2 + MAX_SILENCE);
     }
 
     /// Returns the pause that is in force.
     pub fn active_pause(&self, now: Timestamp) -> Option<Pause> {
-        self.pause.filter(|pause| pause.until.is_none_or(|until| until > now))
+        self.pause
+            .filter(|pause| pause.until.is_none_or(|until| until > now))
     }
 
     /// Ends a pause, and accepts the current replicas of the workload. They are `None` if it cannot be read.
@@ -133,7 +139,11 @@ impl RuleMemory {
 
     /// Accepts the replicas of a workload that was deleted and created again, because nobody has changed them.
     pub fn follow_uid(&mut self, uid: &str, replicas: u32) {
-        if self.uid.replace(uid.to_owned()).is_some_and(|known| known != uid) {
+        if self
+            .uid
+            .replace(uid.to_owned())
+            .is_some_and(|known| known != uid)
+        {
             self.accept_replicas(replicas);
         }
     }

@@ -48,15 +48,24 @@ impl Window {
     /// Returns true if the window is in force.
     pub fn is_open(&self, now: Timestamp) -> bool {
         let today = self.time_zone.to_datetime(now).date();
-        let is_open_from = |day: Date| self.find_period(day).is_some_and(|period| period.contains(now));
+        let is_open_from = |day: Date| {
+            self.find_period(day)
+                .is_some_and(|period| period.contains(now))
+        };
         // The window of yesterday may end today.
         is_open_from(today) || today.yesterday().is_ok_and(is_open_from)
     }
 
     /// Returns the period that starts on a day, if there is one.
     fn find_period(&self, day: Date) -> Option<Period> {
-        let starts = self.days.get(usize::try_from(day.weekday().to_monday_zero_offset()).ok()?)?;
-        let last_day = if self.to > self.from { day } else { day.tomorrow().ok()? };
+        let starts = self
+            .days
+            .get(usize::try_from(day.weekday().to_monday_zero_offset()).ok()?)?;
+        let last_day = if self.to > self.from {
+            day
+        } else {
+            day.tomorrow().ok()?
+        };
         let start = self.find_instant(day.to_datetime(self.from))?;
         let end = self.find_instant(last_day.to_datetime(self.to))?;
         starts.then_some(Period { start, end })
@@ -69,16 +78,32 @@ impl Window {
             // The clock skips this time when it changes. The search starts from the earlier candidate, which is always
             // before the change, because `following` leaves out the moment that it gets.
             let before = ambiguous.earlier().ok()?;
-            return self.time_zone.following(before).next().map(|change| change.timestamp());
+            return self
+                .time_zone
+                .following(before)
+                .next()
+                .map(|change| change.timestamp());
         }
         ambiguous.earlier().ok()
     }
 
     fn describe_days(&self) -> String {
         let named_days = DAYS.iter().zip(&self.days);
-        let chosen: Vec<&str> = named_days.filter(|(_, starts)| **starts).map(|(name, _)| *name).collect();
-        let first = self.days.iter().position(|starts| *starts).unwrap_or_default();
-        let is_range = self.days.iter().skip(first).take(chosen.len()).all(|starts| *starts);
+        let chosen: Vec<&str> = named_days
+            .filter(|(_, starts)| **starts)
+            .map(|(name, _)| *name)
+            .collect();
+        let first = self
+            .days
+            .iter()
+            .position(|starts| *starts)
+            .unwrap_or_default();
+        let is_range = self
+            .days
+            .iter()
+            .skip(first)
+            .take(chosen.len())
+            .all(|starts| *starts);
         match chosen[..] {
             [first, _, .., last] if is_range => format!("{first}–{last}"),
             _ => chosen.join(", "),
@@ -91,7 +116,12 @@ impl fmt::Display for Window {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let from = self.from.strftime("%H:%M");
         let to = self.to.strftime("%H:%M");
-        write!(f, "{} {from}–{to} {}", self.describe_days(), self.time_zone.iana_name().unwrap_or("UTC"))
+        write!(
+            f,
+            "{} {from}–{to} {}",
+            self.describe_days(),
+            self.time_zone.iana_name().unwrap_or("UTC")
+        )
     }
 }
 
@@ -110,7 +140,11 @@ pub(crate) fn find_overlap(windows: &[Window]) -> Option<Overlap> {
     let first = windows.first()?;
     // The offset between two time zones changes during the year, so a whole year is searched. For a single time zone, a
     // week suffices, and an additional day finds a window that starts on Sunday and ends on Monday.
-    let days = if windows.iter().all(|w| w.time_zone == first.time_zone) { 8 } else { 366 };
+    let days = if windows.iter().all(|w| w.time_zone == first.time_zone) {
+        8
+    } else {
+        366
+    };
     let mut periods = Vec::new();
     for day in FIRST_DAY.series(jiff::Span::new().days(1)).take(days) {
         for (position, window) in windows.iter().enumerate() {
@@ -118,9 +152,13 @@ pub(crate) fn find_overlap(windows: &[Window]) -> Option<Overlap> {
         }
     }
     periods.sort();
-    for ((period, window), (next_period, next_window)) in periods.iter().zip(periods.iter().skip(1)) {
+    for ((period, window), (next_period, next_window)) in periods.iter().zip(periods.iter().skip(1))
+    {
         if period.end > next_period.start {
-            return Some(Overlap { first: *window.min(next_window), second: *window.max(next_window) });
+            return Some(Overlap {
+                first: *window.min(next_window),
+                second: *window.max(next_window),
+            });
         }
     }
     None

@@ -18,7 +18,12 @@ mod tests;
 mod threshold;
 
 /// Strategies that every rule file may use.
-pub const BUILT_IN: &[StrategyType] = &[threshold::THRESHOLD, target::TARGET, backlog::BACKLOG, forecast::FORECAST];
+pub const BUILT_IN: &[StrategyType] = &[
+    threshold::THRESHOLD,
+    target::TARGET,
+    backlog::BACKLOG,
+    forecast::FORECAST,
+];
 
 /// Key of an additional query: messages that arrive per second.
 pub const ARRIVALS: &str = "arrivals";
@@ -71,7 +76,10 @@ pub struct StrategyInput<'a> {
 impl StrategyInput<'_> {
     /// Returns the value of an additional query; `None` if the rule lacks it.
     pub fn additional(&self, key: &str) -> Option<f64> {
-        self.additional.iter().find(|(name, _)| *name == key).map(|(_, value)| *value)
+        self.additional
+            .iter()
+            .find(|(name, _)| *name == key)
+            .map(|(_, value)| *value)
     }
 }
 
@@ -89,7 +97,11 @@ pub struct Proposal {
 impl Proposal {
     /// Creates a proposal that remembers nothing.
     pub fn new(replicas: u32, text: impl Into<String>) -> Self {
-        Self { replicas, text: text.into(), remember: None }
+        Self {
+            replicas,
+            text: text.into(),
+            remember: None,
+        }
     }
 }
 
@@ -119,7 +131,11 @@ pub struct StrategyType {
 }
 
 /// Divides a load by the load of one replica and rounds up.
-#[expect(clippy::cast_possible_truncation, clippy::cast_sign_loss, reason = "the cast saturates at both ends")]
+#[expect(
+    clippy::cast_possible_truncation,
+    clippy::cast_sign_loss,
+    reason = "the cast saturates at both ends"
+)]
 pub fn divide_up(load: f64, per_replica: f64) -> u32 {
     // Without the small tolerance, 0.3 / 0.1 would need four replicas.
     (load / per_replica - 1e-9).ceil() as u32
@@ -134,7 +150,11 @@ pub fn format_number(value: f64) -> String {
         _ => 3,
     };
     let text = format!("{value:.decimals$}");
-    if decimals > 0 { text.trim_end_matches('0').trim_end_matches('.').to_owned() } else { text }
+    if decimals > 0 {
+        text.trim_end_matches('0').trim_end_matches('.').to_owned()
+    } else {
+        text
+    }
 }
 
 /// Describes a value as `96 requests/s per replica`.

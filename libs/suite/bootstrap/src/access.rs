@@ -52,7 +52,11 @@ impl From<AccessError> for HttpError {
     fn from(error: AccessError) -> Self {
         match error {
             AccessError::Records(error) => error.into(),
-            refused => Self::new(axum::http::StatusCode::UNAUTHORIZED, "unauthorized", refused.to_string()),
+            refused => Self::new(
+                axum::http::StatusCode::UNAUTHORIZED,
+                "unauthorized",
+                refused.to_string(),
+            ),
         }
     }
 }
@@ -83,13 +87,36 @@ impl Access {
 
     /// Lets requests without a token act for this tenant, with every scope. Requests with a token are authenticated.
     pub fn allow_local(records: Records, tenant: Tenant) -> Self {
-        let scopes = [Scope::Read, Scope::Write, Scope::Ballots, Scope::Admin, Scope::Contests, Scope::Secrets].into();
-        Self::new(records, Some(Caller { tenant: Arc::new(tenant), scopes, actor: "local".into() }), None)
+        let scopes = [
+            Scope::Read,
+            Scope::Write,
+            Scope::Ballots,
+            Scope::Admin,
+            Scope::Contests,
+            Scope::Secrets,
+        ]
+        .into();
+        Self::new(
+            records,
+            Some(Caller {
+                tenant: Arc::new(tenant),
+                scopes,
+                actor: "local".into(),
+            }),
+            None,
+        )
     }
 
     fn new(records: Records, local: Option<Caller>, admin: Option<Token>) -> Self {
         let (tokens, tenants, read_history) = Default::default();
-        Self(Arc::new(Inner { records, local, admin, tokens, tenants, read_history }))
+        Self(Arc::new(Inner {
+            records,
+            local,
+            admin,
+            tokens,
+            tenants,
+            read_history,
+        }))
     }
 
     /// Returns true if requests without a token are allowed.
@@ -101,14 +128,23 @@ impl Access {
     pub async fn authenticate(&self, authorization: Option<&str>) -> Result<Caller, AccessError> {
         // Scripts send `Bearer` without a token if their variable for it is empty.
         let header = authorization.filter(|header| !header.trim().eq_ignore_ascii_case("bearer"));
-        let Some(header) = header else { return self.0.local.clone().ok_or(AccessError::Missing) };
+        let Some(header) = header else {
+            return self.0.local.clone().ok_or(AccessError::Missing);
+        };
         let token = self.verify_token(header).await?;
         if token.expires.is_some_and(|end| end <= Timestamp::now()) {
             return Err(AccessError::Unknown);
         }
-        let tenant = self.find_tenant(&token.tenant).await?.ok_or(AccessError::Unknown)?;
+        let tenant = self
+            .find_tenant(&token.tenant)
+            .await?
+            .ok_or(AccessError::Unknown)?;
         let actor = token.person.as_ref().unwrap_or(&token.id).clone();
-        Ok(Caller { tenant, scopes: token.scopes.clone(), actor })
+        Ok(Caller {
+            tenant,
+            scopes: token.scopes.clone(),
+            actor,
+        })
     }
 
     /// Returns the token in this value of the header `Authorization`, even if it has expired.
@@ -128,11 +164,17 @@ impl Access {
     ///
     /// # Errors
     /// Returns [`AccessError::Unknown`] also if the token lacks the scope.
-    pub async fn recheck_token(&self, authorization: Option<&HeaderValue>, scope: Scope) -> Result<(), AccessError> {
+    pub async fn recheck_token(
+        &self,
+        authorization: Option<&HeaderValue>,
+        scope: Scope,
+    ) -> Result<(), AccessError> {
         // An invalid header must not count as a missing one, which may be allowed.
         let header = authorization.map(|value| value.to_str().unwrap_or("not text"));
         let caller = self.authenticate(header).await?;
-        caller.require_scope(scope).map_err(|_| AccessError::Unknown)
+        caller
+            .require_scope(scope)
+            .map_err(|_| AccessError::Unknown)
     }
 
     /// Waits until [`Access::recheck_token`] refuses the token.
@@ -148,15 +190,28 @@ impl Access {
     }
 
     /// Returns a tenant by its name.
-    pub async fn find_tenant(&self, name: &TenantName) -> Result<Option<Arc<Tenant>>, blobs::Error> {
-        let own = self.0.local.iter().map(|c| &c.tenant).find(|t| t.name == *name);
+    pub async fn find_tenant(
+        &self,
+        name: &TenantName,
+    ) -> Result<Option<Arc<Tenant>>, blobs::Error> {
+        let own = self
+            .0
+            .local
+            .iter()
+            .map(|c| &c.tenant)
+            .find(|t| t.name == *name);
         if let Some(tenant) = own {
             return Ok(Some(tenant.clone()));
         }
         if self.0.admin.as_ref().is_some_and(|a| a.tenant == *name) {
             return Ok(Some(Arc::new(token::platform_tenant())));
         }
-        self.0.tenants.get(name, &self.0.read_history, || self.0.records.read_tenant(name)).await
+        self.0
+            .tenants
+            .get(name, &self.0.read_history, || {
+                self.0.records.read_tenant(name)
+            })
+            .await
     }
 
     /// Makes this process read tokens and tenants again. Call after changing one, so that the change takes effect at
@@ -170,13 +225,22 @@ impl Access {
     async fn find_token(&self, id: &str) -> Result<Option<Arc<Token>>, blobs::Error> {
         match &self.0.admin {
             Some(admin) if admin.id == id => Ok(Some(Arc::new(admin.clone()))),
-            _ => self.0.tokens.get(&id.to_owned(), &self.0.read_history, || self.0.records.read_token(id)).await,
+            _ => {
+                self.0
+                    .tokens
+                    .get(&id.to_owned(), &self.0.read_history, || {
+                        self.0.records.read_token(id)
+                    })
+                    .await
+            }
         }
     }
 }
 
 impl fmt::Debug for Access {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Access").field("local", &self.allows_missing_tokens()).finish_non_exhaustive()
+        f.debug_struct("Access")
+            .field("local", &self.allows_missing_tokens())
+            .finish_non_exhaustive()
     }
 }

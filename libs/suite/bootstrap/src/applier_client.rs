@@ -28,8 +28,12 @@ const MAX_DOWNLOADS: usize = 64;
 /// Maximum number of logs that are followed at the same time. Has its own limit, because a log can be followed for days.
 const MAX_FOLLOWED_LOGS: usize = 128;
 /// Headers that are copied from the response.
-const FORWARDED_HEADERS: [HeaderName; 4] =
-    [header::CONTENT_TYPE, header::CONTENT_LENGTH, header::CONTENT_DISPOSITION, header::RETRY_AFTER];
+const FORWARDED_HEADERS: [HeaderName; 4] = [
+    header::CONTENT_TYPE,
+    header::CONTENT_LENGTH,
+    header::CONTENT_DISPOSITION,
+    header::RETRY_AFTER,
+];
 
 /// Client for the internal routes of cluster-applier, with limits for concurrent requests.
 #[derive(Clone)]
@@ -47,7 +51,10 @@ impl ApplierClient {
     pub fn new(url: &str, token: &Secret) -> Self {
         crate::install_tls();
         // The services are in the same network; a configured proxy is for other servers.
-        let http = reqwest::Client::builder().no_proxy().connect_timeout(Duration::from_secs(2)).build();
+        let http = reqwest::Client::builder()
+            .no_proxy()
+            .connect_timeout(Duration::from_secs(2))
+            .build();
         let http = http.expect("a client without certificates of its own can always be built");
         let url = url.trim_end_matches('/').to_owned();
         let slots = |count| Arc::new(Semaphore::new(count));
@@ -55,32 +62,57 @@ impl ApplierClient {
         let downloads = slots(MAX_DOWNLOADS);
         let followed_logs = slots(MAX_FOLLOWED_LOGS);
         let token = token.list_entries().next().unwrap_or_default().into();
-        Self { http, url, token, calls, downloads, followed_logs }
+        Self {
+            http,
+            url,
+            token,
+            calls,
+            downloads,
+            followed_logs,
+        }
     }
 
     /// Sends a POST with a JSON body, and returns the response unchanged. The time limit is 10 s.
-    pub async fn post(&self, path: &str, body: &impl serde::Serialize) -> Result<Response, HttpError> {
+    pub async fn post(
+        &self,
+        path: &str,
+        body: &impl serde::Serialize,
+    ) -> Result<Response, HttpError> {
         let slot = reserve_slot(&self.calls)?;
-        let request = self.http.post(format!("{}{path}", self.url)).timeout(TIMEOUT).json(body);
+        let request = self
+            .http
+            .post(format!("{}{path}", self.url))
+            .timeout(TIMEOUT)
+            .json(body);
         self.forward_request(request, slot, TIMEOUT).await
     }
 
     /// Gets the logs of a task's pods, as a stream. TCP keep-alive detects a lost connection.
-    pub async fn get_logs(&self, query: &[(&str, &str)], follow: bool) -> Result<Response, HttpError> {
+    pub async fn get_logs(
+        &self,
+        query: &[(&str, &str)],
+        follow: bool,
+    ) -> Result<Response, HttpError> {
         let slot = match follow {
-            true => try_reserve(&self.followed_logs, "too many logs are being followed; try again later")?,
+            true => try_reserve(
+                &self.followed_logs,
+                "too many logs are being followed; try again later",
+            )?,
             false => reserve_slot(&self.calls)?,
         };
-        let mut url = reqwest::Url::parse(&format!("{}/internal/logs", self.url)).map_err(|_| misconfigured())?;
+        let mut url = reqwest::Url::parse(&format!("{}/internal/logs", self.url))
+            .map_err(|_| misconfigured())?;
         url.query_pairs_mut().extend_pairs(query);
-        self.forward_request(self.http.get(url), slot, TIMEOUT).await
+        self.forward_request(self.http.get(url), slot, TIMEOUT)
+            .await
     }
 
     /// Gets the result of a task, as a stream. The error is 404 `no-result` if there is none.
     pub async fn get_result(&self, task: &TaskKey) -> Result<Response, HttpError> {
         let slot = reserve_slot(&self.downloads)?;
         let url = format!("{}/tasks/{}/{}/result", self.url, task.tenant, task.id);
-        self.forward_request(self.http.get(url), slot, TIMEOUT).await
+        self.forward_request(self.http.get(url), slot, TIMEOUT)
+            .await
     }
 
     /// Calls a route for the files of computations below `/internal`, and returns the response as a stream.
@@ -92,10 +124,18 @@ impl ApplierClient {
         body: Bytes,
     ) -> Result<Response, HttpError> {
         let slot = reserve_slot(&self.downloads)?;
-        let mut url = reqwest::Url::parse(&format!("{}/internal", self.url)).map_err(|_| misconfigured())?;
-        url.path_segments_mut().map_err(|()| misconfigured())?.extend(path);
+        let mut url =
+            reqwest::Url::parse(&format!("{}/internal", self.url)).map_err(|_| misconfigured())?;
+        url.path_segments_mut()
+            .map_err(|()| misconfigured())?
+            .extend(path);
         url.query_pairs_mut().extend_pairs(query);
-        self.forward_request(self.http.request(method, url).body(body), slot, STORAGE_TIMEOUT).await
+        self.forward_request(
+            self.http.request(method, url).body(body),
+            slot,
+            STORAGE_TIMEOUT,
+        )
+        .await
     }
 
     async fn forward_request(
@@ -104,7 +144,8 @@ impl ApplierClient {
         slot: OwnedSemaphorePermit,
         timeout: Duration,
     ) -> Result<Response, HttpError> {
-        let sent = tokio::time::timeout(timeout, request.bearer_auth(self.token.expose()).send()).await;
+        let sent =
+            tokio::time::timeout(timeout, request.bearer_auth(self.token.expose()).send()).await;
         let answer = match sent {
             Ok(Ok(answer)) => answer,
             Ok(Err(error)) => return Err(unreachable(&error)),
@@ -124,8 +165,9 @@ impl ApplierClient {
             ));
         }
         let status = answer.status();
-        let headers =
-            FORWARDED_HEADERS.into_iter().filter_map(|name| Some((name.clone(), answer.headers().get(name)?.clone())));
+        let headers = FORWARDED_HEADERS
+            .into_iter()
+            .filter_map(|name| Some((name.clone(), answer.headers().get(name)?.clone())));
         let headers: HeaderMap = headers.collect();
         let mut bytes = answer.bytes_stream();
         // The stream holds the slot until the last byte.
@@ -139,20 +181,36 @@ impl ApplierClient {
 
 /// Reads a response of cluster-applier as JSON, in which an empty body is `null`. Its refusal becomes the error.
 pub async fn read_answer<T: DeserializeOwned>(answer: Response) -> Result<T, HttpError> {
-    let unreadable = || HttpError::unavailable("the answer of cluster-applier cannot be read; try again");
+    let unreadable =
+        || HttpError::unavailable("the answer of cluster-applier cannot be read; try again");
     let status = answer.status();
-    let body = axum::body::to_bytes(answer.into_body(), MAX_ANSWER_BYTES).await.map_err(|_| unreadable())?;
+    let body = axum::body::to_bytes(answer.into_body(), MAX_ANSWER_BYTES)
+        .await
+        .map_err(|_| unreadable())?;
     if status.is_success() {
-        return serde_json::from_slice(if body.is_empty() { b"null" } else { &body }).map_err(|_| unreadable());
+        return serde_json::from_slice(if body.is_empty() { b"null" } else { &body })
+            .map_err(|_| unreadable());
     }
     let problem: serde_json::Value = serde_json::from_slice(&body).map_err(|_| unreadable())?;
-    let code = problem["type"].as_str().and_then(|kind| kind.rsplit(':').next());
-    let known = ERROR_CODES.iter().find(|known| Some(known.code) == code).ok_or_else(unreadable)?;
-    Err(HttpError::new(status, known.code, problem["detail"].as_str().unwrap_or_default()))
+    let code = problem["type"]
+        .as_str()
+        .and_then(|kind| kind.rsplit(':').next());
+    let known = ERROR_CODES
+        .iter()
+        .find(|known| Some(known.code) == code)
+        .ok_or_else(unreadable)?;
+    Err(HttpError::new(
+        status,
+        known.code,
+        problem["detail"].as_str().unwrap_or_default(),
+    ))
 }
 
 fn reserve_slot(slots: &Arc<Semaphore>) -> Result<OwnedSemaphorePermit, HttpError> {
-    try_reserve(slots, "too many requests for plans, reasons, logs and results; try again")
+    try_reserve(
+        slots,
+        "too many requests for plans, reasons, logs and results; try again",
+    )
 }
 
 fn try_reserve(slots: &Arc<Semaphore>, detail: &str) -> Result<OwnedSemaphorePermit, HttpError> {
@@ -166,5 +224,7 @@ fn unreachable(error: &reqwest::Error) -> HttpError {
 }
 
 fn misconfigured() -> HttpError {
-    HttpError::unavailable("the setting `applier_url` is not a valid URL; an administrator must correct it")
+    HttpError::unavailable(
+        "the setting `applier_url` is not a valid URL; an administrator must correct it",
+    )
 }

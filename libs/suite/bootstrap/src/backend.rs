@@ -16,7 +16,8 @@ mod tests;
 /// connection, because that client then reports a better reason. The clients of MongoDB and RabbitMQ wait much longer.
 const SILENCE_LIMIT: Duration = Duration::from_secs(3);
 /// Pauses between two attempts.
-const BACKOFF: Backoff = Backoff::new(Duration::from_millis(250), Duration::from_secs(10)).with_jitter();
+const BACKOFF: Backoff =
+    Backoff::new(Duration::from_millis(250), Duration::from_secs(10)).with_jitter();
 /// Time after which a continuing outage is logged again.
 const REMINDER_INTERVAL: Duration = Duration::from_mins(1);
 
@@ -42,14 +43,21 @@ pub struct Backend {
 impl Backend {
     /// Creates the server from a setting with one or more URLs, separated by commas.
     pub fn new(setting: &'static str, product: &'static str, url: &Secret) -> Self {
-        Self { setting, product, address: url.hosts() }
+        Self {
+            setting,
+            product,
+            address: url.hosts(),
+        }
     }
 
     /// Connects to the server. Until it answers, retries and logs the address and the reason.
     ///
     /// # Errors
     /// Fails if waiting would not help.
-    pub async fn connect<T>(&self, attempt: impl AsyncFn() -> Result<T, AttemptError>) -> Result<T, ConnectError> {
+    pub async fn connect<T>(
+        &self,
+        attempt: impl AsyncFn() -> Result<T, AttemptError>,
+    ) -> Result<T, ConnectError> {
         let mut backoff = BACKOFF;
         let mut outage = OutageLog::new(self);
         loop {
@@ -87,7 +95,10 @@ pub(crate) struct OutageLog<'a> {
 
 impl<'a> OutageLog<'a> {
     pub(crate) fn new(backend: &'a Backend) -> Self {
-        Self { backend, last: None }
+        Self {
+            backend,
+            last: None,
+        }
     }
 
     /// Waits for an attempt, and logs the address if there is no answer for some time.
@@ -106,10 +117,16 @@ impl<'a> OutageLog<'a> {
 
     pub(crate) fn log_reason(&mut self, reason: &str) {
         let words = sorted_words(reason);
-        if self.last.as_ref().is_some_and(|(at, last)| *last == words && at.elapsed() < REMINDER_INTERVAL) {
+        if self
+            .last
+            .as_ref()
+            .is_some_and(|(at, last)| *last == words && at.elapsed() < REMINDER_INTERVAL)
+        {
             return;
         }
-        let Backend { product, address, .. } = self.backend;
+        let Backend {
+            product, address, ..
+        } = self.backend;
         tracing::warn!(address, reason, "{product} is unavailable; retrying");
         self.last = Some((Instant::now(), words));
     }
@@ -117,7 +134,9 @@ impl<'a> OutageLog<'a> {
     /// Logs that the server answers, if an outage was logged.
     fn log_recovery(self) {
         if self.last.is_some() {
-            let Backend { product, address, .. } = self.backend;
+            let Backend {
+                product, address, ..
+            } = self.backend;
             tracing::info!(address, "{product} answers");
         }
     }
@@ -126,7 +145,9 @@ impl<'a> OutageLog<'a> {
 /// Returns the words of a reason in alphabetical order, without numbers. Otherwise the same reason would look new each
 /// time, because messages of drivers contain durations, and labels in changing order.
 fn sorted_words(reason: &str) -> Vec<String> {
-    let words = reason.split(|c: char| !c.is_alphabetic()).filter(|word| !word.is_empty());
+    let words = reason
+        .split(|c: char| !c.is_alphabetic())
+        .filter(|word| !word.is_empty());
     let mut words: Vec<_> = words.map(str::to_owned).collect();
     words.sort_unstable();
     words

@@ -36,7 +36,12 @@ impl<B> CoreContext<B> {
 
 impl ChangeWatch {
     pub(crate) fn new(blobs: Arc<dyn Blobs>, mark: ChangeMark) -> Self {
-        Self { blobs, mark, seen: Mutex::default(), last_read: Mutex::default() }
+        Self {
+            blobs,
+            mark,
+            seen: Mutex::default(),
+            last_read: Mutex::default(),
+        }
     }
 
     /// Returns the start of a read, for [`Self::complete_read`]; `None` if nothing has changed since the last one.
@@ -45,15 +50,26 @@ impl ChangeWatch {
         let now = Instant::now();
         let mut seen = self.seen.lock();
         seen.take_if(|seen| seen.body != body);
-        let settled = seen.get_or_insert(SeenMark { body, settled: now + ChangeMark::CHANGE_TIME }).settled;
+        let settled = seen
+            .get_or_insert(SeenMark {
+                body,
+                settled: now + ChangeMark::CHANGE_TIME,
+            })
+            .settled;
 
-        let is_due = self.last_read.lock().is_none_or(|read| read < settled || now - read >= self.mark.max_read_age);
+        let is_due = self
+            .last_read
+            .lock()
+            .is_none_or(|read| read < settled || now - read >= self.mark.max_read_age);
         Ok(is_due.then_some(now))
     }
 
     /// Returns true if the last check found no mark.
     pub(crate) fn is_mark_missing(&self) -> bool {
-        self.seen.lock().as_ref().is_some_and(|seen| seen.body.is_none())
+        self.seen
+            .lock()
+            .as_ref()
+            .is_some_and(|seen| seen.body.is_none())
     }
 
     /// Notes that a read has succeeded. Until then, it stays due.
@@ -62,8 +78,13 @@ impl ChangeWatch {
     }
 
     /// Runs `read` if anything may have changed since it last succeeded.
-    pub async fn read_if_changed<T>(&self, read: impl Future<Output = Result<T, Error>>) -> Result<Option<T>, Error> {
-        let Some(started) = self.begin_read().await? else { return Ok(None) };
+    pub async fn read_if_changed<T>(
+        &self,
+        read: impl Future<Output = Result<T, Error>>,
+    ) -> Result<Option<T>, Error> {
+        let Some(started) = self.begin_read().await? else {
+            return Ok(None);
+        };
         let value = read.await?;
         self.complete_read(started);
         Ok(Some(value))
@@ -71,6 +92,9 @@ impl ChangeWatch {
 
     /// Returns true if anything may have changed since the last call, and also if the store does not answer.
     pub async fn may_have_changed(&self) -> bool {
-        !matches!(self.read_if_changed(std::future::ready(Ok(()))).await, Ok(None))
+        !matches!(
+            self.read_if_changed(std::future::ready(Ok(()))).await,
+            Ok(None)
+        )
     }
 }

@@ -65,7 +65,15 @@ pub struct ConfigError(pub String);
 /// Variables beginning with `MAREA_` that are ignored, unless a service has a setting of that name: `SERVER`, `TOKEN`,
 /// `FROM_TOKEN` and `DATA` of the command line, `PROGRAM` of the package for Python, `CACHE` of the tests, and
 /// `CONFIG`, the path of the file.
-const OTHER_VARIABLES: [&str; 7] = ["SERVER", "TOKEN", "FROM_TOKEN", "PROGRAM", "CACHE", "CONFIG", "DATA"];
+const OTHER_VARIABLES: [&str; 7] = [
+    "SERVER",
+    "TOKEN",
+    "FROM_TOKEN",
+    "PROGRAM",
+    "CACHE",
+    "CONFIG",
+    "DATA",
+];
 /// Marks a variable that a version without its setting ignores.
 const OPTIONAL_PREFIX: &str = "OPTIONAL_";
 
@@ -87,7 +95,8 @@ impl Layers {
     pub fn declare_some<T: Settings>(&mut self, wanted: impl Fn(&str) -> bool) {
         let defaults = serde_json::to_value(T::default()).expect("settings have string keys only");
         for (key, _) in T::HELP.iter().filter(|(key, _)| wanted(key)) {
-            self.known.insert(key, defaults.get(*key).cloned().unwrap_or_default());
+            self.known
+                .insert(key, defaults.get(*key).cloned().unwrap_or_default());
         }
     }
 
@@ -99,15 +108,21 @@ impl Layers {
     /// Adds the values of a YAML file.
     pub fn add_file(&mut self, path: &Path) -> Result<(), ConfigError> {
         let file = path.display();
-        let bytes = std::fs::read(path).map_err(|e| ConfigError(format!("cannot read {file}: {e}")))?;
-        let text = document::decode(&bytes).map_err(|e| ConfigError(format!("{file}:{}: {}", e.line, e.message)))?;
-        let values: Option<Map<String, Value>> =
-            serde_saphyr::from_str(&text).map_err(|_| ConfigError(format!("{file}{}", describe_mistake(&text))))?;
+        let bytes =
+            std::fs::read(path).map_err(|e| ConfigError(format!("cannot read {file}: {e}")))?;
+        let text = document::decode(&bytes)
+            .map_err(|e| ConfigError(format!("{file}:{}: {}", e.line, e.message)))?;
+        let values: Option<Map<String, Value>> = serde_saphyr::from_str(&text)
+            .map_err(|_| ConfigError(format!("{file}{}", describe_mistake(&text))))?;
         for (key, value) in values.unwrap_or_default() {
             let found = self.find_setting(&key, &format!("{file}: `{key}`"));
             // An invisible character makes a known key unknown, and a number or list a text.
             let is_text = |default: &&Value| default.is_string() || default.is_null();
-            let suspect = if found.is_err() { Some(key.as_str()) } else { value.as_str() };
+            let suspect = if found.is_err() {
+                Some(key.as_str())
+            } else {
+                value.as_str()
+            };
             if !found.as_ref().is_ok_and(is_text)
                 && suspect.and_then(document::find_stray_character).is_some()
                 && let Some(mistake) = describe_stray_character(&text)
@@ -122,14 +137,25 @@ impl Layers {
 
     /// Adds the environment variables that begin with `MAREA_`, and before them those that begin with `OPTIONAL_MAREA_`.
     /// The latter may name unknown settings, because one manifest may serve several versions.
-    pub fn add_variables(&mut self, variables: impl Iterator<Item = (String, String)>) -> Result<(), ConfigError> {
-        let (optional, required): (Vec<_>, Vec<_>) = variables.partition(|(name, _)| name.starts_with(OPTIONAL_PREFIX));
+    pub fn add_variables(
+        &mut self,
+        variables: impl Iterator<Item = (String, String)>,
+    ) -> Result<(), ConfigError> {
+        let (optional, required): (Vec<_>, Vec<_>) =
+            variables.partition(|(name, _)| name.starts_with(OPTIONAL_PREFIX));
         for (name, value) in optional.iter().chain(&required) {
-            let Some(key) = name.trim_start_matches(OPTIONAL_PREFIX).strip_prefix("MAREA_") else { continue };
+            let Some(key) = name
+                .trim_start_matches(OPTIONAL_PREFIX)
+                .strip_prefix("MAREA_")
+            else {
+                continue;
+            };
             let setting = key.to_ascii_lowercase();
             // For example, `console` has a setting `server`. All other services ignore `MAREA_SERVER`, because it is
             // for the command line.
-            let other = OTHER_VARIABLES.contains(&key) || is_service_link(key) || name.starts_with(OPTIONAL_PREFIX);
+            let other = OTHER_VARIABLES.contains(&key)
+                || is_service_link(key)
+                || name.starts_with(OPTIONAL_PREFIX);
             if other && !self.known.contains_key(setting.as_str()) {
                 continue;
             }
@@ -141,10 +167,14 @@ impl Layers {
     /// Adds a value in text form, from a variable or a flag. The type of the default determines how it is parsed.
     pub fn add_text(&mut self, key: &str, text: &str, source: &str) -> Result<(), ConfigError> {
         let value = match self.find_setting(key, source)? {
-            Value::Bool(_) => text.parse().map(Value::Bool).map_err(|_| wrong_type(source, "true or false"))?,
-            Value::Number(_) => {
-                text.parse::<u64>().map(Value::from).map_err(|_| wrong_type(source, "a whole number"))?
-            }
+            Value::Bool(_) => text
+                .parse()
+                .map(Value::Bool)
+                .map_err(|_| wrong_type(source, "true or false"))?,
+            Value::Number(_) => text
+                .parse::<u64>()
+                .map(Value::from)
+                .map_err(|_| wrong_type(source, "a whole number"))?,
             Value::Array(_) => split_list(text).map(Value::from).collect(),
             Value::Object(_) => parse_pairs(text, source)?,
             Value::Null | Value::String(_) => Value::from(text),
@@ -155,10 +185,17 @@ impl Layers {
 
     /// Returns the merged settings of one struct.
     pub fn read_settings<T: Settings>(&self) -> Result<T, ConfigError> {
-        let selected = T::HELP.iter().filter_map(|(key, _)| self.values.get_key_value(*key));
+        let selected = T::HELP
+            .iter()
+            .filter_map(|(key, _)| self.values.get_key_value(*key));
         let selected: Map<String, Value> = selected.map(|(k, v)| (k.clone(), v.clone())).collect();
-        serde_path_to_error::deserialize(Value::Object(selected))
-            .map_err(|e| ConfigError(format!("the setting `{}` is invalid: {}", e.path(), e.inner())))
+        serde_path_to_error::deserialize(Value::Object(selected)).map_err(|e| {
+            ConfigError(format!(
+                "the setting `{}` is invalid: {}",
+                e.path(),
+                e.inner()
+            ))
+        })
     }
 
     fn find_setting(&self, key: &str, source: &str) -> Result<&Value, ConfigError> {
@@ -167,7 +204,11 @@ impl Layers {
         }
         self.known.get(key).ok_or_else(|| {
             let mut message = format!("{source} is not a setting");
-            if let Some(near) = self.known.keys().find(|k| k.starts_with(key) || key.starts_with(*k)) {
+            if let Some(near) = self
+                .known
+                .keys()
+                .find(|k| k.starts_with(key) || key.starts_with(*k))
+            {
                 let _ = write!(message, "; did you mean `{near}`?");
             }
             ConfigError(message + " (--help lists all)")
@@ -181,30 +222,41 @@ fn describe_mistake(text: &str) -> String {
     let problems = document::parse(text, text.len()).err().unwrap_or_default();
     match problems.first() {
         Some(problem) => format!(":{}:{}: {}", problem.line, problem.column, problem.message),
-        None => describe_stray_character(text)
-            .unwrap_or_else(|| ": expected a YAML map of settings, for example `log: info`".to_owned()),
+        None => describe_stray_character(text).unwrap_or_else(|| {
+            ": expected a YAML map of settings, for example `log: info`".to_owned()
+        }),
     }
 }
 
 /// Returns the place and name of an invisible character that is probably a mistake.
 fn describe_stray_character(text: &str) -> Option<String> {
     let stray = document::find_stray_character(text)?;
-    Some(format!(":{}:{}: this line has {}", stray.line, stray.column, stray.description))
+    Some(format!(
+        ":{}:{}: this line has {}",
+        stray.line, stray.column, stray.description
+    ))
 }
 
 /// Returns the selected settings as YAML, with secrets hidden.
 pub fn render_yaml<T: Settings>(settings: &T, wanted: impl Fn(&str) -> bool) -> String {
     let all = serde_json::to_value(settings).expect("settings have string keys only");
-    let selected = T::HELP.iter().filter(|(key, _)| wanted(key)).map(|(key, _)| BTreeMap::from([(key, all.get(*key))]));
-    selected.map(|one| serde_saphyr::to_string(&one).expect("settings are maps of scalars")).collect()
+    let selected = T::HELP
+        .iter()
+        .filter(|(key, _)| wanted(key))
+        .map(|(key, _)| BTreeMap::from([(key, all.get(*key))]));
+    selected
+        .map(|one| serde_saphyr::to_string(&one).expect("settings are maps of scalars"))
+        .collect()
 }
 
 /// Returns true for the variables `<SERVICE>_SERVICE_HOST`, `<SERVICE>_PORT_…` that Kubernetes sets in each pod.
 fn is_service_link(key: &str) -> bool {
-    ["_SERVICE_HOST", "_SERVICE_PORT", "_PORT"].iter().any(|link| {
-        let rest = key.split_once(link).map(|(_, rest)| rest);
-        rest.is_some_and(|r| r.is_empty() || r.starts_with('_'))
-    })
+    ["_SERVICE_HOST", "_SERVICE_PORT", "_PORT"]
+        .iter()
+        .any(|link| {
+            let rest = key.split_once(link).map(|(_, rest)| rest);
+            rest.is_some_and(|r| r.is_empty() || r.starts_with('_'))
+        })
 }
 
 fn wrong_type(source: &str, what: &str) -> ConfigError {
@@ -212,11 +264,18 @@ fn wrong_type(source: &str, what: &str) -> ConfigError {
 }
 
 fn split_list(text: &str) -> impl Iterator<Item = &str> {
-    text.split(',').map(str::trim).filter(|part| !part.is_empty())
+    text.split(',')
+        .map(str::trim)
+        .filter(|part| !part.is_empty())
 }
 
 fn parse_pairs(text: &str, source: &str) -> Result<Value, ConfigError> {
-    let pair = |part: &str| part.split_once('=').map(|(k, v)| (k.to_owned(), Value::from(v)));
+    let pair = |part: &str| {
+        part.split_once('=')
+            .map(|(k, v)| (k.to_owned(), Value::from(v)))
+    };
     let pairs: Option<Map<_, _>> = split_list(text).map(pair).collect();
-    pairs.map(Value::Object).ok_or_else(|| wrong_type(source, "key=value pairs, separated by commas"))
+    pairs
+        .map(Value::Object)
+        .ok_or_else(|| wrong_type(source, "key=value pairs, separated by commas"))
 }

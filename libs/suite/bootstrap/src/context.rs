@@ -30,8 +30,19 @@ pub struct ProcessContext {
 
 impl<B> From<&CoreContext<B>> for ProcessContext {
     fn from(context: &CoreContext<B>) -> Self {
-        let CoreContext { service, readiness, stopping, platform, .. } = context;
-        Self { service, readiness: readiness.clone(), stopping: stopping.clone(), platform: platform.clone() }
+        let CoreContext {
+            service,
+            readiness,
+            stopping,
+            platform,
+            ..
+        } = context;
+        Self {
+            service,
+            readiness: readiness.clone(),
+            stopping: stopping.clone(),
+            platform: platform.clone(),
+        }
     }
 }
 
@@ -85,7 +96,17 @@ impl RecordsContext {
             async move { records.find_write_refusal().await }
         });
         let (guard, internal_token, stopping, platform) = Default::default();
-        Self { service, bus: (), records, access, guard, readiness, internal_token, stopping, platform }
+        Self {
+            service,
+            bus: (),
+            records,
+            access,
+            guard,
+            readiness,
+            internal_token,
+            stopping,
+            platform,
+        }
     }
 
     /// Adds the broker to a context, and to its readiness.
@@ -96,11 +117,17 @@ impl RecordsContext {
             async move { bus.check_ready().await.map_err(|e| e.to_string()) }
         });
         let checked = bus.clone();
-        self.readiness.add_write_check("bus", move || std::future::ready(checked.find_write_refusal()));
+        self.readiness.add_write_check("bus", move || {
+            std::future::ready(checked.find_write_refusal())
+        });
         let checked = bus.clone();
         self.readiness.add_details("bus", move || {
             let warning = "those from before 0.6.0 need the policy `overflow: reject-publish`";
-            checked.may_drop_when_full().then(|| ("queues".to_owned(), warning.to_owned())).into_iter().collect()
+            checked
+                .may_drop_when_full()
+                .then(|| ("queues".to_owned(), warning.to_owned()))
+                .into_iter()
+                .collect()
         });
         self.replace_bus(bus)
     }
@@ -121,8 +148,28 @@ impl<B> CoreContext<B> {
     }
 
     fn replace_bus<T>(self, bus: T) -> CoreContext<T> {
-        let Self { service, bus: _, records, access, guard, readiness, internal_token, stopping, platform } = self;
-        CoreContext { service, bus, records, access, guard, readiness, internal_token, stopping, platform }
+        let Self {
+            service,
+            bus: _,
+            records,
+            access,
+            guard,
+            readiness,
+            internal_token,
+            stopping,
+            platform,
+        } = self;
+        CoreContext {
+            service,
+            bus,
+            records,
+            access,
+            guard,
+            readiness,
+            internal_token,
+            stopping,
+            platform,
+        }
     }
 }
 

@@ -30,7 +30,8 @@ pub use error::HttpError;
 pub use error_codes::{ERROR_CODES, ErrorCode};
 pub use events::{stream_encoded_events, stream_events};
 pub use extract::{
-    CURL_HINT, Json, NoParameters, Path, Query, accepts, has_media_type, is_form, lacks_line_breaks, read_body,
+    CURL_HINT, Json, NoParameters, Path, Query, accepts, has_media_type, is_form,
+    lacks_line_breaks, read_body,
 };
 pub use guard::{Guard, client_has_tag, is_from_this_computer, is_loopback, single_header};
 pub use idle_suspensions::IdleSuspensions;

@@ -29,14 +29,15 @@ pub mod trace;
 mod turn;
 
 pub use access::{
-    Access, AccessError, Caller, TOKEN_CHECK_INTERVAL, TOKEN_HINT, is_token, issue_token, name_platform_tenant,
+    Access, AccessError, Caller, TOKEN_CHECK_INTERVAL, TOKEN_HINT, is_token, issue_token,
+    name_platform_tenant,
 };
 pub use applier_client::{ApplierClient, read_answer};
 pub use backend::{AttemptError, Backend};
 pub use change_watch::ChangeWatch;
 pub use connect::{
-    connect_bus, connect_context, connect_core_context, connect_counters, connect_states, open_checked_records,
-    open_records, set_ballot_groups,
+    connect_bus, connect_context, connect_core_context, connect_counters, connect_states,
+    open_checked_records, open_records, set_ballot_groups,
 };
 pub use connect_error::ConnectError;
 pub use context::{Context, CoreContext, ProcessContext, RecordsContext};

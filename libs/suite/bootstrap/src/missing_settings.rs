@@ -19,16 +19,24 @@ impl MissingSettings {
     /// Adds a setting. `need` continues the sentence after its name.
     pub fn add(&mut self, setting: &str, need: &str, example: &str) {
         let variable = setting.to_ascii_uppercase();
-        self.0.push(format!("the setting `{setting}` {need}, for example MAREA_{variable}={example}"));
+        self.0.push(format!(
+            "the setting `{setting}` {need}, for example MAREA_{variable}={example}"
+        ));
     }
 
     /// Adds `kubeconfig` if it is empty, and the process has no other way to a cluster.
     pub fn require_kubeconfig(&mut self, value: &str) {
-        let has_variable = ["KUBECONFIG", "KUBERNETES_SERVICE_HOST"].iter().any(|name| env::var_os(name).is_some());
+        let has_variable = ["KUBECONFIG", "KUBERNETES_SERVICE_HOST"]
+            .iter()
+            .any(|name| env::var_os(name).is_some());
         let has_default = env::home_dir().is_some_and(|home| home.join(".kube/config").exists());
 
         if value.is_empty() && !has_variable && !has_default {
-            self.add("kubeconfig", "is required without a pod or a default kubeconfig", "/path/to/kubeconfig");
+            self.add(
+                "kubeconfig",
+                "is required without a pod or a default kubeconfig",
+                "/path/to/kubeconfig",
+            );
         }
     }
 
@@ -40,7 +48,11 @@ impl MissingSettings {
         match missing.0.as_slice() {
             [] => Ok(()),
             [one] => Err(ConnectError::Setting(one.clone())),
-            all => Err(ConnectError::Setting(format!("{} settings are missing:\n  {}", all.len(), all.join("\n  ")))),
+            all => Err(ConnectError::Setting(format!(
+                "{} settings are missing:\n  {}",
+                all.len(),
+                all.join("\n  ")
+            ))),
         }
     }
 }

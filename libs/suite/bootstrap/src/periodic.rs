@@ -33,22 +33,37 @@ impl<'a> Periodic<'a> {
     /// and the log lines.
     pub fn every(name: &'static str, interval: Duration) -> Self {
         let max_retry_pause = interval.max(MAX_RETRY_PAUSE);
-        Self { name, interval, first_pause: Duration::ZERO, max_retry_pause, wake_up: None }
+        Self {
+            name,
+            interval,
+            first_pause: Duration::ZERO,
+            max_retry_pause,
+            wake_up: None,
+        }
     }
 
     /// Waits up to this time before the first run.
     pub fn first_after(self, first_pause: Duration) -> Self {
-        Self { first_pause, ..self }
+        Self {
+            first_pause,
+            ..self
+        }
     }
 
     /// Limits the pause after failures, for work that must resume soon after an outage.
     pub fn retry_within(self, max_retry_pause: Duration) -> Self {
-        Self { max_retry_pause, ..self }
+        Self {
+            max_retry_pause,
+            ..self
+        }
     }
 
     /// Ends a pause when `wake_up` is notified.
     pub fn woken_by(self, wake_up: &'a Notify) -> Self {
-        Self { wake_up: Some(wake_up), ..self }
+        Self {
+            wake_up: Some(wake_up),
+            ..self
+        }
     }
 
     /// Repeats `work` until `shutdown`, which also interrupts a run.
@@ -57,17 +72,25 @@ impl<'a> Periodic<'a> {
         F: Future<Output = Result<(), E>>,
         E: Display,
     {
-        shutdown.run_until_cancelled(Box::pin(self.repeat(None, work))).await;
+        shutdown
+            .run_until_cancelled(Box::pin(self.repeat(None, work)))
+            .await;
     }
 
     /// Like [`Self::run`], but a run that is due waits until this replica has the turn.
-    pub async fn run_in_turn<F, E>(self, turn: Turn, shutdown: &CancellationToken, work: impl FnMut() -> F)
-    where
+    pub async fn run_in_turn<F, E>(
+        self,
+        turn: Turn,
+        shutdown: &CancellationToken,
+        work: impl FnMut() -> F,
+    ) where
         F: Future<Output = Result<(), E>>,
         E: Display,
     {
         // A replica claims the turn only once its work is due, so that it holds up no other.
-        shutdown.run_until_cancelled(self.wait(self.first_pause)).await;
+        shutdown
+            .run_until_cancelled(self.wait(self.first_pause))
+            .await;
 
         let schedule = self.first_after(Duration::ZERO);
         let repeating = shutdown.run_until_cancelled(Box::pin(schedule.repeat(Some(&turn), work)));

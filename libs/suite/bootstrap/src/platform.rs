@@ -109,7 +109,9 @@ impl Platform {
     /// Returns an error for each server that a revision needs although no setting names it.
     pub fn check_needs(&self, rendered: &Rendered) -> Vec<Problem> {
         let missing = rendered.needs.iter().filter(|need| !self.offers(**need));
-        missing.map(|need| self.describe_missing_server(*need, rendered)).collect()
+        missing
+            .map(|need| self.describe_missing_server(*need, rendered))
+            .collect()
     }
 
     /// Returns true if tasks can ask for the server.
@@ -132,12 +134,30 @@ impl Platform {
         let text = format!(
             "tasks cannot use {server} here: remove it, or ask an administrator to set {setting} for all services"
         );
-        let problem = Problem::error("service_not_configured", text).at(format!("metadata.annotations[{NEEDS}]"));
-        match rendered.objects.iter().find(|object| asks_for(object, server)) {
-            Some(RenderedObject { manifest, file, line, .. }) => {
+        let problem = Problem::error("service_not_configured", text)
+            .at(format!("metadata.annotations[{NEEDS}]"));
+        match rendered
+            .objects
+            .iter()
+            .find(|object| asks_for(object, server))
+        {
+            Some(RenderedObject {
+                manifest,
+                file,
+                line,
+                ..
+            }) => {
                 let text = |value: &Value| value.as_str().unwrap_or_default().to_owned();
-                let object = format!("{}/{}", text(&manifest["kind"]), text(&manifest["metadata"]["name"]));
-                Problem { file: file.clone(), line: *line, ..problem.on(object) }
+                let object = format!(
+                    "{}/{}",
+                    text(&manifest["kind"]),
+                    text(&manifest["metadata"]["name"])
+                );
+                Problem {
+                    file: file.clone(),
+                    line: *line,
+                    ..problem.on(object)
+                }
             }
             None => problem,
         }
@@ -145,6 +165,8 @@ impl Platform {
 }
 
 fn asks_for(object: &RenderedObject, server: TaskServer) -> bool {
-    let needs = object.manifest["metadata"]["annotations"][NEEDS].as_str().unwrap_or_default();
+    let needs = object.manifest["metadata"]["annotations"][NEEDS]
+        .as_str()
+        .unwrap_or_default();
     needs.split(',').any(|name| name.trim() == server.as_str())
 }

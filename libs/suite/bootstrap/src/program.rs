@@ -66,18 +66,26 @@ where
     F: Future<Output = anyhow::Result<()>>,
     R: FnOnce(C, T, CancellationToken) -> F,
 {
-    run_program(program, C::has_setting, async |platform: Platform, config: T, drain: CancellationToken| {
-        stored_format::check_manifests(&platform)?;
-        MissingSettings::check(|missing| {
-            C::find_missing(&platform, missing);
-            config.find_missing(&platform, missing);
-        })?;
+    run_program(
+        program,
+        C::has_setting,
+        async |platform: Platform, config: T, drain: CancellationToken| {
+            stored_format::check_manifests(&platform)?;
+            MissingSettings::check(|missing| {
+                C::find_missing(&platform, missing);
+                config.find_missing(&platform, missing);
+            })?;
 
-        let prepared = drain.run_until_cancelled(C::prepare(program.name, &platform, drain.clone())).await;
-        // Stopped before everything was connected: nothing to finish.
-        let Some(context) = prepared else { return Ok(()) };
-        run(context?, config, drain).await
-    })
+            let prepared = drain
+                .run_until_cancelled(C::prepare(program.name, &platform, drain.clone()))
+                .await;
+            // Stopped before everything was connected: nothing to finish.
+            let Some(context) = prepared else {
+                return Ok(());
+            };
+            run(context?, config, drain).await
+        },
+    )
 }
 
 fn run_program<T: Settings>(
@@ -91,7 +99,11 @@ fn run_program<T: Settings>(
         Err(error) => return report_invalid(program.name, &error),
     };
     if matches.get_flag("print-config") {
-        return print_text(&format!("{}{}", render_yaml(&platform, wanted), render_yaml(&config, |_| true)));
+        return print_text(&format!(
+            "{}{}",
+            render_yaml(&platform, wanted),
+            render_yaml(&config, |_| true)
+        ));
     }
     let mut builder = match program.threads {
         Threads::One if std::env::var_os("TOKIO_WORKER_THREADS").is_none() => {
@@ -99,7 +111,10 @@ fn run_program<T: Settings>(
         }
         Threads::One | Threads::PerCore => tokio::runtime::Builder::new_multi_thread(),
     };
-    let runtime = builder.enable_all().build().expect("a runtime needs only threads and an event queue");
+    let runtime = builder
+        .enable_all()
+        .build()
+        .expect("a runtime needs only threads and an event queue");
     let code = runtime.block_on(run_with_telemetry(program, platform, config, work));
     // Aborts all work that is still running. Dropping the runtime instead would wait for blocking calls.
     runtime.shutdown_timeout(Duration::ZERO);
@@ -149,7 +164,10 @@ async fn run_until_stopped<T: Settings>(
     tracing::info!(service = program.name, version = program.version, "started");
     let deadline = async {
         signals.drain.cancelled().await;
-        tracing::info!(deadline_s = drain_seconds, "stopping: finishing current work");
+        tracing::info!(
+            deadline_s = drain_seconds,
+            "stopping: finishing current work"
+        );
         tokio::time::sleep(Duration::from_secs(drain_seconds)).await;
     };
     tokio::select! {
@@ -165,9 +183,16 @@ fn report_invalid(name: &str, error: &dyn std::error::Error) -> ExitCode {
 }
 
 fn build_command<T: Settings>(program: &Program, wanted: SettingFilter) -> Command {
-    let config = Arg::new("config").long("config").value_name("FILE").env("MAREA_CONFIG");
-    let config = config.value_parser(clap::value_parser!(PathBuf)).help("YAML file of these settings");
-    let print = Arg::new("print-config").long("print-config").action(ArgAction::SetTrue);
+    let config = Arg::new("config")
+        .long("config")
+        .value_name("FILE")
+        .env("MAREA_CONFIG");
+    let config = config
+        .value_parser(clap::value_parser!(PathBuf))
+        .help("YAML file of these settings");
+    let print = Arg::new("print-config")
+        .long("print-config")
+        .action(ArgAction::SetTrue);
     let print = print.help("Print the resulting settings, with secrets hidden, and exit");
     Command::new(program.name)
         // In container images, every program's file is named `program`.
@@ -185,28 +210,55 @@ fn build_command<T: Settings>(program: &Program, wanted: SettingFilter) -> Comma
 /// Returns a flag for each setting. clap reads no variables for these flags, because [`Layers`] does.
 fn setting_flags<T: Settings>(wanted: SettingFilter) -> impl Iterator<Item = Arg> {
     let defaults = serde_json::to_value(T::default()).expect("settings have string keys only");
-    T::HELP.iter().filter(move |(key, _)| wanted(key)).map(move |(key, help)| {
-        let flag = Arg::new(*key).long(key.replace('_', "-")).value_name("VALUE");
-        let default = match defaults.get(*key) {
-            Some(serde_json::Value::String(text)) if !text.is_empty() => format!(" [default: {text}]"),
-            Some(value) if value.is_number() || value.is_boolean() => format!(" [default: {value}]"),
-            _ => String::new(),
-        };
-        let flag = flag.help(format!("{}{default}", help.trim())).value_parser(NonEmptyStringValueParser::new());
-        let switch = defaults.get(*key).is_some_and(serde_json::Value::is_boolean);
-        if switch { flag.num_args(0..=1).default_missing_value("true").require_equals(true) } else { flag }
-    })
+    T::HELP
+        .iter()
+        .filter(move |(key, _)| wanted(key))
+        .map(move |(key, help)| {
+            let flag = Arg::new(*key)
+                .long(key.replace('_', "-"))
+                .value_name("VALUE");
+            let default = match defaults.get(*key) {
+                Some(serde_json::Value::String(text)) if !text.is_empty() => {
+                    format!(" [default: {text}]")
+                }
+                Some(value) if value.is_number() || value.is_boolean() => {
+                    format!(" [default: {value}]")
+                }
+                _ => String::new(),
+            };
+            let flag = flag
+                .help(format!("{}{default}", help.trim()))
+                .value_parser(NonEmptyStringValueParser::new());
+            let switch = defaults
+                .get(*key)
+                .is_some_and(serde_json::Value::is_boolean);
+            if switch {
+                flag.num_args(0..=1)
+                    .default_missing_value("true")
+                    .require_equals(true)
+            } else {
+                flag
+            }
+        })
 }
 
-fn read_settings<T: Settings>(matches: &ArgMatches, wanted: SettingFilter) -> Result<(Platform, T), ConfigError> {
+fn read_settings<T: Settings>(
+    matches: &ArgMatches,
+    wanted: SettingFilter,
+) -> Result<(Platform, T), ConfigError> {
     let mut layers = Layers::default();
     layers.declare_some::<Platform>(wanted);
     layers.declare::<T>();
     if let Some(file) = matches.get_one::<PathBuf>("config") {
         layers.add_file(file)?;
     }
-    layers.add_variables(std::env::vars_os().filter_map(|(k, v)| k.into_string().ok().zip(v.into_string().ok())))?;
-    for (key, _) in T::HELP.iter().chain(Platform::HELP.iter().filter(|(key, _)| wanted(key))) {
+    layers.add_variables(
+        std::env::vars_os().filter_map(|(k, v)| k.into_string().ok().zip(v.into_string().ok())),
+    )?;
+    for (key, _) in T::HELP
+        .iter()
+        .chain(Platform::HELP.iter().filter(|(key, _)| wanted(key)))
+    {
         if let Some(value) = matches.get_one::<String>(key) {
             layers.add_text(key, value, &format!("--{}", key.replace('_', "-")))?;
         }

@@ -65,16 +65,23 @@ impl Readiness {
     where
         F: Future<Output = Result<(), String>> + Send + 'static,
     {
-        self.checks.write().push((name, Arc::new(move || Box::pin(check()))));
+        self.checks
+            .write()
+            .push((name, Arc::new(move || Box::pin(check()))));
     }
 
     /// Adds a check that returns the reason if a part refuses writes, for example because it is full. The process stays
     /// ready then, because it can still answer questions.
-    pub fn add_write_check<F>(&self, name: &'static str, check: impl Fn() -> F + Send + Sync + 'static)
-    where
+    pub fn add_write_check<F>(
+        &self,
+        name: &'static str,
+        check: impl Fn() -> F + Send + Sync + 'static,
+    ) where
         F: Future<Output = Option<String>> + Send + 'static,
     {
-        self.write_checks.write().push((name, Arc::new(move || Box::pin(check()))));
+        self.write_checks
+            .write()
+            .push((name, Arc::new(move || Box::pin(check()))));
     }
 
     /// Keeps the process ready while this part is unavailable. `/readyz` still reports it. For parts without which the
@@ -84,14 +91,25 @@ impl Readiness {
     }
 
     /// Adds problems within a part to `/readyz`, under `details`. These entries alone do not make the process unready.
-    pub fn add_details(&self, name: &'static str, details: impl Fn() -> Details + Send + Sync + 'static) {
+    pub fn add_details(
+        &self,
+        name: &'static str,
+        details: impl Fn() -> Details + Send + Sync + 'static,
+    ) {
         self.details.write().push((name, Arc::new(details)));
     }
 
     /// Returns the details of every part that has any.
     pub fn details(&self) -> BTreeMap<&'static str, Details> {
-        let all = self.details.read().iter().map(|(name, read_details)| (*name, read_details())).collect::<Vec<_>>();
-        all.into_iter().filter(|(_, details)| !details.is_empty()).collect()
+        let all = self
+            .details
+            .read()
+            .iter()
+            .map(|(name, read_details)| (*name, read_details()))
+            .collect::<Vec<_>>();
+        all.into_iter()
+            .filter(|(_, details)| !details.is_empty())
+            .collect()
     }
 
     /// Checks the required parts, and returns the unavailable ones. The process is ready if the result is empty.
@@ -101,7 +119,11 @@ impl Readiness {
 
     /// Checks every part for the metrics, unless a probe has done so recently.
     pub(crate) async fn refresh_metrics(&self) {
-        if self.last_checked.read().is_none_or(|at| at.elapsed() >= MAX_METRICS_AGE) {
+        if self
+            .last_checked
+            .read()
+            .is_none_or(|at| at.elapsed() >= MAX_METRICS_AGE)
+        {
             self.check_all().await;
         }
     }
@@ -110,16 +132,31 @@ impl Readiness {
     pub async fn check_all(&self) -> ReadinessReport {
         *self.last_checked.write() = Some(Instant::now());
         let checks = self.write_checks.read().clone();
-        let refusals = checks.iter().map(async |(name, check)| (*name, timeout(CHECK_TIMEOUT, check()).await));
-        let (outages, refusals) = tokio::join!(self.run_checks(|_| true), join_all(refusals.collect::<Vec<_>>()));
+        let refusals = checks
+            .iter()
+            .map(async |(name, check)| (*name, timeout(CHECK_TIMEOUT, check()).await));
+        let (outages, refusals) = tokio::join!(
+            self.run_checks(|_| true),
+            join_all(refusals.collect::<Vec<_>>())
+        );
         let mut refusing = Outages::new();
         for (name, refusal) in refusals {
-            let reason = refusal.ok().flatten().filter(|_| !outages.contains_key(name));
-            metrics::gauge!("marea_dependency_refuses_writes", "dependency" => name).set(u8::from(reason.is_some()));
+            let reason = refusal
+                .ok()
+                .flatten()
+                .filter(|_| !outages.contains_key(name));
+            metrics::gauge!("marea_dependency_refuses_writes", "dependency" => name)
+                .set(u8::from(reason.is_some()));
             refusing.extend(reason.map(|reason| (name, reason)));
         }
-        let (tolerated, missing) = outages.into_iter().partition(|(name, _)| self.is_tolerated(name));
-        ReadinessReport { missing, tolerated, refusing }
+        let (tolerated, missing) = outages
+            .into_iter()
+            .partition(|(name, _)| self.is_tolerated(name));
+        ReadinessReport {
+            missing,
+            tolerated,
+            refusing,
+        }
     }
 
     fn is_tolerated(&self, name: &str) -> bool {
@@ -127,16 +164,25 @@ impl Readiness {
     }
 
     async fn run_checks(&self, is_wanted: impl Fn(&str) -> bool) -> Outages {
-        let checks = self.checks.read().iter().filter(|(name, _)| is_wanted(name)).cloned().collect::<Vec<_>>();
+        let checks = self
+            .checks
+            .read()
+            .iter()
+            .filter(|(name, _)| is_wanted(name))
+            .cloned()
+            .collect::<Vec<_>>();
         let names: Vec<_> = checks.iter().map(|(name, _)| *name).collect();
         let results = checks.into_iter().map(|(name, check)| async move {
             let answer = timeout(CHECK_TIMEOUT, check()).await;
-            let failed = answer.unwrap_or_else(|_| Err(format!("no answer within {CHECK_TIMEOUT:?}"))).err();
+            let failed = answer
+                .unwrap_or_else(|_| Err(format!("no answer within {CHECK_TIMEOUT:?}")))
+                .err();
             failed.map(|reason| (name, reason))
         });
         let outages: Outages = join_all(results).await.into_iter().flatten().collect();
         for name in names {
-            metrics::gauge!("marea_dependency_up", "dependency" => name).set(u8::from(!outages.contains_key(name)));
+            metrics::gauge!("marea_dependency_up", "dependency" => name)
+                .set(u8::from(!outages.contains_key(name)));
         }
         outages
     }
@@ -144,6 +190,8 @@ impl Readiness {
 
 impl fmt::Debug for Readiness {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_list().entries(self.checks.read().iter().map(|(name, _)| name)).finish()
+        f.debug_list()
+            .entries(self.checks.read().iter().map(|(name, _)| name))
+            .finish()
     }
 }

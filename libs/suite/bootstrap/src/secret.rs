@@ -25,14 +25,21 @@ impl Secret {
             let (_, rest) = url.split_once("://")?;
             // In a valid URL, user and password contain these characters only escaped.
             let authority = rest.split(['/', '?', '#']).next().unwrap_or_default();
-            Some(authority.rsplit_once('@').map_or(authority, |(_, host)| host))
+            Some(
+                authority
+                    .rsplit_once('@')
+                    .map_or(authority, |(_, host)| host),
+            )
         });
         hosts.collect::<Vec<_>>().join(", ")
     }
 
     /// Returns the entries of a list that is separated by commas, as during a rotation. The first is the one to use.
     pub fn list_entries(&self) -> impl Iterator<Item = &str> {
-        self.0.split(',').map(str::trim).filter(|entry| !entry.is_empty())
+        self.0
+            .split(',')
+            .map(str::trim)
+            .filter(|entry| !entry.is_empty())
     }
 
     /// Returns true if the value is empty.
@@ -59,7 +66,10 @@ impl fmt::Display for Secret {
         if self.0.is_empty() {
             return Ok(());
         }
-        let urls: Vec<String> = split_urls(&self.0).iter().map(|url| mask_url(url)).collect();
+        let urls: Vec<String> = split_urls(&self.0)
+            .iter()
+            .map(|url| mask_url(url))
+            .collect();
         f.write_str(&urls.join(","))
     }
 }
@@ -81,11 +91,16 @@ fn split_urls(list: &str) -> Vec<String> {
 }
 
 fn mask_url(url: &str) -> String {
-    let Some((scheme, rest)) = url.split_once("://") else { return "***".to_owned() };
+    let Some((scheme, rest)) = url.split_once("://") else {
+        return "***".to_owned();
+    };
     // A query may contain secrets.
     let rest = rest.split_once('?').map_or(rest, |(path, _)| path);
     match rest.rsplit_once('@') {
-        Some((user, host)) => format!("{scheme}://{}:***@{host}", user.split(':').next().unwrap_or_default()),
+        Some((user, host)) => format!(
+            "{scheme}://{}:***@{host}",
+            user.split(':').next().unwrap_or_default()
+        ),
         None => format!("{scheme}://{rest}"),
     }
 }

@@ -3,7 +3,8 @@
 use tokio_util::sync::CancellationToken;
 
 use crate::{
-    ConnectError, Context, CoreContext, MissingSettings, Platform, ProcessContext, Readiness, RecordsContext, connect,
+    ConnectError, Context, CoreContext, MissingSettings, Platform, ProcessContext, Readiness,
+    RecordsContext, connect,
 };
 
 /// First argument of a service's `run`. Its type determines the servers that the program connects to.
@@ -26,8 +27,14 @@ pub trait ServiceContext: Sized {
 }
 
 /// Settings of a service that uses no servers.
-const SETTINGS_WITHOUT_SERVERS: [&str; 6] =
-    ["log", "log_format", "otlp", "drain_seconds", "connection_seconds", "stored_format"];
+const SETTINGS_WITHOUT_SERVERS: [&str; 6] = [
+    "log",
+    "log_format",
+    "otlp",
+    "drain_seconds",
+    "connection_seconds",
+    "stored_format",
+];
 
 impl ServiceContext for ProcessContext {
     fn has_setting(key: &str) -> bool {
@@ -39,7 +46,12 @@ impl ServiceContext for ProcessContext {
         platform: &Platform,
         stopping: CancellationToken,
     ) -> Result<Self, ConnectError> {
-        Ok(Self { service, readiness: Readiness::default(), stopping, platform: platform.clone().into() })
+        Ok(Self {
+            service,
+            readiness: Readiness::default(),
+            stopping,
+            platform: platform.clone().into(),
+        })
     }
 }
 
@@ -53,7 +65,10 @@ impl ServiceContext for RecordsContext {
         platform: &Platform,
         stopping: CancellationToken,
     ) -> Result<Self, ConnectError> {
-        Ok(Self { stopping, ..connect::connect_records_context(service, platform).await? })
+        Ok(Self {
+            stopping,
+            ..connect::connect_records_context(service, platform).await?
+        })
     }
 }
 
@@ -68,7 +83,10 @@ impl ServiceContext for CoreContext {
         platform: &Platform,
         stopping: CancellationToken,
     ) -> Result<Self, ConnectError> {
-        Ok(Self { stopping, ..connect::connect_core_context(service, platform).await? })
+        Ok(Self {
+            stopping,
+            ..connect::connect_core_context(service, platform).await?
+        })
     }
 }
 

@@ -19,7 +19,13 @@ pub fn log_fact(service: &str, fact: &Fact, traceparent: Option<&str>) {
 
 /// Logs that the revision of a fact is superseded, for which there is no fact of its own.
 pub fn log_superseded(service: &str, fact: &Fact, traceparent: Option<&str>) {
-    log_task(service, fact, State::Superseded, "a later command took over", traceparent);
+    log_task(
+        service,
+        fact,
+        State::Superseded,
+        "a later command took over",
+        traceparent,
+    );
 }
 
 fn log_task(service: &str, fact: &Fact, state: State, cause: &str, traceparent: Option<&str>) {
@@ -59,8 +65,15 @@ pub struct LoggedRequest<'a> {
 
 impl LoggedContest<'_> {
     /// Logs the new state. A change without a request is a trace of its own.
-    pub fn log_state(&self, service: &str, state: &str, cause: &str, request: Option<LoggedRequest<'_>>) {
-        let traceparent = request.map_or_else(trace::begin_trace, |request| request.traceparent.to_owned());
+    pub fn log_state(
+        &self,
+        service: &str,
+        state: &str,
+        cause: &str,
+        request: Option<LoggedRequest<'_>>,
+    ) {
+        let traceparent =
+            request.map_or_else(trace::begin_trace, |request| request.traceparent.to_owned());
         let tenant = self.owner.cloned().unwrap_or_else(name_platform_tenant);
 
         tracing::info!(

@@ -33,7 +33,9 @@ pub(crate) fn check_manifests(platform: &Platform) -> Result<(), ConnectError> {
 pub(crate) async fn claim_store(records: &Records) -> Result<(), Error> {
     let blobs = records.blobs();
     let stored: u32 = match blobs.read_json(FORMAT_KEY).await {
-        Err(error @ Error::Corrupt { .. }) => return Err(Error::Refused(format!("{error}; restore it from a backup"))),
+        Err(error @ Error::Corrupt { .. }) => {
+            return Err(Error::Refused(format!("{error}; restore it from a backup")));
+        }
         read => read?.unwrap_or_default(),
     };
 
@@ -61,7 +63,10 @@ pub(crate) async fn claim_store_later(records: Records) {
             Ok(()) => return,
             Err(Error::Refused(error)) => {
                 tracing::error!(error, "service failed");
-                #[expect(clippy::disallowed_methods, reason = "draining would work on data that this build misreads")]
+                #[expect(
+                    clippy::disallowed_methods,
+                    reason = "draining would work on data that this build misreads"
+                )]
                 std::process::exit(1);
             }
             Err(error) if attempt.is_power_of_two() => {

@@ -43,16 +43,21 @@ const FLUSH_TIMEOUT: Duration = Duration::from_secs(5);
 const UPKEEP_INTERVAL: Duration = Duration::from_secs(5);
 
 /// Buckets for durations in seconds, from a publish on the embedded bus to a slow task.
-const DURATION_BUCKETS: [f64; 16] =
-    [0.0005, 0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1.0, 2.5, 5.0, 10.0, 60.0, 600.0];
+const DURATION_BUCKETS: [f64; 16] = [
+    0.0005, 0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1.0, 2.5, 5.0, 10.0, 60.0,
+    600.0,
+];
 /// Buckets for batch sizes.
-const SIZE_BUCKETS: [f64; 13] =
-    [1.0, 2.0, 5.0, 10.0, 20.0, 50.0, 100.0, 200.0, 500.0, 1_000.0, 2_000.0, 5_000.0, 10_000.0];
+const SIZE_BUCKETS: [f64; 13] = [
+    1.0, 2.0, 5.0, 10.0, 20.0, 50.0, 100.0, 200.0, 500.0, 1_000.0, 2_000.0, 5_000.0, 10_000.0,
+];
 
 static PROMETHEUS: LazyLock<PrometheusHandle> = LazyLock::new(|| {
     let builder = PrometheusBuilder::new();
-    let builder = builder.set_buckets_for_metric(Matcher::Suffix("_seconds".into()), &DURATION_BUCKETS);
-    let builder = builder.and_then(|b| b.set_buckets_for_metric(Matcher::Suffix("_size".into()), &SIZE_BUCKETS));
+    let builder =
+        builder.set_buckets_for_metric(Matcher::Suffix("_seconds".into()), &DURATION_BUCKETS);
+    let builder = builder
+        .and_then(|b| b.set_buckets_for_metric(Matcher::Suffix("_size".into()), &SIZE_BUCKETS));
     let recorder = builder.expect("the bounds are not empty").build_recorder();
     let handle = recorder.handle();
     // Fails if another recorder is installed already. Then /metrics is empty, and everything else works.
@@ -60,13 +65,18 @@ static PROMETHEUS: LazyLock<PrometheusHandle> = LazyLock::new(|| {
     metric_list::register_help_texts();
     // Recorded values stay in memory until they are aggregated, which may never happen without a scrape.
     let aggregator = handle.clone();
-    let upkeep = std::thread::Builder::new().name("metrics-upkeep".to_owned()).spawn(move || {
-        loop {
-            #[expect(clippy::disallowed_methods, reason = "a thread of its own, which outlives every runtime")]
-            std::thread::sleep(UPKEEP_INTERVAL);
-            aggregator.run_upkeep();
-        }
-    });
+    let upkeep = std::thread::Builder::new()
+        .name("metrics-upkeep".to_owned())
+        .spawn(move || {
+            loop {
+                #[expect(
+                    clippy::disallowed_methods,
+                    reason = "a thread of its own, which outlives every runtime"
+                )]
+                std::thread::sleep(UPKEEP_INTERVAL);
+                aggregator.run_upkeep();
+            }
+        });
     // If the thread could not start, only scrapes aggregate the values.
     drop(upkeep);
     handle
@@ -89,20 +99,36 @@ pub fn render_metrics() -> String {
 }
 
 /// Installs logs, metrics and traces. May be called once per process; traces need a Tokio runtime.
-pub fn install(service: &'static str, version: &'static str, platform: &Platform) -> Result<(), ConfigError> {
+pub fn install(
+    service: &'static str,
+    version: &'static str,
+    platform: &Platform,
+) -> Result<(), ConfigError> {
     crate::install_tls();
     install_metrics();
     let mut plan = traces::ExportPlan::new(&platform.otlp, &traces::read_variable);
     let warnings = std::mem::take(&mut plan.warnings);
-    let provider = plan.start(traces::describe_process(service, version, &traces::read_variable))?;
+    let provider = plan.start(traces::describe_process(
+        service,
+        version,
+        &traces::read_variable,
+    ))?;
     let tracer = provider.map(|provider| TRACES.get_or_init(|| provider).tracer("marea"));
     // Traces include spans at `info` whatever the log filter is.
-    let traces = tracer.map(|t| tracing_opentelemetry::layer().with_tracer(t).with_filter(select_own_spans()));
-    let logs =
-        create_log_layer(&platform.log_format)?.with_filter(parse_filter(&platform.log)?.and(without_payloads()));
+    let traces = tracer.map(|t| {
+        tracing_opentelemetry::layer()
+            .with_tracer(t)
+            .with_filter(select_own_spans())
+    });
+    let logs = create_log_layer(&platform.log_format)?
+        .with_filter(parse_filter(&platform.log)?.and(without_payloads()));
     // Counts do not depend on the log filter.
     let counted = LineCounter::new().with_filter(parse_filter("warn")?.and(without_payloads()));
-    let installed = tracing_subscriber::registry().with(logs).with(counted).with(traces).try_init();
+    let installed = tracing_subscriber::registry()
+        .with(logs)
+        .with(counted)
+        .with(traces)
+        .try_init();
     installed.map_err(|e| ConfigError(format!("telemetry is installed already: {e}")))?;
     count_panics();
     log_filter::warn_about_unknown_level(&platform.log);
@@ -122,7 +148,10 @@ impl LineCounter {
     /// Creates the counters at zero. Prometheus does not see an increase in a series that starts at one.
     fn new() -> Self {
         let lines = |level| metrics::counter!("log_lines_total", "level" => level);
-        Self { errors: lines("ERROR"), warnings: lines("WARN") }
+        Self {
+            errors: lines("ERROR"),
+            warnings: lines("WARN"),
+        }
     }
 }
 
@@ -148,7 +177,9 @@ fn count_panics() {
 
 /// Sends the remaining traces. Called once, at exit.
 pub async fn flush() {
-    let Some(provider) = TRACES.get().cloned() else { return };
+    let Some(provider) = TRACES.get().cloned() else {
+        return;
+    };
     // `shutdown` blocks its thread until the exporter is done. The exporter is a task of this runtime, so `shutdown`
     // must not occupy a thread that runs tasks.
     let flushed = tokio::task::spawn_blocking(move || provider.shutdown());
@@ -177,12 +208,18 @@ fn create_log_layer(format: &str) -> Result<Box<dyn Layer<Registry> + Send + Syn
     let terminal = std::io::stderr().is_terminal();
     let layer = tracing_subscriber::fmt::layer().with_writer(open_log_output);
     match (format, terminal) {
-        ("json", _) | ("auto", false) => Ok(layer.json().flatten_event(true).with_current_span(true).boxed()),
+        ("json", _) | ("auto", false) => Ok(layer
+            .json()
+            .flatten_event(true)
+            .with_current_span(true)
+            .boxed()),
         ("pretty", _) | ("auto", true) => {
             let layer = layer.with_ansi(terminal).with_target(false).compact();
             Ok(layer.fmt_fields(readable_fields::ReadableFields).boxed())
         }
-        _ => Err(ConfigError(format!("the setting `log_format` is `{format}`: expected json, pretty or auto"))),
+        _ => Err(ConfigError(format!(
+            "the setting `log_format` is `{format}`: expected json, pretty or auto"
+        ))),
     }
 }
 
@@ -202,5 +239,9 @@ fn select_own_spans() -> EnvFilter {
         "versions",
         "console",
     ];
-    EnvFilter::new(CRATES.iter().fold("off".to_owned(), |all, name| format!("{all},{name}=info")))
+    EnvFilter::new(
+        CRATES
+            .iter()
+            .fold("off".to_owned(), |all, name| format!("{all},{name}=info")),
+    )
 }

@@ -25,28 +25,41 @@ pub fn outgoing_traceparent(span: &Span, received: Option<&str>) -> Option<Strin
             return Some(own);
         }
     }
-    received.filter(|parent| is_valid(parent)).map(str::to_owned)
+    received
+        .filter(|parent| is_valid(parent))
+        .map(str::to_owned)
 }
 
 /// Returns the `traceparent` for a change that a request causes. Begins a trace if there is none, because its id connects
 /// log lines even if no traces are sent.
 pub fn request_traceparent(headers: &HeaderMap) -> String {
-    outgoing_traceparent(&Span::current(), received_traceparent(headers)).unwrap_or_else(begin_trace)
+    outgoing_traceparent(&Span::current(), received_traceparent(headers))
+        .unwrap_or_else(begin_trace)
 }
 
 /// Returns the `traceparent` of a new trace. It is marked as sampled, so that services which send traces continue it.
 pub fn begin_trace() -> String {
-    format!("00-{:032x}-{:016x}-01", rand::random::<u128>().max(1), rand::random::<u64>().max(1))
+    format!(
+        "00-{:032x}-{:016x}-01",
+        rand::random::<u128>().max(1),
+        rand::random::<u64>().max(1)
+    )
 }
 
 /// Returns the id of the trace in a valid `traceparent`.
 pub(crate) fn find_trace_id(traceparent: &str) -> Option<&str> {
-    if is_valid(traceparent) { traceparent.split('-').nth(1) } else { None }
+    if is_valid(traceparent) {
+        traceparent.split('-').nth(1)
+    } else {
+        None
+    }
 }
 
 /// Makes `span` a child of the span in `traceparent`, if there is one.
 pub fn continue_trace(span: &Span, traceparent: Option<&str>) {
-    let Some(parent) = traceparent.filter(|_| telemetry::sends_traces()) else { return };
+    let Some(parent) = traceparent.filter(|_| telemetry::sends_traces()) else {
+        return;
+    };
     let carrier = HashMap::from([(HEADER.to_owned(), parent.to_owned())]);
     let context: Context = TraceContextPropagator::new().extract(&carrier);
     if context.span().span_context().is_valid() {
@@ -57,18 +70,30 @@ pub fn continue_trace(span: &Span, traceparent: Option<&str>) {
 
 /// Creates the span for a delivery, which continues the trace of the message.
 pub fn create_message_span(kind: &str, id: &str, traceparent: Option<&str>) -> Span {
-    let span = tracing::info_span!("consume", message.kind = kind, message.id = id, task.id = tracing::field::Empty);
+    let span = tracing::info_span!(
+        "consume",
+        message.kind = kind,
+        message.id = id,
+        task.id = tracing::field::Empty
+    );
     continue_trace(&span, traceparent);
     span
 }
 
 /// Returns the `traceparent` of a request, if it is valid.
 pub fn received_traceparent(headers: &HeaderMap) -> Option<&str> {
-    headers.get(HEADER)?.to_str().ok().filter(|parent| is_valid(parent))
+    headers
+        .get(HEADER)?
+        .to_str()
+        .ok()
+        .filter(|parent| is_valid(parent))
 }
 
 /// Checks the format `00-<32 hex>-<16 hex>-<2 hex>`.
 fn is_valid(parent: &str) -> bool {
     let lengths = parent.split('-').map(str::len).collect::<Vec<_>>();
-    lengths == [2, 32, 16, 2] && parent.bytes().all(|b| b == b'-' || b.is_ascii_digit() || (b'a'..=b'f').contains(&b))
+    lengths == [2, 32, 16, 2]
+        && parent
+            .bytes()
+            .all(|b| b == b'-' || b.is_ascii_digit() || (b'a'..=b'f').contains(&b))
 }

@@ -57,7 +57,9 @@ impl Turn {
     /// Takes the turn whenever it is free, and keeps it until `shutdown`.
     pub async fn claim(&self, shutdown: &CancellationToken) {
         let mut held = None;
-        shutdown.run_until_cancelled(Box::pin(self.keep_lease(&mut held))).await;
+        shutdown
+            .run_until_cancelled(Box::pin(self.keep_lease(&mut held)))
+            .await;
         self.release(held).await;
     }
 
@@ -69,17 +71,26 @@ impl Turn {
     async fn keep_lease(&self, held: &mut Option<Lease>) {
         loop {
             if let Some(lease) = &*held
-                && matches!(self.states.renew_lease(lease, LEASE_DURATION).await, Ok(false))
+                && matches!(
+                    self.states.renew_lease(lease, LEASE_DURATION).await,
+                    Ok(false)
+                )
             {
                 *held = None;
             }
             if held.is_none() {
-                let acquired = self.states.acquire_lease(&self.lease.key(), self.holder, LEASE_DURATION).await;
+                let acquired = self
+                    .states
+                    .acquire_lease(&self.lease.key(), self.holder, LEASE_DURATION)
+                    .await;
                 self.is_mine.send_replace(!matches!(acquired, Ok(None)));
                 *held = acquired.ok().flatten();
             }
 
-            if timeout(RENEWAL_INTERVAL, self.offered.notified()).await.is_ok() {
+            if timeout(RENEWAL_INTERVAL, self.offered.notified())
+                .await
+                .is_ok()
+            {
                 self.is_mine.send_replace(false);
                 self.release(held.take()).await;
                 sleep(RENEWAL_INTERVAL * 2).await;

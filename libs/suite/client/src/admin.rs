@@ -27,32 +27,49 @@ impl Client {
 
     /// Returns one tenant.
     pub async fn tenant(&self, name: &str) -> Result<Tenant, Error> {
-        self.get_json(self.build_url(&["tenants", name], &[])?).await
+        self.get_json(self.build_url(&["tenants", name], &[])?)
+            .await
     }
 
     /// Returns how much of its limits a tenant uses.
     pub async fn get_tenant_use(&self, name: &str) -> Result<TenantUse, Error> {
-        self.get_json(self.build_url(&["tenants", name, "use"], &[])?).await
+        self.get_json(self.build_url(&["tenants", name, "use"], &[])?)
+            .await
     }
 
     /// Returns a page of the changes of tenants, tokens and contests, newest first.
-    pub async fn get_audit_log(&self, cursor: Option<&str>, limit: usize) -> Result<AuditPage, Error> {
+    pub async fn get_audit_log(
+        &self,
+        cursor: Option<&str>,
+        limit: usize,
+    ) -> Result<AuditPage, Error> {
         let limit = limit.to_string();
-        let query: Vec<_> = cursor.map(|cursor| ("cursor", cursor)).into_iter().chain([("limit", &*limit)]).collect();
+        let query: Vec<_> = cursor
+            .map(|cursor| ("cursor", cursor))
+            .into_iter()
+            .chain([("limit", &*limit)])
+            .collect();
         self.get_json(self.build_url(&["audit-log"], &query)?).await
     }
 
     /// Creates or changes a tenant. A new tenant can read the tasks of a deleted one of the same name only if
     /// `inherit_tasks` is true.
     pub async fn put_tenant(&self, tenant: &Tenant, inherit_tasks: bool) -> Result<(), Error> {
-        let query: &[(&str, &str)] = if inherit_tasks { &[("inherit_tasks", "true")] } else { &[] };
+        let query: &[(&str, &str)] = if inherit_tasks {
+            &[("inherit_tasks", "true")]
+        } else {
+            &[]
+        };
         let url = self.build_url(&["tenants", tenant.name.as_str()], query)?;
-        self.send(&Method::PUT, &url, |r| r.json(tenant)).await.map(drop)
+        self.send(&Method::PUT, &url, |r| r.json(tenant))
+            .await
+            .map(drop)
     }
 
     /// Deletes a tenant. All its tasks must be deleted first.
     pub async fn delete_tenant(&self, name: &str) -> Result<(), Error> {
-        self.send_command(Method::DELETE, self.build_url(&["tenants", name], &[])?).await
+        self.send_command(Method::DELETE, self.build_url(&["tenants", name], &[])?)
+            .await
     }
 
     /// Returns the tokens of one tenant, or of all.
@@ -64,32 +81,46 @@ impl Client {
     /// Creates a token. Never retried, because each request creates another token.
     pub async fn create_token(&self, request: &TokenRequest) -> Result<CreatedToken, Error> {
         let client = self.clone().retry_for(Duration::ZERO);
-        client.request_json(Method::POST, self.build_url(&["tokens"], &[])?, |r| r.json(request)).await
+        client
+            .request_json(Method::POST, self.build_url(&["tokens"], &[])?, |r| {
+                r.json(request)
+            })
+            .await
     }
 
     /// Revokes a token by its public id.
     pub async fn revoke_token(&self, id: &str) -> Result<(), Error> {
-        self.send_command(Method::DELETE, self.build_url(&["tokens", id], &[])?).await
+        self.send_command(Method::DELETE, self.build_url(&["tokens", id], &[])?)
+            .await
     }
 
     /// Returns dead letters, oldest first.
     pub async fn dead_letters(&self, limit: usize) -> Result<Vec<DeadLetter>, Error> {
-        self.get_json(self.build_url(&["dead-letters"], &[("limit", &limit.to_string())])?).await
+        self.get_json(self.build_url(&["dead-letters"], &[("limit", &limit.to_string())])?)
+            .await
     }
 
     /// Moves a dead letter back to its queue.
     pub async fn requeue_dead_letter(&self, id: &str) -> Result<(), Error> {
-        self.send_command(Method::POST, self.build_url(&["dead-letters", id, "requeue"], &[])?).await
+        self.send_command(
+            Method::POST,
+            self.build_url(&["dead-letters", id, "requeue"], &[])?,
+        )
+        .await
     }
 
     /// Deletes a dead letter for good.
     pub async fn drop_dead_letter(&self, id: &str) -> Result<(), Error> {
-        self.send_command(Method::DELETE, self.build_url(&["dead-letters", id], &[])?).await
+        self.send_command(Method::DELETE, self.build_url(&["dead-letters", id], &[])?)
+            .await
     }
 
     /// Returns whether the server is ready, and its report.
     pub async fn readiness(&self) -> Result<(bool, String), Error> {
-        let request = self.http.get(self.build_url(&["readyz"], &[])?).timeout(PROBE_TIMEOUT);
+        let request = self
+            .http
+            .get(self.build_url(&["readyz"], &[])?)
+            .timeout(PROBE_TIMEOUT);
         let response = request.send().await.map_err(|e| self.unreachable(&e))?;
         let ready = response.status().is_success();
         let text = response.text().await.map_err(|e| self.unreachable(&e))?;
@@ -99,6 +130,7 @@ impl Client {
     /// Returns the server's OpenAPI document.
     pub async fn openapi(&self) -> Result<Value, Error> {
         let url = self.build_url(&["openapi.json"], &[])?;
-        self.request_json(Method::GET, url, |request| request.timeout(PROBE_TIMEOUT)).await
+        self.request_json(Method::GET, url, |request| request.timeout(PROBE_TIMEOUT))
+            .await
     }
 }

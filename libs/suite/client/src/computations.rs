@@ -27,16 +27,31 @@ pub struct ComputationResult {
 
 impl ComputationResult {
     pub(crate) fn new(client: Client, response: Response) -> Self {
-        let text = |name| response.headers().get(name).and_then(|value| value.to_str().ok()).unwrap_or_default();
+        let text = |name| {
+            response
+                .headers()
+                .get(name)
+                .and_then(|value| value.to_str().ok())
+                .unwrap_or_default()
+        };
         let name = read_file_name(text(header::CONTENT_DISPOSITION)).to_owned();
         let content_type = text(header::CONTENT_TYPE).to_owned();
-        Self { name, content_type, bytes: response.content_length(), client, response }
+        Self {
+            name,
+            content_type,
+            bytes: response.content_length(),
+            client,
+            response,
+        }
     }
 
     /// Returns the content in parts, as it arrives. The last part is an error if the connection was lost.
     pub fn into_stream(self) -> BoxStream<'static, Result<Vec<u8>, Error>> {
-        let Self { client, response, .. } = self;
-        let read = move |part: reqwest::Result<_>| part.map(Vec::from).map_err(|e| client.unreachable(&e));
+        let Self {
+            client, response, ..
+        } = self;
+        let read =
+            move |part: reqwest::Result<_>| part.map(Vec::from).map_err(|e| client.unreachable(&e));
         response.bytes_stream().map(read).boxed()
     }
 
@@ -48,16 +63,23 @@ impl ComputationResult {
 
 /// Returns the name of the file in a `Content-Disposition`, unless it could lead to another folder.
 fn read_file_name(disposition: &str) -> &str {
-    let name = disposition.split(';').find_map(|parameter| parameter.trim().strip_prefix("filename="));
+    let name = disposition
+        .split(';')
+        .find_map(|parameter| parameter.trim().strip_prefix("filename="));
     let name = name.unwrap_or_default().trim_matches('"');
     let is_plain = |c: char| c.is_ascii_alphanumeric() || "-_.".contains(c);
-    if name.chars().all(is_plain) && !name.starts_with('.') { name } else { "" }
+    if name.chars().all(is_plain) && !name.starts_with('.') {
+        name
+    } else {
+        ""
+    }
 }
 
 fn attach_computation(request: RequestBuilder, computation: &Computation) -> RequestBuilder {
     let text = serde_json::to_string(computation).expect("a computation has only string keys");
     let inputs = computation.inputs.iter();
-    let inputs = inputs.map(|input| Part::bytes(input.content.clone()).file_name(input.name.clone()));
+    let inputs =
+        inputs.map(|input| Part::bytes(input.content.clone()).file_name(input.name.clone()));
     let form = Multipart::new().part("computation", Part::text(text));
     request.multipart(inputs.fold(form, |form, input| form.part("inputs", input)))
 }
@@ -71,7 +93,10 @@ impl Client {
         options: &RevisionOptions,
         key: Option<&str>,
     ) -> Result<Accepted, Error> {
-        let url = self.build_url(&["swj"], &present_parameters(options.shared_query().into_iter()))?;
+        let url = self.build_url(
+            &["swj"],
+            &present_parameters(options.shared_query().into_iter()),
+        )?;
         let key = key.map_or_else(new_idempotency_key, str::to_owned);
         let complete = |r| attach_computation(r, computation).header("idempotency-key", &key);
         self.request_json(Method::POST, url, complete).await
@@ -92,16 +117,30 @@ impl Client {
 
     /// Returns the result of a computation.
     pub async fn get_result(&self, task: &str) -> Result<ComputationResult, Error> {
-        let response = self.send(&Method::GET, &self.build_url(&["result", task], &[])?, |r| r).await?;
+        let response = self
+            .send(
+                &Method::GET,
+                &self.build_url(&["result", task], &[])?,
+                |r| r,
+            )
+            .await?;
         Ok(ComputationResult::new(self.clone(), response))
     }
 
     /// Applies a revision of a task again, with new credentials for the servers that Marea provides for it.
-    pub async fn rotate_credentials(&self, task: &str, revision: Revision) -> Result<Accepted, Error> {
+    pub async fn rotate_credentials(
+        &self,
+        task: &str,
+        revision: Revision,
+    ) -> Result<Accepted, Error> {
         let revision = revision.to_string();
-        let query = [("revision", revision.as_str()), ("rotate_credentials", "true")];
+        let query = [
+            ("revision", revision.as_str()),
+            ("rotate_credentials", "true"),
+        ];
         let url = self.build_url(&["yaml", task], &query)?;
         let key = new_idempotency_key();
-        self.request_json(Method::PUT, url, |r| r.header("idempotency-key", &key)).await
+        self.request_json(Method::PUT, url, |r| r.header("idempotency-key", &key))
+            .await
     }
 }

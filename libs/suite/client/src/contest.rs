@@ -16,7 +16,9 @@ use reqwest::{Method, header};
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value, value::RawValue};
 
-use crate::{CastAnswer, Client, Codes, Error, GateChange, Lines, LogPage, StoredContest, VerifyResult};
+use crate::{
+    CastAnswer, Client, Codes, Error, GateChange, Lines, LogPage, StoredContest, VerifyResult,
+};
 
 /// Number of times that an edit is tried, if others keep changing the contest.
 const EDIT_ATTEMPTS: u32 = 20;
@@ -68,12 +70,17 @@ impl Contest {
 
     /// Returns the commands that open and close the contest, and its round. Only [`Client::contest`] has them.
     pub fn gate(&self) -> Gate {
-        self.more.get("gate").and_then(|gate| Gate::deserialize(gate).ok()).unwrap_or_default()
+        self.more
+            .get("gate")
+            .and_then(|gate| Gate::deserialize(gate).ok())
+            .unwrap_or_default()
     }
 
     /// Returns the names of the fields in alphabetical order. Only [`Client::contest`] has them.
     pub fn fields(&self) -> Vec<&str> {
-        self.definition_fields().map(|fields| fields.keys().map(String::as_str).collect()).unwrap_or_default()
+        self.definition_fields()
+            .map(|fields| fields.keys().map(String::as_str).collect())
+            .unwrap_or_default()
     }
 
     fn definition_fields(&self) -> Option<&Map<String, Value>> {
@@ -94,7 +101,10 @@ pub const ROUND_PARAMETER: &str = "of.round";
 /// Returns the parameter of [`Client::ballots`] that filters by a field. Servers would take `limit` for the size of a
 /// page, and `outcome` for a verdict.
 pub fn name_field_filter<'a>(definition: &Definition, field: &'a str, value: &str) -> &'a str {
-    let shown = definition.fields.iter().find(|shown| shown.name == field && definition.shows_field(field));
+    let shown = definition
+        .fields
+        .iter()
+        .find(|shown| shown.name == field && definition.shows_field(field));
     match (field, shown.map(|shown| &shown.field_type)) {
         ("limit", Some(_)) => "fields.limit",
         ("outcome", Some(FieldType::Text { values, .. }))
@@ -132,12 +142,25 @@ impl Client {
         source: ContestSource<'_>,
         options: PutContestOptions,
     ) -> Result<StoredContest, Error> {
-        let query = [("dry_run", options.is_dry_run), ("create", options.must_be_new)];
-        let query: Vec<_> = query.into_iter().filter(|(_, is_set)| *is_set).map(|(key, _)| (key, "true")).collect();
-        self.request_json(Method::PUT, self.build_url(&["contests", name], &query)?, |request| match source {
-            ContestSource::File(text) => request.header(header::CONTENT_TYPE, "application/yaml").body(text.to_owned()),
-            ContestSource::Template(answers) => request.json(answers),
-        })
+        let query = [
+            ("dry_run", options.is_dry_run),
+            ("create", options.must_be_new),
+        ];
+        let query: Vec<_> = query
+            .into_iter()
+            .filter(|(_, is_set)| *is_set)
+            .map(|(key, _)| (key, "true"))
+            .collect();
+        self.request_json(
+            Method::PUT,
+            self.build_url(&["contests", name], &query)?,
+            |request| match source {
+                ContestSource::File(text) => request
+                    .header(header::CONTENT_TYPE, "application/yaml")
+                    .body(text.to_owned()),
+                ContestSource::Template(answers) => request.json(answers),
+            },
+        )
         .await
     }
 
@@ -155,10 +178,17 @@ impl Client {
                 Ok(changed) => changed,
                 Err(refusal) => return Ok(Err(refusal)),
             };
-            let stored = self.request_json(Method::PUT, self.build_url(&["contests", name], &[])?, |request| {
-                let request = request.header(header::IF_MATCH, format!("\"{}\"", current.revision()));
-                request.header(header::CONTENT_TYPE, "application/yaml").body(changed.canonical_json().to_owned())
-            });
+            let stored = self.request_json(
+                Method::PUT,
+                self.build_url(&["contests", name], &[])?,
+                |request| {
+                    let request =
+                        request.header(header::IF_MATCH, format!("\"{}\"", current.revision()));
+                    request
+                        .header(header::CONTENT_TYPE, "application/yaml")
+                        .body(changed.canonical_json().to_owned())
+                },
+            );
             attempts += 1;
             match stored.await {
                 Err(error) if error.has_code("contest-edited") && attempts < EDIT_ATTEMPTS => {
@@ -171,7 +201,13 @@ impl Client {
 
     /// Withdraws a contest that was created through the API. Its ballots and standings stay.
     pub async fn withdraw_contest(&self, name: &str) -> Result<(), Error> {
-        self.send(&Method::DELETE, &self.build_url(&["contests", name], &[])?, |request| request).await.map(drop)
+        self.send(
+            &Method::DELETE,
+            &self.build_url(&["contests", name], &[])?,
+            |request| request,
+        )
+        .await
+        .map(drop)
     }
 
     /// Returns `count` codes of a contest, at most 10,000, beginning with the number `from`. The first number is 1, and a
@@ -179,19 +215,27 @@ impl Client {
     pub async fn get_codes(&self, name: &str, from: u32, count: u32) -> Result<Codes, Error> {
         let from = from.to_string();
         let count = count.to_string();
-        self.get_json(self.build_url(&["contests", name, "codes"], &[("from", &from), ("count", &count)])?).await
+        self.get_json(self.build_url(
+            &["contests", name, "codes"],
+            &[("from", &from), ("count", &count)],
+        )?)
+        .await
     }
 
     /// Returns the problems of the server's contest files, by the name of the file or the contest.
     pub async fn list_file_problems(&self) -> Result<BTreeMap<String, String>, Error> {
-        Ok(self.get_json::<ContestFiles>(self.build_url(&["contest-files"], &[])?).await?.problems)
+        Ok(self
+            .get_json::<ContestFiles>(self.build_url(&["contest-files"], &[])?)
+            .await?
+            .problems)
     }
 
     /// Casts ballots: a JSON object or an array. Each needs a unique `id`, so that a retry does not count twice.
     pub async fn cast(&self, contest: &str, ballots: Vec<u8>) -> Result<CastAnswer, Error> {
         let url = self.build_url(&["contests", contest, "ballots"], &[])?;
         self.request_json(Method::POST, url, |r| {
-            r.header(header::CONTENT_TYPE, "application/json").body(ballots.clone())
+            r.header(header::CONTENT_TYPE, "application/json")
+                .body(ballots.clone())
         })
         .await
     }
@@ -204,7 +248,10 @@ impl Client {
             Err(error) => Err(error),
             Ok(response) => {
                 let reason = format!("expected status 405, not {}", response.status());
-                Err(Error::Unexpected { path: url.path().to_owned(), reason })
+                Err(Error::Unexpected {
+                    path: url.path().to_owned(),
+                    reason,
+                })
             }
         }
     }
@@ -216,28 +263,50 @@ impl Client {
 
     /// Returns one contest.
     pub async fn contest(&self, name: &str) -> Result<Contest, Error> {
-        self.get_json(self.build_url(&["contests", name], &[])?).await
+        self.get_json(self.build_url(&["contests", name], &[])?)
+            .await
     }
 
     /// Returns one contest with its parsed definition, which keeps the order of fields and tallies.
     pub async fn contest_defined(&self, name: &str) -> Result<(Contest, Definition), Error> {
         let url = self.build_url(&["contests", name], &[])?;
-        let unexpected = |reason: String| Error::Unexpected { path: url.path().to_owned(), reason };
+        let unexpected = |reason: String| Error::Unexpected {
+            path: url.path().to_owned(),
+            reason,
+        };
         // Parsed twice, because a map of values loses the order.
         let whole: Box<RawValue> = self.get_json(url.clone()).await?;
         let contest = serde_json::from_str(whole.get()).map_err(|e| unexpected(e.to_string()))?;
-        let DefinedContest { definition, plain_quotes } =
-            serde_json::from_str(whole.get()).map_err(|e| unexpected(e.to_string()))?;
-        let describe_first =
-            |problems: Vec<task_model::Problem>| problems.first().map(ToString::to_string).unwrap_or_default();
+        let DefinedContest {
+            definition,
+            plain_quotes,
+        } = serde_json::from_str(whole.get()).map_err(|e| unexpected(e.to_string()))?;
+        let describe_first = |problems: Vec<task_model::Problem>| {
+            problems
+                .first()
+                .map(ToString::to_string)
+                .unwrap_or_default()
+        };
         let definition = Definition::parse_canonical_json(definition.get())
             .map_err(|problems| unexpected(describe_first(problems)))?;
-        Ok((contest, if plain_quotes { definition.with_plain_quotes() } else { definition }))
+        Ok((
+            contest,
+            if plain_quotes {
+                definition.with_plain_quotes()
+            } else {
+                definition
+            },
+        ))
     }
 
     /// Returns the standings. `query` may choose a `tally` and the number of rows (`top`).
-    pub async fn standings(&self, contest: &str, query: &[(&str, &str)]) -> Result<Standings, Error> {
-        self.get_json(self.build_url(&["contests", contest, "standings"], query)?).await
+    pub async fn standings(
+        &self,
+        contest: &str,
+        query: &[(&str, &str)],
+    ) -> Result<Standings, Error> {
+        self.get_json(self.build_url(&["contests", contest, "standings"], query)?)
+            .await
     }
 
     /// Returns the standings and how they changed over time. `query` is that of [`Client::standings`].
@@ -247,19 +316,28 @@ impl Client {
         query: &[(&str, &str)],
     ) -> Result<StandingsWithHistory, Error> {
         let query = [query, &[("history", "true")]].concat();
-        self.get_json(self.build_url(&["contests", contest, "standings"], &query)?).await
+        self.get_json(self.build_url(&["contests", contest, "standings"], &query)?)
+            .await
     }
 
     /// Follows the standings: returns the lines of an event stream with one event per change.
-    pub async fn standings_stream(&self, contest: &str, query: &[(&str, &str)]) -> Result<Lines, Error> {
+    pub async fn standings_stream(
+        &self,
+        contest: &str,
+        query: &[(&str, &str)],
+    ) -> Result<Lines, Error> {
         let url = self.build_url(&["contests", contest, "standings"], query)?;
         let stream = |r: reqwest::RequestBuilder| r.header(header::ACCEPT, "text/event-stream");
-        Ok(Lines::new(self.clone(), self.send(&Method::GET, &url, stream).await?).with_whole_lines())
+        Ok(
+            Lines::new(self.clone(), self.send(&Method::GET, &url, stream).await?)
+                .with_whole_lines(),
+        )
     }
 
     /// Returns a page of the log. [`name_field_filter`] returns the parameters that filter by fields.
     pub async fn ballots(&self, contest: &str, query: &[(&str, &str)]) -> Result<LogPage, Error> {
-        self.get_json(self.build_url(&["contests", contest, "ballots"], query)?).await
+        self.get_json(self.build_url(&["contests", contest, "ballots"], query)?)
+            .await
     }
 
     /// Returns the audit, which accounts for every accepted ballot.
@@ -271,48 +349,76 @@ impl Client {
     pub async fn audit_round(&self, contest: &str, round: Option<Round>) -> Result<Audit, Error> {
         let round = round.map(|round| round.to_string());
         let query = Vec::from_iter(round.as_deref().map(|round| ("round", round)));
-        self.get_json(self.build_url(&["contests", contest, "audit"], &query)?).await
+        self.get_json(self.build_url(&["contests", contest, "audit"], &query)?)
+            .await
     }
 
     /// Accepts that this number of ballots of a round is lost. Returns the audit after that.
-    pub async fn accept_loss(&self, contest: &str, round: Option<Round>, lost: u64) -> Result<Audit, Error> {
+    pub async fn accept_loss(
+        &self,
+        contest: &str,
+        round: Option<Round>,
+        lost: u64,
+    ) -> Result<Audit, Error> {
         let round = round.map(|round| round.to_string());
         let query = Vec::from_iter(round.as_deref().map(|round| ("round", round)));
         let url = self.build_url(&["contests", contest, "loss"], &query)?;
-        self.request_json(Method::PUT, url, |r| r.json(&LossCommand { lost })).await
+        self.request_json(Method::PUT, url, |r| r.json(&LossCommand { lost }))
+            .await
     }
 
     /// Returns which judge has not scored which choice.
     pub async fn jury(&self, contest: &str) -> Result<Jury, Error> {
-        self.get_json(self.build_url(&["contests", contest, "jury"], &[])?).await
+        self.get_json(self.build_url(&["contests", contest, "jury"], &[])?)
+            .await
     }
 
     /// Clears the votes by starting the round after the current one.
     pub async fn start_round(&self, contest: &str, round: Round) -> Result<GateChange, Error> {
         let url = self.build_url(&["contests", contest, "round"], &[])?;
-        self.request_json(Method::PUT, url, |r| r.json(&RoundCommand { round })).await
+        self.request_json(Method::PUT, url, |r| r.json(&RoundCommand { round }))
+            .await
     }
 
     /// Reveals a place and all worse ones.
     pub async fn reveal(&self, contest: &str, place: u64) -> Result<Reveal, Error> {
         let url = self.build_url(&["contests", contest, "reveal"], &[])?;
-        self.request_json(Method::PUT, url, |r| r.json(&RevealCommand { place: Some(place) })).await
+        self.request_json(Method::PUT, url, |r| {
+            r.json(&RevealCommand { place: Some(place) })
+        })
+        .await
     }
 
     /// Opens or closes a contest at the given time, or now by the server's clock.
-    pub async fn set_gate(&self, contest: &str, open: bool, at: Option<Timestamp>) -> Result<GateChange, Error> {
+    pub async fn set_gate(
+        &self,
+        contest: &str,
+        open: bool,
+        at: Option<Timestamp>,
+    ) -> Result<GateChange, Error> {
         let url = self.build_url(&["contests", contest, "gate"], &[])?;
         let command = GateCommand { open, at };
-        self.request_json(Method::PUT, url, |r| r.json(&command)).await
+        self.request_json(Method::PUT, url, |r| r.json(&command))
+            .await
     }
 
     /// Compares ledger, log and counters.
     pub async fn verify(&self, contest: &str) -> Result<VerifyResult, Error> {
-        self.request_json(Method::POST, self.build_url(&["contests", contest, "verify"], &[])?, |r| r).await
+        self.request_json(
+            Method::POST,
+            self.build_url(&["contests", contest, "verify"], &[])?,
+            |r| r,
+        )
+        .await
     }
 
     /// Rebuilds the counters from the whole ledger.
     pub async fn rebuild(&self, contest: &str) -> Result<Map<String, Value>, Error> {
-        self.request_json(Method::POST, self.build_url(&["contests", contest, "rebuild"], &[])?, |r| r).await
+        self.request_json(
+            Method::POST,
+            self.build_url(&["contests", contest, "rebuild"], &[])?,
+            |r| r,
+        )
+        .await
     }
 }

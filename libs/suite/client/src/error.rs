@@ -28,7 +28,9 @@ pub enum Error {
         name: String,
     },
     /// The token cannot be sent in a header. The error does not repeat it.
-    #[error("the token contains a space, a line break or another character that tokens cannot have")]
+    #[error(
+        "the token contains a space, a line break or another character that tokens cannot have"
+    )]
     Token,
     /// The connection failed or was lost.
     #[error("cannot reach {server}: {reason}")]
@@ -52,7 +54,9 @@ pub enum Error {
         server: String,
     },
     /// The client cannot read the server's response.
-    #[error("unexpected response to {path}; client and server may have different versions: {reason}")]
+    #[error(
+        "unexpected response to {path}; client and server may have different versions: {reason}"
+    )]
     Unexpected {
         /// Path of the request.
         path: String,
@@ -75,7 +79,13 @@ pub struct Refusal {
 
 impl fmt::Display for Refusal {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let ProblemDetails { title, status, detail, errors, .. } = &self.body;
+        let ProblemDetails {
+            title,
+            status,
+            detail,
+            errors,
+            ..
+        } = &self.body;
         match (title.is_empty(), detail.is_empty()) {
             (_, false) => f.write_str(detail)?,
             (false, true) => f.write_str(title)?,
@@ -83,11 +93,18 @@ impl fmt::Display for Refusal {
         }
         // The detail already contains problems that concern the whole request, and may contain the first other one.
         let new = |problem: &&Problem| {
-            (!problem.file.is_empty() || !detail.ends_with(&problem.message)) && *detail != problem.to_string()
+            (!problem.file.is_empty() || !detail.ends_with(&problem.message))
+                && *detail != problem.to_string()
         };
-        errors.iter().filter(new).try_for_each(|problem| write!(f, "\n{problem}"))?;
+        errors
+            .iter()
+            .filter(new)
+            .try_for_each(|problem| write!(f, "\n{problem}"))?;
         #[cfg(feature = "platform")]
-        self.rejected.iter().take(MAX_SHOWN_BALLOTS).try_for_each(|ballot| write!(f, "\n{ballot}"))?;
+        self.rejected
+            .iter()
+            .take(MAX_SHOWN_BALLOTS)
+            .try_for_each(|ballot| write!(f, "\n{ballot}"))?;
         Ok(())
     }
 }
@@ -113,7 +130,9 @@ impl Error {
 
     /// Checks whether the command line is too new or too old for the server.
     pub fn is_wrong_version(&self) -> bool {
-        matches!(self, Self::OlderServer { .. }) || self.has_code("client-too-new") || self.has_code("client-too-old")
+        matches!(self, Self::OlderServer { .. })
+            || self.has_code("client-too-new")
+            || self.has_code("client-too-old")
     }
 
     /// Checks whether the same request may succeed later. Despite the error, the server may already have carried it
@@ -123,7 +142,9 @@ impl Error {
             // During an upgrade, the response may come from another version or from a proxy.
             Self::Unreachable { .. } | Self::Unexpected { .. } => true,
             Self::Refused(refusal) => matches!(refusal.body.status, 408 | 429 | 500..=599),
-            Self::Server { .. } | Self::Name { .. } | Self::Token | Self::OlderServer { .. } => false,
+            Self::Server { .. } | Self::Name { .. } | Self::Token | Self::OlderServer { .. } => {
+                false
+            }
         }
     }
 

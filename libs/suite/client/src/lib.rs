@@ -66,7 +66,11 @@ const RESPONSE_TIMEOUT: Duration = Duration::from_secs(60);
 /// Expected form of a server's address.
 const EXPECTED_ADDRESS: &str = "expected http://HOST[:PORT] or https://HOST[:PORT]";
 /// Characters that a path segment may contain unescaped.
-const UNESCAPED_CHARACTERS: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'_').remove(b'.').remove(b'~');
+const UNESCAPED_CHARACTERS: &AsciiSet = &NON_ALPHANUMERIC
+    .remove(b'-')
+    .remove(b'_')
+    .remove(b'.')
+    .remove(b'~');
 
 /// A client of one server with one caller's token. Cheap to clone.
 #[derive(Clone)]
@@ -89,7 +93,10 @@ impl Client {
     /// If `base` is not such an address, or `token` contains characters that a header cannot hold.
     pub fn new(base: &str, token: Option<String>) -> Result<Self, Error> {
         let shown = hide_credentials(base);
-        let invalid = |reason: String| Error::Server { server: shown.clone(), reason };
+        let invalid = |reason: String| Error::Server {
+            server: shown.clone(),
+            reason,
+        };
         let url = Url::parse(base).map_err(|e| match base.contains("://") {
             true => invalid(format!("{EXPECTED_ADDRESS} ({e})")),
             false => invalid(format!("{EXPECTED_ADDRESS}, perhaps http://{shown}")),
@@ -100,7 +107,10 @@ impl Client {
         if url.query().is_some() || url.fragment().is_some() {
             return Err(invalid(format!("{EXPECTED_ADDRESS}, without `?` and `#`")));
         }
-        if token.as_deref().is_some_and(|token| token.bytes().any(|b| !b.is_ascii_graphic())) {
+        if token
+            .as_deref()
+            .is_some_and(|token| token.bytes().any(|b| !b.is_ascii_graphic()))
+        {
             return Err(Error::Token);
         }
         Ok(Self {
@@ -116,20 +126,29 @@ impl Client {
     /// Returns a client with its own connections and no time-out, for streams that may be silent for hours. TCP
     /// keep-alive, which `reqwest` enables, detects a lost server.
     fn without_timeout(&self) -> Result<Self, Error> {
-        Ok(Self { http: build_http_client(&self.base, None)?, ..self.clone() })
+        Ok(Self {
+            http: build_http_client(&self.base, None)?,
+            ..self.clone()
+        })
     }
 
     /// Returns a client with another caller's token that shares the connections.
     #[must_use]
     pub fn with_token(&self, token: Option<String>) -> Self {
-        Self { token, ..self.clone() }
+        Self {
+            token,
+            ..self.clone()
+        }
     }
 
     /// Returns a client whose requests fail if its version does not fit the server's. Services use none, because they
     /// run beside the previous version while their pods are replaced.
     #[must_use]
     pub fn for_command_line(self) -> Self {
-        Self { is_command_line: true, ..self }
+        Self {
+            is_command_line: true,
+            ..self
+        }
     }
 
     /// Returns the caller's token.
@@ -158,12 +177,16 @@ impl Client {
     /// these change the path even when escaped.
     fn build_url(&self, segments: &[&str], query: &[(&str, &str)]) -> Result<Url, Error> {
         if let Some(name) = segments.iter().find(|s| matches!(**s, "" | "." | "..")) {
-            return Err(Error::Name { name: (*name).to_owned() });
+            return Err(Error::Name {
+                name: (*name).to_owned(),
+            });
         }
         let mut url = self.base.clone();
         let prefix = self.base.path().trim_end_matches('/');
-        let path =
-            segments.iter().map(|s| format!("/{}", utf8_percent_encode(s, UNESCAPED_CHARACTERS))).collect::<String>();
+        let path = segments
+            .iter()
+            .map(|s| format!("/{}", utf8_percent_encode(s, UNESCAPED_CHARACTERS)))
+            .collect::<String>();
         url.set_path(&format!("{prefix}{path}"));
         if !query.is_empty() {
             url.query_pairs_mut().extend_pairs(query);
@@ -175,7 +198,9 @@ impl Client {
 /// Replaces the user and the password in an address by `***`. The address may be invalid, and the password may contain
 /// any character, so everything up to the last `@` is hidden.
 fn hide_credentials(address: &str) -> String {
-    let Some((start, host)) = address.rsplit_once('@') else { return address.to_owned() };
+    let Some((start, host)) = address.rsplit_once('@') else {
+        return address.to_owned();
+    };
     match start.split_once("://") {
         Some((scheme, _)) => format!("{scheme}://***@{host}"),
         None => format!("***@{host}"),
@@ -201,5 +226,8 @@ fn build_http_client(url: &Url, silence: Option<Duration>) -> Result<reqwest::Cl
             builder = builder.tls_certs_only([]);
         }
     }
-    builder.build().map_err(|e| Error::Server { server: hide_credentials(url.as_str()), reason: error::root_cause(&e) })
+    builder.build().map_err(|e| Error::Server {
+        server: hide_credentials(url.as_str()),
+        reason: error::root_cause(&e),
+    })
 }

@@ -25,12 +25,21 @@ pub struct Lines {
 impl Lines {
     pub(crate) fn new(client: Client, response: Response) -> Self {
         let body = response.bytes_stream().boxed();
-        Self { client, body, rest: BytesMut::new(), searched: 0, max_line_bytes: MAX_LINE_BYTES }
+        Self {
+            client,
+            body,
+            rest: BytesMut::new(),
+            searched: 0,
+            max_line_bytes: MAX_LINE_BYTES,
+        }
     }
 
     /// Allows long lines that are useless in parts, such as events and JSON.
     pub(crate) fn with_whole_lines(self) -> Self {
-        Self { max_line_bytes: MAX_WHOLE_LINE_BYTES, ..self }
+        Self {
+            max_line_bytes: MAX_WHOLE_LINE_BYTES,
+            ..self
+        }
     }
 
     /// Returns the next line without its line break; `None` at the end of the body.
@@ -40,7 +49,9 @@ impl Lines {
                 return Ok(Some(self.take_line(end)));
             }
             match self.body.next().await {
-                Some(part) => self.rest.extend_from_slice(&part.map_err(|e| self.client.unreachable(&e))?),
+                Some(part) => self
+                    .rest
+                    .extend_from_slice(&part.map_err(|e| self.client.unreachable(&e))?),
                 None if self.rest.is_empty() => return Ok(None),
                 None => return Ok(Some(self.take_line(self.rest.len()))),
             }
@@ -50,7 +61,10 @@ impl Lines {
     /// Returns the length of the next line with its line break, or of a part if the line is too long. `None` if more
     /// bytes have to arrive first.
     fn find_line_end(&mut self) -> Option<usize> {
-        if let Some(position) = self.rest[self.searched..].iter().position(|&byte| byte == b'\n') {
+        if let Some(position) = self.rest[self.searched..]
+            .iter()
+            .position(|&byte| byte == b'\n')
+        {
             return Some(self.searched + position + 1);
         }
         self.searched = self.rest.len();
@@ -59,6 +73,8 @@ impl Lines {
 
     fn take_line(&mut self, bytes: usize) -> String {
         self.searched = 0;
-        String::from_utf8_lossy(&self.rest.split_to(bytes)).trim_end_matches(['\n', '\r']).to_owned()
+        String::from_utf8_lossy(&self.rest.split_to(bytes))
+            .trim_end_matches(['\n', '\r'])
+            .to_owned()
     }
 }

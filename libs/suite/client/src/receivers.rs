@@ -13,16 +13,30 @@ impl Client {
 
     /// Adds a receiver.
     pub async fn add_receiver(&self, request: &ReceiverRequest) -> Result<CreatedReceiver, Error> {
-        self.request_json(Method::POST, self.build_url(&["receivers"], &[])?, |r| r.json(request)).await
+        self.request_json(Method::POST, self.build_url(&["receivers"], &[])?, |r| {
+            r.json(request)
+        })
+        .await
     }
 
     /// Has the server post a test event to a receiver.
     pub async fn test_receiver(&self, id: &str) -> Result<DeliveryAttempt, Error> {
-        self.request_json(Method::POST, self.build_url(&["receivers", id, "test"], &[])?, |r| r).await
+        self.request_json(
+            Method::POST,
+            self.build_url(&["receivers", id, "test"], &[])?,
+            |r| r,
+        )
+        .await
     }
 
     /// Removes a receiver.
     pub async fn remove_receiver(&self, id: &str) -> Result<(), Error> {
-        self.send(&Method::DELETE, &self.build_url(&["receivers", id], &[])?, |r| r).await.map(drop)
+        self.send(
+            &Method::DELETE,
+            &self.build_url(&["receivers", id], &[])?,
+            |r| r,
+        )
+        .await
+        .map(drop)
     }
 }

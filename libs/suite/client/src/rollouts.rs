@@ -16,7 +16,10 @@ impl Client {
     ) -> Result<Accepted, Error> {
         let url = self.revert_url(task, revision, options, &[("restart", "true")])?;
         let key = new_idempotency_key();
-        self.request_json(Method::PUT, url, |r| r.header("idempotency-key", &key).header("if-match", latest)).await
+        self.request_json(Method::PUT, url, |r| {
+            r.header("idempotency-key", &key).header("if-match", latest)
+        })
+        .await
     }
 
     /// Applies a revision again, and runs one of its Jobs again. Fails unless the task's latest revision is `latest`.
@@ -30,7 +33,10 @@ impl Client {
     ) -> Result<Accepted, Error> {
         let url = self.revert_url(task, revision, options, &[("rerun", job)])?;
         let key = new_idempotency_key();
-        self.request_json(Method::PUT, url, |r| r.header("idempotency-key", &key).header("if-match", latest)).await
+        self.request_json(Method::PUT, url, |r| {
+            r.header("idempotency-key", &key).header("if-match", latest)
+        })
+        .await
     }
 
     /// Returns the changes that [`Client::replace_images`] would make, without making them.
@@ -40,14 +46,20 @@ impl Client {
         images: &[ContainerImage],
         options: &RevisionOptions,
     ) -> Result<DryRunResult, Error> {
-        let url =
-            self.build_url(&["yaml", task, "images"], &[options.revision_query(), vec![("dry_run", "true")]].concat())?;
-        self.request_json(Method::PUT, url, |r| r.json(images)).await
+        let url = self.build_url(
+            &["yaml", task, "images"],
+            &[options.revision_query(), vec![("dry_run", "true")]].concat(),
+        )?;
+        self.request_json(Method::PUT, url, |r| r.json(images))
+            .await
     }
 
     /// Approves the canary of a revision.
     pub async fn approve_canary(&self, task: &str, revision: Revision) -> Result<Accepted, Error> {
-        let url = self.build_url(&["yaml", task, "approval"], &[("revision", &revision.to_string())])?;
+        let url = self.build_url(
+            &["yaml", task, "approval"],
+            &[("revision", &revision.to_string())],
+        )?;
         self.request_json(Method::POST, url, |r| r).await
     }
 
@@ -62,7 +74,9 @@ impl Client {
         let url = self.build_url(&["yaml", task, "images"], &options.revision_query())?;
         let key = new_idempotency_key();
         self.request_json(Method::PUT, url, |r| {
-            r.header("idempotency-key", &key).header("if-match", latest).json(images)
+            r.header("idempotency-key", &key)
+                .header("if-match", latest)
+                .json(images)
         })
         .await
     }

@@ -25,8 +25,14 @@ impl Client {
         url: &Url,
         complete: impl Fn(RequestBuilder) -> RequestBuilder,
     ) -> Result<Response, Error> {
-        self.retry_transient(|| self.send_once(complete(self.http.request(method.clone(), url.clone())), method, url))
-            .await
+        self.retry_transient(|| {
+            self.send_once(
+                complete(self.http.request(method.clone(), url.clone())),
+                method,
+                url,
+            )
+        })
+        .await
     }
 
     /// As [`Client::send`], but reads the whole body and also retries when the connection is lost while reading.
@@ -37,9 +43,18 @@ impl Client {
         complete: impl Fn(RequestBuilder) -> RequestBuilder,
     ) -> Result<Vec<u8>, Error> {
         self.retry_transient(|| async {
-            let response =
-                self.send_once(complete(self.http.request(method.clone(), url.clone())), method, url).await?;
-            response.bytes().await.map(Vec::from).map_err(|e| self.unreachable(&e))
+            let response = self
+                .send_once(
+                    complete(self.http.request(method.clone(), url.clone())),
+                    method,
+                    url,
+                )
+                .await?;
+            response
+                .bytes()
+                .await
+                .map(Vec::from)
+                .map_err(|e| self.unreachable(&e))
         })
         .await
     }
@@ -65,12 +80,20 @@ impl Client {
         }
     }
 
-    async fn send_once(&self, mut request: RequestBuilder, method: &Method, url: &Url) -> Result<Response, Error> {
+    async fn send_once(
+        &self,
+        mut request: RequestBuilder,
+        method: &Method,
+        url: &Url,
+    ) -> Result<Response, Error> {
         if let Some(token) = &self.token {
             request = request.bearer_auth(token);
         }
         if self.is_command_line {
-            request = request.header(header::USER_AGENT, concat!("marea/", env!("CARGO_PKG_VERSION")));
+            request = request.header(
+                header::USER_AGENT,
+                concat!("marea/", env!("CARGO_PKG_VERSION")),
+            );
         }
 
         let response = request.send().await.map_err(|e| self.unreachable(&e))?;
@@ -79,14 +102,18 @@ impl Client {
         }
 
         let is_older = self.is_command_line && may_be_from_older_server(&response);
-        let older_server = || Error::OlderServer { server: self.server() };
+        let older_server = || Error::OlderServer {
+            server: self.server(),
+        };
         match response.status() {
             // A write that has succeeded is not reported as a failure.
             status if status.is_success() && is_older && method.is_safe() => Err(older_server()),
             status if status.is_success() => Ok(response),
             status => match read_refusal(status, url, response).await {
                 // A gateway may send errors of its own.
-                error if is_older && error.is_from_marea() && !error.is_temporary() => Err(older_server()),
+                error if is_older && error.is_from_marea() && !error.is_temporary() => {
+                    Err(older_server())
+                }
                 error => Err(error),
             },
         }
@@ -100,24 +127,34 @@ impl Client {
         complete: impl Fn(RequestBuilder) -> RequestBuilder,
     ) -> Result<T, Error> {
         let body = self.send_and_read(&method, &url, complete).await?;
-        serde_json::from_slice(&body)
-            .map_err(|e| Error::Unexpected { path: url.path().to_owned(), reason: e.to_string() })
+        serde_json::from_slice(&body).map_err(|e| Error::Unexpected {
+            path: url.path().to_owned(),
+            reason: e.to_string(),
+        })
     }
 
     /// Gets and parses JSON.
     pub(crate) async fn get_json<T: DeserializeOwned>(&self, url: Url) -> Result<T, Error> {
-        self.request_json(Method::GET, url, |request| request.header(header::ACCEPT, "application/json")).await
+        self.request_json(Method::GET, url, |request| {
+            request.header(header::ACCEPT, "application/json")
+        })
+        .await
     }
 
     /// Gets text of a media type.
     pub(crate) async fn get_text(&self, url: Url, accept: &'static str) -> Result<String, Error> {
-        let body = self.send_and_read(&Method::GET, &url, |r| r.header(header::ACCEPT, accept)).await?;
+        let body = self
+            .send_and_read(&Method::GET, &url, |r| r.header(header::ACCEPT, accept))
+            .await?;
         Ok(String::from_utf8_lossy(&body).into_owned())
     }
 
     /// Returns the error for a response that did not start in time.
     pub(crate) fn no_answer(&self) -> Error {
-        Error::Unreachable { server: self.server(), reason: "no response in time".to_owned() }
+        Error::Unreachable {
+            server: self.server(),
+            reason: "no response in time".to_owned(),
+        }
     }
 
     pub(crate) fn unreachable(&self, error: &reqwest::Error) -> Error {
@@ -138,8 +175,12 @@ impl Client {
 /// Returns true if a response looks like Marea's, which forbids sniffing, but does not name a version.
 fn may_be_from_older_server(response: &Response) -> bool {
     let headers = response.headers();
-    let is_json = headers.get(header::CONTENT_TYPE).is_some_and(|kind| kind.as_bytes().ends_with(b"json"));
-    is_json && headers.contains_key(header::X_CONTENT_TYPE_OPTIONS) && !headers.contains_key("x-marea-server")
+    let is_json = headers
+        .get(header::CONTENT_TYPE)
+        .is_some_and(|kind| kind.as_bytes().ends_with(b"json"));
+    is_json
+        && headers.contains_key(header::X_CONTENT_TYPE_OPTIONS)
+        && !headers.contains_key("x-marea-server")
 }
 
 fn retry_after(error: &Error) -> Option<Duration> {
@@ -168,9 +209,15 @@ async fn read_error_body(mut response: Response) -> Vec<u8> {
 
 /// Translates an error response: problem+json, or any text of a proxy.
 async fn read_refusal(status: StatusCode, url: &Url, response: Response) -> Error {
-    let seconds = response.headers().get(header::RETRY_AFTER).and_then(|v| v.to_str().ok()?.parse().ok());
+    let seconds = response
+        .headers()
+        .get(header::RETRY_AFTER)
+        .and_then(|v| v.to_str().ok()?.parse().ok());
     let body = read_error_body(response).await;
-    let mut refusal = Refusal { body: serde_json::from_slice(&body).unwrap_or_default(), ..Refusal::default() };
+    let mut refusal = Refusal {
+        body: serde_json::from_slice(&body).unwrap_or_default(),
+        ..Refusal::default()
+    };
     // Errors about ballots have another form: each names its ballot.
     #[cfg(feature = "platform")]
     if let Ok(BallotErrors { errors }) = serde_json::from_slice(&body) {

@@ -19,10 +19,18 @@ const MAX_ENTRIES: usize = 10;
 
 impl Client {
     /// Strikes a judge or a score, or takes that back. Returns true if the jury shows it within some seconds.
-    pub async fn strike_judge(&self, contest: &str, command: &StrikeCommand) -> Result<bool, Error> {
+    pub async fn strike_judge(
+        &self,
+        contest: &str,
+        command: &StrikeCommand,
+    ) -> Result<bool, Error> {
         self.send_strike(contest, command).await?;
         let counted = async {
-            while !self.jury(contest).await.is_ok_and(|jury| jury.reflects(command)) {
+            while !self
+                .jury(contest)
+                .await
+                .is_ok_and(|jury| jury.reflects(command))
+            {
                 sleep(PAUSE).await;
             }
         };
@@ -30,12 +38,21 @@ impl Client {
     }
 
     /// Counts the ballots that a command concerns. If there are none, waits a moment for those on their way.
-    pub async fn find_strike_state(&self, contest: &str, command: &StrikeCommand) -> Result<StrikeState, Error> {
+    pub async fn find_strike_state(
+        &self,
+        contest: &str,
+        command: &StrikeCommand,
+    ) -> Result<StrikeState, Error> {
         let names = [("voter", &command.voter), ("ballot", &command.ballot)];
-        let query: Vec<_> = names.into_iter().filter_map(|(key, value)| Some((key, value.as_deref()?))).collect();
+        let query: Vec<_> = names
+            .into_iter()
+            .filter_map(|(key, value)| Some((key, value.as_deref()?)))
+            .collect();
         let deadline = Instant::now() + ARRIVAL_TIMEOUT;
         loop {
-            let state = self.get_json(self.build_url(&["contests", contest, "strikes"], &query)?).await?;
+            let state = self
+                .get_json(self.build_url(&["contests", contest, "strikes"], &query)?)
+                .await?;
             if state != StrikeState::default() || Instant::now() > deadline {
                 return Ok(state);
             }
@@ -64,7 +81,9 @@ impl Client {
                     }
                 }
             };
-            let Ok(later) = timeout(STRIKE_TIMEOUT, changed).await else { break };
+            let Ok(later) = timeout(STRIKE_TIMEOUT, changed).await else {
+                break;
+            };
             state = later;
         }
         Ok(state)
@@ -72,6 +91,8 @@ impl Client {
 
     async fn send_strike(&self, contest: &str, command: &StrikeCommand) -> Result<(), Error> {
         let url = self.build_url(&["contests", contest, "strikes"], &[])?;
-        self.send(&Method::POST, &url, |r| r.json(command)).await.map(drop)
+        self.send(&Method::POST, &url, |r| r.json(command))
+            .await
+            .map(drop)
     }
 }

@@ -14,7 +14,9 @@ use task_model::{
 };
 use uuid::Uuid;
 
-use crate::{Accepted, Client, DryRunResult, Error, Form, Lines, ObjectPods, RESPONSE_TIMEOUT, TaskPage};
+use crate::{
+    Accepted, Client, DryRunResult, Error, Form, Lines, ObjectPods, RESPONSE_TIMEOUT, TaskPage,
+};
 
 /// Files to send, with options.
 #[derive(Debug, Clone, Default)]
@@ -87,8 +89,16 @@ impl RevisionOptions {
         });
         let deadline = self.ready_deadline.as_deref();
         let target = self.target.as_deref();
-        let Provenance { commit, uncommitted, author, message, followed_path, fingerprint, repair: _, resume: _ } =
-            &self.provenance;
+        let Provenance {
+            commit,
+            uncommitted,
+            author,
+            message,
+            followed_path,
+            fingerprint,
+            repair: _,
+            resume: _,
+        } = &self.provenance;
         let [commit, author, message, followed_path, fingerprint] =
             [commit, author, message, followed_path, fingerprint]
                 .map(|text| Some(text.as_str()).filter(|text| !text.is_empty()));
@@ -131,8 +141,11 @@ impl Upload {
     }
 
     pub(crate) fn attach_files(&self, request: RequestBuilder) -> RequestBuilder {
-        let part = |file: &SourceFile| Part::text(file.content.clone()).file_name(file.name.clone());
-        let form = self.files.iter().fold(Multipart::new(), |form, file| form.part("files", part(file)));
+        let part =
+            |file: &SourceFile| Part::text(file.content.clone()).file_name(file.name.clone());
+        let form = self.files.iter().fold(Multipart::new(), |form, file| {
+            form.part("files", part(file))
+        });
         let request = match self.if_match {
             Some(revision) => request.header("if-match", format!("\"{revision}\"")),
             None => request,
@@ -161,37 +174,67 @@ impl Client {
 
     /// Submits a new task. Requests with the same idempotency key create it once; without one, each call creates a
     /// task.
-    pub async fn submit_task_with_key(&self, upload: &Upload, key: Option<&str>) -> Result<Accepted, Error> {
+    pub async fn submit_task_with_key(
+        &self,
+        upload: &Upload,
+        key: Option<&str>,
+    ) -> Result<Accepted, Error> {
         let url = self.build_url(&["yaml"], &upload.new_task_query())?;
         let key = key.map_or_else(new_idempotency_key, str::to_owned);
-        self.request_json(Method::POST, url, |r| upload.attach_files(r).header("idempotency-key", &key)).await
+        self.request_json(Method::POST, url, |r| {
+            upload.attach_files(r).header("idempotency-key", &key)
+        })
+        .await
     }
 
     /// Submits a new revision of a task.
     pub async fn replace_task(&self, task: &str, upload: &Upload) -> Result<Accepted, Error> {
         let url = self.build_url(&["yaml", task], &upload.options.revision_query())?;
         let key = new_idempotency_key();
-        self.request_json(Method::PUT, url, |r| upload.attach_files(r).header("idempotency-key", &key)).await
+        self.request_json(Method::PUT, url, |r| {
+            upload.attach_files(r).header("idempotency-key", &key)
+        })
+        .await
     }
 
     /// Returns the changes that a new task or revision would make, without making them.
-    pub async fn plan_changes(&self, task: Option<&str>, upload: &Upload) -> Result<DryRunResult, Error> {
+    pub async fn plan_changes(
+        &self,
+        task: Option<&str>,
+        upload: &Upload,
+    ) -> Result<DryRunResult, Error> {
         let dry_run = ("dry_run", "true");
         let (method, url) = match task {
             Some(task) => (
                 Method::PUT,
-                self.build_url(&["yaml", task], &[upload.options.revision_query(), vec![dry_run]].concat())?,
+                self.build_url(
+                    &["yaml", task],
+                    &[upload.options.revision_query(), vec![dry_run]].concat(),
+                )?,
             ),
-            None => (Method::POST, self.build_url(&["yaml"], &[upload.new_task_query(), vec![dry_run]].concat())?),
+            None => (
+                Method::POST,
+                self.build_url(
+                    &["yaml"],
+                    &[upload.new_task_query(), vec![dry_run]].concat(),
+                )?,
+            ),
         };
-        self.request_json(method, url, |r| upload.attach_files(r)).await
+        self.request_json(method, url, |r| upload.attach_files(r))
+            .await
     }
 
     /// Reverts a task to an earlier revision.
-    pub async fn revert_task(&self, task: &str, to: Revision, options: &RevisionOptions) -> Result<Accepted, Error> {
+    pub async fn revert_task(
+        &self,
+        task: &str,
+        to: Revision,
+        options: &RevisionOptions,
+    ) -> Result<Accepted, Error> {
         let url = self.revert_url(task, to, options, &[])?;
         let key = new_idempotency_key();
-        self.request_json(Method::PUT, url, |r| r.header("idempotency-key", &key)).await
+        self.request_json(Method::PUT, url, |r| r.header("idempotency-key", &key))
+            .await
     }
 
     /// Returns the changes that a revert would make, without making them.
@@ -201,7 +244,12 @@ impl Client {
         to: Revision,
         options: &RevisionOptions,
     ) -> Result<DryRunResult, Error> {
-        self.request_json(Method::PUT, self.revert_url(task, to, options, &[("dry_run", "true")])?, |r| r).await
+        self.request_json(
+            Method::PUT,
+            self.revert_url(task, to, options, &[("dry_run", "true")])?,
+            |r| r,
+        )
+        .await
     }
 
     pub(crate) fn revert_url(
@@ -212,7 +260,12 @@ impl Client {
         more: &[(&'static str, &str)],
     ) -> Result<reqwest::Url, Error> {
         let to = to.to_string();
-        let query = [&options.revision_query()[..], &[("revision", to.as_str())], more].concat();
+        let query = [
+            &options.revision_query()[..],
+            &[("revision", to.as_str())],
+            more,
+        ]
+        .concat();
         self.build_url(&["yaml", task], &query)
     }
 
@@ -220,24 +273,34 @@ impl Client {
     pub async fn delete_task(&self, task: &str) -> Result<Accepted, Error> {
         let url = self.build_url(&["yaml", task], &[])?;
         let key = new_idempotency_key();
-        self.request_json(Method::DELETE, url, |r| r.header("idempotency-key", &key)).await
+        self.request_json(Method::DELETE, url, |r| r.header("idempotency-key", &key))
+            .await
     }
 
     /// Deletes a task, and leaves its objects in the cluster.
     pub async fn delete_task_without_objects(&self, task: &str) -> Result<Accepted, Error> {
         let url = self.build_url(&["yaml", task], &[("keep_objects", "true")])?;
         let key = new_idempotency_key();
-        self.request_json(Method::DELETE, url, |r| r.header("idempotency-key", &key)).await
+        self.request_json(Method::DELETE, url, |r| r.header("idempotency-key", &key))
+            .await
     }
 
     /// Removes the records, logs and state of a deleted task.
     pub async fn purge_task(&self, task: &str) -> Result<(), Error> {
-        self.send_command(Method::POST, self.build_url(&["yaml", task, "purge"], &[])?).await
+        self.send_command(Method::POST, self.build_url(&["yaml", task, "purge"], &[])?)
+            .await
     }
 
     /// Returns the objects that a deletion would remove or keep, without changing anything.
-    pub async fn plan_deletion(&self, task: &str, keep_objects: bool) -> Result<DryRunResult, Error> {
-        let query = [("dry_run", Some("true")), ("keep_objects", keep_objects.then_some("true"))];
+    pub async fn plan_deletion(
+        &self,
+        task: &str,
+        keep_objects: bool,
+    ) -> Result<DryRunResult, Error> {
+        let query = [
+            ("dry_run", Some("true")),
+            ("keep_objects", keep_objects.then_some("true")),
+        ];
         self.request_json(
             Method::DELETE,
             self.build_url(&["yaml", task], &present_parameters(query.into_iter()))?,
@@ -248,39 +311,69 @@ impl Client {
 
     /// Returns the last healthy revision that differs from the latest one.
     pub async fn find_previous_revision(&self, task: &str) -> Result<Option<Revision>, Error> {
-        let PreviousRevision { revision } = self.get_json(self.build_url(&["yaml", task, "previous"], &[])?).await?;
+        let PreviousRevision { revision } = self
+            .get_json(self.build_url(&["yaml", task, "previous"], &[])?)
+            .await?;
         Ok(revision)
     }
 
     /// Returns a revision as JSON; `None`: the latest one.
-    pub async fn get_revision(&self, task: &str, revision: Option<Revision>, form: Form) -> Result<Value, Error> {
-        self.get_json(self.revision_url(task, revision, form)?).await
+    pub async fn get_revision(
+        &self,
+        task: &str,
+        revision: Option<Revision>,
+        form: Form,
+    ) -> Result<Value, Error> {
+        self.get_json(self.revision_url(task, revision, form)?)
+            .await
     }
 
     /// Returns the source files of a revision. For a revert, they are those of the earlier revision; a delete has none.
-    pub async fn get_sources(&self, task: &str, revision: Option<Revision>) -> Result<Vec<SourceFile>, Error> {
+    pub async fn get_sources(
+        &self,
+        task: &str,
+        revision: Option<Revision>,
+    ) -> Result<Vec<SourceFile>, Error> {
         let value = self.get_revision(task, revision, Form::Source).await?;
         let files = value.get("files").cloned().unwrap_or(value);
         self.parse_value(task, files)
     }
 
     /// Returns the rendered objects of a revision.
-    pub async fn get_rendered(&self, task: &str, revision: Option<Revision>) -> Result<Rendered, Error> {
+    pub async fn get_rendered(
+        &self,
+        task: &str,
+        revision: Option<Revision>,
+    ) -> Result<Rendered, Error> {
         let value = self.get_revision(task, revision, Form::Rendered).await?;
         self.parse_value(task, value)
     }
 
     fn parse_value<T: DeserializeOwned>(&self, task: &str, value: Value) -> Result<T, Error> {
         let path = self.build_url(&["yaml", task], &[])?.path().to_owned();
-        serde_json::from_value(value).map_err(|e| Error::Unexpected { path, reason: e.to_string() })
+        serde_json::from_value(value).map_err(|e| Error::Unexpected {
+            path,
+            reason: e.to_string(),
+        })
     }
 
     /// Returns a revision as YAML text.
-    pub async fn get_revision_yaml(&self, task: &str, revision: Option<Revision>, form: Form) -> Result<String, Error> {
-        self.get_text(self.revision_url(task, revision, form)?, "application/yaml").await
+    pub async fn get_revision_yaml(
+        &self,
+        task: &str,
+        revision: Option<Revision>,
+        form: Form,
+    ) -> Result<String, Error> {
+        self.get_text(self.revision_url(task, revision, form)?, "application/yaml")
+            .await
     }
 
-    fn revision_url(&self, task: &str, revision: Option<Revision>, form: Form) -> Result<reqwest::Url, Error> {
+    fn revision_url(
+        &self,
+        task: &str,
+        revision: Option<Revision>,
+        form: Form,
+    ) -> Result<reqwest::Url, Error> {
         let number = revision.map(|n| n.to_string());
         let mut query = vec![("form", form.as_str())];
         query.extend(number.as_deref().map(|n| ("revision", n)));
@@ -290,7 +383,10 @@ impl Client {
     /// Returns a task's status, by id, name or id suffix.
     pub async fn get_status(&self, task: &str) -> Result<TaskStatus, Error> {
         let name = task_model::RunName::translate(task);
-        match self.get_json(self.build_url(&["status", &name], &[])?).await {
+        match self
+            .get_json(self.build_url(&["status", &name], &[])?)
+            .await
+        {
             // An id in capitals looks like the name of a run.
             Err(error) if error.status() == Some(404) && name != task => {
                 self.get_json(self.build_url(&["status", task], &[])?).await
@@ -300,10 +396,16 @@ impl Client {
     }
 
     /// Returns a task's status once its version differs from `after`, or after `wait`.
-    pub async fn wait_for_status(&self, task: &str, after: u64, wait: Duration) -> Result<TaskStatus, Error> {
+    pub async fn wait_for_status(
+        &self,
+        task: &str,
+        after: u64,
+        wait: Duration,
+    ) -> Result<TaskStatus, Error> {
         let wait = format!("{}s", wait.as_secs().max(1));
         let after = after.to_string();
-        self.get_json(self.build_url(&["status", task], &[("wait", &wait), ("after", &after)])?).await
+        self.get_json(self.build_url(&["status", task], &[("wait", &wait), ("after", &after)])?)
+            .await
     }
 
     /// Returns one page of tasks, newest first, starting at `cursor`.
@@ -314,14 +416,20 @@ impl Client {
         limit: usize,
     ) -> Result<TaskPage, Error> {
         let limit = limit.to_string();
-        let filters =
-            [("state", wanted.state), ("name", wanted.name), ("cursor", cursor), ("limit", Some(limit.as_str()))];
-        self.get_json(self.build_url(&["status"], &present_parameters(filters.into_iter()))?).await
+        let filters = [
+            ("state", wanted.state),
+            ("name", wanted.name),
+            ("cursor", cursor),
+            ("limit", Some(limit.as_str())),
+        ];
+        self.get_json(self.build_url(&["status"], &present_parameters(filters.into_iter()))?)
+            .await
     }
 
     /// Explains why a task's objects differ from their manifests.
     pub async fn explain_status(&self, task: &str) -> Result<Value, Error> {
-        self.get_json(self.build_url(&["status", task, "why"], &[])?).await
+        self.get_json(self.build_url(&["status", task, "why"], &[])?)
+            .await
     }
 
     /// Returns the objects of a task that have pods or are not healthy, with their pods.
@@ -337,14 +445,30 @@ impl Client {
         let object = wanted.object;
         let container = wanted.container;
         let query = present_parameters(
-            [("object", object), ("container", container), ("tail", tail.as_deref()), ("follow", follow)].into_iter(),
+            [
+                ("object", object),
+                ("container", container),
+                ("tail", tail.as_deref()),
+                ("follow", follow),
+            ]
+            .into_iter(),
         );
         let is_run_name = task_model::RunName::translate(task) != task;
-        let task = if is_run_name { self.get_status(task).await?.id.to_string() } else { task.to_owned() };
+        let task = if is_run_name {
+            self.get_status(task).await?.id.to_string()
+        } else {
+            task.to_owned()
+        };
         let url = self.build_url(&["status", &task, "logs"], &query)?;
-        let client = if wanted.follow { self.without_timeout()? } else { self.clone() };
+        let client = if wanted.follow {
+            self.without_timeout()?
+        } else {
+            self.clone()
+        };
         let sent = client.send(&Method::GET, &url, |r| r.header("accept", "text/plain"));
-        let response = tokio::time::timeout(RESPONSE_TIMEOUT, sent).await.map_err(|_| self.no_answer())??;
+        let response = tokio::time::timeout(RESPONSE_TIMEOUT, sent)
+            .await
+            .map_err(|_| self.no_answer())??;
         Ok(Lines::new(client, response))
     }
 }

@@ -8,11 +8,14 @@ use std::collections::BTreeMap;
 #[cfg(feature = "platform")]
 pub use contests::api::{Codes, CounterDifference, GateChange, Rejected, StoredContest};
 #[cfg(feature = "platform")]
-pub use scaling::api::{MeasuredPoint, MeasurementSeries, RuleCondition, RuleStatus, ScalingOverview};
+pub use scaling::api::{
+    MeasuredPoint, MeasurementSeries, RuleCondition, RuleStatus, ScalingOverview,
+};
 #[cfg(feature = "platform")]
 use serde_json::{Map, Value};
 pub use task_model::api::{
-    Accepted, DeadLetter, FieldChange, Form, ObjectPods, PodStatus, ProblemDetails, TaskPage, TokenRequest,
+    Accepted, DeadLetter, FieldChange, Form, ObjectPods, PodStatus, ProblemDetails, TaskPage,
+    TokenRequest,
 };
 #[cfg(feature = "platform")]
 pub use version_board::api::{ReportReceipt, ServiceVersions, ServiceWorkload};

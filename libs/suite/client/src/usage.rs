@@ -29,17 +29,36 @@ impl Client {
 
     /// Returns a report on usage.
     pub async fn get_usage(&self, selection: &UsageSelection) -> Result<UsageReport, Error> {
-        self.get_json(self.build_usage_url(selection, "json")?).await
+        self.get_json(self.build_usage_url(selection, "json")?)
+            .await
     }
 
     /// Returns the same report as CSV.
     pub async fn get_usage_csv(&self, selection: &UsageSelection) -> Result<String, Error> {
-        self.get_text(self.build_usage_url(selection, "csv")?, "text/csv").await
+        self.get_text(self.build_usage_url(selection, "csv")?, "text/csv")
+            .await
     }
 
     fn build_usage_url(&self, selection: &UsageSelection, format: &str) -> Result<Url, Error> {
-        let UsageSelection { from, to, by, tenant } = selection;
-        let query = [("from", from.as_str()), ("to", to), ("by", by), ("tenant", tenant), ("format", format)];
-        self.build_url(&["usage"], &query.into_iter().filter(|(_, value)| !value.is_empty()).collect::<Vec<_>>())
+        let UsageSelection {
+            from,
+            to,
+            by,
+            tenant,
+        } = selection;
+        let query = [
+            ("from", from.as_str()),
+            ("to", to),
+            ("by", by),
+            ("tenant", tenant),
+            ("format", format),
+        ];
+        self.build_url(
+            &["usage"],
+            &query
+                .into_iter()
+                .filter(|(_, value)| !value.is_empty())
+                .collect::<Vec<_>>(),
+        )
     }
 }

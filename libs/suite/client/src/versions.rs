@@ -22,10 +22,20 @@ pub struct BoardSelection {
 
 impl BoardSelection {
     fn query(&self) -> Vec<(&str, &str)> {
-        let texts = [("environment", self.environments.as_str()), ("search", self.search.as_str())];
+        let texts = [
+            ("environment", self.environments.as_str()),
+            ("search", self.search.as_str()),
+        ];
         let flags = [("problems", self.problems), ("drift", self.drift)];
         let texts = texts.into_iter().filter(|(_, text)| !text.is_empty());
-        texts.chain(flags.into_iter().filter(|(_, set)| *set).map(|(key, _)| (key, "true"))).collect()
+        texts
+            .chain(
+                flags
+                    .into_iter()
+                    .filter(|(_, set)| *set)
+                    .map(|(key, _)| (key, "true")),
+            )
+            .collect()
     }
 }
 
@@ -41,7 +51,8 @@ pub struct TaggedBoard {
 impl Client {
     /// Returns the selected part of the version board.
     pub async fn versions(&self, selection: &BoardSelection) -> Result<VersionBoard, Error> {
-        self.get_json(self.build_url(&["versions"], &selection.query())?).await
+        self.get_json(self.build_url(&["versions"], &selection.query())?)
+            .await
     }
 
     /// Returns the selected part of the version board once its tag differs from `known`. Returns `None` if it has not
@@ -53,35 +64,61 @@ impl Client {
         wait: Duration,
     ) -> Result<Option<TaggedBoard>, Error> {
         let wait = format!("{}s", wait.as_secs().max(1));
-        let url = self.build_url(&["versions"], &[selection.query(), vec![("wait", wait.as_str())]].concat())?;
+        let url = self.build_url(
+            &["versions"],
+            &[selection.query(), vec![("wait", wait.as_str())]].concat(),
+        )?;
         let complete = |request: RequestBuilder| {
             let request = request.header(header::ACCEPT, "application/json");
-            if known.is_empty() { request } else { request.header(header::IF_NONE_MATCH, known) }
+            if known.is_empty() {
+                request
+            } else {
+                request.header(header::IF_NONE_MATCH, known)
+            }
         };
         let response = match self.send(&Method::GET, &url, complete).await {
             Err(error) if error.status() == Some(304) => return Ok(None),
             answer => answer?,
         };
-        let tag = response.headers().get(header::ETAG).and_then(|tag| tag.to_str().ok()).unwrap_or_default().to_owned();
+        let tag = response
+            .headers()
+            .get(header::ETAG)
+            .and_then(|tag| tag.to_str().ok())
+            .unwrap_or_default()
+            .to_owned();
         let body = response.bytes().await.map_err(|e| self.unreachable(&e))?;
-        let unexpected =
-            |e: serde_json::Error| Error::Unexpected { path: url.path().to_owned(), reason: e.to_string() };
-        Ok(Some(TaggedBoard { board: serde_json::from_slice(&body).map_err(unexpected)?, tag }))
+        let unexpected = |e: serde_json::Error| Error::Unexpected {
+            path: url.path().to_owned(),
+            reason: e.to_string(),
+        };
+        Ok(Some(TaggedBoard {
+            board: serde_json::from_slice(&body).map_err(unexpected)?,
+            tag,
+        }))
     }
 
     /// Returns one service in all environments, with its workloads.
     pub async fn service_versions(&self, service: &str) -> Result<ServiceVersions, Error> {
-        self.get_json(self.build_url(&["versions", service], &[])?).await
+        self.get_json(self.build_url(&["versions", service], &[])?)
+            .await
     }
 
     /// Returns the latest deployments of a service, newest first.
-    pub async fn version_history(&self, service: &str, limit: usize) -> Result<Vec<DeployedRelease>, Error> {
+    pub async fn version_history(
+        &self,
+        service: &str,
+        limit: usize,
+    ) -> Result<Vec<DeployedRelease>, Error> {
         let limit = limit.to_string();
-        self.get_json(self.build_url(&["versions", service, "history"], &[("limit", &limit)])?).await
+        self.get_json(self.build_url(&["versions", service, "history"], &[("limit", &limit)])?)
+            .await
     }
 
     /// Reports a deployment. A repeated report changes nothing.
     pub async fn record_version(&self, report: &ReportBody) -> Result<ReportReceipt, Error> {
-        self.request_json(Method::POST, self.build_url(&["versions"], &[])?, |r| r.json(report)).await
+        self.request_json(Method::POST, self.build_url(&["versions"], &[])?, |r| {
+            r.json(report)
+        })
+        .await
     }
 }

@@ -18,8 +18,11 @@ use tokio::net::{TcpStream, lookup_host};
 use url::{Host, Url};
 
 /// Metadata and host addresses of clouds outside the link-local ranges: Alibaba Cloud, Azure and Oracle Cloud.
-const METADATA_V4: [Ipv4Addr; 3] =
-    [Ipv4Addr::new(100, 100, 100, 200), Ipv4Addr::new(168, 63, 129, 16), Ipv4Addr::new(192, 0, 0, 192)];
+const METADATA_V4: [Ipv4Addr; 3] = [
+    Ipv4Addr::new(100, 100, 100, 200),
+    Ipv4Addr::new(168, 63, 129, 16),
+    Ipv4Addr::new(192, 0, 0, 192),
+];
 /// First 32 bits of metadata addresses: AWS, Google Cloud and Scaleway.
 const METADATA_V6: [[u16; 2]; 3] = [[0xfd00, 0x0ec2], [0xfd20, 0x00ce], [0xfd00, 0x0042]];
 
@@ -27,7 +30,9 @@ const METADATA_V6: [[u16; 2]; 3] = [[0xfd00, 0x0ec2], [0xfd20, 0x00ce], [0xfd00,
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum ForbiddenAddress {
     /// No setting allows the address.
-    #[error("`{0}` is a loopback, link-local or metadata address, which sources of tenants may not use")]
+    #[error(
+        "`{0}` is a loopback, link-local or metadata address, which sources of tenants may not use"
+    )]
     Local(String),
     /// An administrator can allow the host.
     #[error(
@@ -72,16 +77,25 @@ impl AddressGuard {
 
     async fn resolve_host(&self, host: &str, port: u16) -> io::Result<Vec<SocketAddr>> {
         let addresses: Vec<SocketAddr> = lookup_host((host, port)).await?.collect();
-        addresses.iter().try_for_each(|address| self.check(address.ip(), host)).map_err(io::Error::other)?;
+        addresses
+            .iter()
+            .try_for_each(|address| self.check(address.ip(), host))
+            .map_err(io::Error::other)?;
         Ok(addresses)
     }
 
     fn check(&self, address: IpAddr, host: &str) -> Result<(), ForbiddenAddress> {
-        let Self::PublicOnly(allowed_hosts) = self else { return Ok(()) };
+        let Self::PublicOnly(allowed_hosts) = self else {
+            return Ok(());
+        };
         if is_local(address) {
             return Err(ForbiddenAddress::Local(host.to_owned()));
         }
-        let is_allowed = || allowed_hosts.iter().any(|allowed| normalize_host(allowed) == normalize_host(host));
+        let is_allowed = || {
+            allowed_hosts
+                .iter()
+                .any(|allowed| normalize_host(allowed) == normalize_host(host))
+        };
         if is_private(address) && !is_allowed() {
             return Err(ForbiddenAddress::Private(host.to_owned()));
         }
@@ -91,7 +105,10 @@ impl AddressGuard {
 
 /// Returns a host in lower case, without the dot at the end of an absolute name and the brackets of an IPv6 address.
 fn normalize_host(host: &str) -> String {
-    host.trim_end_matches('.').trim_start_matches('[').trim_end_matches(']').to_ascii_lowercase()
+    host.trim_end_matches('.')
+        .trim_start_matches('[')
+        .trim_end_matches(']')
+        .to_ascii_lowercase()
 }
 
 /// Resolves names for HTTP clients. The client replaces port 0 by the URL's port.
@@ -158,7 +175,9 @@ fn is_private_v4(address: Ipv4Addr) -> bool {
 fn find_embedded_v4(address: Ipv6Addr) -> Option<Ipv4Addr> {
     let join = |high: u16, low: u16| Ipv4Addr::from((u32::from(high) << 16) | u32::from(low));
     match address.segments() {
-        [0, 0, 0, 0, 0, 0 | 0xffff, high, low] | [0x64, 0xff9b, 0, 0, 0, 0, high, low] => Some(join(high, low)),
+        [0, 0, 0, 0, 0, 0 | 0xffff, high, low] | [0x64, 0xff9b, 0, 0, 0, 0, high, low] => {
+            Some(join(high, low))
+        }
         [0x2002, high, low, ..] => Some(join(high, low)),
         _ => None,
     }

@@ -10,7 +10,9 @@ pub(super) fn single_value(values: &[f64]) -> Measurement {
     match values {
         [] => Measurement::Missing(MissingReason::Empty),
         [value] => Measurement::of(*value),
-        several => Measurement::Missing(MissingReason::ManySeries { count: several.len() }),
+        several => Measurement::Missing(MissingReason::ManySeries {
+            count: several.len(),
+        }),
     }
 }
 

@@ -38,7 +38,8 @@ impl ClusterReader {
     ) -> Result<T, ReadError> {
         check_name(namespace)?;
         check_name(name)?;
-        self.request(format!("/{api}/namespaces/{namespace}/{resource}/{name}")).await
+        self.request(format!("/{api}/namespaces/{namespace}/{resource}/{name}"))
+            .await
     }
 
     /// Lists the objects that a label selector matches.
@@ -50,19 +51,27 @@ impl ClusterReader {
         selector: &str,
     ) -> Result<T, ReadError> {
         check_name(namespace)?;
-        let query =
-            url::form_urlencoded::Serializer::new(String::new()).append_pair("labelSelector", selector).finish();
+        let query = url::form_urlencoded::Serializer::new(String::new())
+            .append_pair("labelSelector", selector)
+            .finish();
         if query.len() > MAX_QUERY_BYTES {
-            return Err(ReadError::Refused("the workload's label selector is too long".to_owned()));
+            return Err(ReadError::Refused(
+                "the workload's label selector is too long".to_owned(),
+            ));
         }
-        self.request(format!("/{api}/namespaces/{namespace}/{resource}?{query}")).await
+        self.request(format!("/{api}/namespaces/{namespace}/{resource}?{query}"))
+            .await
     }
 
     async fn request<T: DeserializeOwned>(&self, path: String) -> Result<T, ReadError> {
         let Some(client) = &self.0 else {
-            return Err(ReadError::Refused("the autoscaler is not connected to a cluster".to_owned()));
+            return Err(ReadError::Refused(
+                "the autoscaler is not connected to a cluster".to_owned(),
+            ));
         };
-        let request = Request::get(path).body(vec![]).map_err(|error| ReadError::Refused(error.to_string()))?;
+        let request = Request::get(path)
+            .body(vec![])
+            .map_err(|error| ReadError::Refused(error.to_string()))?;
         // `Client::request` logs an answer that it cannot parse, and the answer may be a Secret.
         let text = client.request_text(request).await.map_err(describe_error)?;
         // The parser's message may quote the answer.
@@ -74,11 +83,16 @@ impl ClusterReader {
 /// Checks that a name is one segment of a path. Rule files may contain any text.
 fn check_name(name: &str) -> Result<(), ReadError> {
     let allowed = |b: u8| b.is_ascii_lowercase() || b.is_ascii_digit() || matches!(b, b'-' | b'.');
-    let starts_well = name.bytes().next().is_some_and(|b| b.is_ascii_alphanumeric());
+    let starts_well = name
+        .bytes()
+        .next()
+        .is_some_and(|b| b.is_ascii_alphanumeric());
     if starts_well && name.bytes().all(allowed) {
         return Ok(());
     }
-    Err(ReadError::Refused(format!("`{name}` is not the name of an object")))
+    Err(ReadError::Refused(format!(
+        "`{name}` is not the name of an object"
+    )))
 }
 
 fn describe_error(error: kube::Error) -> ReadError {

@@ -36,7 +36,10 @@ impl Connections {
     /// Lets sources of tenants use these hosts, even if their addresses are private.
     #[must_use]
     pub fn allow_tenant_hosts(self, hosts: &[String]) -> Self {
-        Self { tenant_hosts: hosts.into(), ..self }
+        Self {
+            tenant_hosts: hosts.into(),
+            ..self
+        }
     }
 
     /// Lets sources of tenants use exactly this URL, even if its address is private or on this computer. Its login is
@@ -49,7 +52,10 @@ impl Connections {
             url.set_query(None);
             Some(trim_url(&url).into())
         });
-        Self { task_rabbitmq: without_login, ..self }
+        Self {
+            task_rabbitmq: without_login,
+            ..self
+        }
     }
 
     /// Returns true for the URL in [`Self::allow_task_rabbitmq`].

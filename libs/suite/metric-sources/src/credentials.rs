@@ -96,7 +96,10 @@ impl Credentials {
     /// Sets the user of basic authentication. Its header contains user and password in base64, which is masked, too.
     #[must_use]
     pub fn with_username(self, username: &str) -> Self {
-        Self { username: username.to_owned(), ..self }
+        Self {
+            username: username.to_owned(),
+            ..self
+        }
     }
 
     /// Returns true if the source has a credential with this key in the rule file.
@@ -106,10 +109,15 @@ impl Credentials {
 
     /// Returns a credential by its key in the rule file; `None` if the source has none.
     pub async fn read(&self, key: &str) -> Result<Option<Secret>, CredentialError> {
-        let Some(reference) = self.references.get(key) else { return Ok(None) };
+        let Some(reference) = self.references.get(key) else {
+            return Ok(None);
+        };
         match self.find_or_read(key, reference).await {
             Ok(value) => Ok(Some(value)),
-            Err(reason) => Err(CredentialError { key: key.to_owned(), reason }),
+            Err(reason) => Err(CredentialError {
+                key: key.to_owned(),
+                reason,
+            }),
         }
     }
 
@@ -137,19 +145,36 @@ impl Credentials {
     fn remember(&self, key: &str, result: &Result<Secret, String>) {
         let mut all_known = self.known.lock();
         let replaced = match all_known.remove(key) {
-            Some(Known { result: Ok(value), .. }) if result.as_ref() != Ok(&value) => Some(value),
+            Some(Known {
+                result: Ok(value), ..
+            }) if result.as_ref() != Ok(&value) => Some(value),
             Some(before) => before.replaced,
             None => None,
         };
-        all_known.insert(key.to_owned(), Known { read_at: Instant::now(), result: result.clone(), replaced });
+        all_known.insert(
+            key.to_owned(),
+            Known {
+                read_at: Instant::now(),
+                result: result.clone(),
+                replaced,
+            },
+        );
     }
 
     /// Replaces every known credential in a text. Servers may repeat what they received.
     pub fn mask(&self, text: &str) -> String {
         let mut hidden = Vec::new();
         for (key, known) in &*self.known.lock() {
-            for value in known.result.iter().chain(&known.replaced).map(Secret::expose) {
-                hidden.extend([BASE64_STANDARD.encode(format!("{}:{value}", self.username)), value.to_owned()]);
+            for value in known
+                .result
+                .iter()
+                .chain(&known.replaced)
+                .map(Secret::expose)
+            {
+                hidden.extend([
+                    BASE64_STANDARD.encode(format!("{}:{value}", self.username)),
+                    value.to_owned(),
+                ]);
                 if key == URL_KEY {
                     hidden.extend(list_url_parts(value));
                 }
@@ -157,7 +182,9 @@ impl Credentials {
         }
         // A credential may be part of another one, or of its encoded form.
         hidden.sort_by_key(|value| std::cmp::Reverse(value.len()));
-        hidden.iter().fold(text.to_owned(), |text, value| text.replace(value, "***"))
+        hidden
+            .iter()
+            .fold(text.to_owned(), |text, value| text.replace(value, "***"))
     }
 
     /// Returns the last result of reading a credential, unless it is too old.
@@ -168,19 +195,33 @@ impl Credentials {
     }
 
     fn find_last_value(&self, key: &str) -> Option<Secret> {
-        self.known.lock().get(key).and_then(|known| known.result.clone().ok())
+        self.known
+            .lock()
+            .get(key)
+            .and_then(|known| known.result.clone().ok())
     }
 
     async fn load(&self, reference: &CredentialRef) -> Result<String, ReadError> {
         let text = match (reference, &self.owner) {
-            (CredentialRef::Secret { namespace, name, key }, _) => {
-                self.load_secret(self.choose_namespace(namespace.as_deref())?, name, key).await?
+            (
+                CredentialRef::Secret {
+                    namespace,
+                    name,
+                    key,
+                },
+                _,
+            ) => {
+                self.load_secret(self.choose_namespace(namespace.as_deref())?, name, key)
+                    .await?
             }
             (_, SourceOwner::Tenant { .. }) => {
-                return Err(ReadError::Refused("tenants can only use Secrets".to_owned()));
+                return Err(ReadError::Refused(
+                    "tenants can only use Secrets".to_owned(),
+                ));
             }
-            (CredentialRef::Env(name), _) => std::env::var(name)
-                .map_err(|_| ReadError::Refused(format!("the environment variable `{name}` is not set")))?,
+            (CredentialRef::Env(name), _) => std::env::var(name).map_err(|_| {
+                ReadError::Refused(format!("the environment variable `{name}` is not set"))
+            })?,
             (CredentialRef::File(path), _) => tokio::fs::read_to_string(path)
                 .await
                 .map_err(|error| ReadError::Refused(format!("the file `{path}`: {error}")))?,
@@ -189,36 +230,69 @@ impl Credentials {
         Ok(text.trim_end_matches(['\r', '\n']).to_owned())
     }
 
-    async fn load_secret(&self, namespace: &str, name: &str, key: &str) -> Result<String, ReadError> {
-        let reading = timeout(READ_TIMEOUT, self.cluster.read::<SecretObject>("api/v1", namespace, "secrets", name));
-        let late = |_| ReadError::Unavailable(format!("the API server does not answer within {READ_TIMEOUT:?}"));
+    async fn load_secret(
+        &self,
+        namespace: &str,
+        name: &str,
+        key: &str,
+    ) -> Result<String, ReadError> {
+        let reading = timeout(
+            READ_TIMEOUT,
+            self.cluster
+                .read::<SecretObject>("api/v1", namespace, "secrets", name),
+        );
+        let late = |_| {
+            ReadError::Unavailable(format!(
+                "the API server does not answer within {READ_TIMEOUT:?}"
+            ))
+        };
         let secret = reading.await.map_err(late)??;
-        let refused = |reason| ReadError::Refused(format!("the Secret `{namespace}/{name}` {reason}"));
-        let encoded = secret.data.get(key).ok_or_else(|| refused(format!("has no key `{key}`")))?;
-        let bytes = BASE64_STANDARD.decode(encoded).map_err(|_| refused("is not valid base64".to_owned()))?;
-        String::from_utf8(bytes).map_err(|_| refused(format!("has a value that is not UTF-8 in `{key}`")))
+        let refused =
+            |reason| ReadError::Refused(format!("the Secret `{namespace}/{name}` {reason}"));
+        let encoded = secret
+            .data
+            .get(key)
+            .ok_or_else(|| refused(format!("has no key `{key}`")))?;
+        let bytes = BASE64_STANDARD
+            .decode(encoded)
+            .map_err(|_| refused("is not valid base64".to_owned()))?;
+        String::from_utf8(bytes)
+            .map_err(|_| refused(format!("has a value that is not UTF-8 in `{key}`")))
     }
 
     /// Returns the namespace of a Secret, if the owner may use it.
     fn choose_namespace<'a>(&'a self, named: Option<&'a str>) -> Result<&'a str, ReadError> {
         match &self.owner {
             SourceOwner::Administrator => Ok(named.unwrap_or(&self.own_namespace)),
-            SourceOwner::Tenant { namespace } if named.is_none_or(|named| named == namespace) => Ok(namespace),
-            SourceOwner::Tenant { namespace } => {
-                Err(ReadError::Refused(format!("tenants can only use Secrets of their own namespace, `{namespace}`")))
+            SourceOwner::Tenant { namespace } if named.is_none_or(|named| named == namespace) => {
+                Ok(namespace)
             }
+            SourceOwner::Tenant { namespace } => Err(ReadError::Refused(format!(
+                "tenants can only use Secrets of their own namespace, `{namespace}`"
+            ))),
         }
     }
 }
 
 /// Returns the parts of a URL that may appear in errors: user, hosts with and without their port, path and parameters.
 fn list_url_parts(text: &str) -> Vec<String> {
-    let Ok(url) = Url::parse(text) else { return vec![] };
+    let Ok(url) = Url::parse(text) else {
+        return vec![];
+    };
     let host = url.host_str().unwrap_or_default();
-    let address = url.port_or_known_default().map(|port| format!("{host}:{port}"));
-    let mut parts = vec![host.trim_matches(['[', ']']).to_owned(), url.path().trim_end_matches('/').to_owned()];
+    let address = url
+        .port_or_known_default()
+        .map(|port| format!("{host}:{port}"));
+    let mut parts = vec![
+        host.trim_matches(['[', ']']).to_owned(),
+        url.path().trim_end_matches('/').to_owned(),
+    ];
     parts.extend(address);
-    parts.push(percent_decode_str(url.username()).decode_utf8_lossy().into_owned());
+    parts.push(
+        percent_decode_str(url.username())
+            .decode_utf8_lossy()
+            .into_owned(),
+    );
     for (_, value) in url.query_pairs() {
         // A parameter can name another server.
         parts.extend(value.rsplit_once(':').map(|(host, _)| host.to_owned()));

@@ -41,7 +41,12 @@ pub const TYPE: SourceType = SourceType {
         Key::required("index", ValueType::Text),
         Key::optional("query", ValueType::Text),
         Key::optional("measure", ValueType::OneOf(request::MEASURES)),
-        Key::required_for("field", ValueType::Text, "measure", request::MEASURES_OF_FIELDS),
+        Key::required_for(
+            "field",
+            ValueType::Text,
+            "measure",
+            request::MEASURES_OF_FIELDS,
+        ),
         Key::optional("window", ValueType::Duration),
     ],
     per_workload: false,
@@ -50,7 +55,10 @@ pub const TYPE: SourceType = SourceType {
 };
 
 /// The type with its constructor.
-pub const FACTORY: SourceFactory = SourceFactory { source_type: TYPE, create };
+pub const FACTORY: SourceFactory = SourceFactory {
+    source_type: TYPE,
+    create,
+};
 
 /// Field with a document's time, unless the source names another one.
 const DEFAULT_TIME_FIELD: &str = "@timestamp";
@@ -61,8 +69,14 @@ struct Elasticsearch {
 }
 
 fn create(settings: SourceSettings) -> Result<Arc<dyn Source>, SourceError> {
-    let time_field = settings.text("time_field").unwrap_or(DEFAULT_TIME_FIELD).to_owned();
-    Ok(Arc::new(Elasticsearch { http: HttpSource::new(settings)?, time_field }))
+    let time_field = settings
+        .text("time_field")
+        .unwrap_or(DEFAULT_TIME_FIELD)
+        .to_owned();
+    Ok(Arc::new(Elasticsearch {
+        http: HttpSource::new(settings)?,
+        time_field,
+    }))
 }
 
 #[async_trait]
@@ -73,20 +87,35 @@ impl Source for Elasticsearch {
         if answer.documents() == 0 {
             return self.explain_zero(query, &search).await;
         }
-        Ok(Measurement::of(search.read_value(answer.documents(), find_aggregation(answer.aggregations()))?))
+        Ok(Measurement::of(search.read_value(
+            answer.documents(),
+            find_aggregation(answer.aggregations()),
+        )?))
     }
 
     async fn measure_pods(&self, query: &Query, pod_label: &str) -> Result<PodValues, SourceError> {
         let search = Search::new(query, &self.time_field)?;
-        self.search(query, search.body_per_pod(pod_label)).await?.read_pods(&search, pod_label)
+        self.search(query, search.body_per_pod(pod_label))
+            .await?
+            .read_pods(&search, pod_label)
     }
 }
 
 impl Elasticsearch {
     /// Decides about an answer without documents. It is zero only if the index receives other documents: otherwise the
     /// shipment of logs may have failed.
-    async fn explain_zero(&self, query: &Query, search: &Search<'_>) -> Result<Measurement, SourceError> {
-        if !search.is_zero_without_documents() || self.search(query, search.body_of_window()).await?.documents() == 0 {
+    async fn explain_zero(
+        &self,
+        query: &Query,
+        search: &Search<'_>,
+    ) -> Result<Measurement, SourceError> {
+        if !search.is_zero_without_documents()
+            || self
+                .search(query, search.body_of_window())
+                .await?
+                .documents()
+                == 0
+        {
             return Ok(Measurement::Missing(MissingReason::Empty));
         }
         Ok(Measurement::Value(0.0))
@@ -95,13 +124,22 @@ impl Elasticsearch {
     async fn search(&self, query: &Query, body: Value) -> Result<SearchAnswer, SourceError> {
         let index = query.setting("index");
         // A shard that fails would lower the value without notice.
-        let url = self.http.build_url(&[index, "_search"], &[("allow_partial_search_results", "false")]);
-        let answer: SearchAnswer = self.http.post(url, "application/json", body.to_string()).await?.json()?;
+        let url = self.http.build_url(
+            &[index, "_search"],
+            &[("allow_partial_search_results", "false")],
+        );
+        let answer: SearchAnswer = self
+            .http
+            .post(url, "application/json", body.to_string())
+            .await?
+            .json()?;
         let answer = answer.check_complete()?;
         // The server refuses an unknown name, but not a pattern without matches. `when_empty` must not turn a
         // misspelled pattern into a number.
         if answer.has_no_index() {
-            return Err(SourceError::NoData(format!("no open index matches `{index}`")));
+            return Err(SourceError::NoData(format!(
+                "no open index matches `{index}`"
+            )));
         }
         Ok(answer)
     }

@@ -70,12 +70,18 @@ pub enum SourceError {
 impl SourceError {
     /// Creates the error of an invalid setting or query key.
     pub fn setting(key: &str, reason: impl Into<String>) -> Self {
-        Self::Setting { key: key.to_owned(), reason: reason.into() }
+        Self::Setting {
+            key: key.to_owned(),
+            reason: reason.into(),
+        }
     }
 
     /// Creates the error of a server that refused a query.
     pub fn refused(address: &str, reason: &str) -> Self {
-        Self::Refused { address: address.to_owned(), reason: reason.to_owned() }
+        Self::Refused {
+            address: address.to_owned(),
+            reason: reason.to_owned(),
+        }
     }
 
     /// Creates the error of an answer that covers only a part of the data. Its value would be too low.
@@ -85,7 +91,10 @@ impl SourceError {
 
     /// Creates the error of a broken connection from the cause that `error` names last.
     pub fn unreachable(address: &str, error: &(dyn Error + 'static)) -> Self {
-        Self::Unreachable { address: address.to_owned(), reason: root_cause(error).to_string() }
+        Self::Unreachable {
+            address: address.to_owned(),
+            reason: root_cause(error).to_string(),
+        }
     }
 }
 

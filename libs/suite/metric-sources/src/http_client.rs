@@ -42,8 +42,14 @@ impl HttpClients {
         identity: Option<String>,
     ) -> Result<Client, SourceError> {
         // A proxy would resolve names itself, after the guard. It also cannot reach this machine's loopback address.
-        let direct = *guard != AddressGuard::AllowAll || url.host_str().is_some_and(bootstrap::http::is_loopback);
-        let key = ClientKey { guard: guard.clone(), ca: ca.map(|pem| pem.expose().to_owned()), identity, direct };
+        let direct = *guard != AddressGuard::AllowAll
+            || url.host_str().is_some_and(bootstrap::http::is_loopback);
+        let key = ClientKey {
+            guard: guard.clone(),
+            ca: ca.map(|pem| pem.expose().to_owned()),
+            identity,
+            direct,
+        };
         let mut clients = self.0.lock();
         if let Some(client) = clients.get(&key) {
             return Ok(client.clone());
@@ -71,17 +77,26 @@ fn create_client(key: &ClientKey) -> Result<Client, SourceError> {
         builder = builder.no_proxy();
     }
     if key.identity.is_some() {
-        let certificates = Certificates { authorities: key.ca.clone(), certificate: key.identity.clone(), key: None };
-        let config =
-            certificates.create_config().map_err(|error| SourceError::setting("client_cert", error.to_string()))?;
+        let certificates = Certificates {
+            authorities: key.ca.clone(),
+            certificate: key.identity.clone(),
+            key: None,
+        };
+        let config = certificates
+            .create_config()
+            .map_err(|error| SourceError::setting("client_cert", error.to_string()))?;
         builder = builder.tls_backend_preconfigured(config);
     } else if let Some(pem) = &key.ca {
         builder = builder.tls_certs_only(parse_certificates(pem)?);
     }
-    builder.build().map_err(|error| SourceError::setting("ca", error.to_string()))
+    builder
+        .build()
+        .map_err(|error| SourceError::setting("ca", error.to_string()))
 }
 
 fn parse_certificates(pem: &str) -> Result<Vec<Certificate>, SourceError> {
-    let certificates = Certificate::from_pem_bundle(pem.as_bytes()).ok().filter(|list| !list.is_empty());
+    let certificates = Certificate::from_pem_bundle(pem.as_bytes())
+        .ok()
+        .filter(|list| !list.is_empty());
     certificates.ok_or_else(|| SourceError::setting("ca", "expected certificates in PEM format"))
 }

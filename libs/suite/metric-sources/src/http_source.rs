@@ -66,7 +66,12 @@ impl HttpSource {
         let headers = parse_headers(&settings)?;
         refuse_other_host(&settings, &headers)?;
         let url = settings.url("url")?;
-        Ok(Self { guard: settings.choose_guard(&url), url, headers, settings })
+        Ok(Self {
+            guard: settings.choose_guard(&url),
+            url,
+            headers,
+            settings,
+        })
     }
 
     pub(super) fn settings(&self) -> &SourceSettings {
@@ -88,7 +93,11 @@ impl HttpSource {
         if !segments.is_empty()
             && let Ok(mut path) = url.path_segments_mut()
         {
-            path.pop_if_empty().extend(segments.iter().filter(|segment| !leads_out(segment.as_ref())));
+            path.pop_if_empty().extend(
+                segments
+                    .iter()
+                    .filter(|segment| !leads_out(segment.as_ref())),
+            );
         }
         if !query.is_empty() {
             url.query_pairs_mut().extend_pairs(query);
@@ -102,8 +111,14 @@ impl HttpSource {
     }
 
     /// Sends a POST request with a body of the given type.
-    pub(super) async fn post(&self, url: Url, content_type: &str, body: String) -> Result<HttpAnswer, SourceError> {
-        self.send(Method::POST, url, Some((content_type, body))).await
+    pub(super) async fn post(
+        &self,
+        url: Url,
+        content_type: &str,
+        body: String,
+    ) -> Result<HttpAnswer, SourceError> {
+        self.send(Method::POST, url, Some((content_type, body)))
+            .await
     }
 
     /// Sends a request. Boxed, so that the compiler checks the large type of its future once, and not again in each
@@ -117,9 +132,15 @@ impl HttpSource {
         Box::pin(async move {
             let ca = self.settings.credential("ca").await?;
             let identity = self.settings.read_identity().await?;
-            let client = self.settings.connections.http.find(&url, &self.guard, ca.as_ref(), identity)?;
-            let mut request =
-                client.request(method, url).headers(self.headers.clone()).header(ACCEPT, "application/json");
+            let client =
+                self.settings
+                    .connections
+                    .http
+                    .find(&url, &self.guard, ca.as_ref(), identity)?;
+            let mut request = client
+                .request(method, url)
+                .headers(self.headers.clone())
+                .header(ACCEPT, "application/json");
             if let Some((content_type, body)) = body {
                 request = request.header(CONTENT_TYPE, content_type).body(body);
             }
@@ -129,7 +150,10 @@ impl HttpSource {
             if response.status().is_success() {
                 return Ok(HttpAnswer(body));
             }
-            Err(SourceError::refused(&self.address(), &describe_refusal(response.status(), &body)))
+            Err(SourceError::refused(
+                &self.address(),
+                &describe_refusal(response.status(), &body),
+            ))
         })
     }
 
@@ -138,9 +162,10 @@ impl HttpSource {
         if let Some(token) = self.settings.credential("token").await? {
             return match self.settings.text("token_header") {
                 Some(name) => Ok(request.header(name, sensitive_value("token", token.expose())?)),
-                None => {
-                    Ok(request.header(AUTHORIZATION, sensitive_value("token", &format!("Bearer {}", token.expose()))?))
-                }
+                None => Ok(request.header(
+                    AUTHORIZATION,
+                    sensitive_value("token", &format!("Bearer {}", token.expose()))?,
+                )),
             };
         }
         if let Some(key) = self.settings.credential("api_key").await? {
@@ -148,13 +173,19 @@ impl HttpSource {
             return Ok(request.header(AUTHORIZATION, value));
         }
         let password = self.settings.credential("password").await?;
-        let Some(username) = self.settings.text("username") else { return Ok(request) };
+        let Some(username) = self.settings.text("username") else {
+            return Ok(request);
+        };
         Ok(request.basic_auth(username, password.as_ref().map(bootstrap::Secret::expose)))
     }
 
     async fn read_body(&self, response: &mut Response) -> Result<Vec<u8>, SourceError> {
         let mut body = Vec::new();
-        while let Some(chunk) = response.chunk().await.map_err(|error| self.unreachable(error))? {
+        while let Some(chunk) = response
+            .chunk()
+            .await
+            .map_err(|error| self.unreachable(error))?
+        {
             if body.len() + chunk.len() > MAX_ANSWER_BYTES {
                 return Err(SourceError::TooLarge(MAX_ANSWER_BYTES));
             }
@@ -171,7 +202,8 @@ impl HttpSource {
 impl HttpAnswer {
     /// Parses the answer as JSON.
     pub(super) fn json<T: DeserializeOwned>(&self) -> Result<T, SourceError> {
-        serde_json::from_slice(&self.0).map_err(|error| SourceError::UnexpectedAnswer(error.to_string()))
+        serde_json::from_slice(&self.0)
+            .map_err(|error| SourceError::UnexpectedAnswer(error.to_string()))
     }
 }
 
@@ -193,9 +225,12 @@ fn sensitive_value(key: &str, text: &str) -> Result<HeaderValue, SourceError> {
 
 fn parse_headers(settings: &SourceSettings) -> Result<HeaderMap, SourceError> {
     let headers: BTreeMap<String, String> = settings.json("headers")?;
-    let invalid = |name: &str| SourceError::setting("headers", format!("`{name}` is not a valid header"));
+    let invalid =
+        |name: &str| SourceError::setting("headers", format!("`{name}` is not a valid header"));
     let parse = |(name, value): (&String, &String)| {
-        let header = HeaderName::try_from(name).ok().zip(HeaderValue::try_from(value).ok());
+        let header = HeaderName::try_from(name)
+            .ok()
+            .zip(HeaderValue::try_from(value).ok());
         header.ok_or_else(|| invalid(name))
     };
     headers.iter().map(parse).collect()
@@ -209,7 +244,10 @@ fn refuse_other_host(settings: &SourceSettings, headers: &HeaderMap) -> Result<(
         return Ok(());
     }
     if headers.contains_key(HOST) || settings.text("token_header").is_some_and(is_host) {
-        return Err(SourceError::setting("headers", "sources of tenants cannot set `Host`"));
+        return Err(SourceError::setting(
+            "headers",
+            "sources of tenants cannot set `Host`",
+        ));
     }
     Ok(())
 }
@@ -231,5 +269,8 @@ fn find_message(body: &[u8]) -> Option<String> {
         let text = std::str::from_utf8(body).ok()?.trim();
         return (!text.starts_with('<')).then(|| text.to_owned());
     };
-    MESSAGE_PATHS.iter().find_map(|path| json.pointer(path)?.as_str()).map(str::to_owned)
+    MESSAGE_PATHS
+        .iter()
+        .find_map(|path| json.pointer(path)?.as_str())
+        .map(str::to_owned)
 }

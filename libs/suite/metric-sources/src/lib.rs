@@ -34,7 +34,8 @@ use async_trait::async_trait;
 use scaling::{Catalog, Measurement, Query, catalog::SourceType};
 
 pub use self::{
-    connections::Connections, credentials::SourceOwner, error::SourceError, registry::Sources, settings::SourceSettings,
+    connections::Connections, credentials::SourceOwner, error::SourceError, registry::Sources,
+    settings::SourceSettings,
 };
 
 /// Generated interface of KEDA's external scalers.
@@ -114,5 +115,9 @@ pub struct SourceFactory {
 /// Returns the catalog of all built-in strategies and source types.
 pub fn catalog() -> Catalog {
     let catalog = Catalog::new(BUILT_IN.iter().map(|factory| factory.source_type));
-    Catalog { check_source: settings_check::check_settings, check_quantity: settings_check::check_quantity, ..catalog }
+    Catalog {
+        check_source: settings_check::check_settings,
+        check_quantity: settings_check::check_quantity,
+        ..catalog
+    }
 }

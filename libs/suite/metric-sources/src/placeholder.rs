@@ -12,7 +12,10 @@ const RESERVED_DOMAIN: &str = ".invalid";
 
 /// Returns true if no server can have this URL.
 pub(super) fn is_placeholder(url: &str) -> bool {
-    Url::parse(url).is_ok_and(|url| url.host_str().is_some_and(|host| host.ends_with(RESERVED_DOMAIN)))
+    Url::parse(url).is_ok_and(|url| {
+        url.host_str()
+            .is_some_and(|host| host.ends_with(RESERVED_DOMAIN))
+    })
 }
 
 /// Source without values. It looks up no name.
@@ -24,7 +27,11 @@ impl Source for PlaceholderSource {
         Ok(Measurement::Missing(MissingReason::Simulated))
     }
 
-    async fn measure_pods(&self, _query: &Query, _pod_label: &str) -> Result<PodValues, SourceError> {
+    async fn measure_pods(
+        &self,
+        _query: &Query,
+        _pod_label: &str,
+    ) -> Result<PodValues, SourceError> {
         Ok(PodValues::new())
     }
 

@@ -42,20 +42,29 @@ pub const TYPE: SourceType = SourceType {
         TIMEOUT,
         Key::optional("max_age", ValueType::Duration),
     ],
-    query_keys: &[Key::required("query", ValueType::CheckedText(promql::check_query))],
+    query_keys: &[Key::required(
+        "query",
+        ValueType::CheckedText(promql::check_query),
+    )],
     per_workload: false,
     exists_without_pods: true,
     has_pod_values: true,
 };
 
 /// The type with its constructor.
-pub const FACTORY: SourceFactory = SourceFactory { source_type: TYPE, create };
+pub const FACTORY: SourceFactory = SourceFactory {
+    source_type: TYPE,
+    create,
+};
 
 /// Greatest age of a sample. Prometheus itself returns samples of up to 5 minutes, which hides an outage for too long.
 const DEFAULT_MAX_AGE: Duration = Duration::from_secs(120);
 
 /// Parameters of Thanos and VictoriaMetrics. While one of their stores is down, a sum over the others is too low.
-const REFUSE_PARTIAL_ANSWERS: [(&str, &str); 2] = [("partial_response", "false"), ("deny_partial_response", "1")];
+const REFUSE_PARTIAL_ANSWERS: [(&str, &str); 2] = [
+    ("partial_response", "false"),
+    ("deny_partial_response", "1"),
+];
 /// Parameters with which Prometheus and VictoriaMetrics ignore old samples.
 const LIMIT_AGE: [&str; 2] = ["lookback_delta", "max_lookback"];
 /// Start of the warnings that are advice about a query. Later versions of Prometheus list them apart.
@@ -72,7 +81,11 @@ struct Prometheus {
 
 fn create(settings: SourceSettings) -> Result<Arc<dyn Source>, SourceError> {
     let max_age = settings.duration("max_age", DEFAULT_MAX_AGE)?;
-    Ok(Arc::new(Prometheus { http: HttpSource::new(settings)?, max_age, is_strict: AtomicBool::new(false) }))
+    Ok(Arc::new(Prometheus {
+        http: HttpSource::new(settings)?,
+        max_age,
+        is_strict: AtomicBool::new(false),
+    }))
 }
 
 #[derive(Deserialize)]
@@ -92,13 +105,19 @@ impl Response {
         if let Some(error) = self.error.filter(|error| !error.is_empty()) {
             return Err(SourceError::UnexpectedAnswer(error));
         }
-        if let Some(warning) = self.warnings.iter().flatten().find(|warning| !warning.starts_with(ADVICE)) {
+        if let Some(warning) = self
+            .warnings
+            .iter()
+            .flatten()
+            .find(|warning| !warning.starts_with(ADVICE))
+        {
             return Err(SourceError::incomplete(warning));
         }
         if self.is_partial {
             return Err(SourceError::incomplete("a storage node did not answer"));
         }
-        self.data.ok_or_else(|| SourceError::UnexpectedAnswer("it has no `data`".to_owned()))
+        self.data
+            .ok_or_else(|| SourceError::UnexpectedAnswer("it has no `data`".to_owned()))
     }
 }
 
@@ -125,8 +144,14 @@ struct Sample(f64, String);
 impl Source for Prometheus {
     async fn measure(&self, query: &Query) -> Result<Measurement, SourceError> {
         match self.ask_recent(query.setting("query")).await?.as_slice() {
-            [only] => Ok(Measurement::of_sample(only.value.number()?, only.value.age(), self.max_age)),
-            several => Ok(Measurement::Missing(MissingReason::ManySeries { count: several.len() })),
+            [only] => Ok(Measurement::of_sample(
+                only.value.number()?,
+                only.value.age(),
+                self.max_age,
+            )),
+            several => Ok(Measurement::Missing(MissingReason::ManySeries {
+                count: several.len(),
+            })),
         }
     }
 
@@ -134,14 +159,20 @@ impl Source for Prometheus {
         let series = self.ask_recent(query.setting("query")).await?;
         let values = series.into_iter().map(|mut series| {
             let pod = series.metric.remove(pod_label);
-            let pod =
-                pod.ok_or_else(|| SourceError::UnexpectedAnswer(format!("a series has no label `{pod_label}`")))?;
+            let pod = pod.ok_or_else(|| {
+                SourceError::UnexpectedAnswer(format!("a series has no label `{pod_label}`"))
+            })?;
             Ok((pod, series.value.number()?))
         });
         let mut pods = add_up_pods(values.collect::<Result<Vec<_>, SourceError>>()?);
         if let Some(lost) = self.write_outage_query(query.setting("query")).await? {
             // A pod whose target is down has no value, but may be working.
-            for pod in self.ask(&lost, None).await?.iter().filter_map(|series| series.metric.get(pod_label)) {
+            for pod in self
+                .ask(&lost, None)
+                .await?
+                .iter()
+                .filter_map(|series| series.metric.get(pod_label))
+            {
                 pods.entry(pod.clone()).or_insert(f64::NAN);
             }
         }
@@ -158,30 +189,45 @@ impl Prometheus {
         let series = self.ask(query, Some(self.max_age)).await?;
         if !series.is_empty() {
             // `… or vector(0)` turns an empty answer into a series without labels.
-            let is_default = |one: &Series| one.metric.is_empty() && one.value.number().is_ok_and(|value| value == 0.0);
+            let is_default = |one: &Series| {
+                one.metric.is_empty() && one.value.number().is_ok_and(|value| value == 0.0)
+            };
             if query.contains("vector(") && series.iter().all(is_default) {
                 self.check_targets(query).await?;
             }
             return Ok(series);
         }
         // The line breaks end a comment in the query.
-        let newest = self.ask(&format!("max(timestamp(\n{query}\n))"), None).await?;
+        let newest = self
+            .ask(&format!("max(timestamp(\n{query}\n))"), None)
+            .await?;
         let Some(newest) = newest.first() else {
             self.check_targets(query).await?;
             return Err(MissingReason::Empty.into());
         };
         // For a computed value this is the time of the evaluation, so the age is at least the limit.
-        let age = Duration::try_from_secs_f64(newest.value.0 - newest.value.number()?).unwrap_or_default();
-        Err(MissingReason::Stale { seconds: age.max(self.max_age).as_secs() }.into())
+        let age = Duration::try_from_secs_f64(newest.value.0 - newest.value.number()?)
+            .unwrap_or_default();
+        Err(MissingReason::Stale {
+            seconds: age.max(self.max_age).as_secs(),
+        }
+        .into())
     }
 
     /// Fails if a series of the query comes from a target that is down.
     async fn check_targets(&self, query: &str) -> Result<(), SourceError> {
-        let Some(lost) = self.write_outage_query(query).await? else { return Ok(()) };
+        let Some(lost) = self.write_outage_query(query).await? else {
+            return Ok(());
+        };
         let found = self.ask(&format!("topk(1, {lost})"), None).await?;
-        let Some(series) = found.first() else { return Ok(()) };
-        let [instance, job] = ["instance", "job"].map(|label| series.metric.get(label).map_or("", String::as_str));
-        Err(SourceError::NoData(format!("the target `{instance}` of the job `{job}` cannot be scraped")))
+        let Some(series) = found.first() else {
+            return Ok(());
+        };
+        let [instance, job] =
+            ["instance", "job"].map(|label| series.metric.get(label).map_or("", String::as_str));
+        Err(SourceError::NoData(format!(
+            "the target `{instance}` of the job `{job}` cannot be scraped"
+        )))
     }
 
     /// Returns a query for the series that `query` lacks because their targets are down; `None` if no target is.
@@ -193,14 +239,23 @@ impl Prometheus {
         if selectors.is_empty() || self.ask("count(up == 0)", None).await?.is_empty() {
             return Ok(None);
         }
-        let earlier: Vec<String> =
-            selectors.iter().map(|one| format!("last_over_time({one}[{OUTAGE_RANGE}])")).collect();
-        Ok(Some(format!("({}) and on (job, instance) up == 0", earlier.join(" or "))))
+        let earlier: Vec<String> = selectors
+            .iter()
+            .map(|one| format!("last_over_time({one}[{OUTAGE_RANGE}])"))
+            .collect();
+        Ok(Some(format!(
+            "({}) and on (job, instance) up == 0",
+            earlier.join(" or ")
+        )))
     }
 
     /// Asks an instant query. Samples older than `max_age` are ignored by VictoriaMetrics and since Prometheus 2.44;
     /// other servers use their own limit.
-    async fn ask(&self, query: &str, max_age: Option<Duration>) -> Result<Vec<Series>, SourceError> {
+    async fn ask(
+        &self,
+        query: &str,
+        max_age: Option<Duration>,
+    ) -> Result<Vec<Series>, SourceError> {
         if !self.is_strict.load(Ordering::Relaxed) {
             let age = max_age.map(|age| format!("{}s", age.as_secs()));
             let mut parameters: Vec<(&str, &str)> = REFUSE_PARTIAL_ANSWERS.to_vec();
@@ -218,18 +273,29 @@ impl Prometheus {
         Ok(series)
     }
 
-    async fn send(&self, query: &str, parameters: &[(&str, &str)]) -> Result<Vec<Series>, SourceError> {
+    async fn send(
+        &self,
+        query: &str,
+        parameters: &[(&str, &str)],
+    ) -> Result<Vec<Series>, SourceError> {
         let form = encode_form(query, self.http.settings().timeout(), parameters);
         let url = self.http.build_url(&["api", "v1", "query"], &[]);
-        let answer = self.http.post(url, "application/x-www-form-urlencoded", form).await?;
+        let answer = self
+            .http
+            .post(url, "application/x-www-form-urlencoded", form)
+            .await?;
         parse_series(answer.json::<Response>()?.into_data()?)
     }
 }
 
 /// Returns true if a refusal is the one with which Google's servers answer a parameter that they do not know.
 fn names_unknown_parameter(reason: &str) -> bool {
-    let mut names = REFUSE_PARTIAL_ANSWERS.into_iter().map(|(name, _)| name).chain(LIMIT_AGE);
-    reason.starts_with("400") && names.any(|name| reason.contains(&format!("Unknown name \"{name}\"")))
+    let mut names = REFUSE_PARTIAL_ANSWERS
+        .into_iter()
+        .map(|(name, _)| name)
+        .chain(LIMIT_AGE);
+    reason.starts_with("400")
+        && names.any(|name| reason.contains(&format!("Unknown name \"{name}\"")))
 }
 
 fn encode_form(query: &str, timeout: Duration, parameters: &[(&str, &str)]) -> String {
@@ -246,17 +312,23 @@ fn parse_series(data: Data) -> Result<Vec<Series>, SourceError> {
         "vector" => serde_json::from_value(data.result).map_err(unexpected),
         "scalar" => {
             let value = serde_json::from_value(data.result).map_err(unexpected)?;
-            Ok(vec![Series { metric: BTreeMap::new(), value }])
+            Ok(vec![Series {
+                metric: BTreeMap::new(),
+                value,
+            }])
         }
-        other => {
-            Err(SourceError::setting("query", format!("returns a {other}; expected an instant vector or a scalar")))
-        }
+        other => Err(SourceError::setting(
+            "query",
+            format!("returns a {other}; expected an instant vector or a scalar"),
+        )),
     }
 }
 
 impl Sample {
     fn number(&self) -> Result<f64, SourceError> {
-        self.1.parse().map_err(|_| SourceError::UnexpectedAnswer(format!("`{}` is not a number", self.1)))
+        self.1
+            .parse()
+            .map_err(|_| SourceError::UnexpectedAnswer(format!("`{}` is not a number", self.1)))
     }
 
     /// Returns the age of the answer, which may come from a cache.

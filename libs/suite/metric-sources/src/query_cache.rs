@@ -36,11 +36,19 @@ impl QueryCache {
     /// Returns the answer for rules that are due at this time. The first caller runs `ask`, the others wait for it. A
     /// query that is still being asked for an earlier time is not asked again, so that a slow source gets no additional
     /// load.
-    pub async fn measure<F>(&self, query: &Arc<Query>, due: Timestamp, ask: impl FnOnce() -> F) -> Measurement
+    pub async fn measure<F>(
+        &self,
+        query: &Arc<Query>,
+        due: Timestamp,
+        ask: impl FnOnce() -> F,
+    ) -> Measurement
     where
         F: Future<Output = Measurement>,
     {
-        self.find_or_start(query, due).get_or_init(ask).await.clone()
+        self.find_or_start(query, due)
+            .get_or_init(ask)
+            .await
+            .clone()
     }
 
     fn find_or_start(&self, query: &Arc<Query>, due: Timestamp) -> Arc<OnceCell<Measurement>> {
@@ -52,7 +60,13 @@ impl QueryCache {
             return answer.measurement.clone();
         }
         let measurement = Arc::<OnceCell<Measurement>>::default();
-        answers.insert(query.clone(), Answer { due, measurement: measurement.clone() });
+        answers.insert(
+            query.clone(),
+            Answer {
+                due,
+                measurement: measurement.clone(),
+            },
+        );
         measurement
     }
 }

@@ -18,7 +18,9 @@ use tokio::{sync::Mutex, time::Instant};
 use self::queues::{MEASURES, Queue, QueueProperty, select_queues};
 use super::{
     PodValues, Source, SourceError, SourceFactory, SourceSettings,
-    http_source::{CA, CLIENT_CERT, CLIENT_KEY, HEADERS, HttpSource, PASSWORD, TIMEOUT, URL, USERNAME},
+    http_source::{
+        CA, CLIENT_CERT, CLIENT_KEY, HEADERS, HttpSource, PASSWORD, TIMEOUT, URL, USERNAME,
+    },
 };
 
 /// Value of `pods` for pods that say themselves when they are idle, with a binding to the queue.
@@ -27,7 +29,16 @@ const IDLE_BINDINGS: &str = "idle_bindings";
 /// Type for rule files.
 pub const TYPE: SourceType = SourceType {
     name: "rabbitmq",
-    setting_keys: &[URL, USERNAME, PASSWORD, CA, CLIENT_CERT, CLIENT_KEY, HEADERS, TIMEOUT],
+    setting_keys: &[
+        URL,
+        USERNAME,
+        PASSWORD,
+        CA,
+        CLIENT_CERT,
+        CLIENT_KEY,
+        HEADERS,
+        TIMEOUT,
+    ],
     query_keys: &[
         Key::required("queue", ValueType::Text),
         Key::optional("vhost", ValueType::Text),
@@ -40,7 +51,10 @@ pub const TYPE: SourceType = SourceType {
 };
 
 /// The type with its constructor.
-pub const FACTORY: SourceFactory = SourceFactory { source_type: TYPE, create };
+pub const FACTORY: SourceFactory = SourceFactory {
+    source_type: TYPE,
+    create,
+};
 
 /// Time for which a list of queues answers further queries. Those of one round arrive within milliseconds, and a broker
 /// with a thousand queues should list them once.
@@ -69,7 +83,10 @@ struct QueueList {
 }
 
 fn create(settings: SourceSettings) -> Result<Arc<dyn Source>, SourceError> {
-    Ok(Arc::new(RabbitMq { http: HttpSource::new(settings)?, lists: Mutex::default() }))
+    Ok(Arc::new(RabbitMq {
+        http: HttpSource::new(settings)?,
+        lists: Mutex::default(),
+    }))
 }
 
 #[async_trait]
@@ -85,7 +102,10 @@ impl Source for RabbitMq {
         if property.is_rate() && !matching.iter().any(|queue| queue.has_rates()) {
             return self.explain_missing_rates().await;
         }
-        let numbers = matching.iter().map(|queue| property.read(queue)).collect::<Result<Vec<f64>, _>>()?;
+        let numbers = matching
+            .iter()
+            .map(|queue| property.read(queue))
+            .collect::<Result<Vec<f64>, _>>()?;
         Ok(Measurement::of(numbers.iter().sum()))
     }
 
@@ -107,7 +127,10 @@ impl Source for RabbitMq {
         }
         let queues = self.list_queues(vhost(query), false).await?;
         let matching = select_queues(&queues, query.setting("queue"), false)?;
-        let held = matching.into_iter().map(Queue::may_have_held_messages).collect::<Result<Vec<bool>, _>>()?;
+        let held = matching
+            .into_iter()
+            .map(Queue::may_have_held_messages)
+            .collect::<Result<Vec<bool>, _>>()?;
         Ok(held.contains(&true))
     }
 
@@ -117,25 +140,45 @@ impl Source for RabbitMq {
             return Ok(Duration::ZERO);
         }
         let queues = self.list_queues(vhost(query), false).await?;
-        let is_late = |queue: &Queue| queue.reports_late() || queue.may_have_held_messages().unwrap_or(true);
+        let is_late =
+            |queue: &Queue| queue.reports_late() || queue.may_have_held_messages().unwrap_or(true);
         let matching = select_queues(&queues, query.setting("queue"), false);
         let is_current = matching.is_ok_and(|matching| !matching.into_iter().any(is_late));
-        Ok(if is_current { Duration::ZERO } else { STATISTICS_DELAY })
+        Ok(if is_current {
+            Duration::ZERO
+        } else {
+            STATISTICS_DELAY
+        })
     }
 }
 
 impl RabbitMq {
-    async fn list_queues(&self, vhost: &str, with_rates: bool) -> Result<Arc<[Queue]>, SourceError> {
-        let key = ListKey { vhost: vhost.to_owned(), with_rates };
+    async fn list_queues(
+        &self,
+        vhost: &str,
+        with_rates: bool,
+    ) -> Result<Arc<[Queue]>, SourceError> {
+        let key = ListKey {
+            vhost: vhost.to_owned(),
+            with_rates,
+        };
         let mut lists = self.lists.lock().await;
         if let Some(list) = lists.get(&key)
             && list.read_at.elapsed() < LIST_REUSE
         {
             return Ok(list.queues.clone());
         }
-        let url = self.http.build_url(&["api", "queues", vhost], queues::parameters(with_rates));
+        let url = self
+            .http
+            .build_url(&["api", "queues", vhost], queues::parameters(with_rates));
         let queues: Arc<[Queue]> = queues::parse_list(&self.http.get(url).await?)?.into();
-        lists.insert(key, QueueList { read_at: Instant::now(), queues: queues.clone() });
+        lists.insert(
+            key,
+            QueueList {
+                read_at: Instant::now(),
+                queues: queues.clone(),
+            },
+        );
         Ok(queues)
     }
 
@@ -146,7 +189,9 @@ impl RabbitMq {
             #[serde(default)]
             disable_stats: bool,
         }
-        let url = self.http.build_url(&["api", "overview"], &[("columns", "disable_stats")]);
+        let url = self
+            .http
+            .build_url(&["api", "overview"], &[("columns", "disable_stats")]);
         if self.http.get(url).await?.json::<Overview>()?.disable_stats {
             let reason = "the broker collects no rates; its settings disable statistics";
             return Err(SourceError::refused(&self.http.address(), reason));
@@ -156,7 +201,10 @@ impl RabbitMq {
 }
 
 fn reads_bindings(query: &Query) -> bool {
-    query.settings.get("pods").is_some_and(|pods| pods == IDLE_BINDINGS)
+    query
+        .settings
+        .get("pods")
+        .is_some_and(|pods| pods == IDLE_BINDINGS)
 }
 
 fn vhost(query: &Query) -> &str {

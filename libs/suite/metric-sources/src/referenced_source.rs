@@ -31,7 +31,11 @@ struct CurrentSource {
 
 impl ReferencedSource {
     pub(super) fn new(factory: SourceFactory, settings: SourceSettings) -> Self {
-        Self { factory, settings, current: Mutex::default() }
+        Self {
+            factory,
+            settings,
+            current: Mutex::default(),
+        }
     }
 
     async fn find_source(&self) -> Result<Arc<dyn Source>, SourceError> {
@@ -46,7 +50,10 @@ impl ReferencedSource {
             return known.source.clone();
         }
         let source = self.create_source(url.expose());
-        *current = Some(CurrentSource { url, source: source.clone() });
+        *current = Some(CurrentSource {
+            url,
+            source: source.clone(),
+        });
         source
     }
 
@@ -68,7 +75,10 @@ impl Source for ReferencedSource {
     }
 
     async fn measure_pods(&self, query: &Query, pod_label: &str) -> Result<PodValues, SourceError> {
-        self.find_source().await?.measure_pods(query, pod_label).await
+        self.find_source()
+            .await?
+            .measure_pods(query, pod_label)
+            .await
     }
 
     async fn has_work_in_progress(&self, query: &Query) -> Result<bool, SourceError> {

@@ -48,7 +48,11 @@ impl Source for InvalidSource {
         Err(self.0.clone())
     }
 
-    async fn measure_pods(&self, _query: &Query, _pod_label: &str) -> Result<PodValues, SourceError> {
+    async fn measure_pods(
+        &self,
+        _query: &Query,
+        _pod_label: &str,
+    ) -> Result<PodValues, SourceError> {
         Err(self.0.clone())
     }
 }
@@ -62,9 +66,15 @@ impl Sources {
         connections: &Connections,
     ) -> Self {
         let open = |(definition, owner): (SourceDefinition, SourceOwner)| {
-            (definition.name.clone(), OpenSource::new(factories, definition, owner, connections))
+            (
+                definition.name.clone(),
+                OpenSource::new(factories, definition, owner, connections),
+            )
         };
-        Self { sources: definitions.into_iter().map(open).collect(), cache: QueryCache::default() }
+        Self {
+            sources: definitions.into_iter().map(open).collect(),
+            cache: QueryCache::default(),
+        }
     }
 
     /// Returns the answer to a query. All rules that are due together pass the same time, so that equal queries are
@@ -77,7 +87,10 @@ impl Sources {
     /// or field of the answer that holds the pod's name.
     pub async fn measure_pods(&self, query: &Query, pod_label: &str) -> WorkPerPod {
         let source = self.find(query)?;
-        match source.run(source.source.measure_pods(query, pod_label), |_| "value").await {
+        match source
+            .run(source.source.measure_pods(query, pod_label), |_| "value")
+            .await
+        {
             // The rule decides whether pods without a value are idle.
             Err(MissingReason::Empty) => Ok(PodValues::new()),
             answer => answer,
@@ -86,8 +99,13 @@ impl Sources {
 
     /// Returns false if no pod is working on what the query is about. Pods without a value are idle then.
     pub async fn has_work_in_progress(&self, query: &Query) -> bool {
-        let Ok(source) = self.find(query) else { return true };
-        source.run(source.source.has_work_in_progress(query), |_| "value").await.unwrap_or(true)
+        let Ok(source) = self.find(query) else {
+            return true;
+        };
+        source
+            .run(source.source.has_work_in_progress(query), |_| "value")
+            .await
+            .unwrap_or(true)
     }
 
     /// Returns the time after which the source shows work that a pod begins now.
@@ -96,7 +114,9 @@ impl Sources {
     /// If the source cannot be asked.
     pub async fn find_work_delay(&self, query: &Query) -> Result<Duration, MissingReason> {
         let source = self.find(query)?;
-        source.run(source.source.find_work_delay(query), |_| "value").await
+        source
+            .run(source.source.find_work_delay(query), |_| "value")
+            .await
     }
 
     /// Waits until the source itself reports that the answer has changed. Most sources never do.
@@ -120,7 +140,9 @@ impl Sources {
     }
 
     fn find(&self, query: &Query) -> Result<&OpenSource, MissingReason> {
-        self.sources.get(&query.source).ok_or_else(|| SourceError::UnknownSource(query.source.clone()).into())
+        self.sources
+            .get(&query.source)
+            .ok_or_else(|| SourceError::UnknownSource(query.source.clone()).into())
     }
 }
 
@@ -131,18 +153,31 @@ impl OpenSource {
         owner: SourceOwner,
         connections: &Connections,
     ) -> Self {
-        let factory = factories.iter().find(|factory| factory.source_type.name == definition.source_type);
+        let factory = factories
+            .iter()
+            .find(|factory| factory.source_type.name == definition.source_type);
         let type_name = definition.source_type;
         let settings = SourceSettings::new(definition, owner, connections);
         let credentials = settings.credentials().clone();
         let timeout = settings.timeout();
         let created: Result<Arc<dyn Source>, _> = match factory {
-            Some(factory) if credentials.contains(URL_KEY) => Ok(Arc::new(ReferencedSource::new(*factory, settings))),
+            Some(factory) if credentials.contains(URL_KEY) => {
+                Ok(Arc::new(ReferencedSource::new(*factory, settings)))
+            }
             Some(factory) => (factory.create)(settings),
-            None => Err(SourceError::setting("type", format!("`{type_name}` is unknown"))),
+            None => Err(SourceError::setting(
+                "type",
+                format!("`{type_name}` is unknown"),
+            )),
         };
         let source = created.unwrap_or_else(|error| Arc::new(InvalidSource(error)));
-        Self { type_name, source, credentials, timeout, permits: Semaphore::new(MAX_CONCURRENT_QUERIES) }
+        Self {
+            type_name,
+            source,
+            credentials,
+            timeout,
+            permits: Semaphore::new(MAX_CONCURRENT_QUERIES),
+        }
     }
 
     /// Asks the source within its limits. The time limit includes the wait for a permit, so that a source that does not
@@ -154,10 +189,16 @@ impl OpenSource {
     ) -> Result<T, MissingReason> {
         let began = Instant::now();
         let limited = timeout(self.timeout, async {
-            let _permit = self.permits.acquire().await.expect("the semaphore is never closed");
+            let _permit = self
+                .permits
+                .acquire()
+                .await
+                .expect("the semaphore is never closed");
             work.await
         });
-        let answer = limited.await.unwrap_or(Err(SourceError::Timeout(self.timeout)));
+        let answer = limited
+            .await
+            .unwrap_or(Err(SourceError::Timeout(self.timeout)));
         let outcome = match &answer {
             Ok(answer) => outcome(answer),
             Err(SourceError::Missing(_)) => "missing",
@@ -171,7 +212,9 @@ impl OpenSource {
     /// Masks credentials, then shortens the text: a cut credential could not be recognized.
     fn clean_up(&self, reason: MissingReason) -> MissingReason {
         match reason {
-            MissingReason::Error(text) => MissingReason::Error(shorten(&self.credentials.mask(&text))),
+            MissingReason::Error(text) => {
+                MissingReason::Error(shorten(&self.credentials.mask(&text)))
+            }
             other => other,
         }
     }

@@ -29,17 +29,32 @@ pub struct SourceSettings {
 }
 
 impl SourceSettings {
-    pub(super) fn new(definition: SourceDefinition, owner: SourceOwner, connections: &Connections) -> Self {
+    pub(super) fn new(
+        definition: SourceDefinition,
+        owner: SourceOwner,
+        connections: &Connections,
+    ) -> Self {
         let guard = match &owner {
             SourceOwner::Administrator => AddressGuard::AllowAll,
-            SourceOwner::Tenant { .. } => AddressGuard::PublicOnly(connections.tenant_hosts.clone()),
+            SourceOwner::Tenant { .. } => {
+                AddressGuard::PublicOnly(connections.tenant_hosts.clone())
+            }
         };
         let namespace = connections.own_namespace.clone();
         let cluster = connections.cluster.clone();
-        let username = definition.settings.get("username").map_or("", String::as_str);
-        let credentials = Credentials::new(definition.credentials, owner, namespace, cluster).with_username(username);
+        let username = definition
+            .settings
+            .get("username")
+            .map_or("", String::as_str);
+        let credentials = Credentials::new(definition.credentials, owner, namespace, cluster)
+            .with_username(username);
         let credentials = Arc::new(credentials);
-        Self { values: definition.settings, credentials, guard, connections: connections.clone() }
+        Self {
+            values: definition.settings,
+            credentials,
+            guard,
+            connections: connections.clone(),
+        }
     }
 
     /// Returns the settings with another value of a text.
@@ -60,7 +75,9 @@ impl SourceSettings {
     /// # Errors
     /// If it is absent or invalid, or its host is an address that a tenant may not use.
     pub fn url(&self, key: &str) -> Result<Url, SourceError> {
-        let text = self.text(key).ok_or_else(|| SourceError::setting(key, "is required"))?;
+        let text = self
+            .text(key)
+            .ok_or_else(|| SourceError::setting(key, "is required"))?;
         let url = Url::parse(text).map_err(|error| SourceError::setting(key, error.to_string()))?;
         self.choose_guard(&url).check_url(&url)?;
         Ok(url)
@@ -71,7 +88,8 @@ impl SourceSettings {
     /// # Errors
     /// If it is not a length of time.
     pub fn duration(&self, key: &str, default: Duration) -> Result<Duration, SourceError> {
-        self.text(key).map_or(Ok(default), |text| parse_duration(key, text))
+        self.text(key)
+            .map_or(Ok(default), |text| parse_duration(key, text))
     }
 
     /// Returns a value that is kept as JSON; the type's default if it is absent.
@@ -84,21 +102,29 @@ impl SourceSettings {
 
     /// Returns the time limit of an answer: the setting `timeout`, if the type has it.
     pub fn timeout(&self) -> Duration {
-        self.duration("timeout", DEFAULT_TIMEOUT).unwrap_or(DEFAULT_TIMEOUT).min(MAX_TIMEOUT)
+        self.duration("timeout", DEFAULT_TIMEOUT)
+            .unwrap_or(DEFAULT_TIMEOUT)
+            .min(MAX_TIMEOUT)
     }
 
     /// Returns a credential; `None` if it is absent. Read it for every use, because it may be replaced.
     ///
     /// # Errors
     /// If it cannot be read.
-    pub fn credential<'a>(&'a self, key: &'a str) -> BoxFuture<'a, Result<Option<Secret>, SourceError>> {
+    pub fn credential<'a>(
+        &'a self,
+        key: &'a str,
+    ) -> BoxFuture<'a, Result<Option<Secret>, SourceError>> {
         // Boxed to shorten the build, like `HttpSource::send`.
         Box::pin(async move { Ok(self.credentials.read(key).await?) })
     }
 
     /// Returns the client certificate, followed by its key, in PEM format; `None` if the source has neither.
     pub(super) async fn read_identity(&self) -> Result<Option<String>, SourceError> {
-        let parts = [self.credential("client_cert").await?, self.credential("client_key").await?];
+        let parts = [
+            self.credential("client_cert").await?,
+            self.credential("client_key").await?,
+        ];
         let parts: Vec<&str> = parts.iter().flatten().map(Secret::expose).collect();
         Ok((!parts.is_empty()).then(|| parts.join("\n")))
     }
@@ -122,8 +148,15 @@ impl SourceSettings {
 }
 
 /// Returns a length of time from a query; `default` if it is absent.
-pub(super) fn query_duration(query: &Query, key: &str, default: Duration) -> Result<Duration, SourceError> {
-    query.settings.get(key).map_or(Ok(default), |text| parse_duration(key, text))
+pub(super) fn query_duration(
+    query: &Query,
+    key: &str,
+    default: Duration,
+) -> Result<Duration, SourceError> {
+    query
+        .settings
+        .get(key)
+        .map_or(Ok(default), |text| parse_duration(key, text))
 }
 
 /// Parses a value that is kept as JSON; the type's default if it is absent.
@@ -131,7 +164,9 @@ pub(super) fn parse_json<T: DeserializeOwned + Default>(
     values: &BTreeMap<String, String>,
     key: &str,
 ) -> Result<T, SourceError> {
-    let Some(text) = values.get(key) else { return Ok(T::default()) };
+    let Some(text) = values.get(key) else {
+        return Ok(T::default());
+    };
     serde_json::from_str(text).map_err(|error| SourceError::setting(key, error.to_string()))
 }
 

@@ -8,17 +8,27 @@ use crate::{address_guard::ForbiddenAddress, credentials::URL_KEY};
 
 /// Returns the first invalid setting of a source. Creates the source for this, which sends no request. `tenant` is the
 /// namespace of the tenant who defines it.
-pub(super) fn check_settings(definition: &SourceDefinition, tenant: Option<&str>) -> Result<(), InvalidSetting> {
-    let factory = BUILT_IN.iter().find(|factory| factory.source_type.name == definition.source_type);
+pub(super) fn check_settings(
+    definition: &SourceDefinition,
+    tenant: Option<&str>,
+) -> Result<(), InvalidSetting> {
+    let factory = BUILT_IN
+        .iter()
+        .find(|factory| factory.source_type.name == definition.source_type);
     // A URL in a Secret, a file or a variable is checked when it is read.
-    let Some(factory) = factory.filter(|_| !definition.credentials.contains_key(URL_KEY)) else { return Ok(()) };
-    let owner = tenant.map_or(SourceOwner::Administrator, |name| SourceOwner::Tenant { namespace: name.to_owned() });
+    let Some(factory) = factory.filter(|_| !definition.credentials.contains_key(URL_KEY)) else {
+        return Ok(());
+    };
+    let owner = tenant.map_or(SourceOwner::Administrator, |name| SourceOwner::Tenant {
+        namespace: name.to_owned(),
+    });
     let settings = SourceSettings::new(definition.clone(), owner, &Connections::new(None, ""));
     match (factory.create)(settings) {
         Err(SourceError::Setting { key, reason }) => Err(InvalidSetting { key, reason }),
-        Err(SourceError::Forbidden(refusal @ ForbiddenAddress::Local(_))) => {
-            Err(InvalidSetting { key: URL_KEY.to_owned(), reason: refusal.to_string() })
-        }
+        Err(SourceError::Forbidden(refusal @ ForbiddenAddress::Local(_))) => Err(InvalidSetting {
+            key: URL_KEY.to_owned(),
+            reason: refusal.to_string(),
+        }),
         // The setting `scaling_tenant_hosts`, which is not known here, may allow a private address.
         _ => Ok(()),
     }
@@ -29,15 +39,23 @@ pub(super) fn check_quantity(source_type: &str, query: &Query, text: &str) -> Op
     let is_milli = text.ends_with('m');
     if source_type != kubernetes_metrics::TYPE.name {
         let number = parse_quantity(text).filter(|_| is_milli)?;
-        let message = format!("`m` means thousandths here, not minutes or millions; write {number} if you mean that");
+        let message = format!(
+            "`m` means thousandths here, not minutes or millions; write {number} if you mean that"
+        );
         return Some(Problem::warning("wrong_unit", message));
     }
     let message = match (query.setting("measure"), query.setting("resource")) {
         ("" | "utilization", _) => {
-            format!("the metric is a percentage of the requests; add `measure: average` to compare it with `{text}`")
+            format!(
+                "the metric is a percentage of the requests; add `measure: average` to compare it with `{text}`"
+            )
         }
-        (_, "memory") if is_milli => "`m` means thousandths of a byte; write `Mi` or `M`".to_owned(),
-        (_, "cpu") if text.ends_with(['i', 'k', 'M', 'G']) => "expected cores, for example 2 or 250m".to_owned(),
+        (_, "memory") if is_milli => {
+            "`m` means thousandths of a byte; write `Mi` or `M`".to_owned()
+        }
+        (_, "cpu") if text.ends_with(['i', 'k', 'M', 'G']) => {
+            "expected cores, for example 2 or 250m".to_owned()
+        }
         _ => return None,
     };
     Some(Problem::error("wrong_unit", message))

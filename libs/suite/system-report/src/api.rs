@@ -91,12 +91,15 @@ pub struct ServiceFlow {
 impl ServiceFlow {
     /// Returns the rate of its main work: messages if it consumes a queue, otherwise requests.
     pub fn work_per_second(&self) -> Option<f64> {
-        self.queue.map_or(self.requests_per_second, |queue| queue.out_per_second)
+        self.queue
+            .map_or(self.requests_per_second, |queue| queue.out_per_second)
     }
 
     /// Returns the value by which it is scaled: the depth of its queues, or its requests per second.
     pub fn load(&self) -> Option<f64> {
-        self.queue.map_or(self.requests_per_second, |queue| queue.depth.map(|depth| depth as f64))
+        self.queue.map_or(self.requests_per_second, |queue| {
+            queue.depth.map(|depth| depth as f64)
+        })
     }
 }
 

@@ -30,15 +30,21 @@ pub fn estimate_waiting_ballots(readings: &[Reading]) -> Option<u64> {
     for reading in readings.iter().rev() {
         was_empty |= reading.get(Measure::Depth, "tally") == Some(0.0);
         // Older batches are counted. Depths are measured later than rates, so this takes a pause of the ballots, too.
-        if was_empty && ballots > 0.0 && reading.get(Measure::BatchedBallots, BALLOTS) == Some(0.0) {
+        if was_empty && ballots > 0.0 && reading.get(Measure::BatchedBallots, BALLOTS) == Some(0.0)
+        {
             break;
         }
         if covered_since.is_some_and(|since| reading.at.duration_since(since) > MAX_OVERLAP) {
             continue;
         }
         covered_since = Some(reading.at - reading.window);
-        let rates = reading.get(Measure::Batches, BALLOTS).zip(reading.get(Measure::BatchedBallots, BALLOTS));
-        let Some((batch_rate, ballot_rate)) = rates.filter(|(batch_rate, _)| *batch_rate > 0.0) else { continue };
+        let rates = reading
+            .get(Measure::Batches, BALLOTS)
+            .zip(reading.get(Measure::BatchedBallots, BALLOTS));
+        let Some((batch_rate, ballot_rate)) = rates.filter(|(batch_rate, _)| *batch_rate > 0.0)
+        else {
+            continue;
+        };
         let taken = (batch_rate * reading.window.as_secs_f64()).min(depth - batches);
         batches += taken;
         ballots += taken * ballot_rate / batch_rate;

@@ -8,8 +8,14 @@ pub const DEAD_LETTERS: &str = "dead-letters";
 /// Services that handle the messages of queues, and are scaled by their depth.
 pub const CONSUMERS: [&str; 4] = ["yaml-manager", "cluster-applier", "status-worker", "tally"];
 /// Services that tasks and ballots pass through, in their order.
-pub const PIPELINE_SERVICES: [&str; 6] =
-    ["entrypoint", "yaml-manager", "cluster-applier", "status-worker", "ingest", "tally"];
+pub const PIPELINE_SERVICES: [&str; 6] = [
+    "entrypoint",
+    "yaml-manager",
+    "cluster-applier",
+    "status-worker",
+    "ingest",
+    "tally",
+];
 /// The other services.
 pub const OTHER_SERVICES: [&str; 3] = ["console", "autoscaler", "versions"];
 
@@ -21,7 +27,11 @@ pub fn list_services() -> impl Iterator<Item = &'static str> {
 /// Returns the service that consumes a queue, or a group of ballot queues.
 pub fn find_consumer(queue: &str) -> Option<&'static str> {
     let name = queue.strip_prefix("marea.")?;
-    let name = if name.starts_with("ballots.") { "tally" } else { name };
+    let name = if name.starts_with("ballots.") {
+        "tally"
+    } else {
+        name
+    };
     CONSUMERS.into_iter().find(|consumer| *consumer == name)
 }
 

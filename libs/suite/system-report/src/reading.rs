@@ -68,7 +68,10 @@ impl Measure {
     /// Returns true if a report needs earlier values too.
     pub fn has_history(self) -> bool {
         use Measure::*;
-        let is_rate = matches!(self, Requests | Accepted | Counted | Batches | BatchedBallots);
+        let is_rate = matches!(
+            self,
+            Requests | Accepted | Counted | Batches | BatchedBallots
+        );
         is_rate || matches!(self, Replicas | Depth | RuleMetric | RuleReplicas)
     }
 }
@@ -86,13 +89,20 @@ pub struct Reading {
 impl Reading {
     /// Creates a reading in which every value is unknown.
     pub fn new(at: Timestamp, window: Duration) -> Self {
-        Self { at, window, values: BTreeMap::new() }
+        Self {
+            at,
+            window,
+            values: BTreeMap::new(),
+        }
     }
 
     /// Sets a value. One that is not finite stays unknown.
     pub fn set(&mut self, measure: Measure, part: &str, value: f64) {
         if value.is_finite() {
-            self.values.entry(measure).or_default().insert(part.to_owned(), value);
+            self.values
+                .entry(measure)
+                .or_default()
+                .insert(part.to_owned(), value);
         }
     }
 
@@ -103,13 +113,25 @@ impl Reading {
 
     /// Returns the parts for which a measure is known.
     pub fn list_parts(&self, measure: Measure) -> impl Iterator<Item = &str> {
-        self.values.get(&measure).into_iter().flat_map(BTreeMap::keys).map(String::as_str)
+        self.values
+            .get(&measure)
+            .into_iter()
+            .flat_map(BTreeMap::keys)
+            .map(String::as_str)
     }
 
     /// Returns a copy with only the values that [have a history](Measure::has_history).
     #[must_use]
     pub fn to_history(&self) -> Self {
-        let kept = self.values.iter().filter(|(measure, _)| measure.has_history());
-        Self { values: kept.map(|(measure, values)| (*measure, values.clone())).collect(), ..*self }
+        let kept = self
+            .values
+            .iter()
+            .filter(|(measure, _)| measure.has_history());
+        Self {
+            values: kept
+                .map(|(measure, values)| (*measure, values.clone()))
+                .collect(),
+            ..*self
+        }
     }
 }

@@ -10,8 +10,8 @@ use jiff::Timestamp;
 use crate::{
     Measure, Reading,
     api::{
-        BallotFlow, Flow, FlowHistory, FlowOrigin, QueueFigures, QueueFlow, RuleFlow, ScalingHistory, ServiceFlow,
-        ServiceScaling, StoreFlow,
+        BallotFlow, Flow, FlowHistory, FlowOrigin, QueueFigures, QueueFlow, RuleFlow,
+        ScalingHistory, ServiceFlow, ServiceScaling, StoreFlow,
     },
     backlog::estimate_waiting_ballots,
     findings::list_findings,
@@ -47,7 +47,9 @@ pub fn build_report(readings: &[Reading], installation: Installation) -> Flow {
         requests_per_second: read_figure(now, Measure::Requests, name),
         errors_per_second: read_figure(now, Measure::Errors, name),
         p99_seconds: read_p99(now, name),
-        queue: CONSUMERS.contains(&name).then(|| sum_queues(now, name, &queues)),
+        queue: CONSUMERS
+            .contains(&name)
+            .then(|| sum_queues(now, name, &queues)),
         scaling: installation.scaling.get(name).copied().unwrap_or_default(),
     };
     let mut flow = Flow {
@@ -69,13 +71,16 @@ pub fn build_report(readings: &[Reading], installation: Installation) -> Flow {
 
 /// Returns the figures about ballots for the time of the last reading.
 pub fn describe_ballots(readings: &[Reading]) -> BallotFlow {
-    readings.last().map_or_else(BallotFlow::default, |now| BallotFlow {
-        accepted_per_second: read_figure(now, Measure::Accepted, BALLOTS),
-        counted_per_second: read_figure(now, Measure::Counted, BALLOTS),
-        waiting: read_count(now, Measure::Waiting, BALLOTS).or_else(|| estimate_waiting_ballots(readings)),
-        accepted: read_count(now, Measure::AcceptedTotal, BALLOTS),
-        counted: read_count(now, Measure::CountedTotal, BALLOTS),
-    })
+    readings
+        .last()
+        .map_or_else(BallotFlow::default, |now| BallotFlow {
+            accepted_per_second: read_figure(now, Measure::Accepted, BALLOTS),
+            counted_per_second: read_figure(now, Measure::Counted, BALLOTS),
+            waiting: read_count(now, Measure::Waiting, BALLOTS)
+                .or_else(|| estimate_waiting_ballots(readings)),
+            accepted: read_count(now, Measure::AcceptedTotal, BALLOTS),
+            counted: read_count(now, Measure::CountedTotal, BALLOTS),
+        })
 }
 
 fn read_count(reading: &Reading, measure: Measure, part: &str) -> Option<u64> {
@@ -87,7 +92,9 @@ fn read_figure(reading: &Reading, measure: Measure, part: &str) -> Option<f64> {
 }
 
 fn read_p99(reading: &Reading, part: &str) -> Option<f64> {
-    reading.get(Measure::P99, part).map(|seconds| (seconds * 1e6).round() / 1e6)
+    reading
+        .get(Measure::P99, part)
+        .map(|seconds| (seconds * 1e6).round() / 1e6)
 }
 
 /// Rounds to three decimals, which keeps responses short, and still shows one event per minute.
@@ -96,29 +103,47 @@ fn round_figure(value: f64) -> f64 {
 }
 
 fn list_queues(now: &Reading) -> Vec<QueueFlow> {
-    let names: BTreeSet<&str> = now.list_parts(Measure::Depth).chain(now.list_parts(Measure::Handled)).collect();
+    let names: BTreeSet<&str> = now
+        .list_parts(Measure::Depth)
+        .chain(now.list_parts(Measure::Handled))
+        .collect();
     let describe = |name: &str| {
         let handled = now.get(Measure::Handled, name);
-        let arrived = handled.zip(now.get(Measure::Growth, name)).map(|(handled, growth)| (handled + growth).max(0.0));
+        let arrived = handled
+            .zip(now.get(Measure::Growth, name))
+            .map(|(handled, growth)| (handled + growth).max(0.0));
         let figures = QueueFigures {
             depth: read_count(now, Measure::Depth, name),
             in_per_second: arrived.map(round_figure),
             out_per_second: handled.map(round_figure),
         };
-        Some(QueueFlow { name: name.to_owned(), consumer: find_consumer(name)?.to_owned(), figures })
+        Some(QueueFlow {
+            name: name.to_owned(),
+            consumer: find_consumer(name)?.to_owned(),
+            figures,
+        })
     };
     let mut queues: Vec<_> = names.into_iter().filter_map(describe).collect();
     // The broker has the queues of a group only once a ballot was sent to them.
     let has_ballot_queues = now.get(Measure::Depth, "tally").is_some();
-    queues.retain(|queue| queue.consumer != "tally" || !has_ballot_queues || queue.figures.depth.is_some());
-    queues.sort_by_key(|queue| CONSUMERS.iter().position(|consumer| *consumer == queue.consumer));
+    queues.retain(|queue| {
+        queue.consumer != "tally" || !has_ballot_queues || queue.figures.depth.is_some()
+    });
+    queues.sort_by_key(|queue| {
+        CONSUMERS
+            .iter()
+            .position(|consumer| *consumer == queue.consumer)
+    });
     queues
 }
 
 fn sum_queues(now: &Reading, service: &str, queues: &[QueueFlow]) -> QueueFigures {
     let sum = |rate: fn(&QueueFigures) -> Option<f64>| {
         let own = queues.iter().filter(|queue| queue.consumer == service);
-        own.map(|queue| rate(&queue.figures)).reduce(|sum, next| Some(sum? + next?)).flatten().map(round_figure)
+        own.map(|queue| rate(&queue.figures))
+            .reduce(|sum, next| Some(sum? + next?))
+            .flatten()
+            .map(round_figure)
     };
     QueueFigures {
         depth: read_count(now, Measure::Depth, service),
@@ -130,9 +155,18 @@ fn sum_queues(now: &Reading, service: &str, queues: &[QueueFlow]) -> QueueFigure
 fn list_stores(now: &Reading, replaced: &[&str]) -> Vec<StoreFlow> {
     let stores = STORES.iter().map(|store| StoreFlow {
         name: store.name.to_owned(),
-        title: if replaced.contains(&store.name) { store.replacement } else { store.server }.to_owned(),
-        answers: now.get(Measure::Reachable, store.name).map(|share| share >= 1.0),
-        refuses_writes: now.get(Measure::Refusing, store.name).map(|refuses| refuses > 0.0),
+        title: if replaced.contains(&store.name) {
+            store.replacement
+        } else {
+            store.server
+        }
+        .to_owned(),
+        answers: now
+            .get(Measure::Reachable, store.name)
+            .map(|share| share >= 1.0),
+        refuses_writes: now
+            .get(Measure::Refusing, store.name)
+            .map(|refuses| refuses > 0.0),
         calls_per_second: read_figure(now, Measure::Calls, store.name),
         p99_seconds: read_p99(now, store.name),
     });
@@ -140,16 +174,41 @@ fn list_stores(now: &Reading, replaced: &[&str]) -> Vec<StoreFlow> {
 }
 
 fn build_history(readings: &[Reading], rules: &[RuleFlow]) -> FlowHistory {
-    let list = |measure, part: &str| readings.iter().map(|reading| read_figure(reading, measure, part)).collect();
-    let describe = |name: &str, load, replicas| {
-        (name.to_owned(), ScalingHistory { load: list(load, name), replicas: list(replicas, name) })
+    let list = |measure, part: &str| {
+        readings
+            .iter()
+            .map(|reading| read_figure(reading, measure, part))
+            .collect()
     };
-    let choose_load = |name| if CONSUMERS.contains(&name) { Measure::Depth } else { Measure::Requests };
+    let describe = |name: &str, load, replicas| {
+        (
+            name.to_owned(),
+            ScalingHistory {
+                load: list(load, name),
+                replicas: list(replicas, name),
+            },
+        )
+    };
+    let choose_load = |name| {
+        if CONSUMERS.contains(&name) {
+            Measure::Depth
+        } else {
+            Measure::Requests
+        }
+    };
     FlowHistory {
-        times: readings.iter().map(|reading| reading.at.as_second()).collect(),
+        times: readings
+            .iter()
+            .map(|reading| reading.at.as_second())
+            .collect(),
         accepted: list(Measure::Accepted, BALLOTS),
         counted: list(Measure::Counted, BALLOTS),
-        services: list_services().map(|name| describe(name, choose_load(name), Measure::Replicas)).collect(),
-        rules: rules.iter().map(|rule| describe(&rule.name, Measure::RuleMetric, Measure::RuleReplicas)).collect(),
+        services: list_services()
+            .map(|name| describe(name, choose_load(name), Measure::Replicas))
+            .collect(),
+        rules: rules
+            .iter()
+            .map(|rule| describe(&rule.name, Measure::RuleMetric, Measure::RuleReplicas))
+            .collect(),
     }
 }

@@ -45,7 +45,10 @@ pub fn name_work(service: &ServiceFlow) -> &'static str {
 
 /// Returns the state of a store.
 pub fn describe_store(store: &StoreFlow, flow: &Flow) -> &'static str {
-    let has_warning = flow.findings.iter().any(|finding| finding.part == store.name && !finding.critical);
+    let has_warning = flow
+        .findings
+        .iter()
+        .any(|finding| finding.part == store.name && !finding.critical);
 
     match (store.answers, store.refuses_writes) {
         (Some(false), _) if has_warning => "partly reachable",
@@ -64,7 +67,10 @@ pub fn describe_problem(problem: &str) -> String {
 /// Says where the figures come from, and which time they cover.
 pub fn describe_origin(origin: FlowOrigin) -> String {
     let (source, period) = match origin {
-        FlowOrigin::Process => ("All services run in one process, which measures itself", "5 to 10 seconds"),
+        FlowOrigin::Process => (
+            "All services run in one process, which measures itself",
+            "5 to 10 seconds",
+        ),
         FlowOrigin::Prometheus => ("The figures come from Prometheus", "a minute"),
     };
     format!("{source}. Rates are averages over {period}, and p99 covers the last minute.")

@@ -21,9 +21,13 @@ pub(crate) struct Account {
 impl Account {
     /// Derives the password from `secret`, so that every replica computes the same one and none is stored.
     pub fn derive(secret: &str, task: TaskId, generation: Revision, server: TaskServer) -> Self {
-        let mut mac = Hmac::<Sha256>::new_from_slice(secret.as_bytes()).expect("HMAC takes keys of any length");
+        let mut mac = Hmac::<Sha256>::new_from_slice(secret.as_bytes())
+            .expect("HMAC takes keys of any length");
         mac.update(format!("{task}/{generation}/{server}").as_bytes());
-        Self { name: account_name(task), password: hex::encode(mac.finalize().into_bytes()) }
+        Self {
+            name: account_name(task),
+            password: hex::encode(mac.finalize().into_bytes()),
+        }
     }
 }
 

@@ -25,7 +25,10 @@ pub enum Error {
 
 impl Error {
     pub(crate) fn failed(server: TaskServer, reason: impl Display) -> Self {
-        Self::Failed { server, reason: reason.to_string() }
+        Self::Failed {
+            server,
+            reason: reason.to_string(),
+        }
     }
 
     /// Returns the innermost cause. The outer errors only say that a request failed.

@@ -120,9 +120,13 @@ impl TaskServers {
         let requests = needs.iter().map(|need| async move {
             let account = Account::derive(&self.0.secret, task, generation, *need);
             match need {
-                TaskServer::Rabbitmq => limit_time(*need, self.0.provide_rabbitmq(&account, limits)).await,
+                TaskServer::Rabbitmq => {
+                    limit_time(*need, self.0.provide_rabbitmq(&account, limits)).await
+                }
                 TaskServer::Redis => limit_time(*need, self.0.provide_redis(task, &account)).await,
-                TaskServer::Storage => limit_time(*need, self.0.provide_storage(task, limits, known)).await,
+                TaskServer::Storage => {
+                    limit_time(*need, self.0.provide_storage(task, limits, known)).await
+                }
             }
         });
         let mut all = ServerAccess::default();
@@ -136,14 +140,26 @@ impl TaskServers {
     /// Deletes everything of the task: users, virtual host, keys and files. Succeeds if nothing exists. If one server
     /// fails, the others are still cleaned.
     pub async fn remove(&self, task: TaskId) -> Result<(), Error> {
-        let Servers { rabbitmq, redis, storage, is_simulated, .. } = &*self.0;
+        let Servers {
+            rabbitmq,
+            redis,
+            storage,
+            is_simulated,
+            ..
+        } = &*self.0;
         if *is_simulated {
             return Ok(());
         }
         let name = account_name(task);
-        let rabbitmq = rabbitmq.as_ref().map(|server| limit_time(TaskServer::Rabbitmq, server.remove(&name)));
-        let redis = redis.as_ref().map(|server| limit_time(TaskServer::Redis, server.remove(task)));
-        let storage = storage.as_ref().map(|server| limit_time(TaskServer::Storage, server.remove(&name)));
+        let rabbitmq = rabbitmq
+            .as_ref()
+            .map(|server| limit_time(TaskServer::Rabbitmq, server.remove(&name)));
+        let redis = redis
+            .as_ref()
+            .map(|server| limit_time(TaskServer::Redis, server.remove(task)));
+        let storage = storage
+            .as_ref()
+            .map(|server| limit_time(TaskServer::Storage, server.remove(&name)));
         let rabbitmq = OptionFuture::from(rabbitmq);
         let redis = OptionFuture::from(redis);
         let storage = OptionFuture::from(storage);
@@ -185,20 +201,40 @@ impl TaskServers {
 
     /// Opens the pieces and outputs of a task's computation; `None` without a storage.
     pub fn open_run(&self, task: TaskId) -> Option<RunStore> {
-        Some(RunStore::new(&self.real_storage()?.folder.join(&account_name(task))))
+        Some(RunStore::new(
+            &self.real_storage()?.folder.join(&account_name(task)),
+        ))
     }
 
     /// Opens the uploads of a tenant; `None` without a storage.
     pub fn open_uploads(&self, tenant: &TenantName) -> Option<UploadStore> {
-        Some(UploadStore::new(self.real_storage()?.folder.join(UPLOADS_FOLDER).join(tenant.as_str())))
+        Some(UploadStore::new(
+            self.real_storage()?
+                .folder
+                .join(UPLOADS_FOLDER)
+                .join(tenant.as_str()),
+        ))
     }
 
     /// Deletes the uploads that no task has used since a day before `now`. Call this regularly.
     pub async fn delete_expired_uploads(&self, now: Timestamp) -> Result<(), Error> {
-        let Some(all) = self.real_storage().map(|storage| storage.folder.join(UPLOADS_FOLDER)) else { return Ok(()) };
+        let Some(all) = self
+            .real_storage()
+            .map(|storage| storage.folder.join(UPLOADS_FOLDER))
+        else {
+            return Ok(());
+        };
         let mut result = Ok(());
-        for tenant in UploadStore::list_tenants(&all).await.map_err(storage::failed)? {
-            result = result.and(UploadStore::new(all.join(&tenant)).delete_expired(now).await.map_err(storage::failed));
+        for tenant in UploadStore::list_tenants(&all)
+            .await
+            .map_err(storage::failed)?
+        {
+            result = result.and(
+                UploadStore::new(all.join(&tenant))
+                    .delete_expired(now)
+                    .await
+                    .map_err(storage::failed),
+            );
         }
         result
     }
@@ -214,9 +250,18 @@ impl TaskServers {
 
 impl Servers {
     fn new(settings: Settings, is_simulated: bool) -> Result<Self, SettingsError> {
-        let Settings { rabbitmq, redis, storage, secret, python_index } = settings;
+        let Settings {
+            rabbitmq,
+            redis,
+            storage,
+            secret,
+            python_index,
+        } = settings;
         if (rabbitmq.is_some() || redis.is_some()) && secret.len() < settings::MIN_SECRET_LENGTH {
-            let reason = format!("expected at least {} random characters", settings::MIN_SECRET_LENGTH);
+            let reason = format!(
+                "expected at least {} random characters",
+                settings::MIN_SECRET_LENGTH
+            );
             return Err(SettingsError::new("task_secret", reason));
         }
         Ok(Self {
@@ -229,24 +274,40 @@ impl Servers {
         })
     }
 
-    async fn provide_rabbitmq(&self, account: &Account, limits: &Limits) -> Result<ServerAccess, Error> {
-        let rabbitmq = self.rabbitmq.as_ref().ok_or(Error::NotConfigured(TaskServer::Rabbitmq))?;
+    async fn provide_rabbitmq(
+        &self,
+        account: &Account,
+        limits: &Limits,
+    ) -> Result<ServerAccess, Error> {
+        let rabbitmq = self
+            .rabbitmq
+            .as_ref()
+            .ok_or(Error::NotConfigured(TaskServer::Rabbitmq))?;
         let mut variables = rabbitmq.certificates.read_variables()?;
         if !self.is_simulated {
             rabbitmq.create(account, limits).await?;
         }
         variables.extend(rabbitmq.list_variables(account));
-        Ok(ServerAccess { variables, warnings: vec![] })
+        Ok(ServerAccess {
+            variables,
+            warnings: vec![],
+        })
     }
 
     async fn provide_redis(&self, task: TaskId, account: &Account) -> Result<ServerAccess, Error> {
-        let redis = self.redis.as_ref().ok_or(Error::NotConfigured(TaskServer::Redis))?;
+        let redis = self
+            .redis
+            .as_ref()
+            .ok_or(Error::NotConfigured(TaskServer::Redis))?;
         let mut variables = redis.certificates.read_variables()?;
         if !self.is_simulated {
             redis.create(task, account).await?;
         }
         variables.extend(redis.list_variables(account));
-        Ok(ServerAccess { variables, warnings: vec![] })
+        Ok(ServerAccess {
+            variables,
+            warnings: vec![],
+        })
     }
 
     async fn provide_storage(
@@ -255,14 +316,30 @@ impl Servers {
         limits: &Limits,
         known: &BTreeMap<String, String>,
     ) -> Result<ServerAccess, Error> {
-        let storage = self.storage.as_ref().ok_or(Error::NotConfigured(TaskServer::Storage))?;
+        let storage = self
+            .storage
+            .as_ref()
+            .ok_or(Error::NotConfigured(TaskServer::Storage))?;
         let name = account_name(task);
         if self.is_simulated {
-            return Ok(ServerAccess { variables: storage.list_shared_variables(&name), warnings: vec![] });
+            return Ok(ServerAccess {
+                variables: storage.list_shared_variables(&name),
+                warnings: vec![],
+            });
         }
-        let uploads =
-            limits.uploads_of.as_ref().map(|tenant| ("STORAGE_UPLOADS", format!("{UPLOADS_FOLDER}/{tenant}")));
-        let outputs = limits.outputs_of.map(|task| ("STORAGE_FROM", format!("{}/run", account_name(task))));
-        storage.provide(&name, &uploads.into_iter().chain(outputs).collect::<Vec<_>>(), known).await
+        let uploads = limits
+            .uploads_of
+            .as_ref()
+            .map(|tenant| ("STORAGE_UPLOADS", format!("{UPLOADS_FOLDER}/{tenant}")));
+        let outputs = limits
+            .outputs_of
+            .map(|task| ("STORAGE_FROM", format!("{}/run", account_name(task))));
+        storage
+            .provide(
+                &name,
+                &uploads.into_iter().chain(outputs).collect::<Vec<_>>(),
+                known,
+            )
+            .await
     }
 }

@@ -26,15 +26,25 @@ pub(crate) struct PodCertificates {
 
 impl PodCertificates {
     /// Finds the files in the address, and checks them.
-    pub fn new(server: TaskServer, setting: &'static str, address: &Url) -> Result<Self, SettingsError> {
-        let certificates = Self { server, files: find_certificate_files(setting, address) };
-        certificates.read().map_err(|reason| SettingsError::new(setting, reason))?;
+    pub fn new(
+        server: TaskServer,
+        setting: &'static str,
+        address: &Url,
+    ) -> Result<Self, SettingsError> {
+        let certificates = Self {
+            server,
+            files: find_certificate_files(setting, address),
+        };
+        certificates
+            .read()
+            .map_err(|reason| SettingsError::new(setting, reason))?;
         Ok(certificates)
     }
 
     /// Returns a variable per file, with its current content.
     pub fn read_variables(&self) -> Result<BTreeMap<String, String>, Error> {
-        self.read().map_err(|reason| Error::failed(self.server, reason))
+        self.read()
+            .map_err(|reason| Error::failed(self.server, reason))
     }
 
     fn read(&self) -> Result<BTreeMap<String, String>, String> {
@@ -43,19 +53,39 @@ impl PodCertificates {
     }
 }
 
-fn list_variables(server: TaskServer, certificates: Certificates) -> Result<BTreeMap<String, String>, String> {
-    let Certificates { authorities, certificate, key } = certificates;
-    if authorities.as_ref().is_some_and(|pem| pem.contains("PRIVATE KEY")) {
-        return Err("`cacertfile` contains a private key, which every task would get; remove it".to_owned());
+fn list_variables(
+    server: TaskServer,
+    certificates: Certificates,
+) -> Result<BTreeMap<String, String>, String> {
+    let Certificates {
+        authorities,
+        certificate,
+        key,
+    } = certificates;
+    if authorities
+        .as_ref()
+        .is_some_and(|pem| pem.contains("PRIVATE KEY"))
+    {
+        return Err(
+            "`cacertfile` contains a private key, which every task would get; remove it".to_owned(),
+        );
     }
     // Without `keyfile`, the key is in `certfile`. Programs should find it in one place.
     let key = key.or_else(|| certificate.clone());
     let prefix = server.to_string().to_uppercase();
     let variables = [("CA", authorities), ("CERT", certificate), ("KEY", key)];
-    let variables: BTreeMap<_, _> =
-        variables.into_iter().filter_map(|(name, pem)| Some((format!("{prefix}_TLS_{name}"), pem?))).collect();
-    match variables.iter().find(|(_, pem)| pem.len() > MAX_VARIABLE_BYTES) {
-        Some((name, _)) => Err(format!("the file for {name} is larger than {}", format_bytes(MAX_VARIABLE_BYTES))),
+    let variables: BTreeMap<_, _> = variables
+        .into_iter()
+        .filter_map(|(name, pem)| Some((format!("{prefix}_TLS_{name}"), pem?)))
+        .collect();
+    match variables
+        .iter()
+        .find(|(_, pem)| pem.len() > MAX_VARIABLE_BYTES)
+    {
+        Some((name, _)) => Err(format!(
+            "the file for {name} is larger than {}",
+            format_bytes(MAX_VARIABLE_BYTES)
+        )),
         None => Ok(variables),
     }
 }

@@ -41,21 +41,35 @@ struct User {
 impl RabbitMq {
     pub fn new(settings: &RabbitMqSettings) -> Result<Self, SettingsError> {
         let address = parse_url("task_rabbitmq", &settings.address, &["amqp", "amqps"])?;
-        let management = parse_url("task_rabbitmq_admin", &settings.management, &["http", "https"])?;
+        let management = parse_url(
+            "task_rabbitmq_admin",
+            &settings.management,
+            &["http", "https"],
+        )?;
         let certificates = PodCertificates::new(TaskServer::Rabbitmq, "task_rabbitmq", &address)?;
-        Ok(Self { address, certificates, management: Management::new(management)? })
+        Ok(Self {
+            address,
+            certificates,
+            management: Management::new(management)?,
+        })
     }
 
     /// Creates the virtual host and its user, or updates their limits and password.
     pub async fn create(&self, account: &Account, limits: &Limits) -> Result<(), Error> {
         let name = &account.name;
-        self.management.put(&format!("vhosts/{name}"), &json!({})).await?;
+        self.management
+            .put(&format!("vhosts/{name}"), &json!({}))
+            .await?;
         let max_queues = json!({ "value": limits.max_queues });
-        self.management.put(&format!("vhost-limits/{name}/max-queues"), &max_queues).await?;
+        self.management
+            .put(&format!("vhost-limits/{name}/max-queues"), &max_queues)
+            .await?;
         self.put_policies(name, limits.max_queue_bytes).await?;
         self.update_user(account).await?;
         let everything = json!({ "configure": ".*", "write": ".*", "read": ".*" });
-        self.management.put(&format!("permissions/{name}/{name}"), &everything).await
+        self.management
+            .put(&format!("permissions/{name}/{name}"), &everything)
+            .await
     }
 
     /// Limits the size of each queue. A full queue rejects new messages, because dropping old ones would lose work.
@@ -68,11 +82,22 @@ impl RabbitMq {
         let mut size_and_time = size.clone();
         size_and_time["consumer-timeout"] = CONSUMER_TIMEOUT.into();
         // RabbitMQ before 3.12 refuses the timeout here, and has it only in the settings of the server.
-        if !self.management.put_if_valid(&path, &encode_policy(POLICY_PRIORITY + 1, &size_and_time)).await? {
-            self.management.put(&path, &encode_policy(POLICY_PRIORITY + 1, &size)).await?;
+        if !self
+            .management
+            .put_if_valid(&path, &encode_policy(POLICY_PRIORITY + 1, &size_and_time))
+            .await?
+        {
+            self.management
+                .put(&path, &encode_policy(POLICY_PRIORITY + 1, &size))
+                .await?;
         }
         let path = format!("policies/{vhost}/limit-streams");
-        self.management.put(&path, &encode_policy(POLICY_PRIORITY, &json!({ "max-length-bytes": max_bytes }))).await
+        self.management
+            .put(
+                &path,
+                &encode_policy(POLICY_PRIORITY, &json!({ "max-length-bytes": max_bytes })),
+            )
+            .await
     }
 
     /// Creates the user, or replaces a changed password. Connections with the old password are closed.
@@ -80,14 +105,19 @@ impl RabbitMq {
         let path = format!("users/{}", account.name);
         let user: Option<User> = self.management.get(&path).await?;
         let hash = hash_password(&account.password);
-        if user.as_ref().is_some_and(|user| user.password_hash.as_ref() == Some(&hash)) {
+        if user
+            .as_ref()
+            .is_some_and(|user| user.password_hash.as_ref() == Some(&hash))
+        {
             return Ok(());
         }
         if user.is_some() {
             // With an empty hash, nobody can log in. The empty hash also differs from the new one, so if closing the
             // connections fails, the next attempt closes them.
             self.management.put(&path, &encode_user("")).await?;
-            self.management.delete(&format!("connections/username/{}", account.name)).await?;
+            self.management
+                .delete(&format!("connections/username/{}", account.name))
+                .await?;
         }
         self.management.put(&path, &encode_user(&hash)).await
     }
@@ -102,8 +132,18 @@ impl RabbitMq {
     pub fn list_variables(&self, account: &Account) -> BTreeMap<String, String> {
         let Account { name, password } = account;
         let host = self.address.host_str().unwrap_or_default();
-        let port = self.address.port().unwrap_or(if self.address.scheme() == "amqps" { 5671 } else { 5672 });
-        let amqp_url = format!("{}://{name}:{password}@{host}:{port}/{name}", self.address.scheme());
+        let port = self
+            .address
+            .port()
+            .unwrap_or(if self.address.scheme() == "amqps" {
+                5671
+            } else {
+                5672
+            });
+        let amqp_url = format!(
+            "{}://{name}:{password}@{host}:{port}/{name}",
+            self.address.scheme()
+        );
         let variables = [
             ("AMQP_URL", amqp_url),
             ("RABBITMQ_HOST", host.to_owned()),
@@ -111,9 +151,15 @@ impl RabbitMq {
             ("RABBITMQ_VHOST", name.clone()),
             ("RABBITMQ_USERNAME", name.clone()),
             ("RABBITMQ_PASSWORD", password.clone()),
-            ("RABBITMQ_MANAGEMENT_URL", self.management.url_without_login()),
+            (
+                "RABBITMQ_MANAGEMENT_URL",
+                self.management.url_without_login(),
+            ),
         ];
-        variables.into_iter().map(|(variable, value)| (variable.to_owned(), value)).collect()
+        variables
+            .into_iter()
+            .map(|(variable, value)| (variable.to_owned(), value))
+            .collect()
     }
 }
 

@@ -57,7 +57,12 @@ impl Redis {
         let certificates = PodCertificates::new(TaskServer::Redis, "task_redis", &address)?;
         let admin = AdminClient::new(&settings.admin);
         let admin = admin.map_err(|reason| SettingsError::new("task_redis_admin", reason))?;
-        Ok(Self { address, certificates, admin, has_warned: AtomicBool::new(false) })
+        Ok(Self {
+            address,
+            certificates,
+            admin,
+            has_warned: AtomicBool::new(false),
+        })
     }
 
     /// Creates the user on every node, or updates its rules and password.
@@ -65,7 +70,9 @@ impl Redis {
         let nodes = self.admin.list_nodes().await?;
         let hash = users::hash_password(&account.password);
         // Registered first: if a node does not answer below, the next repair creates the user there.
-        Register::new(&self.admin, &nodes).put(task, &UserEntry::Active(hash.clone())).await?;
+        Register::new(&self.admin, &nodes)
+            .put(task, &UserEntry::Active(hash.clone()))
+            .await?;
         try_join_all(nodes.iter().map(|node| create_user(node, task, &hash))).await?;
         Ok(())
     }
@@ -74,7 +81,9 @@ impl Redis {
     pub async fn remove(&self, task: TaskId) -> Result<(), Error> {
         let nodes = self.admin.list_nodes().await?;
         // A node that is down now may still have the user when it returns. The next repair deletes it there.
-        Register::new(&self.admin, &nodes).put(task, &UserEntry::deleted_now()).await?;
+        Register::new(&self.admin, &nodes)
+            .put(task, &UserEntry::deleted_now())
+            .await?;
         try_join_all(nodes.iter().map(|node| users::delete_user(node, task))).await?;
         let masters = nodes.iter().filter(|node| node.is_master);
         try_join_all(masters.map(|node| keys::delete_keys(node, task))).await?;
@@ -95,14 +104,20 @@ impl Redis {
             let repairs = nodes.iter().zip(listed);
             let repairs = repairs.map(|(node, listed)| async move {
                 let mut repaired = Vec::new();
-                (repair_node(node, listed, entries, &mut repaired).await, repaired)
+                (
+                    repair_node(node, listed, entries, &mut repaired).await,
+                    repaired,
+                )
             });
             let (results, repaired): (Vec<_>, Vec<_>) = join_all(repairs).await.into_iter().unzip();
             let repaired = repaired.concat();
             // The repair may have undone a creation or removal that ran meanwhile. Both write the register first.
             if !repaired.is_empty() {
                 let current = register.read().await?;
-                if repaired.iter().any(|task| current.get(task) != entries.get(task)) {
+                if repaired
+                    .iter()
+                    .any(|task| current.get(task) != entries.get(task))
+                {
                     continue;
                 }
             }
@@ -115,7 +130,10 @@ impl Redis {
         let nodes = self.admin.list_nodes().await?;
         for node in &nodes {
             let info: String = node.run(cmd("INFO").arg("server")).await?;
-            let run_id = info.lines().find_map(|line| line.strip_prefix("run_id:")).map_or("", str::trim);
+            let run_id = info
+                .lines()
+                .find_map(|line| line.strip_prefix("run_id:"))
+                .map_or("", str::trim);
             if !run_id.is_empty() && state_incarnation.contains(run_id) {
                 return Err(Error::SharedRedis);
             }
@@ -138,12 +156,18 @@ impl Redis {
         // Client libraries do not know the schemes for clusters.
         let scheme = self.address.scheme().trim_end_matches("-cluster");
         let variables = [
-            ("REDIS_URL", format!("{scheme}://{name}:{password}@{host}:{port}")),
+            (
+                "REDIS_URL",
+                format!("{scheme}://{name}:{password}@{host}:{port}"),
+            ),
             ("REDIS_USERNAME", name.clone()),
             ("REDIS_PASSWORD", password.clone()),
             ("REDIS_PREFIX", format!("{name}:")),
         ];
-        variables.into_iter().map(|(variable, value)| (variable.to_owned(), value)).collect()
+        variables
+            .into_iter()
+            .map(|(variable, value)| (variable.to_owned(), value))
+            .collect()
     }
 }
 
@@ -163,10 +187,13 @@ async fn repair_node(
     let listed = listed?;
     let rules = CommandRules::read(node).await?;
     let fingerprint = rules.fingerprint();
-    let is_current = |user: &ListedUser, hash: &str| user.hash == hash && user.fingerprint == fingerprint;
+    let is_current =
+        |user: &ListedUser, hash: &str| user.hash == hash && user.fingerprint == fingerprint;
     for (task, entry) in entries {
         match entry {
-            UserEntry::Active(hash) if !listed.get(task).is_some_and(|user| is_current(user, hash)) => {
+            UserEntry::Active(hash)
+                if !listed.get(task).is_some_and(|user| is_current(user, hash)) =>
+            {
                 repaired.push(*task);
                 users::set_user(node, *task, hash, &rules).await?;
             }

@@ -17,7 +17,10 @@ impl TaskServers {
     }
 
     fn derive_key(&self, task: &TaskKey) -> SealingKey {
-        SealingKey::derive(&self.0.secret, &format!("secrets/{}/{}", task.tenant, task.id))
+        SealingKey::derive(
+            &self.0.secret,
+            &format!("secrets/{}/{}", task.tenant, task.id),
+        )
     }
 }
 
@@ -30,12 +33,33 @@ mod tests {
     #[test]
     fn only_the_same_task_opens_unchanged_bytes() {
         let servers = TaskServers::simulated();
-        let task = TaskKey { tenant: "team".parse().unwrap(), id: TaskId::new() };
+        let task = TaskKey {
+            tenant: "team".parse().unwrap(),
+            id: TaskId::new(),
+        };
         let sealed = servers.seal(&task, b"hunter2".into());
         assert_eq!(servers.unseal(&task, &sealed).unwrap(), b"hunter2");
         assert_ne!(servers.seal(&task, b"hunter2".into()), sealed);
-        assert_eq!(servers.unseal(&TaskKey { id: TaskId::new(), ..task.clone() }, &sealed), None);
-        assert_eq!(servers.unseal(&TaskKey { tenant: "other".parse().unwrap(), ..task.clone() }, &sealed), None);
+        assert_eq!(
+            servers.unseal(
+                &TaskKey {
+                    id: TaskId::new(),
+                    ..task.clone()
+                },
+                &sealed
+            ),
+            None
+        );
+        assert_eq!(
+            servers.unseal(
+                &TaskKey {
+                    tenant: "other".parse().unwrap(),
+                    ..task.clone()
+                },
+                &sealed
+            ),
+            None
+        );
         assert_eq!(servers.unseal(&task, &sealed[4..]), None);
     }
 }

@@ -65,17 +65,27 @@ pub struct SettingsError {
 
 impl SettingsError {
     pub(crate) fn new(setting: &'static str, reason: impl Into<String>) -> Self {
-        Self { setting, reason: reason.into() }
+        Self {
+            setting,
+            reason: reason.into(),
+        }
     }
 }
 
 /// Parses a URL with a host and one of the schemes.
-pub(crate) fn parse_url(setting: &'static str, text: &str, schemes: &[&str]) -> Result<Url, SettingsError> {
+pub(crate) fn parse_url(
+    setting: &'static str,
+    text: &str,
+    schemes: &[&str],
+) -> Result<Url, SettingsError> {
     let url = Url::parse(text).map_err(|error| SettingsError::new(setting, error.to_string()))?;
     if !schemes.contains(&url.scheme()) {
         return Err(SettingsError::new(
             setting,
-            format!("expected a URL that begins with {}://", schemes.join(":// or ")),
+            format!(
+                "expected a URL that begins with {}://",
+                schemes.join(":// or ")
+            ),
         ));
     }
     if url.host_str().is_none_or(str::is_empty) {
@@ -87,7 +97,12 @@ pub(crate) fn parse_url(setting: &'static str, text: &str, schemes: &[&str]) -> 
 /// Returns the files with certificates that a URL names; none, with a warning, if it has no TLS.
 pub(crate) fn find_certificate_files(setting: &'static str, url: &Url) -> CertificateFiles {
     let files = CertificateFiles::from_query(url.query_pairs());
-    if files.is_empty() || matches!(url.scheme(), "amqps" | "https" | "rediss" | "rediss-cluster") {
+    if files.is_empty()
+        || matches!(
+            url.scheme(),
+            "amqps" | "https" | "rediss" | "rediss-cluster"
+        )
+    {
         return files;
     }
     tracing::warn!(setting, "{}", CertificateFiles::UNUSED);

@@ -18,8 +18,10 @@ pub(crate) fn placeholder_settings() -> Settings {
         ("aws_access_key_id", "simulated"),
         ("aws_secret_access_key", "simulated"),
     ];
-    let options: BTreeMap<_, _> =
-        options.into_iter().map(|(name, value)| (name.to_owned(), value.to_owned())).collect();
+    let options: BTreeMap<_, _> = options
+        .into_iter()
+        .map(|(name, value)| (name.to_owned(), value.to_owned()))
+        .collect();
     Settings {
         rabbitmq: Some(RabbitMqSettings {
             address: "amqp://rabbitmq.invalid:5672".to_owned(),
@@ -29,7 +31,11 @@ pub(crate) fn placeholder_settings() -> Settings {
             address: "redis-cluster://redis.invalid:6379".to_owned(),
             admin: "redis-cluster://redis.invalid:6379".to_owned(),
         }),
-        storage: Some(StorageSettings { url: "s3://simulated/tasks".to_owned(), options, ..Default::default() }),
+        storage: Some(StorageSettings {
+            url: "s3://simulated/tasks".to_owned(),
+            options,
+            ..Default::default()
+        }),
         secret: "passwords for servers that do not exist".to_owned(),
         python_index: None,
     }

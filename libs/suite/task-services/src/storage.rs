@@ -36,7 +36,10 @@ pub(crate) const UPLOADS_FOLDER: &str = "marea-uploads";
 const RETRY_TIME: Duration = Duration::from_secs(5);
 /// Shorter than [`RETRY_TIME`], so that a lost packet, such as an answer of DNS, leaves time for another attempt.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
-const _: () = assert!(2 * CONNECT_TIMEOUT.as_millis() < RETRY_TIME.as_millis(), "a second attempt must fit");
+const _: () = assert!(
+    2 * CONNECT_TIMEOUT.as_millis() < RETRY_TIME.as_millis(),
+    "a second attempt must fit"
+);
 
 /// Object storage for tasks.
 pub(crate) struct Storage {
@@ -66,16 +69,33 @@ impl Storage {
         let credentials = options.open_credentials(&location.region)?;
         let client = Arc::new(SignedClient::new(credentials.clone())?);
 
-        let task_keys = match (settings.iam.as_ref().filter(|url| !url.is_empty()), options.find_key()) {
-            (Some(url), _) => TaskKeys::Separate(Iam::new(url, settings.iam_boundary.clone(), client.clone())?),
+        let task_keys = match (
+            settings.iam.as_ref().filter(|url| !url.is_empty()),
+            options.find_key(),
+        ) {
+            (Some(url), _) => TaskKeys::Separate(Iam::new(
+                url,
+                settings.iam_boundary.clone(),
+                client.clone(),
+            )?),
             (None, Some(key)) => TaskKeys::Shared(key),
-            (None, None) => return Err(SettingsError::new("task_storage_iam", "it is required with a role")),
+            (None, None) => {
+                return Err(SettingsError::new(
+                    "task_storage_iam",
+                    "it is required with a role",
+                ));
+            }
         };
 
         let bucket = Bucket::new(location.bucket_url(), location.region.clone(), client);
         let folder = open_folder(&location, credentials)
             .map_err(|error| SettingsError::new("task_storage", error.to_string()))?;
-        Ok(Self { location, bucket, task_keys, folder })
+        Ok(Self {
+            location,
+            bucket,
+            task_keys,
+            folder,
+        })
     }
 
     /// Creates the user of the folder, and returns the variables for the pods of the task. Keeps the key in `known` if
@@ -87,7 +107,9 @@ impl Storage {
         known: &BTreeMap<String, String>,
     ) -> Result<ServerAccess, Error> {
         let mut access = self.create_user(name, readable, known).await?;
-        let folders = readable.iter().map(|(variable, folder)| ((*variable).to_owned(), self.location.folder(folder)));
+        let folders = readable
+            .iter()
+            .map(|(variable, folder)| ((*variable).to_owned(), self.location.folder(folder)));
         access.variables.extend(folders);
         Ok(access)
     }
@@ -102,13 +124,24 @@ impl Storage {
             let message = "the credentials for the storage are also valid for the files of other tasks, because this \
                            installation has no service for separate ones (`task_storage_iam`)";
             let warnings = vec![Problem::warning("shared_storage_credentials", message)];
-            return Ok(ServerAccess { variables: self.list_shared_variables(name), warnings });
+            return Ok(ServerAccess {
+                variables: self.list_shared_variables(name),
+                warnings,
+            });
         };
         let known = known.get(KEY_ID).zip(known.get(SECRET_KEY));
-        let known = known.map(|(id, secret)| AccessKey { id: id.clone(), secret: secret.clone() });
-        let policy = self.location.encode_policy(name, readable.iter().map(|(_, folder)| folder.as_str()));
+        let known = known.map(|(id, secret)| AccessKey {
+            id: id.clone(),
+            secret: secret.clone(),
+        });
+        let policy = self
+            .location
+            .encode_policy(name, readable.iter().map(|(_, folder)| folder.as_str()));
         let key = iam.create_user(name, &policy, known).await?;
-        Ok(ServerAccess { variables: self.list_variables(name, &key), warnings: vec![] })
+        Ok(ServerAccess {
+            variables: self.list_variables(name, &key),
+            warnings: vec![],
+        })
     }
 
     /// Deletes the user and the folder.
@@ -126,13 +159,25 @@ impl Storage {
     pub async fn open_result(&self, name: &str) -> Result<Option<TaskResult>, Error> {
         let folder = self.location.folder(name);
         // The delimiter leaves out files in subfolders, for example `results/1`.
-        let objects = self.bucket.list_objects(&format!("{folder}result"), Some("/")).await?;
+        let objects = self
+            .bucket
+            .list_objects(&format!("{folder}result"), Some("/"))
+            .await?;
         // An earlier run may have stored its result under another name. Of files with the same time, the first one by
         // name is opened.
-        let newest = objects.into_iter().min_by_key(|object| Reverse(object.modified_at()));
-        let Some(key) = newest.map(|object| object.key) else { return Ok(None) };
-        let Some(response) = self.bucket.get_object(&key).await? else { return Ok(None) };
-        Ok(Some(TaskResult::new(key.strip_prefix(&folder).unwrap_or(&key), response)))
+        let newest = objects
+            .into_iter()
+            .min_by_key(|object| Reverse(object.modified_at()));
+        let Some(key) = newest.map(|object| object.key) else {
+            return Ok(None);
+        };
+        let Some(response) = self.bucket.get_object(&key).await? else {
+            return Ok(None);
+        };
+        Ok(Some(TaskResult::new(
+            key.strip_prefix(&folder).unwrap_or(&key),
+            response,
+        )))
     }
 
     /// Returns the variables with the key that all tasks share; none if each has its own.
@@ -144,14 +189,22 @@ impl Storage {
     }
 
     fn list_variables(&self, name: &str, key: &AccessKey) -> BTreeMap<String, String> {
-        let Location { bucket, region, endpoint, .. } = &self.location;
+        let Location {
+            bucket,
+            region,
+            endpoint,
+            ..
+        } = &self.location;
         let folder = self.location.folder(name);
         let variables = [
             (KEY_ID, key.id.clone()),
             (SECRET_KEY, key.secret.clone()),
             ("AWS_REGION", region.clone()),
             ("AWS_DEFAULT_REGION", region.clone()),
-            ("STORAGE_URL", format!("s3://{bucket}/{}", folder.trim_end_matches('/'))),
+            (
+                "STORAGE_URL",
+                format!("s3://{bucket}/{}", folder.trim_end_matches('/')),
+            ),
             ("STORAGE_BUCKET", bucket.clone()),
             ("STORAGE_PREFIX", folder),
         ];
@@ -159,15 +212,28 @@ impl Storage {
         let endpoint = endpoint.iter().flat_map(|endpoint| {
             [
                 ("AWS_ENDPOINT_URL", endpoint.clone()),
-                ("AWS_REQUEST_CHECKSUM_CALCULATION", "when_required".to_owned()),
-                ("AWS_RESPONSE_CHECKSUM_VALIDATION", "when_required".to_owned()),
+                (
+                    "AWS_REQUEST_CHECKSUM_CALCULATION",
+                    "when_required".to_owned(),
+                ),
+                (
+                    "AWS_RESPONSE_CHECKSUM_VALIDATION",
+                    "when_required".to_owned(),
+                ),
             ]
         });
-        variables.into_iter().chain(endpoint).map(|(variable, value)| (variable.to_owned(), value)).collect()
+        variables
+            .into_iter()
+            .chain(endpoint)
+            .map(|(variable, value)| (variable.to_owned(), value))
+            .collect()
     }
 }
 
-fn open_folder(location: &Location, credentials: AwsCredentialProvider) -> std::io::Result<StoreFolder> {
+fn open_folder(
+    location: &Location,
+    credentials: AwsCredentialProvider,
+) -> std::io::Result<StoreFolder> {
     let mut builder = AmazonS3Builder::new()
         .with_bucket_name(&location.bucket)
         .with_region(&location.region)

@@ -13,7 +13,9 @@ mod tests;
 use std::time::Duration;
 
 use back_off::Backoff;
-pub(crate) use call::{Accept, Call, Conflicts, WriteMode, all_namespaces_path, collection_path, object_path};
+pub(crate) use call::{
+    Accept, Call, Conflicts, WriteMode, all_namespaces_path, collection_path, object_path,
+};
 pub(crate) use events::WatchEvents;
 use http::{Request, StatusCode};
 use http_body_util::BodyExt as _;
@@ -39,7 +41,9 @@ pub enum Error {
     #[error("the API server did not respond, and the request may have had an effect: {0}")]
     NoResponse(String),
     /// Invalid ServiceAccount of a tenant. Nothing is sent, because the process' own rights would be wider.
-    #[error("`{0}` is not a valid ServiceAccount name: ask an administrator to correct the tenant's ServiceAccount")]
+    #[error(
+        "`{0}` is not a valid ServiceAccount name: ask an administrator to correct the tenant's ServiceAccount"
+    )]
     Identity(String),
     /// The task's lease is about to end.
     #[error("the task's lease is about to end: no more requests are sent")]
@@ -70,12 +74,16 @@ pub struct Limits {
 
 impl Default for Limits {
     fn default() -> Self {
-        Self { in_flight: 32, request_timeout: Duration::from_secs(10) }
+        Self {
+            in_flight: 32,
+            request_timeout: Duration::from_secs(10),
+        }
     }
 }
 
 /// Pauses between two attempts.
-const RETRY_BACKOFF: Backoff = Backoff::new(Duration::from_millis(50), Duration::from_secs(2)).with_jitter();
+const RETRY_BACKOFF: Backoff =
+    Backoff::new(Duration::from_millis(50), Duration::from_secs(2)).with_jitter();
 /// Part of the text of hyper's error when no connection could be opened.
 const CONNECT_ERROR: &str = "client error (Connect)";
 
@@ -118,14 +126,27 @@ impl Api {
     }
 
     /// Returns a copy for a session, with the same connection and limits. Retries end after `retry_time`.
-    pub(crate) fn for_session(&self, run_as: Option<&str>, send_until: SendDeadline, retry_time: Duration) -> Self {
+    pub(crate) fn for_session(
+        &self,
+        run_as: Option<&str>,
+        send_until: SendDeadline,
+        retry_time: Duration,
+    ) -> Self {
         let run_as = run_as.map_or(Identity::Process, Identity::from_account);
-        Self { run_as, send_until, deadline: Instant::now() + retry_time, ..self.clone() }
+        Self {
+            run_as,
+            send_until,
+            deadline: Instant::now() + retry_time,
+            ..self.clone()
+        }
     }
 
     /// Lets the requests take turns with those of other tenants.
     pub(crate) fn for_tenant(self, tenant: &TenantName) -> Self {
-        Self { slots: self.slots.for_tenant(tenant), ..self }
+        Self {
+            slots: self.slots.for_tenant(tenant),
+            ..self
+        }
     }
 
     /// Returns the client, which sends as the process itself.
@@ -146,7 +167,10 @@ impl Api {
     pub(crate) fn as_process(&self) -> Self {
         match &self.run_as {
             Identity::Invalid(_) => self.clone(),
-            _ => Self { run_as: Identity::Process, ..self.clone() },
+            _ => Self {
+                run_as: Identity::Process,
+                ..self.clone()
+            },
         }
     }
 
@@ -160,7 +184,9 @@ impl Api {
                     return Ok(response);
                 }
                 Err(AttemptFailure::Final(error)) => return Err(error),
-                Err(AttemptFailure::Temporary(failure)) if failure.maybe_applied && call.is_at_most_once() => {
+                Err(AttemptFailure::Temporary(failure))
+                    if failure.maybe_applied && call.is_at_most_once() =>
+                {
                     return Err(Error::NoResponse(failure.text));
                 }
                 Err(AttemptFailure::Temporary(failure)) => {
@@ -173,8 +199,14 @@ impl Api {
     }
 
     /// Waits before the next attempt. Fails if the deadline would pass first.
-    async fn pause_before_retry(&self, attempt: u32, failure: TemporaryFailure) -> Result<(), Error> {
-        let wait = failure.wait.unwrap_or_else(|| RETRY_BACKOFF.pause_after(attempt));
+    async fn pause_before_retry(
+        &self,
+        attempt: u32,
+        failure: TemporaryFailure,
+    ) -> Result<(), Error> {
+        let wait = failure
+            .wait
+            .unwrap_or_else(|| RETRY_BACKOFF.pause_after(attempt));
         if Instant::now() + wait >= self.deadline {
             return Err(Error::Later(failure.text));
         }
@@ -184,10 +216,18 @@ impl Api {
     }
 
     /// Waits after a race between two writes. The caller then reads the object again.
-    pub(crate) async fn pause_after_race(&self, attempt: u32, refusal: &Refusal) -> Result<(), Error> {
+    pub(crate) async fn pause_after_race(
+        &self,
+        attempt: u32,
+        refusal: &Refusal,
+    ) -> Result<(), Error> {
         self.pause_before_retry(
             attempt,
-            TemporaryFailure { maybe_applied: false, wait: None, text: refusal.to_string() },
+            TemporaryFailure {
+                maybe_applied: false,
+                wait: None,
+                text: refusal.to_string(),
+            },
         )
         .await
     }
@@ -195,8 +235,15 @@ impl Api {
     /// Waits before the caller checks again. If the deadline would pass first, the error contains the `reason` for the
     /// wait.
     pub(crate) async fn pause_for(&self, attempt: u32, reason: &str) -> Result<(), Error> {
-        self.pause_before_retry(attempt, TemporaryFailure { maybe_applied: false, wait: None, text: reason.to_owned() })
-            .await
+        self.pause_before_retry(
+            attempt,
+            TemporaryFailure {
+                maybe_applied: false,
+                wait: None,
+                text: reason.to_owned(),
+            },
+        )
+        .await
     }
 
     /// Sends a request once.
@@ -207,18 +254,24 @@ impl Api {
         }
         let started = Instant::now();
         let request = self.build_request(call).map_err(AttemptFailure::Final)?;
-        let sent = tokio::time::timeout(self.limits.request_timeout, self.receive_response(request)).await;
+        let sent =
+            tokio::time::timeout(self.limits.request_timeout, self.receive_response(request)).await;
         metrics::histogram!("marea_cluster_request_duration_seconds", "verb" => call.verb())
             .record(started.elapsed().as_secs_f64());
         let received = sent.unwrap_or_else(|_| Err("no response within the time-out".to_owned()));
         let (status, response) = received.map_err(|text| {
             let maybe_applied = !text.contains(CONNECT_ERROR);
-            AttemptFailure::Temporary(TemporaryFailure { maybe_applied, wait: None, text })
+            AttemptFailure::Temporary(TemporaryFailure {
+                maybe_applied,
+                wait: None,
+                text,
+            })
         })?;
         if status.is_success() {
             return Ok(response);
         }
-        let refusal = Refusal::from_status(status.as_u16(), &response.body).with_retry_after(response.retry_after);
+        let refusal = Refusal::from_status(status.as_u16(), &response.body)
+            .with_retry_after(response.retry_after);
         if !refusal.is_temporary() {
             return Err(AttemptFailure::Final(Error::Refused(Box::new(refusal))));
         }
@@ -229,21 +282,41 @@ impl Api {
         }))
     }
 
-    async fn receive_response(&self, request: Request<Body>) -> Result<(StatusCode, ApiResponse), String> {
+    async fn receive_response(
+        &self,
+        request: Request<Body>,
+    ) -> Result<(StatusCode, ApiResponse), String> {
         let response = self.client.send(request).await.map_err(|e| e.to_string())?;
         let status = response.status();
         let warnings = response.headers().get_all(http::header::WARNING).iter();
-        let warnings = warnings.filter_map(|w| w.to_str().ok()).map(call::warning_text).collect();
+        let warnings = warnings
+            .filter_map(|w| w.to_str().ok())
+            .map(call::warning_text)
+            .collect();
         let retry_after = retry_after(&response);
-        let body = response.into_body().collect().await.map_err(|e| e.to_string())?.to_bytes();
-        let body: Value = serde_json::from_slice(&body)
-            .unwrap_or_else(|_| Value::String(String::from_utf8_lossy(&body).chars().take(500).collect()));
+        let body = response
+            .into_body()
+            .collect()
+            .await
+            .map_err(|e| e.to_string())?
+            .to_bytes();
+        let body: Value = serde_json::from_slice(&body).unwrap_or_else(|_| {
+            Value::String(String::from_utf8_lossy(&body).chars().take(500).collect())
+        });
         if status.is_success() && !body.is_object() {
-            return Err("the response is not a Kubernetes object; it may be the page of a proxy".to_owned());
+            return Err(
+                "the response is not a Kubernetes object; it may be the page of a proxy".to_owned(),
+            );
         }
         Ok((
             status,
-            ApiResponse { created: status == StatusCode::CREATED, repeated: false, warnings, retry_after, body },
+            ApiResponse {
+                created: status == StatusCode::CREATED,
+                repeated: false,
+                warnings,
+                retry_after,
+                body,
+            },
         ))
     }
 
@@ -257,7 +330,11 @@ impl Api {
         let mut request = call.to_request();
         match &self.run_as {
             Identity::Process => {}
-            Identity::Account(user) => drop(request.headers_mut().insert("impersonate-user", user.clone())),
+            Identity::Account(user) => drop(
+                request
+                    .headers_mut()
+                    .insert("impersonate-user", user.clone()),
+            ),
             Identity::Invalid(user) => return Err(Error::Identity(user.clone())),
         }
         Ok(request)
@@ -265,23 +342,39 @@ impl Api {
 }
 
 /// Sends a request whose response body arrives over time. `timeout` limits the time until the response begins.
-pub(crate) async fn open_stream(client: &Client, request: Request<Body>, timeout: Duration) -> Result<Body, Error> {
+pub(crate) async fn open_stream(
+    client: &Client,
+    request: Request<Body>,
+    timeout: Duration,
+) -> Result<Body, Error> {
     let sent = tokio::time::timeout(timeout, client.send(request)).await;
-    let response =
-        sent.map_err(|_| "no response within the time-out".to_owned()).and_then(|r| r.map_err(|e| e.to_string()));
+    let response = sent
+        .map_err(|_| "no response within the time-out".to_owned())
+        .and_then(|r| r.map_err(|e| e.to_string()));
     let response = response.map_err(Error::Later)?;
     if response.status().is_success() {
         return Ok(response.into_body());
     }
     let status = response.status().as_u16();
     let retry_after = retry_after(&response);
-    let body = response.into_body().collect().await.map_err(|e| Error::Later(e.to_string()))?.to_bytes();
+    let body = response
+        .into_body()
+        .collect()
+        .await
+        .map_err(|e| Error::Later(e.to_string()))?
+        .to_bytes();
     let body = serde_json::from_slice(&body).unwrap_or_default();
-    Err(Error::Refused(Box::new(Refusal::from_status(status, &body).with_retry_after(retry_after))))
+    Err(Error::Refused(Box::new(
+        Refusal::from_status(status, &body).with_retry_after(retry_after),
+    )))
 }
 
 fn retry_after(response: &http::Response<Body>) -> Option<Duration> {
-    let header = response.headers().get(http::header::RETRY_AFTER)?.to_str().ok()?;
+    let header = response
+        .headers()
+        .get(http::header::RETRY_AFTER)?
+        .to_str()
+        .ok()?;
     document::duration::parse_retry_after(header, jiff::Timestamp::now())
 }
 

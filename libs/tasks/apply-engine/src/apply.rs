@@ -80,32 +80,72 @@ impl Applier {
         let mut pairs = self.read_allowed_objects(rendered).await?;
         find_autoscalers(&self.cluster, &mut pairs, &[]).await?;
         add_foreign_keys(&self.cluster, &mut pairs).await?;
-        pairs.extend(read_emptied_settings(&self.cluster, rendered, self.succession.emptied_settings.clone()).await?);
+        pairs.extend(
+            read_emptied_settings(
+                &self.cluster,
+                rendered,
+                self.succession.emptied_settings.clone(),
+            )
+            .await?,
+        );
         number_changes(&mut pairs, &self.cluster.task.manager());
         let mut warnings = generated_values::describe_changes(&pairs);
         let pending_jobs = self.intents.find_pending_jobs(&pairs).await?;
-        let mut task_namespaces =
-            self.prepare_namespaces(&pairs, self.makes_namespaces || rendered.make_namespaces, pending_jobs).await?;
+        let mut task_namespaces = self
+            .prepare_namespaces(
+                &pairs,
+                self.makes_namespaces || rendered.make_namespaces,
+                pending_jobs,
+            )
+            .await?;
         forget_missing_objects(&mut task_namespaces, &pairs);
-        mark_outdated(&mut pairs, &SettingNumbers::new(), &task_namespaces, &self.cluster.task.manager());
+        mark_outdated(
+            &mut pairs,
+            &SettingNumbers::new(),
+            &task_namespaces,
+            &self.cluster.task.manager(),
+        );
         let mut writes = Writes::default();
-        let result = self.tiers.write_objects(pairs, &task_namespaces, &mut writes).await;
+        let result = self
+            .tiers
+            .write_objects(pairs, &task_namespaces, &mut writes)
+            .await;
         // After a failed write, too, because others may have succeeded.
         self.record_writes(&writes, &mut task_namespaces).await?;
         let held = result?;
-        let Writes { mut completed, wrote_waiting_objects, .. } = writes;
-        warnings.extend(completed.iter_mut().flat_map(|(_, written)| std::mem::take(&mut written.warnings)));
-        let written = completed.into_iter().map(|(desired, written)| (desired, written.live));
+        let Writes {
+            mut completed,
+            wrote_waiting_objects,
+            ..
+        } = writes;
+        warnings.extend(
+            completed
+                .iter_mut()
+                .flat_map(|(_, written)| std::mem::take(&mut written.warnings)),
+        );
+        let written = completed
+            .into_iter()
+            .map(|(desired, written)| (desired, written.live));
         let mut pairs: Vec<ObjectPair> = written.chain(held).collect();
         let emptied = self.succession.take_emptied(&mut pairs);
         let pods = match pairs.iter().any(|pair| self.pods.needs_pods_to_end(pair)) {
             true => Box::pin(self.pods.read_pods(&pairs, &task_namespaces)).await?,
             false => Pods::default(),
         };
-        let mut observation = observe(&mut pairs, &emptied, &task_namespaces, &pods, &self.cluster.task);
+        let mut observation = observe(
+            &mut pairs,
+            &emptied,
+            &task_namespaces,
+            &pods,
+            &self.cluster.task,
+        );
         mark_empty_services(&self.cluster, &pairs, &mut observation).await?;
         mark_failed_schedules(&self.cluster, &pairs, &mut observation).await?;
-        Ok(ApplyResult { observation, warnings, wrote_waiting_objects })
+        Ok(ApplyResult {
+            observation,
+            warnings,
+            wrote_waiting_objects,
+        })
     }
 
     /// See [`Session::check_before_apply`](crate::Session::check_before_apply).
@@ -115,9 +155,16 @@ impl Applier {
     }
 
     /// Reads the live objects. Fails if the task may not write one of them.
-    async fn read_allowed_objects(&self, rendered: &Rendered) -> Result<Vec<ObjectPair>, StepError> {
-        let mut pairs = self.cluster.read_live_objects(desired_objects(rendered)).await?;
-        self.succession.complete_objects(&mut pairs, &self.rules, &self.cluster.task);
+    async fn read_allowed_objects(
+        &self,
+        rendered: &Rendered,
+    ) -> Result<Vec<ObjectPair>, StepError> {
+        let mut pairs = self
+            .cluster
+            .read_live_objects(desired_objects(rendered))
+            .await?;
+        self.succession
+            .complete_objects(&mut pairs, &self.rules, &self.cluster.task);
         let mut problems = fair_share::find_queue_problems(self.queue.as_deref(), &pairs);
         problems.extend(find_hidden_values(&pairs));
         if !problems.is_empty() {
@@ -129,14 +176,19 @@ impl Applier {
             return Err(StepError::Failed(replaced));
         }
         self.refuse_running_jobs(&pairs).await?;
-        self.extra_objects.check_extra_objects(&pairs, rendered.pod_security).await?;
+        self.extra_objects
+            .check_extra_objects(&pairs, rendered.pod_security)
+            .await?;
         Ok(pairs)
     }
 
     /// Fails if a `kind: Job` is running with another spec.
     async fn refuse_running_jobs(&self, pairs: &[ObjectPair]) -> Result<(), StepError> {
         let mut problems = vec![];
-        for (desired, live) in pairs.iter().filter(|(desired, live)| desired.is_job() && live.is_some()) {
+        for (desired, live) in pairs
+            .iter()
+            .filter(|(desired, live)| desired.is_job() && live.is_some())
+        {
             if jobs::decide(desired, live.as_ref(), None) != jobs::JobAction::Refuse {
                 continue;
             }
@@ -146,7 +198,11 @@ impl Applier {
                 problems.push(desired.locate_problem(Problem::error("job_running", JOB_RUNNING)));
             }
         }
-        if problems.is_empty() { Ok(()) } else { Err(StepError::Failed(problems)) }
+        if problems.is_empty() {
+            Ok(())
+        } else {
+            Err(StepError::Failed(problems))
+        }
     }
 
     /// Creates or updates the parent in each namespace, and reads its records. If that fails in a namespace, records in
@@ -159,29 +215,46 @@ impl Applier {
     ) -> Result<BTreeMap<String, TaskNamespace>, StepError> {
         let mut first_objects = BTreeMap::<&str, &DesiredObject>::new();
         for (desired, _) in pairs {
-            first_objects.entry(&desired.object.namespace).or_insert(desired);
+            first_objects
+                .entry(&desired.object.namespace)
+                .or_insert(desired);
         }
         let preparing = first_objects.into_iter().map(async |(namespace, first)| {
-            let PendingJobs { intents, unrecorded } = pending_jobs.get(namespace).cloned().unwrap_or_default();
+            let PendingJobs {
+                intents,
+                unrecorded,
+            } = pending_jobs.get(namespace).cloned().unwrap_or_default();
             let parent = self
                 .parents
                 .prepare_parent(namespace, make_namespaces, &intents)
                 .await
                 .map_err(|e| object_error(first, e))?;
             let mut records = ApplyRecords::read(&parent);
-            unrecorded.into_iter().for_each(|(key, job)| records.put_job(key, job));
-            Ok::<_, StepError>((namespace.to_owned(), TaskNamespace { parent, records, intents }))
+            unrecorded
+                .into_iter()
+                .for_each(|(key, job)| records.put_job(key, job));
+            Ok::<_, StepError>((
+                namespace.to_owned(),
+                TaskNamespace {
+                    parent,
+                    records,
+                    intents,
+                },
+            ))
         });
         let mut task_namespaces = BTreeMap::new();
         let mut errors = vec![];
         for prepared in join_all(preparing).await {
             match prepared {
-                Ok((namespace, task_namespace)) => drop(task_namespaces.insert(namespace, task_namespace)),
+                Ok((namespace, task_namespace)) => {
+                    drop(task_namespaces.insert(namespace, task_namespace))
+                }
                 Err(error) => errors.push(error),
             }
         }
         if !errors.is_empty() {
-            self.record_writes(&Writes::default(), &mut task_namespaces).await?;
+            self.record_writes(&Writes::default(), &mut task_namespaces)
+                .await?;
         }
         combine_errors(errors).map(|()| task_namespaces)
     }
@@ -193,26 +266,52 @@ impl Applier {
         writes: &Writes,
         task_namespaces: &mut BTreeMap<String, TaskNamespace>,
     ) -> Result<(), StepError> {
-        let Writes { completed, unconfirmed, .. } = writes;
+        let Writes {
+            completed,
+            unconfirmed,
+            ..
+        } = writes;
         let manager = self.cluster.task.manager();
         for (desired, written) in completed {
-            let Some(task_namespace) = task_namespaces.get_mut(&desired.object.namespace) else { continue };
+            let Some(task_namespace) = task_namespaces.get_mut(&desired.object.namespace) else {
+                continue;
+            };
             if let Some(job) = &written.deleted_job {
-                task_namespace.records.put_job(job_record_key(&desired.object.name, &desired.spec_hash()), job.clone());
+                task_namespace.records.put_job(
+                    job_record_key(&desired.object.name, &desired.spec_hash()),
+                    job.clone(),
+                );
             }
             let Some(live) = &written.live else { continue };
-            task_namespace.records.applied_versions.insert(desired.key(), AppliedVersion::from_live(live, &manager));
+            task_namespace
+                .records
+                .applied_versions
+                .insert(desired.key(), AppliedVersion::from_live(live, &manager));
             if desired.is_job() {
-                task_namespace.records.record_job(&desired.object.name, live);
+                task_namespace
+                    .records
+                    .record_job(&desired.object.name, live);
             }
         }
         for (namespace, task_namespace) in task_namespaces {
-            let gone = completed.iter().filter(|(desired, written)| desired.is_job() && written.live.is_none());
-            let gone = gone.map(|(desired, _)| desired).filter(|desired| desired.object.namespace == *namespace);
-            self.job_ends.record_deleted_jobs(gone, &mut task_namespace.records).await?;
-            let unconfirmed = |name: &str| unconfirmed.iter().any(|o| o.namespace == *namespace && o.name == name);
+            let gone = completed
+                .iter()
+                .filter(|(desired, written)| desired.is_job() && written.live.is_none());
+            let gone = gone
+                .map(|(desired, _)| desired)
+                .filter(|desired| desired.object.namespace == *namespace);
+            self.job_ends
+                .record_deleted_jobs(gone, &mut task_namespace.records)
+                .await?;
+            let unconfirmed = |name: &str| {
+                unconfirmed
+                    .iter()
+                    .any(|o| o.namespace == *namespace && o.name == name)
+            };
             record_unused_intents(task_namespace, unconfirmed);
-            self.parents.save_records(&task_namespace.parent, &task_namespace.records).await?;
+            self.parents
+                .save_records(&task_namespace.parent, &task_namespace.records)
+                .await?;
         }
         Ok(())
     }
@@ -220,19 +319,28 @@ impl Applier {
 
 /// Returns a problem for each object whose secret values could not be decrypted.
 pub(crate) fn find_hidden_values(pairs: &[ObjectPair]) -> impl Iterator<Item = Problem> {
-    let text =
-        "its values cannot be decrypted: apply the files again, or ask an administrator to restore `secrets_key`";
+    let text = "its values cannot be decrypted: apply the files again, or ask an administrator to restore `secrets_key`";
     let hidden = pairs.iter().filter(|(desired, _)| desired.lacks_secrets());
-    hidden.map(move |(desired, _)| desired.locate_problem(Problem::error("secrets_unavailable", text)))
+    hidden.map(move |(desired, _)| {
+        desired.locate_problem(Problem::error("secrets_unavailable", text))
+    })
 }
 
 /// Drops records of objects that the revision does not have. Otherwise names that change with each revision would fill
 /// the parent.
-fn forget_missing_objects(task_namespaces: &mut BTreeMap<String, TaskNamespace>, pairs: &[ObjectPair]) {
+fn forget_missing_objects(
+    task_namespaces: &mut BTreeMap<String, TaskNamespace>,
+    pairs: &[ObjectPair],
+) {
     for (namespace, task_namespace) in task_namespaces {
-        let here = pairs.iter().filter(|(desired, _)| desired.object.namespace == *namespace);
+        let here = pairs
+            .iter()
+            .filter(|(desired, _)| desired.object.namespace == *namespace);
         let wanted: BTreeSet<_> = here.map(|(desired, _)| desired.key()).collect();
-        task_namespace.records.applied_versions.retain(|key, _| wanted.contains(key));
+        task_namespace
+            .records
+            .applied_versions
+            .retain(|key, _| wanted.contains(key));
     }
 }
 

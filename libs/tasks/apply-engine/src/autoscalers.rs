@@ -38,11 +38,18 @@ pub(crate) async fn find_autoscalers(
         }
         let namespace = &desired.object.namespace;
         if !found.contains_key(namespace) {
-            found.insert(namespace.clone(), find_scaled_workloads(cluster, namespace, pruned).await?);
+            found.insert(
+                namespace.clone(),
+                find_scaled_workloads(cluster, namespace, pruned).await?,
+            );
         }
         desired.autoscaler = match &found[namespace] {
             None => Autoscaler::Unknown,
-            Some(all) if all.contains(&(desired.object.kind.clone(), desired.object.name.clone())) => Autoscaler::Other,
+            Some(all)
+                if all.contains(&(desired.object.kind.clone(), desired.object.name.clone())) =>
+            {
+                Autoscaler::Other
+            }
             Some(_) => Autoscaler::None,
         };
     }
@@ -57,12 +64,20 @@ async fn find_scaled_workloads(
 ) -> Result<Option<BTreeSet<WorkloadName>>, Error> {
     let kind = AutoscalerKind::HORIZONTAL_POD_AUTOSCALER;
     let keda_kind = AutoscalerKind::SCALED_OBJECT;
-    let Some(mut scaled) = list_workloads_scaled_by(cluster, kind, namespace, pruned).await? else { return Ok(None) };
+    let Some(mut scaled) = list_workloads_scaled_by(cluster, kind, namespace, pruned).await? else {
+        return Ok(None);
+    };
     // Every account may read which APIs exist.
     let keda_api = format!("/apis/{}", keda_kind.api_version());
-    if cluster.get_object(&keda_api, Accept::Object).await?.is_some() {
+    if cluster
+        .get_object(&keda_api, Accept::Object)
+        .await?
+        .is_some()
+    {
         let keda = list_workloads_scaled_by(cluster, keda_kind, namespace, pruned).await?;
-        let Some(scaled_by_keda) = keda else { return Ok(None) };
+        let Some(scaled_by_keda) = keda else {
+            return Ok(None);
+        };
         scaled.extend(scaled_by_keda);
     }
     Ok(Some(scaled))
@@ -76,18 +91,28 @@ async fn list_workloads_scaled_by(
     pruned: &[ObjectRef],
 ) -> Result<Option<BTreeSet<WorkloadName>>, Error> {
     let path = DynamicObject::url_path(&to_api_resource(kind), Some(namespace));
-    let list = match cluster.api.send(&Call::get(&path, &[], Accept::Object)).await {
+    let list = match cluster
+        .api
+        .send(&Call::get(&path, &[], Accept::Object))
+        .await
+    {
         Ok(response) => response.body,
         Err(error) if error.is_not_found() => return Ok(Some(BTreeSet::new())),
-        Err(error) if error.refusal().is_some_and(|refusal| refusal.code == 403) => return Ok(None),
+        Err(error) if error.refusal().is_some_and(|refusal| refusal.code == 403) => {
+            return Ok(None);
+        }
         Err(error) => return Err(error),
     };
     let is_pruned = |autoscaler: &Value| {
         let name = view::text(autoscaler, "/metadata/name");
-        pruned.iter().any(|o| o.kind == kind.kind && o.namespace == namespace && o.name == name)
+        pruned
+            .iter()
+            .any(|o| o.kind == kind.kind && o.namespace == namespace && o.name == name)
     };
     let remaining = view::list(&list, "/items").iter().filter(|autoscaler| {
-        !is_pruned(autoscaler) && !view::is_terminating(autoscaler) && !belongs_to_scaled_object(autoscaler)
+        !is_pruned(autoscaler)
+            && !view::is_terminating(autoscaler)
+            && !belongs_to_scaled_object(autoscaler)
     });
     Ok(Some(remaining.map(read_scaled_workload).collect()))
 }

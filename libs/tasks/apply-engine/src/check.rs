@@ -50,23 +50,50 @@ impl Checker {
     }
 
     /// Like [`Session::check`](crate::Session::check), but writes nothing, so that it may run next to a step of the task.
-    pub(crate) async fn check_without_lease(&self, rendered: &Rendered) -> Result<Observation, StepError> {
+    pub(crate) async fn check_without_lease(
+        &self,
+        rendered: &Rendered,
+    ) -> Result<Observation, StepError> {
         self.check_objects(rendered, JobEnds::Discard).await
     }
 
-    async fn check_objects(&self, rendered: &Rendered, job_ends: JobEnds) -> Result<Observation, StepError> {
-        let all = [desired_objects(rendered), self.succession.emptied_settings.clone()].concat();
-        let TaskObjects { mut live, version, jobs_version } = self.list_all(&all).await?;
+    async fn check_objects(
+        &self,
+        rendered: &Rendered,
+        job_ends: JobEnds,
+    ) -> Result<Observation, StepError> {
+        let all = [
+            desired_objects(rendered),
+            self.succession.emptied_settings.clone(),
+        ]
+        .concat();
+        let TaskObjects {
+            mut live,
+            version,
+            jobs_version,
+        } = self.list_all(&all).await?;
         let mut task_namespaces = self.take_parents(&mut live);
-        self.job_end_finder.find_job_ends(&all, &live, &mut task_namespaces, job_ends).await?;
+        self.job_end_finder
+            .find_job_ends(&all, &live, &mut task_namespaces, job_ends)
+            .await?;
         let mut pairs = pair_with_live(all, live);
         let mut emptied = self.succession.take_emptied(&mut pairs);
         // An apply leaves those alone that a prune will keep.
         let manager = self.cluster.task.manager();
-        emptied.retain(|(_, live)| live.iter().any(|live| fields::applied_by(live, &manager)["f:data"].is_null()));
-        self.succession.complete_objects(&mut pairs, &self.rules, &self.cluster.task);
+        emptied.retain(|(_, live)| {
+            live.iter()
+                .any(|live| fields::applied_by(live, &manager)["f:data"].is_null())
+        });
+        self.succession
+            .complete_objects(&mut pairs, &self.rules, &self.cluster.task);
         let pods = self.pods.read_pods(&pairs, &task_namespaces).await?;
-        let mut observation = observe(&mut pairs, &emptied, &task_namespaces, &pods, &self.cluster.task);
+        let mut observation = observe(
+            &mut pairs,
+            &emptied,
+            &task_namespaces,
+            &pods,
+            &self.cluster.task,
+        );
         observation.resource_version = observation.resource_version.max(version);
         observation.jobs_version = jobs_version;
         mark_empty_services(&self.cluster, &pairs, &mut observation).await?;
@@ -79,15 +106,28 @@ impl Checker {
 
     /// Returns the health of objects without looking at their pods; `None` if the task is deleted. Writes nothing, so
     /// that it may run next to a step of the task.
-    pub(crate) async fn read_health(&self, all: Vec<DesiredObject>) -> Result<Option<Vec<ObjectStatus>>, StepError> {
+    pub(crate) async fn read_health(
+        &self,
+        all: Vec<DesiredObject>,
+    ) -> Result<Option<Vec<ObjectStatus>>, StepError> {
         let TaskObjects { mut live, .. } = self.list_all(&all).await?;
         let task_namespaces = self.take_parents(&mut live);
         if task_namespaces.is_empty() {
             return Ok(None);
         }
         let mut pairs = pair_with_live(all, live);
-        self.succession.complete_objects(&mut pairs, &self.rules, &self.cluster.task);
-        Ok(Some(observe(&mut pairs, &[], &task_namespaces, &Pods::default(), &self.cluster.task).objects))
+        self.succession
+            .complete_objects(&mut pairs, &self.rules, &self.cluster.task);
+        Ok(Some(
+            observe(
+                &mut pairs,
+                &[],
+                &task_namespaces,
+                &Pods::default(),
+                &self.cluster.task,
+            )
+            .objects,
+        ))
     }
 
     /// Lists every object with the task's label, in the revision's kinds and namespaces. Always includes ConfigMaps,
@@ -102,22 +142,40 @@ impl Checker {
             }));
         }
         let listed = try_join_all(lists).await?;
-        let version = listed.iter().map(|(_, l)| l.version).max().unwrap_or_default();
+        let version = listed
+            .iter()
+            .map(|(_, l)| l.version)
+            .max()
+            .unwrap_or_default();
         // The oldest of all namespaces, so that no later event is missed.
-        let jobs_version = listed.iter().filter(|(kind, _)| *kind == Kind::Job).map(|(_, l)| l.version).min();
+        let jobs_version = listed
+            .iter()
+            .filter(|(kind, _)| *kind == Kind::Job)
+            .map(|(_, l)| l.version)
+            .min();
         let live = listed.into_iter().flat_map(|(_, l)| l.items).collect();
-        Ok(TaskObjects { live, version, jobs_version: jobs_version.unwrap_or_default() })
+        Ok(TaskObjects {
+            live,
+            version,
+            jobs_version: jobs_version.unwrap_or_default(),
+        })
     }
 
     /// Takes the parents out of the listed objects.
     fn take_parents(&self, live: &mut Vec<Value>) -> BTreeMap<String, TaskNamespace> {
         let manager = self.cluster.task.manager();
-        let parents = live.extract_if(.., |o| o["kind"] == "ConfigMap" && parent::is_parent(o, &manager));
+        let parents = live.extract_if(.., |o| {
+            o["kind"] == "ConfigMap" && parent::is_parent(o, &manager)
+        });
         let task_namespace = |parent: Value| {
             let records = ApplyRecords::read(&parent);
             (
                 view::text(&parent, "/metadata/namespace").to_owned(),
-                TaskNamespace { parent, records, intents: Default::default() },
+                TaskNamespace {
+                    parent,
+                    records,
+                    intents: Default::default(),
+                },
             )
         };
         parents.map(task_namespace).collect()
@@ -126,7 +184,10 @@ impl Checker {
 
 /// Puts each desired object next to the live object.
 fn pair_with_live(all: Vec<DesiredObject>, live: Vec<Value>) -> Vec<ObjectPair> {
-    let mut found: BTreeMap<_, _> = live.into_iter().map(|o| (view::object_ref(&o), o)).collect();
+    let mut found: BTreeMap<_, _> = live
+        .into_iter()
+        .map(|o| (view::object_ref(&o), o))
+        .collect();
     all.into_iter()
         .map(|desired| {
             let live = found.remove(&desired.object);

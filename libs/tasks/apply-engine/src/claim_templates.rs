@@ -62,20 +62,31 @@ fn first_difference(live: &Value, new: &Value) -> Option<Difference> {
     let templates = view::list(new, "/volumeClaimTemplates");
     for (i, template) in templates.iter().enumerate() {
         let path = format!("spec.volumeClaimTemplates[{i}]");
-        let Some(before) = old.get(i) else { return Some(Difference { field: path, size: None }) };
+        let Some(before) = old.get(i) else {
+            return Some(Difference {
+                field: path,
+                size: None,
+            });
+        };
         let size = |claim: &Value| claim.pointer("/spec/resources/requests/storage").map(text);
         if let (Some(from), Some(to)) = (size(before), size(template))
             && Quantity::parse(&from) != Quantity::parse(&to)
         {
             let field = format!("{path}.spec.resources.requests.storage");
-            return Some(Difference { field, size: Some((from, to)) });
+            return Some(Difference {
+                field,
+                size: Some((from, to)),
+            });
         }
         if let Some(field) = first_changed_field(&path, before, template) {
             return Some(Difference { field, size: None });
         }
     }
     if old.len() > templates.len() {
-        return Some(Difference { field: "spec.volumeClaimTemplates".to_owned(), size: None });
+        return Some(Difference {
+            field: "spec.volumeClaimTemplates".to_owned(),
+            size: None,
+        });
     }
     let fixed = IMMUTABLE_FIELDS
         .iter()
@@ -88,20 +99,29 @@ fn first_difference(live: &Value, new: &Value) -> Option<Difference> {
 pub(crate) fn first_changed_field(path: &str, live: &Value, new: &Value) -> Option<String> {
     match (live, new) {
         (Value::Object(live), Value::Object(new)) => new.iter().find_map(|(key, value)| {
-            first_changed_field(&format!("{path}.{key}"), live.get(key).unwrap_or(&Value::Null), value)
+            first_changed_field(
+                &format!("{path}.{key}"),
+                live.get(key).unwrap_or(&Value::Null),
+                value,
+            )
         }),
-        (Value::Array(live), Value::Array(new)) if live.len() == new.len() => {
-            live.iter().zip(new).enumerate().find_map(|(i, (a, b))| first_changed_field(&format!("{path}[{i}]"), a, b))
-        }
+        (Value::Array(live), Value::Array(new)) if live.len() == new.len() => live
+            .iter()
+            .zip(new)
+            .enumerate()
+            .find_map(|(i, (a, b))| first_changed_field(&format!("{path}[{i}]"), a, b)),
         (a, b) => {
             let a = text(a);
             let b = text(b);
-            let same = a == b || Quantity::parse(&a).is_some_and(|amount| Some(amount) == Quantity::parse(&b));
+            let same = a == b
+                || Quantity::parse(&a).is_some_and(|amount| Some(amount) == Quantity::parse(&b));
             (!same).then(|| path.to_owned())
         }
     }
 }
 
 fn text(value: &Value) -> String {
-    value.as_str().map_or_else(|| value.to_string(), str::to_owned)
+    value
+        .as_str()
+        .map_or_else(|| value.to_string(), str::to_owned)
 }

@@ -20,7 +20,8 @@ use crate::{
 
 /// Returns true for the workers of a computation.
 pub(crate) fn is_worker(desired: &DesiredObject) -> bool {
-    desired.kind.id == Kind::Deployment && !view::annotation(&desired.manifest, COMPUTATION).is_empty()
+    desired.kind.id == Kind::Deployment
+        && !view::annotation(&desired.manifest, COMPUTATION).is_empty()
 }
 
 /// Returns true for the workers of a computation that Marea's runner executes.
@@ -38,38 +39,56 @@ pub(crate) fn allow_waiting(pairs: &[ObjectPair], assessments: &mut [Assessment]
     if !pairs.iter().any(|(desired, _)| is_worker(desired)) {
         return;
     }
-    let mut jobs = pairs.iter().zip(&*assessments).filter(|((desired, _), _)| desired.is_job());
+    let mut jobs = pairs
+        .iter()
+        .zip(&*assessments)
+        .filter(|((desired, _), _)| desired.is_job());
     let is_complete = jobs.all(|(_, assessment)| assessment.phase == Phase::Current);
     let has_runners = pairs.iter().any(|(desired, _)| is_runner(desired));
     let is_ready = |live: &Value| view::int(live, "/status/readyReplicas") > 0;
-    let has_worker = pairs.iter().any(|(desired, live)| is_runner(desired) && live.as_ref().is_some_and(is_ready));
+    let has_worker = pairs
+        .iter()
+        .any(|(desired, live)| is_runner(desired) && live.as_ref().is_some_and(is_ready));
     for ((desired, _), assessment) in pairs.iter().zip(assessments) {
         if is_complete && has_runners && (is_runner(desired) || is_rule(desired)) {
             *assessment = Assessment::new(Phase::Current, "", String::new());
         } else if is_complete && assessment.reason == QUEUED {
             assessment.phase = Phase::Current;
         } else if assessment.phase == Phase::InProgress {
-            let lacks_room = assessment.reason == UNSCHEDULABLE || assessment.message.contains("exceeded quota");
+            let lacks_room =
+                assessment.reason == UNSCHEDULABLE || assessment.message.contains("exceeded quota");
             // The runner gives up on a piece that kills its container, and one worker is enough to finish.
             let recovers = is_runner(desired)
                 && assessment.reason != MISSING
                 && (assessment.reason == OUT_OF_MEMORY || has_worker);
             if lacks_room || recovers {
-                assessment.phase = if is_complete { Phase::Current } else { Phase::Unbounded };
+                assessment.phase = if is_complete {
+                    Phase::Current
+                } else {
+                    Phase::Unbounded
+                };
             }
         }
     }
 }
 
 /// See [`Session::stop_computation`](crate::Session::stop_computation).
-pub(crate) async fn stop_computation(cluster: &TaskApi, rendered: &Rendered) -> Result<(), StepError> {
+pub(crate) async fn stop_computation(
+    cluster: &TaskApi,
+    rendered: &Rendered,
+) -> Result<(), StepError> {
     let all = desired_objects(rendered);
-    let Some(worker) = all.iter().find(|desired| is_worker(desired)) else { return Ok(()) };
+    let Some(worker) = all.iter().find(|desired| is_worker(desired)) else {
+        return Ok(());
+    };
     let namespace = &worker.object.namespace;
     let mut pods = cluster.list_pods([namespace.clone()].into()).await?;
     pods.retain(|pod| view::text(pod, "/status/phase") != "Pending" && !view::is_terminating(pod));
     let job_kind = Kind::Job.definition();
-    let jobs = cluster.list(job_kind, namespace.clone(), Accept::Object).await?.items;
+    let jobs = cluster
+        .list(job_kind, namespace.clone(), Accept::Object)
+        .await?
+        .items;
     for job in jobs.iter().filter(|job| view::job_result(job).is_none()) {
         stop_job(cluster, job, &pods).await?;
     }
@@ -77,15 +96,28 @@ pub(crate) async fn stop_computation(cluster: &TaskApi, rendered: &Rendered) -> 
 }
 
 /// See [`Session::dismiss_runners`](crate::Session::dismiss_runners).
-pub(crate) async fn dismiss_runners(cluster: &TaskApi, rendered: &Rendered) -> Result<(), StepError> {
+pub(crate) async fn dismiss_runners(
+    cluster: &TaskApi,
+    rendered: &Rendered,
+) -> Result<(), StepError> {
     let all = desired_objects(rendered);
-    if all.iter().any(is_runner) { delete_workers(cluster, &all, &[], None).await } else { Ok(()) }
+    if all.iter().any(is_runner) {
+        delete_workers(cluster, &all, &[], None).await
+    } else {
+        Ok(())
+    }
 }
 
 /// See [`Session::list_remaining_pods`](crate::Session::list_remaining_pods).
-pub(crate) async fn list_remaining_pods(cluster: &TaskApi, namespace: &str) -> Result<Vec<Value>, StepError> {
+pub(crate) async fn list_remaining_pods(
+    cluster: &TaskApi,
+    namespace: &str,
+) -> Result<Vec<Value>, StepError> {
     let pods = cluster.list_pods([namespace.to_owned()].into()).await?;
-    Ok(pods.into_iter().filter(|pod| !view::is_terminating(pod)).collect())
+    Ok(pods
+        .into_iter()
+        .filter(|pod| !view::is_terminating(pod))
+        .collect())
 }
 
 /// See [`Session::replace_pod`](crate::Session::replace_pod).
@@ -102,8 +134,20 @@ async fn delete_workers(
 ) -> Result<(), StepError> {
     let rules = all.iter().filter(|desired| is_rule(desired));
     for desired in rules.chain(all.iter().filter(|desired| is_worker(desired))) {
-        let listed = cluster.list(desired.kind, desired.object.namespace.clone(), Accept::Object).await?.items;
-        let Some(live) = listed.iter().find(|live| view::object_ref(live) == desired.object) else { continue };
+        let listed = cluster
+            .list(
+                desired.kind,
+                desired.object.namespace.clone(),
+                Accept::Object,
+            )
+            .await?
+            .items;
+        let Some(live) = listed
+            .iter()
+            .find(|live| view::object_ref(live) == desired.object)
+        else {
+            continue;
+        };
         if let Some(keeper) = keeper {
             for pod in pods.iter().filter(|pod| health::belongs_to(pod, live)) {
                 cluster.patch_live(pod, "stop", &hand_over(keeper)).await?;
@@ -117,10 +161,20 @@ async fn delete_workers(
 }
 
 async fn stop_job(cluster: &TaskApi, job: &Value, pods: &[Value]) -> Result<(), StepError> {
-    let is_running = |pod: &&Value| view::text(pod, "/status/phase") == "Running" && health::belongs_to(pod, job);
+    let is_running = |pod: &&Value| {
+        view::text(pod, "/status/phase") == "Running" && health::belongs_to(pod, job)
+    };
     let stop = json!({"spec": {"activeDeadlineSeconds": 1}});
-    let Some(pod) = pods.iter().find(is_running) else { return cluster.patch_live(job, "stop", &stop).await };
-    cluster.patch_live(job, "stop", &json!({"spec": {"backoffLimit": view::int(job, "/status/failed")}})).await?;
+    let Some(pod) = pods.iter().find(is_running) else {
+        return cluster.patch_live(job, "stop", &stop).await;
+    };
+    cluster
+        .patch_live(
+            job,
+            "stop",
+            &json!({"spec": {"backoffLimit": view::int(job, "/status/failed")}}),
+        )
+        .await?;
     cluster.patch_live(pod, "stop", &stop).await
 }
 
@@ -135,8 +189,14 @@ fn hand_over(job: &Value) -> Value {
 
 /// Returns true if a pod was a worker of this Deployment, which [`Session::stop_computation`](crate::Session::stop_computation) has deleted.
 pub(crate) fn is_stopped_worker(pod: &Value, desired: &DesiredObject) -> bool {
-    let wanted = desired.manifest.pointer("/spec/selector/matchLabels").and_then(Value::as_object);
-    let has_labels =
-        wanted.is_some_and(|wanted| wanted.iter().all(|(key, value)| pod["metadata"]["labels"][key] == *value));
+    let wanted = desired
+        .manifest
+        .pointer("/spec/selector/matchLabels")
+        .and_then(Value::as_object);
+    let has_labels = wanted.is_some_and(|wanted| {
+        wanted
+            .iter()
+            .all(|(key, value)| pod["metadata"]["labels"][key] == *value)
+    });
     is_worker(desired) && has_labels
 }

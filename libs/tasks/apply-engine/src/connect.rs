@@ -64,8 +64,16 @@ pub async fn connect(source: &Source) -> Result<Connection, Error> {
     let namespace = settings.config.default_namespace.clone();
     let uses_plugin = settings.config.auth_info.exec.is_some();
     let client = settings.build_client().await?;
-    let client = if uses_plugin { renewal::renewing_client(source.clone(), client) } else { client };
-    Ok(Connection { client, server, namespace })
+    let client = if uses_plugin {
+        renewal::renewing_client(source.clone(), client)
+    } else {
+        client
+    };
+    Ok(Connection {
+        client,
+        server,
+        namespace,
+    })
 }
 
 /// Settings of a cluster, and the proxy in front of it.
@@ -88,8 +96,13 @@ impl ClusterSettings {
 
     async fn build_client(self) -> Result<Client, Error> {
         // kube runs an exec plugin here and waits for the result.
-        let building = tokio::task::spawn_blocking(move || proxy::build_client(self.config, self.proxy.as_ref()));
-        building.await.map_err(|e| Error(e.to_string()))?.map_err(|e| Error(e.to_string()))
+        let building = tokio::task::spawn_blocking(move || {
+            proxy::build_client(self.config, self.proxy.as_ref())
+        });
+        building
+            .await
+            .map_err(|e| Error(e.to_string()))?
+            .map_err(|e| Error(e.to_string()))
     }
 }
 
@@ -100,17 +113,23 @@ async fn load_settings(source: &Source) -> Result<ClusterSettings, Error> {
                 None => Kubeconfig::read(),
                 Some(path) => Kubeconfig::read_from(path),
             };
-            let context = read_context(file, context.clone()).await.map_err(|e| Error(explain(&e, path.as_deref())))?;
+            let context = read_context(file, context.clone())
+                .await
+                .map_err(|e| Error(explain(&e, path.as_deref())))?;
             ClusterSettings::new(context.config, context.proxy_url.as_deref())
         }
         Source::Infer => match read_context(Kubeconfig::read(), None).await {
             Ok(context) => {
-                let mut settings = ClusterSettings::new(context.config, context.proxy_url.as_deref())?;
+                let mut settings =
+                    ClusterSettings::new(context.config, context.proxy_url.as_deref())?;
                 settings.config.apply_debug_overrides();
                 Ok(settings)
             }
             Err(no_kubeconfig) => in_cluster().map_err(|Error(no_pod)| {
-                Error(format!("{}; and this process does not run in a pod: {no_pod}", explain(&no_kubeconfig, None)))
+                Error(format!(
+                    "{}; and this process does not run in a pod: {no_pod}",
+                    explain(&no_kubeconfig, None)
+                ))
             }),
         },
     }
@@ -118,15 +137,26 @@ async fn load_settings(source: &Source) -> Result<ClusterSettings, Error> {
 
 /// Returns the text of an error, with an invisible character in the kubeconfig that may cause it.
 fn explain(error: &KubeconfigError, path: Option<&Path>) -> String {
-    let paths: Vec<PathBuf> = match (path, env::var_os("KUBECONFIG").filter(|list| !list.is_empty())) {
+    let paths: Vec<PathBuf> = match (
+        path,
+        env::var_os("KUBECONFIG").filter(|list| !list.is_empty()),
+    ) {
         (Some(path), _) => vec![path.to_owned()],
         (None, Some(list)) => env::split_paths(&list).collect(),
-        (None, None) => env::var_os("HOME").iter().map(|home| Path::new(home).join(".kube/config")).collect(),
+        (None, None) => env::var_os("HOME")
+            .iter()
+            .map(|home| Path::new(home).join(".kube/config"))
+            .collect(),
     };
     let cause = paths.iter().find_map(|path| {
         let bytes = std::fs::read(path).ok()?;
         let stray = document::find_stray_character(&document::decode(&bytes).ok()?)?;
-        Some(format!("; line {} of {} has {}", stray.line, path.display(), stray.description))
+        Some(format!(
+            "; line {} of {} has {}",
+            stray.line,
+            path.display(),
+            stray.description
+        ))
     });
     format!("{error}{}", cause.unwrap_or_default())
 }
@@ -148,7 +178,10 @@ async fn read_context(
 ) -> Result<KubeconfigContext, KubeconfigError> {
     let file = file?;
     let proxy_url = proxy_url(&file, context.as_deref());
-    let options = KubeConfigOptions { context, ..KubeConfigOptions::default() };
+    let options = KubeConfigOptions {
+        context,
+        ..KubeConfigOptions::default()
+    };
     let config = Config::from_custom_kubeconfig(file, &options).await?;
     Ok(KubeconfigContext { config, proxy_url })
 }
@@ -156,12 +189,27 @@ async fn read_context(
 /// Returns the `proxy-url` of a context's cluster.
 fn proxy_url(file: &Kubeconfig, context: Option<&str>) -> Option<String> {
     let context = context.or(file.current_context.as_deref())?;
-    let context = file.contexts.iter().find(|named| named.name == context)?.context.as_ref()?;
-    let cluster = file.clusters.iter().find(|named| named.name == context.cluster)?.cluster.as_ref()?;
+    let context = file
+        .contexts
+        .iter()
+        .find(|named| named.name == context)?
+        .context
+        .as_ref()?;
+    let cluster = file
+        .clusters
+        .iter()
+        .find(|named| named.name == context.cluster)?
+        .cluster
+        .as_ref()?;
     cluster.proxy_url.clone().filter(|url| !url.is_empty())
 }
 
 /// Returns the port of a URL, or the default port of its scheme.
 fn port(uri: &Uri) -> u16 {
-    uri.port_u16().unwrap_or(if uri.scheme_str() == Some("http") { 80 } else { 443 })
+    uri.port_u16()
+        .unwrap_or(if uri.scheme_str() == Some("http") {
+            80
+        } else {
+            443
+        })
 }

@@ -23,7 +23,10 @@ impl Credentials {
     /// Builds the Secret. It has no task label, so lists, prunes and reports do not contain it, and the garbage
     /// collector deletes it with its owner.
     pub(crate) fn to_secret(&self, name: &str, namespace: &str, owner: &Value) -> Value {
-        let encoded = self.variables.iter().map(|(name, value)| (name.clone(), STANDARD.encode(value)));
+        let encoded = self
+            .variables
+            .iter()
+            .map(|(name, value)| (name.clone(), STANDARD.encode(value)));
         json!({
             "apiVersion": "v1", "kind": "Secret",
             "metadata": {
@@ -43,8 +46,15 @@ impl Credentials {
             Some((name.clone(), String::from_utf8(bytes).ok()?))
         };
         Self {
-            generation: view::annotation(secret, CREDENTIALS).parse().unwrap_or_default(),
-            variables: secret["data"].as_object().into_iter().flatten().filter_map(decode).collect(),
+            generation: view::annotation(secret, CREDENTIALS)
+                .parse()
+                .unwrap_or_default(),
+            variables: secret["data"]
+                .as_object()
+                .into_iter()
+                .flatten()
+                .filter_map(decode)
+                .collect(),
         }
     }
 

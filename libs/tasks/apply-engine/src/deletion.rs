@@ -82,17 +82,54 @@ pub(crate) async fn plan_deletion(
     let all = desired_objects(inventory);
     let listed = list_objects(cluster, &list_kinds(&all), keeps_all).await?;
     let mut changes = BTreeMap::new();
-    let of_claims = if keeps_all { ChangeKind::Keep } else { ChangeKind::Delete };
-    changes.extend(list_claims(cluster, inventory).await?.into_iter().map(|claim| (claim, of_claims)));
-    changes.extend(list_kept_template_claims(cluster, &all).await?.into_iter().map(|claim| (claim, ChangeKind::Keep)));
-    changes.extend(listed.kept.iter().map(|object| (view::object_ref(object), ChangeKind::Keep)));
+    let of_claims = if keeps_all {
+        ChangeKind::Keep
+    } else {
+        ChangeKind::Delete
+    };
+    changes.extend(
+        list_claims(cluster, inventory)
+            .await?
+            .into_iter()
+            .map(|claim| (claim, of_claims)),
+    );
+    changes.extend(
+        list_kept_template_claims(cluster, &all)
+            .await?
+            .into_iter()
+            .map(|claim| (claim, ChangeKind::Keep)),
+    );
+    changes.extend(
+        listed
+            .kept
+            .iter()
+            .map(|object| (view::object_ref(object), ChangeKind::Keep)),
+    );
     let deleted: Vec<_> = listed.remaining.iter().map(view::object_ref).collect();
     let problems = find_stranded_users(cluster, &deleted, false).await?;
-    changes.extend(deleted.into_iter().map(|object| (object, ChangeKind::Delete)));
-    let copies = listed.kept.iter().filter(|object| !view::label(object, COPY_LABEL).is_empty());
+    changes.extend(
+        deleted
+            .into_iter()
+            .map(|object| (object, ChangeKind::Delete)),
+    );
+    let copies = listed
+        .kept
+        .iter()
+        .filter(|object| !view::label(object, COPY_LABEL).is_empty());
     changes.extend(copies.map(|copy| (view::object_ref(copy), ChangeKind::Delete)));
-    let changes = changes.into_iter().map(|(object, change)| Change { object, change, fields: vec![] }).collect();
-    Ok(DryRunResult { changes, problems, summary: None })
+    let changes = changes
+        .into_iter()
+        .map(|(object, change)| Change {
+            object,
+            change,
+            fields: vec![],
+        })
+        .collect();
+    Ok(DryRunResult {
+        changes,
+        problems,
+        summary: None,
+    })
 }
 
 fn list_kinds(all: &[DesiredObject]) -> KindsByNamespace {
@@ -110,7 +147,11 @@ async fn list_objects(
 ) -> Result<ListedObjects, StepError> {
     let mut lists = vec![];
     for (namespace, kinds) in kinds {
-        lists.extend(kinds.iter().map(|kind| cluster.list(kind, namespace.clone(), Accept::MetadataList)));
+        lists.extend(
+            kinds
+                .iter()
+                .map(|kind| cluster.list(kind, namespace.clone(), Accept::MetadataList)),
+        );
     }
     let items = try_join_all(lists).await?.into_iter().flat_map(|l| l.items);
     let mut listed = classify(items, &cluster.task.manager());
@@ -121,58 +162,109 @@ async fn list_objects(
 }
 
 /// Requests the deletion of all objects, in reverse order of tiers.
-async fn delete_all(cluster: &TaskApi, kinds: &KindsByNamespace, remaining: &[Value]) -> Result<(), StepError> {
+async fn delete_all(
+    cluster: &TaskApi,
+    kinds: &KindsByNamespace,
+    remaining: &[Value],
+) -> Result<(), StepError> {
     let remaining = remaining.iter().filter(|o| !view::is_terminating(o));
-    let mut deletable: Vec<_> = remaining.filter_map(|o| Some((find_listed_kind(kinds, o)?, o))).collect();
+    let mut deletable: Vec<_> = remaining
+        .filter_map(|o| Some((find_listed_kind(kinds, o)?, o)))
+        .collect();
     deletable.sort_by_key(|(kind, _)| std::cmp::Reverse(kind.tier));
     for tier in deletable.chunk_by(|(a, _), (b, _)| a.tier == b.tier) {
-        let deletes = tier.iter().map(|&(kind, object)| cluster.delete_live(kind, object));
-        join_all(deletes).await.into_iter().collect::<Result<(), _>>()?;
+        let deletes = tier
+            .iter()
+            .map(|&(kind, object)| cluster.delete_live(kind, object));
+        join_all(deletes)
+            .await
+            .into_iter()
+            .collect::<Result<(), _>>()?;
     }
     Ok(())
 }
 
 /// Removes the owner references of kept objects to the parents. Otherwise, Kubernetes would delete these objects
 /// with the parents. Objects have such references if they were annotated in the cluster, not in the manifests.
-async fn release_kept_objects(cluster: &TaskApi, kinds: &KindsByNamespace, kept: &[Value]) -> Result<(), StepError> {
-    let listed = kept.iter().filter_map(|object| Some((find_listed_kind(kinds, object)?, object)));
+async fn release_kept_objects(
+    cluster: &TaskApi,
+    kinds: &KindsByNamespace,
+    kept: &[Value],
+) -> Result<(), StepError> {
+    let listed = kept
+        .iter()
+        .filter_map(|object| Some((find_listed_kind(kinds, object)?, object)));
     let releases = listed.map(|(kind, object)| release_object(cluster, kind, object));
     join_all(releases).await.into_iter().collect()
 }
 
-async fn release_object(cluster: &TaskApi, kind: &'static AllowedKind, object: &Value) -> Result<(), StepError> {
+async fn release_object(
+    cluster: &TaskApi,
+    kind: &'static AllowedKind,
+    object: &Value,
+) -> Result<(), StepError> {
     let desired = DesiredObject::from_live(kind, object);
     let manager = cluster.task.manager();
     let path = desired.path();
     let to_step_error = |error| object_error(&desired, error);
     let mut live = Some(object.clone());
     for attempt in 0.. {
-        let Some(patch) = live.as_ref().and_then(|live| build_release_patch(live, &manager)) else { break };
-        let call = Call::merge_patch(&path, &manager, WriteMode::Persist, &patch).returning_metadata();
+        let Some(patch) = live
+            .as_ref()
+            .and_then(|live| build_release_patch(live, &manager))
+        else {
+            break;
+        };
+        let call =
+            Call::merge_patch(&path, &manager, WriteMode::Persist, &patch).returning_metadata();
         match cluster.api.send(&call).await {
             Err(Error::Refused(refusal)) if refusal.is_race() => {
-                cluster.api.pause_after_race(attempt, &refusal).await.map_err(to_step_error)?;
+                cluster
+                    .api
+                    .pause_after_race(attempt, &refusal)
+                    .await
+                    .map_err(to_step_error)?;
             }
             Err(error) if !error.is_not_found() => return Err(to_step_error(error)),
             _ => break,
         }
-        live = cluster.get_object(&path, Accept::Metadata).await.map_err(to_step_error)?;
+        live = cluster
+            .get_object(&path, Accept::Metadata)
+            .await
+            .map_err(to_step_error)?;
     }
     Ok(())
 }
 
 async fn delete_parents(cluster: &TaskApi, parents: &[Value]) -> Result<(), StepError> {
-    join_all(parents.iter().map(|p| cluster.delete_live(parent::kind(), p))).await.into_iter().collect()
+    join_all(
+        parents
+            .iter()
+            .map(|p| cluster.delete_live(parent::kind(), p)),
+    )
+    .await
+    .into_iter()
+    .collect()
 }
 
 /// Reports the remaining objects, with the reasons.
 async fn report_remaining(cluster: &TaskApi, remaining: &[Value]) -> Deletion {
-    let namespaces: BTreeSet<_> = remaining.iter().map(|o| view::text(o, "/metadata/namespace").to_owned()).collect();
+    let namespaces: BTreeSet<_> = remaining
+        .iter()
+        .map(|o| view::text(o, "/metadata/namespace").to_owned())
+        .collect();
     let pod = Kind::Pod.definition();
-    let lists = join_all(namespaces.into_iter().map(|n| cluster.list(pod, n, Accept::MetadataList))).await;
+    let lists = join_all(
+        namespaces
+            .into_iter()
+            .map(|n| cluster.list(pod, n, Accept::MetadataList)),
+    )
+    .await;
     // Pods only add explanations, so a failure to read them is ignored.
     let pods: Vec<_> = lists.into_iter().flatten().flat_map(|l| l.items).collect();
-    let explanations = remaining.iter().map(|object| (view::object_ref(object), explain_remaining(object, &pods)));
+    let explanations = remaining
+        .iter()
+        .map(|object| (view::object_ref(object), explain_remaining(object, &pods)));
     let (problems, objects) = explanations
         .map(|(object, text)| {
             let problem = Problem::error("rollback_blocked", text.clone()).on(&object);
@@ -216,7 +308,8 @@ fn classify(items: impl Iterator<Item = Value>, manager: &str) -> ListedObjects 
 /// Returns a patch that removes the owner references to the task's parent. `None` if the object has none.
 fn build_release_patch(object: &Value, manager: &str) -> Option<Value> {
     let owners = view::list(object, "/metadata/ownerReferences");
-    let is_parent = |owner: &Value| owner["kind"] == "ConfigMap" && view::text(owner, "/name") == manager;
+    let is_parent =
+        |owner: &Value| owner["kind"] == "ConfigMap" && view::text(owner, "/name") == manager;
     let others: Vec<_> = owners.iter().filter(|owner| !is_parent(owner)).collect();
     let metadata = &object["metadata"];
     (others.len() < owners.len()).then(|| {
@@ -229,14 +322,22 @@ fn build_release_patch(object: &Value, manager: &str) -> Option<Value> {
 /// Returns why an object still exists.
 fn explain_remaining(object: &Value, pods: &[Value]) -> String {
     let finalizers_of = |o: &Value| {
-        let finalizers = view::list(o, "/metadata/finalizers").iter().filter_map(Value::as_str);
-        finalizers.filter(|f| *f != "foregroundDeletion").map(|f| format!("`{f}`")).collect::<Vec<_>>().join(", ")
+        let finalizers = view::list(o, "/metadata/finalizers")
+            .iter()
+            .filter_map(Value::as_str);
+        finalizers
+            .filter(|f| *f != "foregroundDeletion")
+            .map(|f| format!("`{f}`"))
+            .collect::<Vec<_>>()
+            .join(", ")
     };
     let own = finalizers_of(object);
     if !own.is_empty() {
         return format!("waits for the finalizer {own}, which its controller must remove");
     }
-    let blocking = pods.iter().find(|pod| crate::health::belongs_to(pod, object) && view::controller(pod).is_some());
+    let blocking = pods
+        .iter()
+        .find(|pod| crate::health::belongs_to(pod, object) && view::controller(pod).is_some());
     match blocking.map(|pod| (view::text(pod, "/metadata/name"), finalizers_of(pod))) {
         Some((pod, finalizers)) if !finalizers.is_empty() => {
             format!("waits for its Pod/{pod}, which waits for the finalizer {finalizers}")
@@ -249,7 +350,9 @@ fn explain_remaining(object: &Value, pods: &[Value]) -> String {
 
 fn describe_owners(object: &Value) -> String {
     let owners = view::list(object, "/metadata/ownerReferences").iter();
-    let names: Vec<_> = owners.map(|o| format!("{}/{}", view::text(o, "/kind"), view::text(o, "/name"))).collect();
+    let names: Vec<_> = owners
+        .map(|o| format!("{}/{}", view::text(o, "/kind"), view::text(o, "/name")))
+        .collect();
     match names.is_empty() {
         true => "not deleted yet; another program may have created it again".to_owned(),
         false => format!("not deleted yet; owner: {}", names.join(", ")),
@@ -265,6 +368,9 @@ mod tests {
     #[test]
     fn a_remaining_object_without_an_owner_is_explained() {
         let object = json!({"kind": "Secret", "metadata": {"name": "copied"}});
-        assert_eq!(explain_remaining(&object, &[]), "not deleted yet; another program may have created it again");
+        assert_eq!(
+            explain_remaining(&object, &[]),
+            "not deleted yet; another program may have created it again"
+        );
     }
 }

@@ -18,7 +18,12 @@ pub(crate) struct ReadyObjects(BTreeMap<(String, String), bool>);
 impl ReadyObjects {
     /// Begins with a revision's objects, of which none is ready.
     pub(crate) fn new(pairs: &[ObjectPair]) -> Self {
-        Self(pairs.iter().map(|(desired, _)| (Self::key(&desired.object), false)).collect())
+        Self(
+            pairs
+                .iter()
+                .map(|(desired, _)| (Self::key(&desired.object), false))
+                .collect(),
+        )
     }
 
     /// Records that others may rely on an object.
@@ -32,8 +37,17 @@ impl ReadyObjects {
 
     /// Returns the objects that `desired` waits for, as `Kind/name`. Ignores names that the revision does not have.
     pub(crate) fn find_unready(&self, desired: &DesiredObject) -> Vec<String> {
-        let names = desired.dependencies().into_iter().map(|(kind, name)| format!("{kind}/{name}"));
-        names.filter(|name| self.0.get(&(desired.object.namespace.clone(), name.clone())) == Some(&false)).collect()
+        let names = desired
+            .dependencies()
+            .into_iter()
+            .map(|(kind, name)| format!("{kind}/{name}"));
+        names
+            .filter(|name| {
+                self.0
+                    .get(&(desired.object.namespace.clone(), name.clone()))
+                    == Some(&false)
+            })
+            .collect()
     }
 }
 
@@ -62,7 +76,9 @@ pub(crate) fn hold_back(
     for ((desired, live), assessment) in pairs.iter().zip(assessments) {
         if !need_not_wait(desired, live.as_ref(), task_namespaces) {
             held.push((desired, live, assessment));
-        } else if assessment.phase == Phase::Current && (!desired.is_outdated || desired.is_setting()) {
+        } else if assessment.phase == Phase::Current
+            && (!desired.is_outdated || desired.is_setting())
+        {
             ready.mark_ready(&desired.object);
         }
     }
@@ -70,7 +86,11 @@ pub(crate) fn hold_back(
         let unready = ready.find_unready(desired);
         if !unready.is_empty() {
             // No deadline yet: it begins when the object is applied.
-            *assessment = Assessment::new(Phase::Unbounded, WAITING, format!("waits for {}", unready.join(", ")));
+            *assessment = Assessment::new(
+                Phase::Unbounded,
+                WAITING,
+                format!("waits for {}", unready.join(", ")),
+            );
             continue;
         }
         if live.is_some() {

@@ -74,10 +74,19 @@ pub(crate) fn desired_objects(rendered: &Rendered) -> Vec<DesiredObject> {
 /// Returns all objects of a revision, which has only allowed kinds after rendering.
 pub(crate) fn desired_objects_and_checks(rendered: &Rendered) -> Vec<DesiredObject> {
     let scaled = list_scaled_workloads(rendered);
-    let of_known_kind = |object| Some(DesiredObject::new(find_kind(object, &rendered.extra_kinds)?, object));
+    let of_known_kind = |object| {
+        Some(DesiredObject::new(
+            find_kind(object, &rendered.extra_kinds)?,
+            object,
+        ))
+    };
     let mut all: Vec<_> = rendered.objects.iter().filter_map(of_known_kind).collect();
     for desired in &mut all {
-        let key = (desired.object.namespace.clone(), desired.object.kind.clone(), desired.object.name.clone());
+        let key = (
+            desired.object.namespace.clone(),
+            desired.object.kind.clone(),
+            desired.object.name.clone(),
+        );
         if scaled.contains(&key) {
             desired.autoscaler = Autoscaler::SameRevision;
         }
@@ -87,7 +96,11 @@ pub(crate) fn desired_objects_and_checks(rendered: &Rendered) -> Vec<DesiredObje
 
 fn find_kind(object: &RenderedObject, extra_kinds: &[ExtraKind]) -> Option<&'static AllowedKind> {
     let manifest = &object.manifest;
-    find_accepted_kind(view::text(manifest, "/apiVersion"), view::text(manifest, "/kind"), extra_kinds)
+    find_accepted_kind(
+        view::text(manifest, "/apiVersion"),
+        view::text(manifest, "/kind"),
+        extra_kinds,
+    )
 }
 
 /// Returns a kind that every task may contain, or one of `extra_kinds`.
@@ -97,8 +110,14 @@ pub(crate) fn find_accepted_kind(
     extra_kinds: &[ExtraKind],
 ) -> Option<&'static AllowedKind> {
     let find_extra = || {
-        let extra = extra_kinds.iter().find(|extra| extra.matches(api_version, kind))?;
-        Some(kinds::intern_extra_kind(api_version, kind, extra.name.plural()))
+        let extra = extra_kinds
+            .iter()
+            .find(|extra| extra.matches(api_version, kind))?;
+        Some(kinds::intern_extra_kind(
+            api_version,
+            kind,
+            extra.name.plural(),
+        ))
     };
     kinds::find_allowed_kind(api_version, kind).or_else(find_extra)
 }
@@ -109,7 +128,11 @@ fn complete_policy_types(manifest: &mut Value) {
     let spec = &mut manifest["spec"];
     if spec.is_object() && view::list(spec, "/policyTypes").is_empty() {
         let has_egress = !view::list(spec, "/egress").is_empty();
-        spec["policyTypes"] = if has_egress { json!(["Ingress", "Egress"]) } else { json!(["Ingress"]) };
+        spec["policyTypes"] = if has_egress {
+            json!(["Ingress", "Egress"])
+        } else {
+            json!(["Ingress"])
+        };
     }
 }
 
@@ -117,10 +140,15 @@ fn complete_policy_types(manifest: &mut Value) {
 pub(crate) type KindsByNamespace = BTreeMap<String, BTreeSet<&'static AllowedKind>>;
 
 /// Returns the kinds of the objects by namespace.
-pub(crate) fn kinds_by_namespace<'a>(all: impl IntoIterator<Item = &'a DesiredObject>) -> KindsByNamespace {
+pub(crate) fn kinds_by_namespace<'a>(
+    all: impl IntoIterator<Item = &'a DesiredObject>,
+) -> KindsByNamespace {
     let mut kinds = KindsByNamespace::new();
     for desired in all {
-        kinds.entry(desired.object.namespace.clone()).or_default().insert(desired.kind);
+        kinds
+            .entry(desired.object.namespace.clone())
+            .or_default()
+            .insert(desired.kind);
     }
     kinds
 }
@@ -155,13 +183,25 @@ impl DesiredObject {
 
     /// Converts an object from the API server.
     pub(crate) fn from_live(kind: &'static AllowedKind, object: &Value) -> Self {
-        Self::new(kind, &RenderedObject { manifest: object.clone(), file: String::new(), document: 0, line: 0 })
+        Self::new(
+            kind,
+            &RenderedObject {
+                manifest: object.clone(),
+                file: String::new(),
+                document: 0,
+                line: 0,
+            },
+        )
     }
 
     pub(crate) fn key(&self) -> ObjectKey {
         let AllowedKind { plural, group, .. } = self.kind;
         let name = &self.object.name;
-        if self.kind.is_extra { format!("{plural}.{group}/{name}") } else { format!("{plural}/{name}") }
+        if self.kind.is_extra {
+            format!("{plural}.{group}/{name}")
+        } else {
+            format!("{plural}/{name}")
+        }
     }
 
     pub(crate) fn path(&self) -> String {
@@ -188,20 +228,26 @@ impl DesiredObject {
     /// Replaces the values of a setting that is never updated with those of the `existing` one. Leaves out the keys of
     /// other managers, which stay theirs unless the task takes the setting over. Returns true if the values are kept.
     pub(crate) fn keep_values(&mut self, existing: Option<&Value>, task: &Task) -> bool {
-        let Some(existing) = existing else { return false };
+        let Some(existing) = existing else {
+            return false;
+        };
         let is_marked = is_never_updated(&self.manifest);
         if !is_marked && !has_foreign_never_mark(existing, &task.manager()) {
             return false;
         }
         // With generated keys, the command line has only copied the mark from the cluster.
         if !is_marked || !self.generated_keys.is_empty() {
-            let differs = self.list_other_values(existing).any(|key| !self.generated_keys.contains(key));
+            let differs = self
+                .list_other_values(existing)
+                .any(|key| !self.generated_keys.contains(key));
             self.has_ignored_values |= differs;
         }
 
         let is_own = view::label(existing, TASK) == task.key.id.to_string();
         for map in VALUE_MAPS {
-            self.manifest.as_object_mut().map(|fields| fields.remove(map));
+            self.manifest
+                .as_object_mut()
+                .map(|fields| fields.remove(map));
             for (key, value) in existing[map].as_object().into_iter().flatten() {
                 if !is_own || !fields::is_foreign_key(existing, map, key, &task.manager()) {
                     self.manifest[map][key] = value.clone();
@@ -212,18 +258,36 @@ impl DesiredObject {
     }
 
     /// Returns the keys of a setting whose values the live object does not have.
-    pub(crate) fn list_other_values<'a>(&'a self, live: &'a Value) -> impl Iterator<Item = &'a String> {
+    pub(crate) fn list_other_values<'a>(
+        &'a self,
+        live: &'a Value,
+    ) -> impl Iterator<Item = &'a String> {
         VALUE_MAPS.into_iter().flat_map(move |map| {
-            let keys = self.manifest[map].as_object().into_iter().flat_map(|values| values.keys());
-            keys.filter(move |key| self.read_value(&self.manifest, map, key) != self.read_value(live, map, key))
+            let keys = self.manifest[map]
+                .as_object()
+                .into_iter()
+                .flat_map(|values| values.keys());
+            keys.filter(move |key| {
+                self.read_value(&self.manifest, map, key) != self.read_value(live, map, key)
+            })
         })
     }
 
     /// Returns a value of this setting's manifest or live object, as the API server would store it.
     pub(crate) fn read_value(&self, object: &Value, map: &str, key: &str) -> Option<String> {
         // The API server drops the line breaks of base64.
-        let ignored: &[char] = if self.is_secret() || map == "binaryData" { &['\n', '\r'] } else { &[] };
-        Some(object[map].get(key)?.as_str().unwrap_or_default().replace(ignored, ""))
+        let ignored: &[char] = if self.is_secret() || map == "binaryData" {
+            &['\n', '\r']
+        } else {
+            &[]
+        };
+        Some(
+            object[map]
+                .get(key)?
+                .as_str()
+                .unwrap_or_default()
+                .replace(ignored, ""),
+        )
     }
 
     /// Returns true if the object outlives its task.
@@ -241,7 +305,10 @@ impl DesiredObject {
     pub(crate) fn needs_full_object(&self) -> bool {
         self.is_job()
             || self.is_scalable()
-            || matches!(self.kind.id, Kind::ConfigMap | Kind::Secret | Kind::PersistentVolumeClaim)
+            || matches!(
+                self.kind.id,
+                Kind::ConfigMap | Kind::Secret | Kind::PersistentVolumeClaim
+            )
     }
 
     /// Returns true if the manifest has placeholders instead of secret values, because its record was not decrypted.
@@ -279,9 +346,15 @@ impl DesiredObject {
         let mut content = self.manifest.clone();
         content["metadata"] = Value::Null;
         if is_never_updated(&self.manifest) {
-            VALUE_MAPS.into_iter().for_each(|map| content[map] = Value::Null);
+            VALUE_MAPS
+                .into_iter()
+                .for_each(|map| content[map] = Value::Null);
         }
-        if let Some(data) = content.get_mut("data").and_then(Value::as_object_mut).filter(|_| self.is_secret()) {
+        if let Some(data) = content
+            .get_mut("data")
+            .and_then(Value::as_object_mut)
+            .filter(|_| self.is_secret())
+        {
             // The hash is visible to more people than the Secret, and could be used to guess a short value.
             data.values_mut().for_each(|value| *value = Value::Null);
         }
@@ -290,7 +363,11 @@ impl DesiredObject {
 
     /// Adds the object and its position in the manifest to a problem.
     pub(crate) fn locate_problem(&self, problem: Problem) -> Problem {
-        Problem { file: self.file.clone(), line: self.line, ..problem.on(&self.object) }
+        Problem {
+            file: self.file.clone(),
+            line: self.line,
+            ..problem.on(&self.object)
+        }
     }
 
     /// Returns the manifest to send. With a `uid`, the write fails if the object was replaced.
@@ -316,7 +393,11 @@ fn has_foreign_never_mark(live: &Value, manager: &str) -> bool {
     list_never_marks(live).any(|(map, key)| {
         let entries = view::list(live, "/metadata/managedFields").iter();
         let owners: Vec<_> = entries
-            .filter(|entry| entry["fieldsV1"]["f:metadata"][format!("f:{map}")].get(format!("f:{key}")).is_some())
+            .filter(|entry| {
+                entry["fieldsV1"]["f:metadata"][format!("f:{map}")]
+                    .get(format!("f:{key}"))
+                    .is_some()
+            })
             .collect();
         owners.is_empty() || owners.iter().any(|entry| entry["manager"] != manager)
     })
@@ -340,7 +421,9 @@ fn write_canonical_json(value: &Value, out: &mut String) {
             out.push('}');
         }
         Value::Array(items) => {
-            items.iter().for_each(|item| write_canonical_json(item, out));
+            items
+                .iter()
+                .for_each(|item| write_canonical_json(item, out));
             out.push(']');
         }
         scalar => {

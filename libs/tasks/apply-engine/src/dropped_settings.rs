@@ -20,15 +20,21 @@ use crate::{
 };
 
 /// Returns the optional settings that `current` drops and still names, without their values. Pure.
-pub(crate) fn list_emptied_settings(current: &Rendered, earlier: &[Rendered]) -> Vec<DesiredObject> {
+pub(crate) fn list_emptied_settings(
+    current: &Rendered,
+    earlier: &[Rendered],
+) -> Vec<DesiredObject> {
     let mut dropped = dropped_objects(current, earlier);
     dropped.retain(|setting| {
         let is_named = find_reader(current, &setting.object, |_| true).is_some();
-        let is_required = find_reader(current, &setting.object, |is_optional| !is_optional).is_some();
+        let is_required =
+            find_reader(current, &setting.object, |is_optional| !is_optional).is_some();
         is_named && !is_required && can_be_emptied(&setting.manifest)
     });
     for DesiredObject { manifest, .. } in &mut dropped {
-        manifest.as_object_mut().map(|fields| [fields.remove("data"), fields.remove("binaryData")]);
+        manifest
+            .as_object_mut()
+            .map(|fields| [fields.remove("data"), fields.remove("binaryData")]);
         if let Some(Value::Object(annotations)) = manifest.pointer_mut("/metadata/annotations") {
             annotations.remove(annotations::DEPENDS_ON);
         }
@@ -44,25 +50,41 @@ pub(crate) async fn read_emptied_settings(
 ) -> Result<Vec<ObjectPair>, StepError> {
     let mut pairs = cluster.read_live_objects(emptied).await?;
     // A setting that a prune keeps for another object also keeps its values.
-    let settings: Vec<_> = pairs.iter().map(|(setting, _)| setting.object.clone()).collect();
+    let settings: Vec<_> = pairs
+        .iter()
+        .map(|(setting, _)| setting.object.clone())
+        .collect();
     let needed = find_needed_objects(cluster, current, &settings).await?;
     pairs.retain(|(setting, _)| !needed.contains_key(&setting.object));
     pairs.retain(|(_, live)| {
-        matches!(find_owner(live.as_ref(), &cluster.task), Owner::ThisTask { .. })
-            && live.as_ref().is_some_and(can_be_emptied)
+        matches!(
+            find_owner(live.as_ref(), &cluster.task),
+            Owner::ThisTask { .. }
+        ) && live.as_ref().is_some_and(can_be_emptied)
     });
     Ok(pairs)
 }
 
-fn find_reader(current: &Rendered, setting: &ObjectRef, accepts: fn(bool) -> bool) -> Option<ObjectRef> {
+fn find_reader(
+    current: &Rendered,
+    setting: &ObjectRef,
+    accepts: fn(bool) -> bool,
+) -> Option<ObjectRef> {
     if !["ConfigMap", "Secret"].contains(&setting.kind.as_str()) {
         return None;
     }
     let reads = |workload: &&Value| {
         !matches!(view::kind(workload), Kind::Job | Kind::Pod)
-            && list_references(workload).iter().any(|found| found.setting == *setting && accepts(found.is_optional))
+            && list_references(workload)
+                .iter()
+                .any(|found| found.setting == *setting && accepts(found.is_optional))
     };
-    current.objects.iter().map(|object| &object.manifest).find(reads).map(view::object_ref)
+    current
+        .objects
+        .iter()
+        .map(|object| &object.manifest)
+        .find(reads)
+        .map(view::object_ref)
 }
 
 /// Secrets of other types have required keys.

@@ -8,7 +8,10 @@ use schema::kinds::Kind;
 use serde_json::Value;
 use task_model::Health;
 
-use crate::{Observation, StepError, Verdict, desired::ObjectPair, problems::shorten, task_api::TaskApi, view};
+use crate::{
+    Observation, StepError, Verdict, desired::ObjectPair, problems::shorten, task_api::TaskApi,
+    view,
+};
 
 /// Reason shown for such a Service.
 const NO_READY_PODS: &str = "NoReadyPods";
@@ -33,19 +36,33 @@ pub(crate) async fn mark_empty_services(
         let shared = format_selector(services[0].selector, |key, value| {
             services.iter().all(|other| other.selector[key] == *value)
         });
-        let pods = cluster.list_selected(Kind::Pod.definition(), namespace, &shared).await?;
+        let pods = cluster
+            .list_selected(Kind::Pod.definition(), namespace, &shared)
+            .await?;
         observation.resource_version = observation.resource_version.max(pods.version);
-        for DoubtfulService { index, selector, is_idle } in services {
+        for DoubtfulService {
+            index,
+            selector,
+            is_idle,
+        } in services
+        {
             if !is_idle {
                 observation.check_by(Some(cluster.now() + RECHECK_TIME));
             }
-            if !pods.items.iter().any(|pod| has_ready_pod(pod) && selects_labels(selector, &pod["metadata"]["labels"]))
-            {
+            if !pods.items.iter().any(|pod| {
+                has_ready_pod(pod) && selects_labels(selector, &pod["metadata"]["labels"])
+            }) {
                 let status = &mut observation.objects[index];
-                status.health = if is_idle { Health::Healthy } else { Health::Degraded };
+                status.health = if is_idle {
+                    Health::Healthy
+                } else {
+                    Health::Degraded
+                };
                 NO_READY_PODS.clone_into(&mut status.reason);
-                status.message =
-                    shorten(&format!("selects no ready pod with {}", format_selector(selector, |_, _| true)));
+                status.message = shorten(&format!(
+                    "selects no ready pod with {}",
+                    format_selector(selector, |_, _| true)
+                ));
             }
         }
     }
@@ -57,25 +74,41 @@ fn find_doubtful_services<'a>(
     observation: &mut Observation,
 ) -> BTreeMap<&'a str, Vec<DoubtfulService<'a>>> {
     let mut found = BTreeMap::<_, Vec<_>>::new();
-    for (index, (desired, live)) in
-        pairs.iter().enumerate().filter(|(_, (desired, _))| desired.kind.id == Kind::Service)
+    for (index, (desired, live)) in pairs
+        .iter()
+        .enumerate()
+        .filter(|(_, (desired, _))| desired.kind.id == Kind::Service)
     {
-        let Some(service) = live.as_ref().filter(|_| observation.objects[index].health == Health::Healthy) else {
+        let Some(service) = live
+            .as_ref()
+            .filter(|_| observation.objects[index].health == Health::Healthy)
+        else {
             continue;
         };
         let selector = &service["spec"]["selector"];
-        let has_selector = selects_labels(selector, selector) && service["spec"]["type"] != "ExternalName";
-        let selected: Vec<_> =
-            pairs.iter().filter(|(workload, _)| selects_workload(service, &workload.manifest)).collect();
-        if !has_selector || selected.iter().flat_map(|(_, live)| live).any(has_ready_pod) {
+        let has_selector =
+            selects_labels(selector, selector) && service["spec"]["type"] != "ExternalName";
+        let selected: Vec<_> = pairs
+            .iter()
+            .filter(|(workload, _)| selects_workload(service, &workload.manifest))
+            .collect();
+        if !has_selector
+            || selected
+                .iter()
+                .flat_map(|(_, live)| live)
+                .any(has_ready_pod)
+        {
             continue;
         }
         if selected.is_empty() || observation.verdict == Verdict::Healthy {
-            found.entry(desired.object.namespace.as_str()).or_default().push(DoubtfulService {
-                index,
-                selector,
-                is_idle: !selected.is_empty(),
-            });
+            found
+                .entry(desired.object.namespace.as_str())
+                .or_default()
+                .push(DoubtfulService {
+                    index,
+                    selector,
+                    is_idle: !selected.is_empty(),
+                });
         } else {
             // The workload shows the cause, which is usually that it is starting.
             "selects no ready pod of this task".clone_into(&mut observation.objects[index].message);
@@ -91,6 +124,13 @@ fn has_ready_pod(live: &Value) -> bool {
 }
 
 fn format_selector(selector: &Value, is_wanted: impl Fn(&str, &Value) -> bool) -> String {
-    let labels = selector.as_object().into_iter().flatten().filter(|(key, value)| is_wanted(key, value));
-    labels.map(|(key, value)| format!("{key}={}", value.as_str().unwrap_or_default())).collect::<Vec<_>>().join(",")
+    let labels = selector
+        .as_object()
+        .into_iter()
+        .flatten()
+        .filter(|(key, value)| is_wanted(key, value));
+    labels
+        .map(|(key, value)| format!("{key}={}", value.as_str().unwrap_or_default()))
+        .collect::<Vec<_>>()
+        .join(",")
 }

@@ -52,24 +52,53 @@ impl Explainer {
     ) -> Result<Explanation, StepError> {
         let observation = self.checker.check_without_lease(rendered).await?;
         let selected = select_objects(rendered, &observation, healthy);
-        let unhealthy = selected.iter().filter(|(_, status)| status.health != Health::Healthy);
-        let events =
-            self.list_all_events(unhealthy.map(|(desired, _)| desired.object.namespace.as_str()).collect()).await;
+        let unhealthy = selected
+            .iter()
+            .filter(|(_, status)| status.health != Health::Healthy);
+        let events = self
+            .list_all_events(
+                unhealthy
+                    .map(|(desired, _)| desired.object.namespace.as_str())
+                    .collect(),
+            )
+            .await;
         let events = group_by_object(&events);
-        let pods = find_pods(&self.cluster, &selected.iter().map(|(desired, _)| desired).collect::<Vec<_>>()).await?;
-        let explained = selected.into_iter().zip(pods).map(|((desired, status), pods)| ObjectPods {
-            events: if status.health == Health::Healthy { vec![] } else { newest_events(&desired, &pods, &events) },
-            pods: pods.iter().map(describe_pod).collect(),
-            status,
-        });
-        Ok(Explanation { summary: summarize(&observation.objects, &observation.verdict), objects: explained.collect() })
+        let pods = find_pods(
+            &self.cluster,
+            &selected
+                .iter()
+                .map(|(desired, _)| desired)
+                .collect::<Vec<_>>(),
+        )
+        .await?;
+        let explained = selected
+            .into_iter()
+            .zip(pods)
+            .map(|((desired, status), pods)| ObjectPods {
+                events: if status.health == Health::Healthy {
+                    vec![]
+                } else {
+                    newest_events(&desired, &pods, &events)
+                },
+                pods: pods.iter().map(describe_pod).collect(),
+                status,
+            });
+        Ok(Explanation {
+            summary: summarize(&observation.objects, &observation.verdict),
+            objects: explained.collect(),
+        })
     }
 
     /// Returns all events in these namespaces. Events only add explanations, so a failure to read them is ignored.
     async fn list_all_events(&self, namespaces: BTreeSet<&str>) -> Vec<Value> {
         let mut events = vec![];
         for namespace in namespaces {
-            events.extend(self.cluster.list_events(namespace, "").await.unwrap_or_default());
+            events.extend(
+                self.cluster
+                    .list_events(namespace, "")
+                    .await
+                    .unwrap_or_default(),
+            );
         }
         events
     }
@@ -87,7 +116,13 @@ fn select_objects(
     };
     let mut selected = vec![];
     for desired in desired_objects(rendered) {
-        let Some(status) = observation.objects.iter().find(|s| s.object == desired.object) else { continue };
+        let Some(status) = observation
+            .objects
+            .iter()
+            .find(|s| s.object == desired.object)
+        else {
+            continue;
+        };
         if status.health == Health::Healthy {
             if healthy_left == 0 || desired.kind.template.is_none() {
                 continue;
@@ -105,48 +140,97 @@ type EventsByObject<'a> = BTreeMap<[&'a str; 3], Vec<&'a Value>>;
 fn group_by_object(events: &[Value]) -> EventsByObject<'_> {
     let mut grouped = EventsByObject::new();
     for event in events {
-        let object = ["/metadata/namespace", "/involvedObject/kind", "/involvedObject/name"];
-        grouped.entry(object.map(|pointer| view::text(event, pointer))).or_default().push(event);
+        let object = [
+            "/metadata/namespace",
+            "/involvedObject/kind",
+            "/involvedObject/name",
+        ];
+        grouped
+            .entry(object.map(|pointer| view::text(event, pointer)))
+            .or_default()
+            .push(event);
     }
     grouped
 }
 
 /// Returns the newest events about an object and its pods.
-fn newest_events(desired: &DesiredObject, pods: &[Value], events: &EventsByObject<'_>) -> Vec<String> {
+fn newest_events(
+    desired: &DesiredObject,
+    pods: &[Value],
+    events: &EventsByObject<'_>,
+) -> Vec<String> {
     if desired.is_secret() {
         return vec![];
     }
-    let ObjectRef { namespace, kind, name, .. } = &desired.object;
-    let pods = pods.iter().map(|pod| [namespace.as_str(), "Pod", view::text(pod, "/metadata/name")]);
+    let ObjectRef {
+        namespace,
+        kind,
+        name,
+        ..
+    } = &desired.object;
+    let pods = pods
+        .iter()
+        .map(|pod| [namespace.as_str(), "Pod", view::text(pod, "/metadata/name")]);
     // A set, because an object of the kind Pod is also its own pod.
-    let objects: BTreeSet<_> = pods.chain([[namespace.as_str(), kind.as_str(), name.as_str()]]).collect();
-    let mut newest: Vec<&Value> = objects.iter().filter_map(|object| events.get(object)).flatten().copied().collect();
+    let objects: BTreeSet<_> = pods
+        .chain([[namespace.as_str(), kind.as_str(), name.as_str()]])
+        .collect();
+    let mut newest: Vec<&Value> = objects
+        .iter()
+        .filter_map(|object| events.get(object))
+        .flatten()
+        .copied()
+        .collect();
     newest.sort_by_key(|event| std::cmp::Reverse(view::resource_version(event)));
     let line = |event: &Value| {
-        format!("{}: {}", view::text(event, "/reason"), crate::problems::shorten(view::text(event, "/message")))
+        format!(
+            "{}: {}",
+            view::text(event, "/reason"),
+            crate::problems::shorten(view::text(event, "/message"))
+        )
     };
     newest.into_iter().take(MAX_EVENTS).map(line).collect()
 }
 
 fn summarize(objects: &[ObjectStatus], verdict: &Verdict) -> String {
     let total = format_count(objects.len(), "object");
-    let waiting = objects.iter().filter(|object| object.reason == WAITING).count();
-    let running = objects.iter().filter(|object| object.health != Health::Healthy).count() - waiting;
+    let waiting = objects
+        .iter()
+        .filter(|object| object.reason == WAITING)
+        .count();
+    let running = objects
+        .iter()
+        .filter(|object| object.health != Health::Healthy)
+        .count()
+        - waiting;
     match verdict {
         Verdict::Healthy if running > 0 => {
-            format!("{running} of {total} {} degraded", choose_form(running, "is", "are"))
+            format!(
+                "{running} of {total} {} degraded",
+                choose_form(running, "is", "are")
+            )
         }
         Verdict::Healthy if objects.len() == 1 => "the object is healthy".to_owned(),
         Verdict::Healthy => format!("all {total} are healthy"),
         Verdict::Pending(unready) if unready.is_empty() => {
             let others = match waiting {
                 0 => String::new(),
-                _ => format!(", and {waiting} {} for others", choose_form(waiting, "waits", "wait")),
+                _ => format!(
+                    ", and {waiting} {} for others",
+                    choose_form(waiting, "waits", "wait")
+                ),
             };
-            format!("{running} of {total} still {}{others}: Jobs have no deadline", choose_form(running, "runs", "run"))
+            format!(
+                "{running} of {total} still {}{others}: Jobs have no deadline",
+                choose_form(running, "runs", "run")
+            )
         }
         Verdict::Pending(unready) => {
-            format!("{} of {total} {} not ready yet", unready.len(), choose_form(unready.len(), "is", "are"))
+            format!(
+                "{} of {total} {} not ready yet",
+                unready.len(),
+                choose_form(unready.len(), "is", "are")
+            )
         }
         Verdict::Failed(problems) => format!("{} of {total} failed", problems.len()),
     }
@@ -158,12 +242,21 @@ fn describe_pod(pod: &Value) -> PodStatus {
     PodStatus {
         name: view::text(pod, "/metadata/name").to_owned(),
         owner: owner
-            .map(|owner| format!("{}/{}", view::text(owner, "/kind"), view::text(owner, "/name")))
+            .map(|owner| {
+                format!(
+                    "{}/{}",
+                    view::text(owner, "/kind"),
+                    view::text(owner, "/name")
+                )
+            })
             .unwrap_or_default(),
         ready: view::is_true(view::condition(pod, "Ready")),
         phase: view::text(pod, "/status/phase").to_owned(),
         node: view::text(pod, "/spec/nodeName").to_owned(),
-        reason: problem.as_ref().map(|problem| problem.reason.clone()).unwrap_or_default(),
+        reason: problem
+            .as_ref()
+            .map(|problem| problem.reason.clone())
+            .unwrap_or_default(),
         message: problem.map(|problem| problem.message).unwrap_or_default(),
     }
 }

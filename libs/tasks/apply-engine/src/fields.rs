@@ -19,7 +19,9 @@ pub(crate) fn applied_by(live: &Value, manager: &str) -> Value {
 
 /// Adds a field as a whole, and removes the entries of single fields inside it.
 pub(crate) fn insert(fields: &mut Value, path: &[String]) {
-    let Some((first, rest)) = path.split_first() else { return };
+    let Some((first, rest)) = path.split_first() else {
+        return;
+    };
     if !fields[first].is_object() {
         fields[first] = json!({});
     }
@@ -31,7 +33,9 @@ pub(crate) fn insert(fields: &mut Value, path: &[String]) {
 
 /// Returns the part of an object that the fields cover.
 pub(crate) fn extract(fields: &Value, live: &Value) -> Value {
-    let Some(members) = fields.as_object().filter(|members| !members.is_empty()) else { return live.clone() };
+    let Some(members) = fields.as_object().filter(|members| !members.is_empty()) else {
+        return live.clone();
+    };
     match live {
         Value::Object(live) => {
             let named = |(member, below): (&String, &Value)| {
@@ -40,7 +44,10 @@ pub(crate) fn extract(fields: &Value, live: &Value) -> Value {
             };
             Value::Object(members.iter().filter_map(named).collect())
         }
-        Value::Array(items) => items.iter().filter_map(|item| extract_item(members, item)).collect(),
+        Value::Array(items) => items
+            .iter()
+            .filter_map(|item| extract_item(members, item))
+            .collect(),
         other => other.clone(),
     }
 }
@@ -74,10 +81,17 @@ fn extract_item(members: &Map<String, Value>, item: &Value) -> Option<Value> {
 
 /// Returns the JSON merge patch from the last applied manifest to the new one. Replaces lists as a whole.
 pub(crate) fn patch(applied: &Value, manifest: &Value) -> Value {
-    let (Value::Object(applied), Value::Object(manifest)) = (applied, manifest) else { return manifest.clone() };
-    let gone = applied.keys().filter(|key| !manifest.contains_key(*key)).map(|key| (key.clone(), Value::Null));
+    let (Value::Object(applied), Value::Object(manifest)) = (applied, manifest) else {
+        return manifest.clone();
+    };
+    let gone = applied
+        .keys()
+        .filter(|key| !manifest.contains_key(*key))
+        .map(|key| (key.clone(), Value::Null));
     let kept = manifest.iter().map(|(key, value)| {
-        let value = applied.get(key).map_or_else(|| value.clone(), |applied| patch(applied, value));
+        let value = applied
+            .get(key)
+            .map_or_else(|| value.clone(), |applied| patch(applied, value));
         (key.clone(), value)
     });
     Value::Object(kept.chain(gone).collect())
@@ -96,7 +110,10 @@ pub(crate) fn is_item(item: &Value, member: &str) -> bool {
     if let Some(value) = member.strip_prefix("v:") {
         return serde_json::from_str::<Value>(value).is_ok_and(|value| value == *item);
     }
-    parse_keys(member).is_some_and(|keys| keys.iter().all(|(key, value)| item.get(key).is_none_or(|own| own == value)))
+    parse_keys(member).is_some_and(|keys| {
+        keys.iter()
+            .all(|(key, value)| item.get(key).is_none_or(|own| own == value))
+    })
 }
 
 /// Returns the keys of a list item.
@@ -106,8 +123,13 @@ pub(crate) fn parse_keys(member: &str) -> Option<Map<String, Value>> {
 
 /// Removes a field from `fieldsV1`, and the parents that it leaves empty. Returns true if anything remains.
 pub(crate) fn remove(fields: &mut Value, path: &[String]) -> bool {
-    let (Some(members), Some((first, rest))) = (fields.as_object_mut(), path.split_first()) else { return false };
-    if members.get_mut(first).is_some_and(|below| !remove(below, rest)) {
+    let (Some(members), Some((first, rest))) = (fields.as_object_mut(), path.split_first()) else {
+        return false;
+    };
+    if members
+        .get_mut(first)
+        .is_some_and(|below| !remove(below, rest))
+    {
         members.remove(first);
     }
     members.keys().any(|member| member != ".")
@@ -115,15 +137,23 @@ pub(crate) fn remove(fields: &mut Value, path: &[String]) -> bool {
 
 /// Removes a field from an object.
 pub(crate) fn remove_value(object: &mut Value, path: &[String]) {
-    let Some((first, rest)) = path.split_first() else { return };
+    let Some((first, rest)) = path.split_first() else {
+        return;
+    };
     match (object, first.strip_prefix("f:")) {
         (Value::Object(fields), Some(name)) if rest.is_empty() => drop(fields.remove(name)),
-        (Value::Object(fields), Some(name)) => {
-            fields.get_mut(name).into_iter().for_each(|below| remove_value(below, rest))
+        (Value::Object(fields), Some(name)) => fields
+            .get_mut(name)
+            .into_iter()
+            .for_each(|below| remove_value(below, rest)),
+        (Value::Array(items), None) if rest.is_empty() => {
+            items.retain(|item| !is_item(item, first))
         }
-        (Value::Array(items), None) if rest.is_empty() => items.retain(|item| !is_item(item, first)),
         (Value::Array(items), None) => {
-            items.iter_mut().filter(|item| is_item(item, first)).for_each(|item| remove_value(item, rest));
+            items
+                .iter_mut()
+                .filter(|item| is_item(item, first))
+                .for_each(|item| remove_value(item, rest));
         }
         _ => {}
     }
@@ -134,7 +164,13 @@ pub(crate) fn format_path(path: &[String]) -> String {
     let format_member = |member: &String| match (member.strip_prefix("f:"), parse_keys(member)) {
         (Some(name), _) => format!(".{name}"),
         (_, Some(keys)) => {
-            format!("[{}]", keys.iter().map(|(key, value)| format!("{key}={value}")).collect::<Vec<_>>().join(","))
+            format!(
+                "[{}]",
+                keys.iter()
+                    .map(|(key, value)| format!("{key}={value}"))
+                    .collect::<Vec<_>>()
+                    .join(",")
+            )
         }
         _ => format!("[={}]", member.trim_start_matches("v:")),
     };
@@ -144,8 +180,15 @@ pub(crate) fn format_path(path: &[String]) -> String {
 /// Returns true if only other managers own a key.
 pub(crate) fn is_foreign_key(live: &Value, map: &str, key: &str, manager: &str) -> bool {
     let owns = |entry: &&Value| {
-        [map, "stringData"].iter().any(|map| entry["fieldsV1"][format!("f:{map}")].get(format!("f:{key}")).is_some())
+        [map, "stringData"].iter().any(|map| {
+            entry["fieldsV1"][format!("f:{map}")]
+                .get(format!("f:{key}"))
+                .is_some()
+        })
     };
-    let mut owners = view::list(live, "/metadata/managedFields").iter().filter(owns).peekable();
+    let mut owners = view::list(live, "/metadata/managedFields")
+        .iter()
+        .filter(owns)
+        .peekable();
     owners.peek().is_some() && owners.all(|entry| entry["manager"] != manager)
 }

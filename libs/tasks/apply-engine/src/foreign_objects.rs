@@ -25,7 +25,8 @@ use crate::{
 const PERMISSION_ANNOTATION: &str = "marea.dev/take-over";
 
 /// Returns true if another task still has an object. Only the records of tasks show that.
-pub type OwnerLookup = Arc<dyn Fn(TaskKey, ObjectRef) -> BoxFuture<'static, Result<bool, StepError>> + Send + Sync>;
+pub type OwnerLookup =
+    Arc<dyn Fn(TaskKey, ObjectRef) -> BoxFuture<'static, Result<bool, StepError>> + Send + Sync>;
 
 /// Checks the owners of a revision's objects.
 pub(crate) struct OwnerCheck {
@@ -44,21 +45,36 @@ impl OwnerCheck {
             let Some(live) = live else { continue };
             let is_copy = |object| !view::label(object, COPY_LABEL).is_empty();
             if is_copy(&desired.manifest) && !is_copy(live) {
-                let text = "has the name of a temporary copy: rename it, or the object that is copied";
+                let text =
+                    "has the name of a temporary copy: rename it, or the object that is copied";
                 foreign.push(desired.locate_problem(Problem::error("already_exists", text)));
             } else if is_leftover_hook(desired, live) {
                 desired.takeable_uid = Some(view::text(live, "/metadata/uid").to_owned());
-            } else if matches!(find_owner(Some(live), &self.cluster.task), Owner::OtherTask(_) | Owner::Foreign) {
+            } else if matches!(
+                find_owner(Some(live), &self.cluster.task),
+                Owner::OtherTask(_) | Owner::Foreign
+            ) {
                 let obstacle = self.find_obstacle(desired, live).await?;
-                desired.takeable_uid = obstacle.is_none().then(|| view::text(live, "/metadata/uid").to_owned());
-                let unasked = || format!("already exists, and no live task has it: take it with {TAKE_OVER_OPTION}");
-                let code =
-                    if view::label(live, annotations::TASK).is_empty() { "already_exists" } else { "owned_by_task" };
+                desired.takeable_uid = obstacle
+                    .is_none()
+                    .then(|| view::text(live, "/metadata/uid").to_owned());
+                let unasked = || {
+                    format!(
+                        "already exists, and no live task has it: take it with {TAKE_OVER_OPTION}"
+                    )
+                };
+                let code = if view::label(live, annotations::TASK).is_empty() {
+                    "already_exists"
+                } else {
+                    "owned_by_task"
+                };
                 let text = obstacle.or_else(|| (!self.take_over).then(unasked));
                 foreign.extend(text.map(|text| desired.locate_problem(Problem::error(code, text))));
             }
             if view::is_terminating(live) {
-                terminating.push(desired.locate_problem(Problem::error("terminating", "is still being deleted")));
+                terminating.push(
+                    desired.locate_problem(Problem::error("terminating", "is still being deleted")),
+                );
             }
         }
         match (foreign.is_empty(), terminating.is_empty()) {
@@ -74,12 +90,22 @@ impl OwnerCheck {
         desired: &DesiredObject,
         live: &Value,
     ) -> Result<Option<String>, StepError> {
-        let refuse = |owner: &str| Ok(Some(format!("belongs to {owner}: give this object another name")));
-        if !["", self.cluster.task.key.tenant.as_str()].contains(&view::label(live, annotations::TENANT)) {
+        let refuse = |owner: &str| {
+            Ok(Some(format!(
+                "belongs to {owner}: give this object another name"
+            )))
+        };
+        if !["", self.cluster.task.key.tenant.as_str()]
+            .contains(&view::label(live, annotations::TENANT))
+        {
             return refuse("another tenant");
         }
         if let Some(controller) = view::controller(live) {
-            return refuse(&format!("{}/{}", view::text(controller, "/kind"), view::text(controller, "/name")));
+            return refuse(&format!(
+                "{}/{}",
+                view::text(controller, "/kind"),
+                view::text(controller, "/name")
+            ));
         }
         match read_task_key(live) {
             Some(other) => self.find_live_task(other, &desired.object).await,
@@ -88,7 +114,11 @@ impl OwnerCheck {
         }
     }
 
-    async fn find_live_task(&self, other: TaskKey, object: &ObjectRef) -> Result<Option<String>, StepError> {
+    async fn find_live_task(
+        &self,
+        other: TaskKey,
+        object: &ObjectRef,
+    ) -> Result<Option<String>, StepError> {
         let id = other.id;
         if let Some(has_object) = &self.lookup
             && !has_object(other, object.clone()).await?
@@ -97,8 +127,12 @@ impl OwnerCheck {
         }
         let path = object_path(parent::kind(), &object.namespace, &format!("marea-{id}"));
         let parent = self.cluster.get_object(&path, Accept::Metadata).await?;
-        let name = parent.map_or(id.to_string(), |parent| format!("`{}`", view::annotation(&parent, NAME_ANNOTATION)));
-        Ok(Some(format!("belongs to the task {name}: change it in that task, or give this object another name")))
+        let name = parent.map_or(id.to_string(), |parent| {
+            format!("`{}`", view::annotation(&parent, NAME_ANNOTATION))
+        });
+        Ok(Some(format!(
+            "belongs to the task {name}: change it in that task, or give this object another name"
+        )))
     }
 
     async fn find_missing_permission(
@@ -117,16 +151,28 @@ impl OwnerCheck {
     }
 
     /// Returns true if an operator has listed an object in this annotation of its Namespace.
-    pub(crate) async fn is_listed(&self, key: &str, desired: &DesiredObject, live: &Value) -> Result<bool, StepError> {
+    pub(crate) async fn is_listed(
+        &self,
+        key: &str,
+        desired: &DesiredObject,
+        live: &Value,
+    ) -> Result<bool, StepError> {
         // The tenant's account may not read its Namespace.
-        let as_process = TaskApi { api: self.cluster.api.as_process(), ..self.cluster.clone() };
+        let as_process = TaskApi {
+            api: self.cluster.api.as_process(),
+            ..self.cluster.clone()
+        };
         let path = format!("/api/v1/namespaces/{}", desired.object.namespace);
 
         let namespace = match as_process.get_object(&path, Accept::Metadata).await {
             Err(error) if error.refusal().is_some() => Value::Null,
             other => other?.unwrap_or_default(),
         };
-        Ok(is_permitted(view::annotation(&namespace, key), desired, live))
+        Ok(is_permitted(
+            view::annotation(&namespace, key),
+            desired,
+            live,
+        ))
     }
 }
 
@@ -139,24 +185,39 @@ pub(crate) fn is_part_of_marea(live: &Value) -> bool {
 fn is_leftover_hook(desired: &DesiredObject, live: &Value) -> bool {
     let has_owner = view::controller(live).is_some()
         || is_part_of_marea(live)
-        || [annotations::TASK, annotations::TENANT].iter().any(|label| !view::label(live, label).is_empty());
-    desired.is_job() && !has_owner && is_hook(&desired.manifest) && is_hook(live) && view::job_result(live).is_some()
+        || [annotations::TASK, annotations::TENANT]
+            .iter()
+            .any(|label| !view::label(live, label).is_empty());
+    desired.is_job()
+        && !has_owner
+        && is_hook(&desired.manifest)
+        && is_hook(live)
+        && view::job_result(live).is_some()
 }
 
 /// The kinds with which operators set up a tenant need their full name, so that no wildcard gives them away.
 fn is_permitted(permissions: &str, desired: &DesiredObject, live: &Value) -> bool {
     let kind = desired.kind.id;
-    let is_pull_secret = kind == Kind::Secret && view::text(live, "/type").starts_with("kubernetes.io/docker");
+    let is_pull_secret =
+        kind == Kind::Secret && view::text(live, "/type").starts_with("kubernetes.io/docker");
     let needs_full_name = kind.gives_permissions() || kind == Kind::NetworkPolicy || is_pull_secret;
     let name = desired.object.to_string();
     permissions.split(',').map(str::trim).any(|entry| {
-        entry == name || (!needs_full_name && entry.strip_suffix('*').is_some_and(|start| name.starts_with(start)))
+        entry == name
+            || (!needs_full_name
+                && entry
+                    .strip_suffix('*')
+                    .is_some_and(|start| name.starts_with(start)))
     })
 }
 
 /// Returns the error about an object that somebody else has created or taken since the owners were checked.
 pub(crate) fn describe_lost_race(desired: &DesiredObject, owner: &Owner) -> StepError {
-    let code = if matches!(owner, Owner::OtherTask(_)) { "owned_by_task" } else { "already_exists" };
+    let code = if matches!(owner, Owner::OtherTask(_)) {
+        "owned_by_task"
+    } else {
+        "already_exists"
+    };
     let text = "has just been created by somebody else: give this object another name, or apply again to see its owner";
     StepError::Failed(vec![desired.locate_problem(Problem::error(code, text))])
 }

@@ -13,8 +13,13 @@ use crate::{
 /// a revert could not bring it back.
 pub(crate) fn find_replaced_values(pairs: &[ObjectPair]) -> Vec<Problem> {
     let mut problems = vec![];
-    for pair @ (desired, _) in pairs.iter().filter(|(desired, _)| desired.takeable_uid.is_some()) {
-        let Some(keys) = list_changed_keys(pair) else { continue };
+    for pair @ (desired, _) in pairs
+        .iter()
+        .filter(|(desired, _)| desired.takeable_uid.is_some())
+    {
+        let Some(keys) = list_changed_keys(pair) else {
+            continue;
+        };
         let text = format!(
             "exists, and the chart would replace {keys} by newly generated values: {}, or set them with --values",
             suggest_mark(desired)
@@ -39,7 +44,10 @@ pub(crate) fn describe_changes(pairs: &[ObjectPair]) -> Vec<Problem> {
             && view::annotation(&desired.manifest, ORIGINAL_ANNOTATION).is_empty()
             && let Some(keys) = list_changed_keys(pair)
         {
-            let text = format!("the chart generates {keys} again in each revision: {}", suggest_mark(desired));
+            let text = format!(
+                "the chart generates {keys} again in each revision: {}",
+                suggest_mark(desired)
+            );
             warnings.push(desired.locate_problem(Problem::warning(GENERATED_VALUE_CHANGED, text)));
         }
     }
@@ -65,14 +73,26 @@ fn list_changed_keys((desired, live): &ObjectPair) -> Option<String> {
     let live = live.as_ref()?;
     let different: Vec<_> = desired.list_other_values(live).collect();
     let is_changed = |key: &&String| {
-        let exists = ["data", "binaryData"].iter().any(|map| live[map].get(key).is_some());
+        let exists = ["data", "binaryData"]
+            .iter()
+            .any(|map| live[map].get(key).is_some());
         if different.contains(key) {
             exists
         } else {
-            desired.stamp > 0 && desired.changes.by_key.get(*key).is_some_and(|number| *number >= desired.stamp)
+            desired.stamp > 0
+                && desired
+                    .changes
+                    .by_key
+                    .get(*key)
+                    .is_some_and(|number| *number >= desired.stamp)
         }
     };
 
-    let keys: Vec<_> = desired.generated_keys.iter().filter(is_changed).map(|key| format!("`{key}`")).collect();
+    let keys: Vec<_> = desired
+        .generated_keys
+        .iter()
+        .filter(is_changed)
+        .map(|key| format!("`{key}`"))
+        .collect();
     (!keys.is_empty()).then(|| shorten(&keys.join(", ")))
 }

@@ -24,7 +24,8 @@ pub(crate) use pod_events::needs_events;
 pub(crate) use pod_problem::{EndedContainer, PodProblem, Severity};
 pub(crate) use pods::{belongs_to, find_pod_problem};
 pub(crate) use rules::{
-    KindRules, PAUSED, REVISION_LABEL, TEMPLATE_LABEL, is_observed, keeps_old_pods, updates_on_delete,
+    KindRules, PAUSED, REVISION_LABEL, TEMPLATE_LABEL, is_observed, keeps_old_pods,
+    updates_on_delete,
 };
 use serde_json::Value;
 use status::last_change;
@@ -37,18 +38,33 @@ const NEW_POD_TIME: jiff::SignedDuration = jiff::SignedDuration::from_mins(2);
 /// Returns true for a pod that has changed so recently that it may still have to stay up.
 pub(crate) fn is_new_pod(object: &Value) -> bool {
     let is_recent = |at: Timestamp| Timestamp::now().duration_since(at) < NEW_POD_TIME;
-    object["kind"] == "Pod" && object["status"]["phase"] == "Running" && last_change(object).is_some_and(is_recent)
+    object["kind"] == "Pod"
+        && object["status"]["phase"] == "Running"
+        && last_change(object).is_some_and(is_recent)
 }
 
 /// Assesses a live object by the rules. The pods can explain why it is not ready.
 pub(crate) fn assess(live: &Value, pods: &[Value]) -> Assessment {
-    assess_with(live, &PodData { pods, events: &[], stable_time: StableTime::default(), now: Timestamp::now() })
+    assess_with(
+        live,
+        &PodData {
+            pods,
+            events: &[],
+            stable_time: StableTime::default(),
+            now: Timestamp::now(),
+        },
+    )
 }
 
 /// Like [`assess`], but also uses events, and requires the containers of a ready object to stay up.
 pub(crate) fn assess_with(live: &Value, data: &PodData<'_>) -> Assessment {
     let assessment = rules::apply_rule(live);
-    let own = || data.pods.iter().filter(|pod| belongs_to(pod, live)).collect::<Vec<_>>();
+    let own = || {
+        data.pods
+            .iter()
+            .filter(|pod| belongs_to(pod, live))
+            .collect::<Vec<_>>()
+    };
     if assessment.phase == Phase::Current {
         return match data.stable_time.applies_to(live) {
             true => stability::require_stability(assessment, &own(), data),
@@ -56,10 +72,15 @@ pub(crate) fn assess_with(live: &Value, data: &PodData<'_>) -> Assessment {
         };
     }
     let own = own();
-    let unready = own.iter().filter(|pod| rules::apply_rule(pod).phase == Phase::InProgress);
+    let unready = own
+        .iter()
+        .filter(|pod| rules::apply_rule(pod).phase == Phase::InProgress);
     let assessment = Assessment {
         pods_changed: unready.filter_map(|pod| last_change(pod)).max(),
-        check_at: own.iter().filter_map(|pod| pod_events::find_next_read(pod, data.now)).min(),
+        check_at: own
+            .iter()
+            .filter_map(|pod| pod_events::find_next_read(pod, data.now))
+            .min(),
         ..assessment
     };
     match workload::find_workload_problem(&own, live, data) {

@@ -38,12 +38,20 @@ pub(crate) enum JobAction {
 }
 
 /// Decides from the whole live object and from the record of an earlier Job with the same spec.
-pub(crate) fn decide(desired: &DesiredObject, live: Option<&Value>, record: Option<&JobRecord>) -> JobAction {
+pub(crate) fn decide(
+    desired: &DesiredObject,
+    live: Option<&Value>,
+    record: Option<&JobRecord>,
+) -> JobAction {
     let is_repeated = runs_again(desired, live, record);
     let record = record.filter(|_| !is_repeated);
     let Some(live) = live else {
         // The Job ran and was deleted, by its TTL or by a person.
-        return if record.is_some() { JobAction::Keep } else { JobAction::Apply };
+        return if record.is_some() {
+            JobAction::Keep
+        } else {
+            JobAction::Apply
+        };
     };
     let uid = || view::text(live, "/metadata/uid").to_owned();
     let replace = || JobAction::Replace { uid: uid() };
@@ -51,7 +59,8 @@ pub(crate) fn decide(desired: &DesiredObject, live: Option<&Value>, record: Opti
         (true, _) if is_repeated => replace(),
         // They read other copies of a trial, and a template cannot change.
         (true, _)
-            if view::annotation(live, STEP_ANNOTATION) != view::annotation(&desired.manifest, STEP_ANNOTATION)
+            if view::annotation(live, STEP_ANNOTATION)
+                != view::annotation(&desired.manifest, STEP_ANNOTATION)
                 || !view::annotation(live, STEP_ANNOTATION).is_empty()
                     && list_settings(live) != list_settings(&desired.manifest) =>
         {
@@ -70,18 +79,36 @@ pub(crate) fn decide(desired: &DesiredObject, live: Option<&Value>, record: Opti
 }
 
 /// Returns the last run of a Job with this spec. The record may be older than the live Job.
-fn find_last_run(desired: &DesiredObject, live: Option<&Value>, record: Option<&JobRecord>) -> Option<JobRecord> {
-    let Some(live) = live.filter(|live| desired.has_spec_of(live)) else { return record.cloned() };
+fn find_last_run(
+    desired: &DesiredObject,
+    live: Option<&Value>,
+    record: Option<&JobRecord>,
+) -> Option<JobRecord> {
+    let Some(live) = live.filter(|live| desired.has_spec_of(live)) else {
+        return record.cloned();
+    };
     let run = JobRecord::from_live(live);
     // 0.5.0 wrote no stamp, and may have begun this command.
     let created = view::time(live, "/metadata/creationTimestamp").unwrap_or_default();
     let is_own = run.stamp == 0 && created.as_second().unsigned_abs() >= desired.stamp / 1000;
-    Some(if is_own { JobRecord { stamp: desired.stamp, ..run } } else { run })
+    Some(if is_own {
+        JobRecord {
+            stamp: desired.stamp,
+            ..run
+        }
+    } else {
+        run
+    })
 }
 
 /// Returns true if the command has yet to start a Job that an earlier command has run. A run in progress ends first.
-pub(crate) fn runs_again(desired: &DesiredObject, live: Option<&Value>, record: Option<&JobRecord>) -> bool {
-    let is_running = || live.is_some_and(|live| desired.has_spec_of(live) && view::job_result(live).is_none());
+pub(crate) fn runs_again(
+    desired: &DesiredObject,
+    live: Option<&Value>,
+    record: Option<&JobRecord>,
+) -> bool {
+    let is_running =
+        || live.is_some_and(|live| desired.has_spec_of(live) && view::job_result(live).is_none());
     let earlier = || find_last_run(desired, live, record).filter(|run| run.stamp != desired.stamp);
     match desired.rerun {
         Rerun::Never | Rerun::NeverUnproven => false,
@@ -93,7 +120,9 @@ pub(crate) fn runs_again(desired: &DesiredObject, live: Option<&Value>, record: 
 
 /// Marks a Job that is about to be written with the command that has started it.
 pub(crate) fn write_stamp(desired: &DesiredObject, live: Option<&Value>, manifest: &mut Value) {
-    let started = live.filter(|live| desired.has_spec_of(live)).map(|live| JobRecord::from_live(live).stamp);
+    let started = live
+        .filter(|live| desired.has_spec_of(live))
+        .map(|live| JobRecord::from_live(live).stamp);
     let stamp = started.unwrap_or(desired.stamp);
     if desired.is_job() && stamp > 0 {
         manifest["metadata"]["annotations"][STARTED_BY] = stamp.to_string().into();
@@ -106,9 +135,16 @@ pub(crate) fn assess_earlier_success(
     live: Option<&Value>,
     record: Option<&JobRecord>,
 ) -> Option<Assessment> {
-    let record = record.filter(|record| desired.rerun == Rerun::Never && record.has_ever_succeeded())?;
+    let record =
+        record.filter(|record| desired.rerun == Rerun::Never && record.has_ever_succeeded())?;
     let has_failed = find_last_run(desired, live, Some(record))?.has_failed();
-    has_failed.then(|| Assessment::new(Phase::Current, RERUN_FAILED, "complete in an earlier run; its last run failed"))
+    has_failed.then(|| {
+        Assessment::new(
+            Phase::Current,
+            RERUN_FAILED,
+            "complete in an earlier run; its last run failed",
+        )
+    })
 }
 
 /// Returns a warning if the result of an earlier command is kept, although that run has failed or had other settings.
@@ -120,14 +156,22 @@ pub(crate) fn describe_old_result(
     task: &Task,
 ) -> Option<Problem> {
     let keeps_result = desired.is_job() && desired.stamp > 0 && !runs_again(desired, live, record);
-    let run = keeps_result.then(|| find_last_run(desired, live, record))?.filter(|run| run.stamp != desired.stamp)?;
-    let remedy = format!("to run it again: `marea rerun {} {}`", task.name, desired.object);
+    let run = keeps_result
+        .then(|| find_last_run(desired, live, record))?
+        .filter(|run| run.stamp != desired.stamp)?;
+    let remedy = format!(
+        "to run it again: `marea rerun {} {}`",
+        task.name, desired.object
+    );
     let warning = match find_last_change(desired, numbers) {
         // Its error has the remedy.
-        _ if run.missing_end == Some(MissingEnd::Deleted) && !run.has_ever_succeeded() => return None,
-        _ if run.has_failed() => {
-            Problem::warning("job_failed_earlier", format!("this is the failure of an earlier revision; {remedy}"))
+        _ if run.missing_end == Some(MissingEnd::Deleted) && !run.has_ever_succeeded() => {
+            return None;
         }
+        _ if run.has_failed() => Problem::warning(
+            "job_failed_earlier",
+            format!("this is the failure of an earlier revision; {remedy}"),
+        ),
         _ if desired.rerun == Rerun::Always => {
             let text = "still runs for an earlier revision; to start it again, add `marea.dev/replace: \"true\"`";
             Problem::warning("job_still_running", text)
@@ -136,7 +180,11 @@ pub(crate) fn describe_old_result(
             "job_settings_changed",
             format!("ran before {setting} changed, and does not run again; {remedy}"),
         ),
-        last if run.has_tried_settings && last.as_ref().is_none_or(|(changed, _)| *changed < run.stamp) => {
+        last if run.has_tried_settings
+            && last
+                .as_ref()
+                .is_none_or(|(changed, _)| *changed < run.stamp) =>
+        {
             Problem::warning(
                 "job_settings_changed",
                 format!("ran with the settings of a trial that was given up; {remedy}"),
@@ -158,11 +206,17 @@ pub(crate) fn find_job_limit_problem<'a>(
 ) -> Option<Problem> {
     let is_new = |job: &&DesiredObject| records.job(&job.object.name, &job.spec_hash()).is_none();
     let new_jobs: Vec<_> = jobs.filter(is_new).collect();
-    let first = new_jobs.first().filter(|_| !records.has_room_for(&new_jobs))?;
+    let first = new_jobs
+        .first()
+        .filter(|_| !records.has_room_for(&new_jobs))?;
     Some(first.locate_problem(Problem::error("too_many_jobs", TOO_MANY_JOBS)))
 }
 
 /// Converts the record of an ended Job for the outcome of its revision.
 pub(crate) fn to_finished_job(job: &JobRecord, spec_hash: String) -> Option<FinishedJob> {
-    Some(FinishedJob { uid: job.uid.clone(), spec_hash, complete: job.complete? })
+    Some(FinishedJob {
+        uid: job.uid.clone(),
+        spec_hash,
+        complete: job.complete?,
+    })
 }

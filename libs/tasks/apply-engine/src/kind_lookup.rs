@@ -22,7 +22,10 @@ const VERBS: [&str; 6] = ["get", "list", "watch", "create", "patch", "delete"];
 /// Each entry is an API group with the plurals of its resources. Without plurals, it stands for the whole group.
 const POWERFUL_RESOURCES: [(&str, &[&str]); 9] = [
     ("", &["endpoints", "limitranges", "resourcequotas"]),
-    ("argoproj.io", &["applications", "applicationsets", "appprojects"]),
+    (
+        "argoproj.io",
+        &["applications", "applicationsets", "appprojects"],
+    ),
     ("authorization.openshift.io", &[]),
     ("discovery.k8s.io", &["endpointslices"]),
     ("fleet.cattle.io", &[]),
@@ -46,7 +49,9 @@ impl Engine {
         tenant: &Tenant,
         retry_time: Duration,
     ) -> Result<Vec<ExtraKind>, StepError> {
-        let api = self.api.for_session(None, SendDeadline::unlimited(), retry_time);
+        let api = self
+            .api
+            .for_session(None, SendDeadline::unlimited(), retry_time);
         let mut found = vec![];
         let mut problems = vec![];
         for ExtraKind { name, .. } in &tenant.extra_kinds {
@@ -62,7 +67,11 @@ impl Engine {
             let problem = find_pod_security_problem(&api, namespace, tenant.policy).await?;
             problems.extend(problem.map(|problem| problem.at("namespaces")));
         }
-        if problems.is_empty() { Ok(found) } else { Err(StepError::Failed(problems)) }
+        if problems.is_empty() {
+            Ok(found)
+        } else {
+            Err(StepError::Failed(problems))
+        }
     }
 }
 
@@ -71,15 +80,27 @@ async fn find_versions(api: &Api, name: &ResourceName) -> Result<Vec<ServedVersi
     let mut found = vec![];
     for api_version in list_versions(api, name.group()).await? {
         let (_, resources) = read_resources(api, &api_version).await?;
-        let resource = resources.into_iter().find(|resource| view::text(resource, "/name") == name.plural());
+        let resource = resources
+            .into_iter()
+            .find(|resource| view::text(resource, "/name") == name.plural());
         found.extend(resource.map(|resource| (api_version, resource)));
     }
     Ok(found)
 }
 
 /// Returns the path of an `apiVersion`, and the descriptions of its resources.
-pub(crate) async fn read_resources(api: &Api, api_version: &str) -> Result<(String, Vec<Value>), Error> {
-    let root = format!("/{}/{api_version}", if api_version.contains('/') { "apis" } else { "api" });
+pub(crate) async fn read_resources(
+    api: &Api,
+    api_version: &str,
+) -> Result<(String, Vec<Value>), Error> {
+    let root = format!(
+        "/{}/{api_version}",
+        if api_version.contains('/') {
+            "apis"
+        } else {
+            "api"
+        }
+    );
     let resources = view::list(&read_document(api, &root).await?, "/resources").to_vec();
     Ok((root, resources))
 }
@@ -90,7 +111,9 @@ async fn list_versions(api: &Api, group: &str) -> Result<Vec<String>, Error> {
     }
     let document = read_document(api, &format!("/apis/{group}")).await?;
     let preferred = view::text(&document, "/preferredVersion/groupVersion");
-    let all = view::list(&document, "/versions").iter().map(|version| view::text(version, "/groupVersion"));
+    let all = view::list(&document, "/versions")
+        .iter()
+        .map(|version| view::text(version, "/groupVersion"));
     let mut all = all.map(str::to_owned).collect::<Vec<_>>();
     all.sort_by_key(|version| version != preferred);
     Ok(all)
@@ -105,7 +128,11 @@ async fn read_document(api: &Api, path: &str) -> Result<Value, Error> {
 }
 
 /// Defines a kind, or returns why the tenant cannot have it. `others` are the tenant's other extra kinds.
-fn define_kind(name: &ResourceName, versions: &[ServedVersion], others: &[ExtraKind]) -> Result<ExtraKind, String> {
+fn define_kind(
+    name: &ResourceName,
+    versions: &[ServedVersion],
+    others: &[ExtraKind],
+) -> Result<ExtraKind, String> {
     let Some((_, resource)) = versions.first() else {
         let text = "is not served by the cluster: install its CustomResourceDefinition, or correct the name as \
             `kubectl api-resources -o name` prints it";
@@ -114,24 +141,39 @@ fn define_kind(name: &ResourceName, versions: &[ServedVersion], others: &[ExtraK
     if let Some(text) = find_obstacle(name, resource, others) {
         return Err(text);
     }
-    let api_versions = versions.iter().map(|(api_version, _)| api_version.clone()).collect();
-    Ok(ExtraKind { name: name.clone(), kind: view::text(resource, "/kind").to_owned(), api_versions })
+    let api_versions = versions
+        .iter()
+        .map(|(api_version, _)| api_version.clone())
+        .collect();
+    Ok(ExtraKind {
+        name: name.clone(),
+        kind: view::text(resource, "/kind").to_owned(),
+        api_versions,
+    })
 }
 
 /// Returns the reason why this tenant, or every tenant, is refused a kind; `None` if the tenant can have it.
 fn find_obstacle(name: &ResourceName, resource: &Value, others: &[ExtraKind]) -> Option<String> {
     if resource["namespaced"] != true {
-        return Some("belongs to the whole cluster, so only an administrator can apply it".to_owned());
+        return Some(
+            "belongs to the whole cluster, so only an administrator can apply it".to_owned(),
+        );
     }
     if is_powerful(name) {
         return Some(
-            "can give a tenant rights beyond its namespaces, so only an administrator can apply it".to_owned(),
+            "can give a tenant rights beyond its namespaces, so only an administrator can apply it"
+                .to_owned(),
         );
     }
     let kind = view::text(resource, "/kind");
     let verbs = view::list(resource, "/verbs");
-    if let Some(missing) = VERBS.iter().find(|needed| !verbs.iter().any(|verb| verb == **needed)) {
-        return Some(format!("cannot be applied, because the cluster does not support `{missing}` for it"));
+    if let Some(missing) = VERBS
+        .iter()
+        .find(|needed| !verbs.iter().any(|verb| verb == **needed))
+    {
+        return Some(format!(
+            "cannot be applied, because the cluster does not support `{missing}` for it"
+        ));
     }
     // Messages, dependencies and health rules identify an object by its kind and name, without the API group. So a
     // tenant cannot have two kinds with the same name.
@@ -141,10 +183,15 @@ fn find_obstacle(name: &ResourceName, resource: &Value, others: &[ExtraKind]) ->
         return Some(format!("{text}; another kind cannot have this name"));
     }
     let other = others.iter().find(|other| other.kind == kind)?;
-    Some(format!("has the kind {kind}, like `{}`; a tenant can have only one of them", other.name))
+    Some(format!(
+        "has the kind {kind}, like `{}`; a tenant can have only one of them",
+        other.name
+    ))
 }
 
 fn is_powerful(name: &ResourceName) -> bool {
-    let mut listed = POWERFUL_RESOURCES.iter().filter(|(group, _)| *group == name.group());
+    let mut listed = POWERFUL_RESOURCES
+        .iter()
+        .filter(|(group, _)| *group == name.group());
     listed.any(|(_, plurals)| plurals.is_empty() || plurals.contains(&name.plural()))
 }

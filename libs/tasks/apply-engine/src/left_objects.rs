@@ -23,11 +23,25 @@ impl Engine {
     ///
     /// # Errors
     /// If the API server does not answer, or refuses a deletion.
-    pub async fn find_left_objects(&self, kept: &KeptObjects, deletes: bool) -> Result<Vec<LeftObject>, StepError> {
-        let account = self.api.for_session(kept.run_as.as_deref(), SendDeadline::unlimited(), Duration::ZERO);
+    pub async fn find_left_objects(
+        &self,
+        kept: &KeptObjects,
+        deletes: bool,
+    ) -> Result<Vec<LeftObject>, StepError> {
+        let account = self.api.for_session(
+            kept.run_as.as_deref(),
+            SendDeadline::unlimited(),
+            Duration::ZERO,
+        );
         let mut left = Vec::new();
         for object in &kept.objects {
-            let mut add = |state| left.push(LeftObject { object: object.clone(), target: kept.target.clone(), state });
+            let mut add = |state| {
+                left.push(LeftObject {
+                    object: object.clone(),
+                    target: kept.target.clone(),
+                    state,
+                })
+            };
             let Some(kind) = find_kind(object, kept) else {
                 add(LeftState::Denied);
                 continue;
@@ -36,7 +50,11 @@ impl Engine {
             let live = match account.send(&Call::get(&path, &[], Accept::Metadata)).await {
                 Ok(response) => response.body,
                 Err(error) if error.is_not_found() => continue,
-                Err(error) if error.refusal().is_some_and(|refusal| refusal.code == FORBIDDEN) => {
+                Err(error)
+                    if error
+                        .refusal()
+                        .is_some_and(|refusal| refusal.code == FORBIDDEN) =>
+                {
                     add(LeftState::Denied);
                     continue;
                 }
@@ -46,14 +64,24 @@ impl Engine {
             if !["", kept.tenant.as_str()].contains(&view::label(&live, annotations::TENANT)) {
                 continue;
             }
-            add(if kept.is_handed_over { LeftState::HandedOver } else { LeftState::Kept });
+            add(if kept.is_handed_over {
+                LeftState::HandedOver
+            } else {
+                LeftState::Kept
+            });
             if deletes && !kept.is_handed_over && !view::is_terminating(&live) {
-                let call = Call::delete(&path, view::text(&live, "/metadata/uid"), propagation_policy(kind));
-                account
-                    .send(&call)
-                    .await
-                    .map(drop)
-                    .or_else(|error| if error.is_not_found() { Ok(()) } else { Err(error) })?;
+                let call = Call::delete(
+                    &path,
+                    view::text(&live, "/metadata/uid"),
+                    propagation_policy(kind),
+                );
+                account.send(&call).await.map(drop).or_else(|error| {
+                    if error.is_not_found() {
+                        Ok(())
+                    } else {
+                        Err(error)
+                    }
+                })?;
             }
         }
         Ok(left)
@@ -61,7 +89,13 @@ impl Engine {
 }
 
 fn find_kind(object: &ObjectRef, kept: &KeptObjects) -> Option<&'static AllowedKind> {
-    let ObjectRef { api_version, kind, .. } = object;
-    let extra = kept.extra_kinds.iter().find(|extra| extra.matches(api_version, kind));
-    find_allowed_kind(api_version, kind).or_else(|| Some(intern_extra_kind(api_version, kind, extra?.name.plural())))
+    let ObjectRef {
+        api_version, kind, ..
+    } = object;
+    let extra = kept
+        .extra_kinds
+        .iter()
+        .find(|extra| extra.matches(api_version, kind));
+    find_allowed_kind(api_version, kind)
+        .or_else(|| Some(intern_extra_kind(api_version, kind, extra?.name.plural())))
 }

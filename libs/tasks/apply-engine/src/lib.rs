@@ -96,5 +96,7 @@ pub use session::Session;
 pub use step_error::StepError;
 pub use succession::has_late_restarts;
 pub use task::{NAME_ANNOTATION, Task};
-pub use trial::{CheckRun, PodReadiness, RemainingCopies, Trial, find_trial_namespaces, summarize_plan};
+pub use trial::{
+    CheckRun, PodReadiness, RemainingCopies, Trial, find_trial_namespaces, summarize_plan,
+};
 pub use write_rules::WriteRules;

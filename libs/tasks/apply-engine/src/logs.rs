@@ -70,24 +70,49 @@ impl LogReader {
     ) -> Result<BoxStream<'static, Bytes>, StepError> {
         let selection = PodSelection::new(rendered, &options.object)?;
         let pods = find_selected_pods(&self.cluster, &selection).await?;
-        let sources: Vec<_> = pods.iter().flat_map(|pod| LogSource::list(pod, &options.container)).collect();
+        let sources: Vec<_> = pods
+            .iter()
+            .flat_map(|pod| LogSource::list(pod, &options.container))
+            .collect();
         if sources.is_empty() {
             return Err(selection.explain_missing_logs(options));
         }
         if options.follow {
-            return Ok(follow::follow_logs(self.cluster, self.checker, selection, options, &pods));
+            return Ok(follow::follow_logs(
+                self.cluster,
+                self.checker,
+                selection,
+                options,
+                &pods,
+            ));
         }
         let all = sources.len();
         let has_prefix = sources.len() > 1;
-        let logs = sources.iter().take(MAX_CONTAINERS).map(|source| self.read_log(source, options.tail, has_prefix));
-        Ok(stream::select_all(logs).chain(stream::iter(describe_skipped(all))).boxed())
+        let logs = sources
+            .iter()
+            .take(MAX_CONTAINERS)
+            .map(|source| self.read_log(source, options.tail, has_prefix));
+        Ok(stream::select_all(logs)
+            .chain(stream::iter(describe_skipped(all)))
+            .boxed())
     }
 
     /// Reads the log of a container. If it is incomplete, the last line says why.
-    fn read_log(&self, source: &LogSource, tail: u32, has_prefix: bool) -> BoxStream<'static, Bytes> {
+    fn read_log(
+        &self,
+        source: &LogSource,
+        tail: u32,
+        has_prefix: bool,
+    ) -> BoxStream<'static, Bytes> {
         let call = source.build_call(&[("tailLines", &tail.to_string())]);
-        let prefix = if has_prefix { source.prefix() } else { String::new() };
-        let parts = open_log(self.cluster.api.clone(), call).map(Some).chain(stream::iter([None]));
+        let prefix = if has_prefix {
+            source.prefix()
+        } else {
+            String::new()
+        };
+        let parts = open_log(self.cluster.api.clone(), call)
+            .map(Some)
+            .chain(stream::iter([None]));
         let lines = parts.scan(LineBuffer::default(), move |buffer, part| {
             let lines = match part {
                 Some(Ok(part)) => prefix_lines(&buffer.add(&part), &prefix),
@@ -108,13 +133,19 @@ impl LogSource {
     /// name.
     fn list(pod: &Value, wanted: &str) -> Vec<Self> {
         let lists = ["/spec/initContainers", "/spec/containers"];
-        let names = lists.into_iter().flat_map(|list| view::list(pod, list)).map(|c| view::text(c, "/name"));
+        let names = lists
+            .into_iter()
+            .flat_map(|list| view::list(pod, list))
+            .map(|c| view::text(c, "/name"));
         let source = |container: &str| Self {
             namespace: view::text(pod, "/metadata/namespace").to_owned(),
             pod: view::text(pod, "/metadata/name").to_owned(),
             container: container.to_owned(),
         };
-        names.filter(|name| wanted.is_empty() || *name == wanted).map(source).collect()
+        names
+            .filter(|name| wanted.is_empty() || *name == wanted)
+            .map(source)
+            .collect()
     }
 
     /// Returns the beginning of each line if there are several containers.
@@ -124,9 +155,17 @@ impl LogSource {
 
     fn build_call(&self, query: &[(&str, &str)]) -> Call {
         let kind = Kind::Pod.definition();
-        let path = format!("{}/{}/log", collection_path(kind, &self.namespace), self.pod);
+        let path = format!(
+            "{}/{}/log",
+            collection_path(kind, &self.namespace),
+            self.pod
+        );
         // The API server expects `Accept: application/json` here, too, although the log is plain text.
-        Call::get(&path, &[query, &[("container", self.container.as_str())]].concat(), Accept::Object)
+        Call::get(
+            &path,
+            &[query, &[("container", self.container.as_str())]].concat(),
+            Accept::Object,
+        )
     }
 }
 
@@ -165,6 +204,7 @@ fn read_body(body: Body) -> BoxStream<'static, Result<Bytes, LogError>> {
 
 /// Returns the line that reports skipped containers, if there are any.
 fn describe_skipped(all: usize) -> Option<Bytes> {
-    let text = "containers; name an object as Kind/name, one of its pods as Pod/name, or a container";
+    let text =
+        "containers; name an object as Kind/name, one of its pods as Pod/name, or a container";
     (all > MAX_CONTAINERS).then(|| format!("({MAX_CONTAINERS} of {all} {text})\n").into())
 }

@@ -28,11 +28,18 @@ pub(crate) async fn look_up(
     request: &LookupRequest,
     may_read_secrets: bool,
 ) -> Result<LookupAnswer, StepError> {
-    let LookupRequest { api_version, kind, namespace, name } = request;
+    let LookupRequest {
+        api_version,
+        kind,
+        namespace,
+        name,
+    } = request;
     let Some(kind) = find_accepted_kind(api_version, kind, &tenant.extra_kinds) else {
         return Ok(LookupAnswer::withhold(Withheld::Kind));
     };
-    if !namespace.is_empty() && (names::check_label(namespace).is_some() || !tenant.owns_namespace(namespace)) {
+    if !namespace.is_empty()
+        && (names::check_label(namespace).is_some() || !tenant.owns_namespace(namespace))
+    {
         return Ok(LookupAnswer::withhold(Withheld::Namespace));
     }
 
@@ -44,35 +51,62 @@ pub(crate) async fn look_up(
     }
 
     // Any other name could lead to another path.
-    let is_name = !name.starts_with('.') && name.chars().all(|c| c.is_ascii_alphanumeric() || "-._:".contains(c));
+    let is_name = !name.starts_with('.')
+        && name
+            .chars()
+            .all(|c| c.is_ascii_alphanumeric() || "-._:".contains(c));
     if namespace.is_empty() || !is_name {
         return Ok(LookupAnswer::default());
     }
 
-    let found = owners.cluster.get_object(&object_path(kind, namespace, name), Accept::Object).await?;
-    let Some(live) = found.filter(|live| is_visible(live, tenant)) else { return Ok(LookupAnswer::default()) };
+    let found = owners
+        .cluster
+        .get_object(&object_path(kind, namespace, name), Accept::Object)
+        .await?;
+    let Some(live) = found.filter(|live| is_visible(live, tenant)) else {
+        return Ok(LookupAnswer::default());
+    };
     if kind.id != Kind::Secret {
-        return Ok(LookupAnswer { objects: vec![trim_object(manifests::redact(&live))], ..LookupAnswer::default() });
+        return Ok(LookupAnswer {
+            objects: vec![trim_object(manifests::redact(&live))],
+            ..LookupAnswer::default()
+        });
     }
     read_secret(owners, live, may_read_secrets).await
 }
 
-async fn read_secret(owners: &OwnerCheck, live: Value, may_read_secrets: bool) -> Result<LookupAnswer, StepError> {
+async fn read_secret(
+    owners: &OwnerCheck,
+    live: Value,
+    may_read_secrets: bool,
+) -> Result<LookupAnswer, StepError> {
     let secret = DesiredObject::from_live(Kind::Secret.definition(), &live);
-    let is_own = matches!(find_owner(Some(&live), &owners.cluster.task), Owner::ThisTask { .. } | Owner::Terminating);
+    let is_own = matches!(
+        find_owner(Some(&live), &owners.cluster.task),
+        Owner::ThisTask { .. } | Owner::Terminating
+    );
     let is_permitted = is_own
         || owners.is_listed(READ_PERMISSION, &secret, &live).await?
         || owners.find_obstacle(&secret, &live).await?.is_none();
     if is_permitted && may_read_secrets {
-        return Ok(LookupAnswer { objects: vec![trim_object(live)], ..LookupAnswer::default() });
+        return Ok(LookupAnswer {
+            objects: vec![trim_object(live)],
+            ..LookupAnswer::default()
+        });
     }
 
     if !is_permitted {
         return Ok(LookupAnswer::withhold(Withheld::Permission));
     }
-    let keys = live["data"].as_object().into_iter().flat_map(|data| data.keys().cloned());
+    let keys = live["data"]
+        .as_object()
+        .into_iter()
+        .flat_map(|data| data.keys().cloned());
     let kept_keys = is_never_updated(&live).then(|| keys.collect());
-    Ok(LookupAnswer { kept_keys, ..LookupAnswer::withhold(Withheld::Scope) })
+    Ok(LookupAnswer {
+        kept_keys,
+        ..LookupAnswer::withhold(Withheld::Scope)
+    })
 }
 
 /// Lists the objects of a namespace, or of all namespaces of the tenant.
@@ -89,12 +123,23 @@ async fn list_objects(
         vec![all_namespaces_path(kind)]
     } else {
         answer.withheld = Some(Withheld::Namespace);
-        tenant.namespaces.iter().map(|own| collection_path(kind, own)).collect()
+        tenant
+            .namespaces
+            .iter()
+            .map(|own| collection_path(kind, own))
+            .collect()
     };
 
     for path in paths {
-        let list = cluster.api.send(&Call::get(&path, &[], Accept::Object)).await?.body;
-        for item in view::list(&list, "/items").iter().filter(|item| is_visible(item, tenant)) {
+        let list = cluster
+            .api
+            .send(&Call::get(&path, &[], Accept::Object))
+            .await?
+            .body;
+        for item in view::list(&list, "/items")
+            .iter()
+            .filter(|item| is_visible(item, tenant))
+        {
             let mut object = trim_object(manifests::redact(item));
             object["apiVersion"] = kind.api_version().into();
             object["kind"] = kind.kind.into();
@@ -107,13 +152,18 @@ async fn list_objects(
 fn is_visible(live: &Value, tenant: &Tenant) -> bool {
     let has_label = |key| !view::label(live, key).is_empty();
     // The parent of a task, and the Secret with its credentials.
-    let task = view::text(live, "/metadata/name").strip_prefix("marea-").unwrap_or_default();
+    let task = view::text(live, "/metadata/name")
+        .strip_prefix("marea-")
+        .unwrap_or_default();
     let has_reserved_name = task.trim_end_matches("-services").parse::<TaskId>().is_ok();
     let is_installation = is_part_of_marea(live) && !has_label(annotations::TASK);
 
     tenant.owns_namespace(view::text(live, "/metadata/namespace"))
         && ["", tenant.name.as_str()].contains(&view::label(live, annotations::TENANT))
-        && !(has_reserved_name || is_installation || has_label(PARENT_LABEL) || has_label(COPY_LABEL))
+        && !(has_reserved_name
+            || is_installation
+            || has_label(PARENT_LABEL)
+            || has_label(COPY_LABEL))
 }
 
 /// Removes `managedFields`, which is often larger than the rest.

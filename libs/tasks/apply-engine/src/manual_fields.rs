@@ -32,8 +32,15 @@ const TOOLS: [&str; 12] = [
     "rancher",
 ];
 /// Fields whose members are independent of each other, as the items of a list are.
-const COLLECTIONS: [&str; 7] =
-    ["f:metadata", "f:spec", "f:template", "f:annotations", "f:labels", "f:data", "f:binaryData"];
+const COLLECTIONS: [&str; 7] = [
+    "f:metadata",
+    "f:spec",
+    "f:template",
+    "f:annotations",
+    "f:labels",
+    "f:data",
+    "f:binaryData",
+];
 /// Fields in which an addition changes what the object does.
 const CONTENTS: [&str; 5] = ["f:spec", "f:data", "f:binaryData", "f:rules", "f:subjects"];
 const MAX_NAMED_FIELDS: usize = 5;
@@ -60,40 +67,66 @@ struct Versions<'a> {
 pub(crate) fn is_manual(entry: &Value) -> bool {
     let manager = view::text(entry, "/manager");
     // Flux's `helm-controller` is no person.
-    let is_tool = TOOLS.iter().any(|tool| manager.starts_with(tool)) && !manager.ends_with("-controller");
+    let is_tool =
+        TOOLS.iter().any(|tool| manager.starts_with(tool)) && !manager.ends_with("-controller");
     is_tool && view::text(entry, "/subresource").is_empty()
 }
 
 fn list_manual_entries(live: &Value) -> impl Iterator<Item = &Value> {
-    view::list(live, "/metadata/managedFields").iter().filter(|entry| is_manual(entry))
+    view::list(live, "/metadata/managedFields")
+        .iter()
+        .filter(|entry| is_manual(entry))
 }
 
 impl ManualFields {
-    pub(crate) fn find(live: &Value, manifest: &Value, earlier: Option<&Value>, manager: &str) -> Self {
+    pub(crate) fn find(
+        live: &Value,
+        manifest: &Value,
+        earlier: Option<&Value>,
+        manager: &str,
+    ) -> Self {
         let mut found = Self::default();
         let owned = LazyCell::new(|| fields::applied_by(live, manager));
         for entry in list_manual_entries(live) {
-            let versions = Versions { owned: Some(&owned), wanted: Some(manifest), earlier };
+            let versions = Versions {
+                owned: Some(&owned),
+                wanted: Some(manifest),
+                earlier,
+            };
             found.visit(&[], &entry["fieldsV1"], &versions);
         }
         found
     }
 
     fn visit(&mut self, parent: &[String], theirs: &Value, versions: &Versions<'_>) {
-        for (member, below) in theirs.as_object().into_iter().flatten().filter(|(member, _)| *member != ".") {
+        for (member, below) in theirs
+            .as_object()
+            .into_iter()
+            .flatten()
+            .filter(|(member, _)| *member != ".")
+        {
             let path = [parent, std::slice::from_ref(member)].concat();
             if path == ["f:spec", "f:replicas"] {
                 continue;
             }
             let here = Versions {
                 owned: versions.owned.and_then(|owned| owned.get(member)),
-                wanted: versions.wanted.and_then(|wanted| fields::find_member(wanted, member)),
-                earlier: versions.earlier.and_then(|old| fields::find_member(old, member)),
+                wanted: versions
+                    .wanted
+                    .and_then(|wanted| fields::find_member(wanted, member)),
+                earlier: versions
+                    .earlier
+                    .and_then(|old| fields::find_member(old, member)),
             };
-            let mut members =
-                below.as_object().into_iter().flat_map(|all| all.keys()).filter(|name| *name != ".").peekable();
+            let mut members = below
+                .as_object()
+                .into_iter()
+                .flat_map(|all| all.keys())
+                .filter(|name| *name != ".")
+                .peekable();
             let is_leaf = members.peek().is_none();
-            let is_collection = COLLECTIONS.contains(&member.as_str()) || members.any(|name| !name.starts_with("f:"));
+            let is_collection = COLLECTIONS.contains(&member.as_str())
+                || members.any(|name| !name.starts_with("f:"));
             let was_wanted = here.owned.is_some() || here.earlier.is_some();
             if !is_leaf && (here.wanted.is_some() || is_collection) {
                 self.visit(&path, below, &here);
@@ -122,7 +155,9 @@ impl ManualFields {
         }
         let mut entries = entries.to_vec();
         for entry in entries.iter_mut().filter(|entry| is_own(entry)) {
-            self.dropped.iter().for_each(|path| fields::insert(&mut entry["fieldsV1"], path));
+            self.dropped
+                .iter()
+                .for_each(|path| fields::insert(&mut entry["fieldsV1"], path));
         }
         self.release_dropped(&mut entries);
         Some(json!(entries))
@@ -130,7 +165,9 @@ impl ManualFields {
 
     /// Does to the result of a dry run what [`Self::claim_dropped`] does to a real apply.
     pub(crate) fn remove_dropped(&self, planned: &mut Value) {
-        self.dropped.iter().for_each(|path| fields::remove_value(planned, path));
+        self.dropped
+            .iter()
+            .for_each(|path| fields::remove_value(planned, path));
         if let Some(Value::Array(entries)) = planned.pointer_mut("/metadata/managedFields") {
             self.release_dropped(entries);
         }
@@ -138,7 +175,9 @@ impl ManualFields {
 
     fn release_dropped(&self, entries: &mut Vec<Value>) {
         for path in &self.dropped {
-            entries.retain_mut(|entry| !is_manual(entry) || fields::remove(&mut entry["fieldsV1"], path));
+            entries.retain_mut(|entry| {
+                !is_manual(entry) || fields::remove(&mut entry["fieldsV1"], path)
+            });
         }
     }
 }
@@ -146,27 +185,44 @@ impl ManualFields {
 /// Returns true for a value that the API server has probably filled into a structure which a person has created, and
 /// which the files have adopted: a key of a list item, or for example a threshold of a probe.
 fn is_default(parent: &[String], theirs: &Value, member: &str) -> bool {
-    let (Some(last), Some(name)) = (parent.last(), member.strip_prefix("f:")) else { return false };
+    let (Some(last), Some(name)) = (parent.last(), member.strip_prefix("f:")) else {
+        return false;
+    };
     let is_key = fields::parse_keys(last).is_some_and(|keys| keys.contains_key(name));
     is_key || (theirs.get(".").is_some() && !COLLECTIONS.contains(&last.as_str()))
 }
 
 /// Returns a warning that names the fields which people have added to an object. Names no value, which may be secret.
-pub(crate) fn describe_additions(desired: &DesiredObject, live: &Value, manager: &str) -> Option<Problem> {
+pub(crate) fn describe_additions(
+    desired: &DesiredObject,
+    live: &Value,
+    manager: &str,
+) -> Option<Problem> {
     if desired.is_job() || is_never_updated(&desired.manifest) {
         return None;
     }
     let ManualFields { added, .. } = ManualFields::find(live, &desired.manifest, None, manager);
-    let is_mark =
-        |member: &String| ["f:kubectl.kubernetes.io/", "f:marea.dev/"].iter().any(|mark| member.starts_with(mark));
-    let added = added.iter().filter(|path| CONTENTS.contains(&path[0].as_str()) && !path.iter().any(is_mark));
-    let names: Vec<_> = added.map(|path| fields::format_path(path).split_off(1)).collect();
+    let is_mark = |member: &String| {
+        ["f:kubectl.kubernetes.io/", "f:marea.dev/"]
+            .iter()
+            .any(|mark| member.starts_with(mark))
+    };
+    let added = added
+        .iter()
+        .filter(|path| CONTENTS.contains(&path[0].as_str()) && !path.iter().any(is_mark));
+    let names: Vec<_> = added
+        .map(|path| fields::format_path(path).split_off(1))
+        .collect();
     if names.is_empty() {
         return None;
     }
     let (named, others) = names.split_at(names.len().min(MAX_NAMED_FIELDS));
     let listed = shorten(&named.join(", "));
-    let more = if others.is_empty() { String::new() } else { format!(" and {} more", others.len()) };
+    let more = if others.is_empty() {
+        String::new()
+    } else {
+        format!(" and {} more", others.len())
+    };
     let text = format!(
         "has more than its files say, and keeps it: {listed}{more}; add that to the files, or remove it with kubectl"
     );

@@ -24,11 +24,17 @@ impl Engine {
     /// [`StepError::Later`] if the API server does not answer.
     pub async fn read_namespaces(&self, tenant: &Tenant) -> Result<Vec<NamespaceState>, StepError> {
         let run_as = manifests::impersonated_user(tenant);
-        let account = self.api.for_session(run_as.as_deref(), SendDeadline::unlimited(), Duration::ZERO);
+        let account =
+            self.api
+                .for_session(run_as.as_deref(), SendDeadline::unlimited(), Duration::ZERO);
         let mut states = vec![];
         for name in &tenant.namespaces {
             let path = format!("/api/v1/namespaces/{name}");
-            let problem = match account.as_process().send(&Call::get(&path, &[], Accept::Metadata)).await {
+            let problem = match account
+                .as_process()
+                .send(&Call::get(&path, &[], Accept::Metadata))
+                .await
+            {
                 Ok(_) => None,
                 Err(error) if error.refusal().is_none() => return Err(error.into()),
                 Err(_) if self.makes_namespaces || tenant.every_namespace => None,
@@ -36,10 +42,21 @@ impl Engine {
                 // Marea has its permissions in each namespace, so it cannot see that one is missing.
                 Err(_) => Some("does not exist, or Marea has no permissions in it"),
             };
-            let quotas = list_items(&account, &format!("{path}/resourcequotas"), &[]).await?.unwrap_or_default();
-            let pods = list_items(&account.as_process(), &format!("{path}/pods"), &[]).await?.unwrap_or_default();
-            let quotas = quotas.iter().flat_map(|quota| list_quota_uses(quota, &pods)).collect();
-            states.push(NamespaceState { name: name.clone(), problem: problem.map(str::to_owned), quotas });
+            let quotas = list_items(&account, &format!("{path}/resourcequotas"), &[])
+                .await?
+                .unwrap_or_default();
+            let pods = list_items(&account.as_process(), &format!("{path}/pods"), &[])
+                .await?
+                .unwrap_or_default();
+            let quotas = quotas
+                .iter()
+                .flat_map(|quota| list_quota_uses(quota, &pods))
+                .collect();
+            states.push(NamespaceState {
+                name: name.clone(),
+                problem: problem.map(str::to_owned),
+                quotas,
+            });
         }
         Ok(states)
     }
@@ -48,10 +65,17 @@ impl Engine {
 fn list_quota_uses(quota: &Value, pods: &[Value]) -> Vec<QuotaUse> {
     let describe = |(resource, limit): (&String, &Value)| QuotaUse {
         resource: resource.clone(),
-        used: quota["status"]["used"][resource].as_str().map_or_else(|| sum_pods(resource, pods), str::to_owned),
+        used: quota["status"]["used"][resource]
+            .as_str()
+            .map_or_else(|| sum_pods(resource, pods), str::to_owned),
         limit: limit.as_str().unwrap_or_default().to_owned(),
     };
-    read_caps(quota).as_object().into_iter().flatten().map(describe).collect()
+    read_caps(quota)
+        .as_object()
+        .into_iter()
+        .flatten()
+        .map(describe)
+        .collect()
 }
 
 /// Returns how much of a resource the pods on nodes have, for the limits that Kueue enforces.

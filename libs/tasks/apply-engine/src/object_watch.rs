@@ -59,7 +59,12 @@ pub struct ObjectWatch {
 
 impl ObjectWatch {
     /// Creates a watch of the collection at `path`. Sends no request yet.
-    pub fn new(client: Client, path: &str, label_selector: Option<&'static str>, limits: WatchLimits) -> Self {
+    pub fn new(
+        client: Client,
+        path: &str,
+        label_selector: Option<&'static str>,
+        limits: WatchLimits,
+    ) -> Self {
         Self {
             client,
             path: path.to_owned(),
@@ -130,10 +135,21 @@ impl ObjectWatch {
     }
 
     /// Returns the next change of an object, or `None` at the end of the stream.
-    async fn read_change(&mut self, events: &mut WatchEvents) -> Result<Option<WatchUpdate>, Error> {
+    async fn read_change(
+        &mut self,
+        events: &mut WatchEvents,
+    ) -> Result<Option<WatchUpdate>, Error> {
         let max_silence = self.limits.max_silence;
-        let silent = |_| Err(Error::Later(format!("the API server sent nothing for {} s", max_silence.as_secs())));
-        while let Some(mut event) = timeout(max_silence, events.next()).await.unwrap_or_else(silent)? {
+        let silent = |_| {
+            Err(Error::Later(format!(
+                "the API server sent nothing for {} s",
+                max_silence.as_secs()
+            )))
+        };
+        while let Some(mut event) = timeout(max_silence, events.next())
+            .await
+            .unwrap_or_else(silent)?
+        {
             let object = event.get_mut("object").map(Value::take).unwrap_or_default();
             let event_type = view::text(&event, "/type");
             if event_type == "ERROR" {

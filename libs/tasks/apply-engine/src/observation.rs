@@ -13,7 +13,10 @@ use crate::{
     dependencies::hold_back,
     desired::{DesiredObject, ObjectPair},
     fair_share::allow_queueing,
-    health::{self, Assessment, EndedContainer, MISSING, Phase, PodData, PodProblem, Severity, StableTime, WAITING},
+    health::{
+        self, Assessment, EndedContainer, MISSING, Phase, PodData, PodProblem, Severity,
+        StableTime, WAITING,
+    },
     job_ttl::{DELETED, END_UNKNOWN, assess_deleted_job},
     jobs, manual_fields,
     outdated::{assess_outdated, mark_outdated},
@@ -73,9 +76,22 @@ pub struct Crash {
 
 impl Crash {
     fn of_object(object: &ObjectRef, assessment: &Assessment) -> Option<Self> {
-        let cause = assessment.cause.as_ref().filter(|cause| cause.is_crash() && assessment.phase != Phase::Current)?;
-        let PodProblem { reason, message, ended, .. } = cause.clone();
-        Some(Self { object: object.clone(), reason, message, container: ended })
+        let cause = assessment
+            .cause
+            .as_ref()
+            .filter(|cause| cause.is_crash() && assessment.phase != Phase::Current)?;
+        let PodProblem {
+            reason,
+            message,
+            ended,
+            ..
+        } = cause.clone();
+        Some(Self {
+            object: object.clone(),
+            reason,
+            message,
+            container: ended,
+        })
     }
 
     fn to_problem(&self) -> PodProblem {
@@ -102,13 +118,24 @@ pub enum Verdict {
 impl Observation {
     /// Returns the worst health of all objects.
     pub fn health(&self) -> Health {
-        self.objects.iter().map(|o| o.health).max().unwrap_or(Health::Healthy)
+        self.objects
+            .iter()
+            .map(|o| o.health)
+            .max()
+            .unwrap_or(Health::Healthy)
     }
 
     /// Returns the time from which the Services lead to the pods of healthy workloads on all nodes.
     pub fn find_reachable_time(&self) -> Timestamp {
-        let workloads = self.objects.iter().filter(|status| Kind::named(&status.object.kind).has_rollouts());
-        workloads.filter_map(|status| status.since).max().unwrap_or_default() + ROUTING_TIME
+        let workloads = self
+            .objects
+            .iter()
+            .filter(|status| Kind::named(&status.object.kind).has_rollouts());
+        workloads
+            .filter_map(|status| status.since)
+            .max()
+            .unwrap_or_default()
+            + ROUTING_TIME
     }
 
     /// Asks for another check by this time at the latest.
@@ -118,7 +145,9 @@ impl Observation {
 
     /// Returns true if an object of this kind is not healthy yet.
     pub fn waits_for(&self, kind: &str) -> bool {
-        self.objects.iter().any(|o| o.object.kind == kind && o.health != Health::Healthy)
+        self.objects
+            .iter()
+            .any(|o| o.object.kind == kind && o.health != Health::Healthy)
     }
 }
 
@@ -151,9 +180,11 @@ pub(crate) fn assess_object(
     match (live, job) {
         (Some(live), _) => health::assess(live, pods),
         (None, Some(job)) => assess_deleted_job(job),
-        (None, None) => {
-            Assessment::new(Phase::InProgress, MISSING, format!("{} is not in the cluster", desired.object))
-        }
+        (None, None) => Assessment::new(
+            Phase::InProgress,
+            MISSING,
+            format!("{} is not in the cluster", desired.object),
+        ),
     }
 }
 
@@ -164,22 +195,43 @@ fn assess_with_pods(
     pods: &Pods,
 ) -> Assessment {
     // The Jobs of a computation show whether its workers do their work.
-    let stable_time = if is_worker(desired) { StableTime::default() } else { pods.stable_time };
-    let data = PodData { pods: &pods.live, events: &pods.events, stable_time, now: pods.now };
+    let stable_time = if is_worker(desired) {
+        StableTime::default()
+    } else {
+        pods.stable_time
+    };
+    let data = PodData {
+        pods: &pods.live,
+        events: &pods.events,
+        stable_time,
+        now: pods.now,
+    };
     let job = find_job_record(desired, task_namespaces);
     let assessment = match live {
-        Some(live) => {
-            jobs::assess_earlier_success(desired, Some(live), job).unwrap_or_else(|| health::assess_with(live, &data))
-        }
+        Some(live) => jobs::assess_earlier_success(desired, Some(live), job)
+            .unwrap_or_else(|| health::assess_with(live, &data)),
         None => assess_object(desired, None, job, &[]),
     };
-    let is_explained = assessment.phase == Phase::Current || assessment.cause.is_some() || assessment.reason == REFUSED;
-    match (pods.refused.get(&desired.object), pods.crashes.iter().find(|crash| crash.object == desired.object)) {
+    let is_explained = assessment.phase == Phase::Current
+        || assessment.cause.is_some()
+        || assessment.reason == REFUSED;
+    match (
+        pods.refused.get(&desired.object),
+        pods.crashes
+            .iter()
+            .find(|crash| crash.object == desired.object),
+    ) {
         (Some(why), _) => {
             let message = format!("{}: {why}", assessment.message);
-            Assessment { reason: REFUSED.to_owned(), message, ..assessment }
+            Assessment {
+                reason: REFUSED.to_owned(),
+                message,
+                ..assessment
+            }
         }
-        (None, Some(crash)) if !is_explained && assessment.reason != MISSING => crash.to_problem().add_to(assessment),
+        (None, Some(crash)) if !is_explained && assessment.reason != MISSING => {
+            crash.to_problem().add_to(assessment)
+        }
         (None, _) => assessment,
     }
 }
@@ -196,7 +248,10 @@ pub(crate) fn observe(
     let numbers = read_numbers(pairs.iter().chain(emptied));
     mark_outdated(pairs, &numbers, task_namespaces, manager);
     let pairs = &*pairs;
-    let mut assessments: Vec<_> = pairs.iter().map(|pair| assess_with_pods(pair, task_namespaces, pods)).collect();
+    let mut assessments: Vec<_> = pairs
+        .iter()
+        .map(|pair| assess_with_pods(pair, task_namespaces, pods))
+        .collect();
     let mut due = hold_back(pairs, task_namespaces, &mut assessments);
     assess_outdated(pairs, &mut assessments, &mut due);
     allow_queueing(pairs, &mut assessments);
@@ -204,22 +259,33 @@ pub(crate) fn observe(
     let mut objects = vec![];
     let mut overwritten = vec![];
     let mut findings = Findings::default();
-    for (pair @ (DesiredObject { object, .. }, live), assessment) in pairs.iter().zip(&assessments) {
+    for (pair @ (DesiredObject { object, .. }, live), assessment) in pairs.iter().zip(&assessments)
+    {
         objects.push(assessment.to_status(object, live.as_ref()));
         findings.add(pair, assessment);
         findings.add_old_result(pair, task_namespaces, &numbers, task);
-        findings
-            .warnings
-            .extend(live.as_ref().and_then(|live| manual_fields::describe_additions(&pair.0, live, manager)));
+        findings.warnings.extend(
+            live.as_ref()
+                .and_then(|live| manual_fields::describe_additions(&pair.0, live, manager)),
+        );
         let is_held = assessment.reason == WAITING || due.contains(object);
         if !is_held && needs_repair(pair, assessment, task_namespaces, manager) {
             overwritten.push(object.clone());
         }
     }
-    let Findings { failed, unready, warnings, with_old_pods } = findings;
-    let crashes =
-        pairs.iter().zip(&assessments).filter_map(|((desired, _), found)| Crash::of_object(&desired.object, found));
-    let mut with_deadline = assessments.iter().filter(|found| found.phase == Phase::InProgress);
+    let Findings {
+        failed,
+        unready,
+        warnings,
+        with_old_pods,
+    } = findings;
+    let crashes = pairs
+        .iter()
+        .zip(&assessments)
+        .filter_map(|((desired, _), found)| Crash::of_object(&desired.object, found));
+    let mut with_deadline = assessments
+        .iter()
+        .filter(|found| found.phase == Phase::InProgress);
     Observation {
         resource_version: pairs
             .iter()
@@ -255,21 +321,35 @@ struct Findings {
 
 impl Findings {
     fn add(&mut self, (desired, live): &ObjectPair, assessment: &Assessment) {
-        let Assessment { phase, reason, message, .. } = assessment;
-        let problem = |code| desired.locate_problem(Problem::error(code, format!("{reason} {message}").trim()));
+        let Assessment {
+            phase,
+            reason,
+            message,
+            ..
+        } = assessment;
+        let problem = |code| {
+            desired.locate_problem(Problem::error(code, format!("{reason} {message}").trim()))
+        };
         let warning = |code| desired.locate_problem(Problem::warning(code, message));
         if live.as_ref().is_some_and(health::keeps_old_pods) {
             self.with_old_pods.push(desired.object.clone());
         }
         match phase {
-            Phase::Current if reason == END_UNKNOWN => self.warnings.push(warning("job_end_unknown")),
-            Phase::Current if reason == health::PAUSED => self.warnings.push(warning("deployment_paused")),
+            Phase::Current if reason == END_UNKNOWN => {
+                self.warnings.push(warning("job_end_unknown"))
+            }
+            Phase::Current if reason == health::PAUSED => {
+                self.warnings.push(warning("deployment_paused"))
+            }
             Phase::Current | Phase::Unbounded => {}
             Phase::Failed if live.is_none() && reason == DELETED => {
-                self.failed.push(desired.locate_problem(Problem::error("job_deleted", message)));
+                self.failed
+                    .push(desired.locate_problem(Problem::error("job_deleted", message)));
             }
             Phase::Failed => self.failed.push(problem("not_healthy")),
-            Phase::InProgress => self.unready.push(problem(task_model::status::NOT_READY_IN_TIME)),
+            Phase::InProgress => self
+                .unready
+                .push(problem(task_model::status::NOT_READY_IN_TIME)),
         }
     }
 
@@ -283,8 +363,16 @@ impl Findings {
         task: &Task,
     ) {
         let record = find_job_record(desired, task_namespaces);
-        let Some(warning) = jobs::describe_old_result(desired, live.as_ref(), record, numbers, task) else { return };
-        match self.failed.last_mut().filter(|error| error.object == warning.object) {
+        let Some(warning) =
+            jobs::describe_old_result(desired, live.as_ref(), record, numbers, task)
+        else {
+            return;
+        };
+        match self
+            .failed
+            .last_mut()
+            .filter(|error| error.object == warning.object)
+        {
             Some(error) => error.message = format!("{}; {}", error.message, warning.message),
             None => self.warnings.push(warning),
         }
@@ -298,14 +386,23 @@ fn needs_repair(
     task_namespaces: &BTreeMap<String, TaskNamespace>,
     manager: &str,
 ) -> bool {
-    let Some(live) = live else { return assessment.phase == Phase::InProgress };
+    let Some(live) = live else {
+        return assessment.phase == Phase::InProgress;
+    };
     let task_namespace = task_namespaces.get(&desired.object.namespace);
-    let applied = task_namespace.and_then(|known| known.records.applied_versions.get(&desired.key()));
+    let applied =
+        task_namespace.and_then(|known| known.records.applied_versions.get(&desired.key()));
     applied.is_some_and(|applied| applied.was_overwritten(live, manager))
 }
 
-fn decide_verdict(objects: &[ObjectStatus], failed: Vec<Problem>, unready: Vec<Problem>) -> Verdict {
-    let is_pending = objects.iter().any(|object| object.health == Health::Progressing);
+fn decide_verdict(
+    objects: &[ObjectStatus],
+    failed: Vec<Problem>,
+    unready: Vec<Problem>,
+) -> Verdict {
+    let is_pending = objects
+        .iter()
+        .any(|object| object.health == Health::Progressing);
     match (failed.is_empty(), is_pending) {
         (false, _) => Verdict::Failed(failed),
         (true, true) => Verdict::Pending(unready),
@@ -318,7 +415,13 @@ fn collect_finished_jobs(
     task_namespaces: &BTreeMap<String, TaskNamespace>,
 ) -> BTreeMap<String, FinishedJob> {
     let known = |desired: &DesiredObject| {
-        jobs::to_finished_job(find_job_record(desired, task_namespaces)?, desired.spec_hash())
+        jobs::to_finished_job(
+            find_job_record(desired, task_namespaces)?,
+            desired.spec_hash(),
+        )
     };
-    pairs.iter().filter_map(|(desired, _)| Some((job_key(&desired.object), known(desired)?))).collect()
+    pairs
+        .iter()
+        .filter_map(|(desired, _)| Some((job_key(&desired.object), known(desired)?)))
+        .collect()
 }

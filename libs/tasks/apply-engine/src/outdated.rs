@@ -22,9 +22,16 @@ pub(crate) fn mark_outdated(
 ) {
     for (desired, live) in &mut *pairs {
         desired.is_outdated = match live {
-            Some(live) if desired.is_secret() => settings::has_other_own_values(desired, live, manager),
+            Some(live) if desired.is_secret() => {
+                settings::has_other_own_values(desired, live, manager)
+            }
             _ => {
-                desired.is_job() && jobs::runs_again(desired, live.as_ref(), find_job_record(desired, task_namespaces))
+                desired.is_job()
+                    && jobs::runs_again(
+                        desired,
+                        live.as_ref(),
+                        find_job_record(desired, task_namespaces),
+                    )
             }
         };
     }
@@ -33,7 +40,11 @@ pub(crate) fn mark_outdated(
 }
 
 /// Marks the outdated workloads and Jobs that wait for nothing as not ready, and adds them to `due`.
-pub(crate) fn assess_outdated(pairs: &[ObjectPair], assessments: &mut [Assessment], due: &mut Vec<ObjectRef>) {
+pub(crate) fn assess_outdated(
+    pairs: &[ObjectPair],
+    assessments: &mut [Assessment],
+    due: &mut Vec<ObjectRef>,
+) {
     for ((desired, _), assessment) in pairs.iter().zip(assessments) {
         if !desired.is_outdated || desired.is_setting() || assessment.reason == WAITING {
             continue;

@@ -22,12 +22,16 @@ pub(crate) enum Owner {
 
 /// Finds the owner by the task label.
 pub(crate) fn find_owner(live: Option<&Value>, task: &Task) -> Owner {
-    let Some(live) = live else { return Owner::Absent };
+    let Some(live) = live else {
+        return Owner::Absent;
+    };
     match view::label(live, annotations::TASK) {
         "" => Owner::Foreign,
         id if id != task.key.id.to_string() => Owner::OtherTask(id.to_owned()),
         _ if view::is_terminating(live) => Owner::Terminating,
-        _ => Owner::ThisTask { uid: view::text(live, "/metadata/uid").to_owned() },
+        _ => Owner::ThisTask {
+            uid: view::text(live, "/metadata/uid").to_owned(),
+        },
     }
 }
 
@@ -35,7 +39,10 @@ pub(crate) fn find_owner(live: Option<&Value>, task: &Task) -> Owner {
 /// object.
 pub(crate) fn other_writer<'a>(live: &'a Value, manager: &str) -> Option<&'a str> {
     let entries = view::list(live, "/metadata/managedFields").iter();
-    let others = entries.filter(|e| view::text(e, "/subresource").is_empty()).map(|e| view::text(e, "/manager"));
-    let controller = |m: &str| matches!(m, "kube-controller-manager" | "kube-scheduler" | "kubelet");
+    let others = entries
+        .filter(|e| view::text(e, "/subresource").is_empty())
+        .map(|e| view::text(e, "/manager"));
+    let controller =
+        |m: &str| matches!(m, "kube-controller-manager" | "kube-scheduler" | "kubelet");
     others.into_iter().find(|m| *m != manager && !controller(m))
 }

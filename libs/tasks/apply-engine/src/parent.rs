@@ -43,7 +43,11 @@ impl Parents {
     ) -> Result<Value, Error> {
         let first = self.apply_parent(namespace, intents).await;
         match first {
-            Err(e) if make_namespace && e.refusal().is_some_and(crate::api::Refusal::lacks_namespace) => {
+            Err(e)
+                if make_namespace
+                    && e.refusal()
+                        .is_some_and(crate::api::Refusal::lacks_namespace) =>
+            {
                 self.make_namespace(namespace).await?;
                 self.apply_parent(namespace, intents).await.map(|a| a.body)
             }
@@ -65,16 +69,34 @@ impl Parents {
             },
         });
         if !intents.is_empty() {
-            manifest["data"][INTENTS_KEY] = serde_json::to_string(intents).expect("string keys only").into();
+            manifest["data"][INTENTS_KEY] = serde_json::to_string(intents)
+                .expect("string keys only")
+                .into();
         }
         let path = object_path(kind(), namespace, &name);
-        self.cluster.api.send(&Call::apply(&path, &name, Conflicts::Force, WriteMode::Persist, &manifest)).await
+        self.cluster
+            .api
+            .send(&Call::apply(
+                &path,
+                &name,
+                Conflicts::Force,
+                WriteMode::Persist,
+                &manifest,
+            ))
+            .await
     }
 
     async fn make_namespace(&self, namespace: &str) -> Result<(), Error> {
-        let manifest = json!({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": namespace}});
+        let manifest =
+            json!({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": namespace}});
         // The tenant's ServiceAccount may only write inside namespaces.
-        match self.cluster.api.as_process().send(&Call::create("/api/v1/namespaces", "marea", &manifest)).await {
+        match self
+            .cluster
+            .api
+            .as_process()
+            .send(&Call::create("/api/v1/namespaces", "marea", &manifest))
+            .await
+        {
             Err(Error::Refused(r)) if r.reason == "AlreadyExists" => Ok(()),
             other => other.map(drop),
         }
@@ -82,9 +104,14 @@ impl Parents {
 
     /// Saves the records if they changed. A first revision needs records only for Jobs, because no earlier revision can
     /// overwrite its objects. Does nothing if the parent is gone, because then the task is being deleted.
-    pub(crate) async fn save_records(&self, parent: &Value, records: &ApplyRecords) -> Result<(), Error> {
+    pub(crate) async fn save_records(
+        &self,
+        parent: &Value,
+        records: &ApplyRecords,
+    ) -> Result<(), Error> {
         let saved = ApplyRecords::read(parent);
-        let is_needless = self.is_first_revision && !records.has_jobs() && saved == ApplyRecords::default();
+        let is_needless =
+            self.is_first_revision && !records.has_jobs() && saved == ApplyRecords::default();
         if is_needless || saved == *records {
             return Ok(());
         }
@@ -97,7 +124,13 @@ impl Parents {
         });
         let path = object_path(kind(), namespace, &name);
         let manager = self.cluster.task.records_manager();
-        let call = Call::apply(&path, &manager, Conflicts::Force, WriteMode::Persist, &manifest);
+        let call = Call::apply(
+            &path,
+            &manager,
+            Conflicts::Force,
+            WriteMode::Persist,
+            &manifest,
+        );
         match self.cluster.api.send(&call.returning_metadata()).await {
             Err(Error::Refused(refusal)) if refusal.is_race() => Ok(()),
             other => other.map(drop),
@@ -105,10 +138,21 @@ impl Parents {
     }
 
     /// Returns the record of a Job from the parent.
-    pub(crate) async fn read_job_record(&self, desired: &DesiredObject) -> Result<Option<JobRecord>, StepError> {
-        let path = object_path(kind(), &desired.object.namespace, &self.cluster.task.manager());
+    pub(crate) async fn read_job_record(
+        &self,
+        desired: &DesiredObject,
+    ) -> Result<Option<JobRecord>, StepError> {
+        let path = object_path(
+            kind(),
+            &desired.object.namespace,
+            &self.cluster.task.manager(),
+        );
         let parent = self.cluster.get_object(&path, Accept::Object).await?;
-        Ok(parent.and_then(|p| ApplyRecords::read(&p).job(&desired.object.name, &desired.spec_hash()).cloned()))
+        Ok(parent.and_then(|p| {
+            ApplyRecords::read(&p)
+                .job(&desired.object.name, &desired.spec_hash())
+                .cloned()
+        }))
     }
 }
 

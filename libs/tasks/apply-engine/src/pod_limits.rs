@@ -26,23 +26,39 @@ impl Engine {
     ///
     /// # Errors
     /// [`StepError::Later`] if the API server does not answer.
-    pub async fn read_pod_limits(&self, namespace: &str, run_as: Option<&str>) -> Result<PodLimits, StepError> {
-        let api = self.api.for_session(run_as, SendDeadline::unlimited(), Duration::ZERO);
+    pub async fn read_pod_limits(
+        &self,
+        namespace: &str,
+        run_as: Option<&str>,
+    ) -> Result<PodLimits, StepError> {
+        let api = self
+            .api
+            .for_session(run_as, SendDeadline::unlimited(), Duration::ZERO);
         let read = async |plural: &str| match api
-            .send(&Call::get(&format!("/api/v1/namespaces/{namespace}/{plural}"), &[], Accept::Object))
+            .send(&Call::get(
+                &format!("/api/v1/namespaces/{namespace}/{plural}"),
+                &[],
+                Accept::Object,
+            ))
             .await
         {
             Err(error) if error.refusal().is_some() => Ok(Value::Null),
             other => other.map(|response| response.body),
         };
         let (quotas, ranges) = tokio::try_join!(read("resourcequotas"), read("limitranges"))?;
-        Ok(combine_limits(list(&quotas, "/items"), list(&ranges, "/items")))
+        Ok(combine_limits(
+            list(&quotas, "/items"),
+            list(&ranges, "/items"),
+        ))
     }
 }
 
 /// Returns the limits of a ResourceQuota, with those that Kueue enforces in its place.
 pub(crate) fn read_caps(quota: &Value) -> Value {
-    let mut caps = quota["spec"]["hard"].as_object().cloned().unwrap_or_default();
+    let mut caps = quota["spec"]["hard"]
+        .as_object()
+        .cloned()
+        .unwrap_or_default();
     for (annotation, resource) in QUEUE_CAPS {
         if let Some(amount) = quota["metadata"]["annotations"].get(annotation) {
             caps.entry(resource).or_insert_with(|| amount.clone());
@@ -54,9 +70,9 @@ pub(crate) fn read_caps(quota: &Value) -> Value {
 fn combine_limits(quotas: &[Value], ranges: &[Value]) -> PodLimits {
     let mut limits = PodLimits::default();
     // A quota with a scope may not apply to the pod.
-    for quota in
-        quotas.iter().filter(|quota| list(quota, "/spec/scopes").is_empty() && quota["spec"]["scopeSelector"].is_null())
-    {
+    for quota in quotas.iter().filter(|quota| {
+        list(quota, "/spec/scopes").is_empty() && quota["spec"]["scopeSelector"].is_null()
+    }) {
         tighten(&mut limits.quota, &read_caps(quota), f64::lt);
     }
     let items = ranges.iter().flat_map(|range| list(range, "/spec/limits"));
@@ -70,12 +86,24 @@ fn combine_limits(quotas: &[Value], ranges: &[Value]) -> PodLimits {
 
 /// Adds the amounts that are stricter than the known ones. A request cannot exceed its limit, so a quota of limits also
 /// bounds requests.
-fn tighten(bounds: &mut BTreeMap<String, String>, amounts: &Value, is_stricter: fn(&f64, &f64) -> bool) {
+fn tighten(
+    bounds: &mut BTreeMap<String, String>,
+    amounts: &Value,
+    is_stricter: fn(&f64, &f64) -> bool,
+) {
     let read = |text: &str| Quantity::parse(text).map_or(0.0, Quantity::to_f64);
     for (name, amount) in amounts.as_object().into_iter().flatten() {
-        let Some(amount) = amount.as_str() else { continue };
-        let resource = name.strip_prefix("requests.").or(name.strip_prefix("limits.")).unwrap_or(name);
-        if bounds.get(resource).is_none_or(|known| is_stricter(&read(amount), &read(known))) {
+        let Some(amount) = amount.as_str() else {
+            continue;
+        };
+        let resource = name
+            .strip_prefix("requests.")
+            .or(name.strip_prefix("limits."))
+            .unwrap_or(name);
+        if bounds
+            .get(resource)
+            .is_none_or(|known| is_stricter(&read(amount), &read(known)))
+        {
             bounds.insert(resource.to_owned(), amount.to_owned());
         }
     }
@@ -100,7 +128,10 @@ mod tests {
             {"type": "PersistentVolumeClaim", "min": {"storage": "1Gi"}},
         ]}})];
         let limits = combine_limits(&quotas, &ranges);
-        assert_eq!(json!(limits.quota), json!({"cpu": "7500m", "memory": "16Gi"}));
+        assert_eq!(
+            json!(limits.quota),
+            json!({"cpu": "7500m", "memory": "16Gi"})
+        );
         assert_eq!(json!(limits.min), json!({"cpu": "50m"}));
     }
 }

@@ -26,9 +26,15 @@ impl Engine {
     ///
     /// # Errors
     /// [`StepError::Later`] if the API server does not answer.
-    pub async fn find_owning_task(&self, pod: &PodTime, tenant: &Tenant) -> Result<Option<TaskKey>, StepError> {
+    pub async fn find_owning_task(
+        &self,
+        pod: &PodTime,
+        tenant: &Tenant,
+    ) -> Result<Option<TaskKey>, StepError> {
         let run_as = manifests::impersonated_user(tenant);
-        let api = self.api.for_session(run_as.as_deref(), SendDeadline::unlimited(), Duration::ZERO);
+        let api =
+            self.api
+                .for_session(run_as.as_deref(), SendDeadline::unlimited(), Duration::ZERO);
         let mut reference = pod.owner.clone();
         for _ in 0..MAX_OWNERS {
             if reference.is_null() {
@@ -45,8 +51,11 @@ impl Engine {
             };
             // Only Marea's own write shows that the labels are true. An operator may copy them from any field.
             let writers = view::list(&owner, "/metadata/managedFields");
-            let is_applied =
-                |key: &TaskKey| writers.iter().any(|writer| writer["manager"] == format!("marea-{}", key.id));
+            let is_applied = |key: &TaskKey| {
+                writers
+                    .iter()
+                    .any(|writer| writer["manager"] == format!("marea-{}", key.id))
+            };
             if let Some(key) = read_task_key(&owner).filter(is_applied) {
                 return Ok(Some(key));
             }
@@ -60,15 +69,28 @@ impl Engine {
 async fn read_owner(api: &Api, namespace: &str, reference: &Value) -> Result<Value, Error> {
     let [api_version, name] = ["/apiVersion", "/name"].map(|field| view::text(reference, field));
     // Both become part of a path, and Kubernetes hardly checks them.
-    let is_plain =
-        |text: &str| !text.contains("..") && text.bytes().all(|b| b.is_ascii_alphanumeric() || b"-./".contains(&b));
+    let is_plain = |text: &str| {
+        !text.contains("..")
+            && text
+                .bytes()
+                .all(|b| b.is_ascii_alphanumeric() || b"-./".contains(&b))
+    };
     if !is_plain(api_version) || !is_plain(name) || name.contains('/') {
         return Ok(Value::Null);
     }
     let (root, resources) = read_resources(api, api_version).await?;
-    let is_kind =
-        |resource: &&Value| resource["kind"] == reference["kind"] && !view::text(resource, "/name").contains('/');
-    let Some(resource) = resources.iter().find(is_kind) else { return Ok(Value::Null) };
-    let path = format!("{root}/namespaces/{namespace}/{}/{name}", view::text(resource, "/name"));
-    Ok(api.send(&Call::get(&path, &[], Accept::Metadata)).await?.body)
+    let is_kind = |resource: &&Value| {
+        resource["kind"] == reference["kind"] && !view::text(resource, "/name").contains('/')
+    };
+    let Some(resource) = resources.iter().find(is_kind) else {
+        return Ok(Value::Null);
+    };
+    let path = format!(
+        "{root}/namespaces/{namespace}/{}/{name}",
+        view::text(resource, "/name")
+    );
+    Ok(api
+        .send(&Call::get(&path, &[], Accept::Metadata))
+        .await?
+        .body)
 }

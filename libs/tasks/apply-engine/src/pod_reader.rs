@@ -36,12 +36,22 @@ impl PodReader {
             let job = find_job_record(desired, task_namespaces);
             let assessment = assess_object(desired, live.as_ref(), job, &[]);
             desired.kind.template.is_some()
-                && (assessment.phase != Phase::Current || self.has_to_stay_up(desired, live.as_ref()))
+                && (assessment.phase != Phase::Current
+                    || self.has_to_stay_up(desired, live.as_ref()))
         };
-        let namespaces = pairs.iter().filter(needs_pods).map(|(desired, _)| desired.object.namespace.clone()).collect();
-        let ObjectList { items: live, version } = self.cluster.list_pods_with_version(namespaces).await?;
-        let (refused, events) =
-            tokio::try_join!(find_refused_pods(&self.cluster, pairs, &live), self.list_pod_warnings(&live))?;
+        let namespaces = pairs
+            .iter()
+            .filter(needs_pods)
+            .map(|(desired, _)| desired.object.namespace.clone())
+            .collect();
+        let ObjectList {
+            items: live,
+            version,
+        } = self.cluster.list_pods_with_version(namespaces).await?;
+        let (refused, events) = tokio::try_join!(
+            find_refused_pods(&self.cluster, pairs, &live),
+            self.list_pod_warnings(&live)
+        )?;
         Ok(Pods {
             live,
             version,
@@ -55,16 +65,33 @@ impl PodReader {
 
     /// Returns true if a revision could end on the status of this object, but its pods may say more.
     pub(crate) fn needs_pods_to_end(&self, (desired, live): &ObjectPair) -> bool {
-        let phase =
-            live.as_ref().filter(|_| desired.kind.template.is_some()).map(|live| health::assess(live, &[]).phase);
-        phase == Some(Phase::Failed) || (phase == Some(Phase::Current) && self.has_to_stay_up(desired, live.as_ref()))
+        let phase = live
+            .as_ref()
+            .filter(|_| desired.kind.template.is_some())
+            .map(|live| health::assess(live, &[]).phase);
+        phase == Some(Phase::Failed)
+            || (phase == Some(Phase::Current) && self.has_to_stay_up(desired, live.as_ref()))
     }
 
     /// Returns true unless the containers of a ready object still have to stay up.
-    pub(crate) async fn has_stayed_up(&self, desired: &DesiredObject, live: Option<&Value>) -> Result<bool, StepError> {
-        let Some(live) = live.filter(|_| self.has_to_stay_up(desired, live)) else { return Ok(true) };
-        let pods = self.cluster.list_pods([desired.object.namespace.clone()].into()).await?;
-        let data = PodData { pods: &pods, events: &[], stable_time: self.stable_time, now: self.cluster.now() };
+    pub(crate) async fn has_stayed_up(
+        &self,
+        desired: &DesiredObject,
+        live: Option<&Value>,
+    ) -> Result<bool, StepError> {
+        let Some(live) = live.filter(|_| self.has_to_stay_up(desired, live)) else {
+            return Ok(true);
+        };
+        let pods = self
+            .cluster
+            .list_pods([desired.object.namespace.clone()].into())
+            .await?;
+        let data = PodData {
+            pods: &pods,
+            events: &[],
+            stable_time: self.stable_time,
+            now: self.cluster.now(),
+        };
         Ok(health::assess_with(live, &data).phase == Phase::Current)
     }
 
@@ -76,12 +103,16 @@ impl PodReader {
     /// per namespace, because the API server reads all of its events for any selector.
     async fn list_pod_warnings(&self, pods: &[Value]) -> Result<Vec<Value>, Error> {
         let pods = pods.iter().filter(|pod| health::needs_events(pod));
-        let (namespaces, uids): (BTreeSet<_>, BTreeSet<_>) =
-            pods.map(|pod| (text(pod, "/metadata/namespace"), text(pod, "/metadata/uid"))).unzip();
-        let lists = namespaces
-            .into_iter()
-            .map(|namespace| self.cluster.list_events(namespace, "involvedObject.kind=Pod,type=Warning"));
+        let (namespaces, uids): (BTreeSet<_>, BTreeSet<_>) = pods
+            .map(|pod| (text(pod, "/metadata/namespace"), text(pod, "/metadata/uid")))
+            .unzip();
+        let lists = namespaces.into_iter().map(|namespace| {
+            self.cluster
+                .list_events(namespace, "involvedObject.kind=Pod,type=Warning")
+        });
         let events = try_join_all(lists).await?.into_iter().flatten();
-        Ok(events.filter(|event| uids.contains(text(event, "/involvedObject/uid"))).collect())
+        Ok(events
+            .filter(|event| uids.contains(text(event, "/involvedObject/uid")))
+            .collect())
     }
 }

@@ -84,7 +84,9 @@ impl WatchedPods {
     pub(crate) fn set_pod(&self, pod: &Value, now: Timestamp) {
         let mut known = self.0.lock();
         known.blind_since = None;
-        known.by_uid.extend(read_pod_time(pod, now).map(|time| (time.uid.clone(), time)));
+        known
+            .by_uid
+            .extend(read_pod_time(pod, now).map(|time| (time.uid.clone(), time)));
     }
 
     pub(crate) fn remove_pod(&self, pod: &Value, now: Timestamp) {
@@ -100,11 +102,19 @@ impl WatchedPods {
     pub(crate) fn replace_pods(&self, pods: &[Value], now: Timestamp) {
         let mut known = self.0.lock();
         let last_seen = known.blind_since.take().unwrap_or(now);
-        for time in known.by_uid.values_mut().filter(|time| time.state == PodState::Running) {
+        for time in known
+            .by_uid
+            .values_mut()
+            .filter(|time| time.state == PodState::Running)
+        {
             time.until = last_seen;
             time.state = PodState::Gone;
         }
-        known.by_uid.extend(pods.iter().filter_map(|pod| read_pod_time(pod, now)).map(|time| (time.uid.clone(), time)));
+        known.by_uid.extend(
+            pods.iter()
+                .filter_map(|pod| read_pod_time(pod, now))
+                .map(|time| (time.uid.clone(), time)),
+        );
     }
 
     /// Stops the clock of running pods, until the watch reports something again.
@@ -115,12 +125,23 @@ impl WatchedPods {
     fn take_times(&self, now: Timestamp) -> Vec<PodTime> {
         let mut known = self.0.lock();
         let last_seen = known.blind_since.unwrap_or(now);
-        let mut times: Vec<_> =
-            known.by_uid.extract_if(|_, time| time.state != PodState::Running).map(|(_, time)| time).collect();
-        times.extend(known.by_uid.values().map(|time| PodTime { until: last_seen, ..time.clone() }));
+        let mut times: Vec<_> = known
+            .by_uid
+            .extract_if(|_, time| time.state != PodState::Running)
+            .map(|(_, time)| time)
+            .collect();
+        times.extend(known.by_uid.values().map(|time| PodTime {
+            until: last_seen,
+            ..time.clone()
+        }));
         // A pod on a lost node stays `Running` until somebody deletes the node.
-        for time in times.iter_mut().filter(|time| time.state != PodState::Ended) {
-            time.until = time.deadline.map_or(time.until, |deadline| time.until.min(deadline));
+        for time in times
+            .iter_mut()
+            .filter(|time| time.state != PodState::Ended)
+        {
+            time.until = time
+                .deadline
+                .map_or(time.until, |deadline| time.until.min(deadline));
         }
         times
     }
@@ -128,14 +149,24 @@ impl WatchedPods {
 
 fn read_pod_time(pod: &Value, now: Timestamp) -> Option<PodTime> {
     let started = view::time(pod, "/status/startTime")?;
-    let containers =
-        view::list(pod, "/status/initContainerStatuses").iter().chain(view::list(pod, "/status/containerStatuses"));
-    let finished = containers.filter_map(|container| view::time(container, "/state/terminated/finishedAt")).max();
-    let changed =
-        || view::list(pod, "/status/conditions").iter().filter_map(|c| view::time(c, "/lastTransitionTime")).max();
+    let containers = view::list(pod, "/status/initContainerStatuses")
+        .iter()
+        .chain(view::list(pod, "/status/containerStatuses"));
+    let finished = containers
+        .filter_map(|container| view::time(container, "/state/terminated/finishedAt"))
+        .max();
+    let changed = || {
+        view::list(pod, "/status/conditions")
+            .iter()
+            .filter_map(|c| view::time(c, "/lastTransitionTime"))
+            .max()
+    };
     let (until, state) = match view::text(pod, "/status/phase") {
         // If the kubelet has lost the containers, they have no time.
-        "Succeeded" | "Failed" => match view::list(pod, "/status/containerStatuses").iter().any(has_finish_time) {
+        "Succeeded" | "Failed" => match view::list(pod, "/status/containerStatuses")
+            .iter()
+            .any(has_finish_time)
+        {
             true => (finished.unwrap_or(started), PodState::Ended),
             false => (finished.max(changed()).unwrap_or(started), PodState::Gone),
         },
@@ -157,19 +188,34 @@ fn read_pod_time(pod: &Value, now: Timestamp) -> Option<PodTime> {
 }
 
 fn has_finish_time(container: &Value) -> bool {
-    view::time(container, "/state/terminated/finishedAt").is_some_and(|time| time > Timestamp::UNIX_EPOCH)
+    view::time(container, "/state/terminated/finishedAt")
+        .is_some_and(|time| time > Timestamp::UNIX_EPOCH)
 }
 
 impl Engine {
     /// Returns all running pods, and those that have ended since the last call. `None` if pods are not measured.
     pub fn take_pod_times(&self, now: Timestamp) -> Option<Vec<PodTime>> {
-        Some(self.pod_times.as_ref()?.0.lock().iter().flat_map(|watch| watch.take_times(now)).collect())
+        Some(
+            self.pod_times
+                .as_ref()?
+                .0
+                .lock()
+                .iter()
+                .flat_map(|watch| watch.take_times(now))
+                .collect(),
+        )
     }
 
     /// Returns true while a watch of measured pods is failing.
     pub fn may_miss_pods(&self) -> bool {
-        let Some(times) = &self.pod_times else { return false };
-        times.0.lock().iter().any(|watch| watch.0.lock().blind_since.is_some())
+        let Some(times) = &self.pod_times else {
+            return false;
+        };
+        times
+            .0
+            .lock()
+            .iter()
+            .any(|watch| watch.0.lock().blind_since.is_some())
     }
 
     /// Returns true for a spot node; false if the node is gone, or may not be read.
@@ -177,9 +223,20 @@ impl Engine {
     /// # Errors
     /// [`StepError::Later`] if the API server does not answer.
     pub async fn is_spot_node(&self, name: &str) -> Result<bool, StepError> {
-        let api = self.api.for_session(None, SendDeadline::unlimited(), Duration::ZERO);
-        match api.send(&Call::get(&format!("/api/v1/nodes/{name}"), &[], Accept::Metadata)).await {
-            Ok(node) => Ok(SPOT_LABELS.iter().any(|(key, value)| view::label(&node.body, key) == *value)),
+        let api = self
+            .api
+            .for_session(None, SendDeadline::unlimited(), Duration::ZERO);
+        match api
+            .send(&Call::get(
+                &format!("/api/v1/nodes/{name}"),
+                &[],
+                Accept::Metadata,
+            ))
+            .await
+        {
+            Ok(node) => Ok(SPOT_LABELS
+                .iter()
+                .any(|(key, value)| view::label(&node.body, key) == *value)),
             Err(error) if error.refusal().is_some() => Ok(false),
             Err(error) => Err(error.into()),
         }

@@ -12,44 +12,70 @@ use crate::{
 };
 
 pub(crate) const TAKE_OVER_OPTION: &str = "`--take-over` (over HTTP `?take_over=true`)";
-const SECRET_REFUSED: &str =
-    "refused by the API server; its message is withheld because it may contain a value of the Secret";
+const SECRET_REFUSED: &str = "refused by the API server; its message is withheld because it may contain a value of the Secret";
 
-const SECRET_NOT_ACCEPTED: &str =
-    "the API server did not accept the Secret in time; its message is withheld because it may contain a value";
+const SECRET_NOT_ACCEPTED: &str = "the API server did not accept the Secret in time; its message is withheld because it may contain a value";
 
 /// Returns the problems of an object that could not be applied. `live` is the whole object in the cluster, if known.
-pub(crate) fn from_error(desired: &DesiredObject, live: Option<&Value>, error: &Error) -> Vec<Problem> {
+pub(crate) fn from_error(
+    desired: &DesiredObject,
+    live: Option<&Value>,
+    error: &Error,
+) -> Vec<Problem> {
     let refusal = match error {
         Error::Refused(refusal) => refusal,
         Error::Later(_) if desired.is_secret() => {
-            return vec![desired.locate_problem(Problem::error("not_applied", SECRET_NOT_ACCEPTED))];
+            return vec![
+                desired.locate_problem(Problem::error("not_applied", SECRET_NOT_ACCEPTED)),
+            ];
         }
-        other => return vec![desired.locate_problem(Problem::error("not_applied", shorten(&other.to_string())))],
+        other => {
+            return vec![
+                desired.locate_problem(Problem::error("not_applied", shorten(&other.to_string()))),
+            ];
+        }
     };
     let problems = if refusal.is_conflict() {
-        refusal.conflicts().map(|(manager, field)| describe_conflict(manager, field)).collect()
+        refusal
+            .conflicts()
+            .map(|(manager, field)| describe_conflict(manager, field))
+            .collect()
     } else if refusal.code == 422 && !refusal.causes.is_empty() {
-        refusal.causes.iter().map(|cause| describe_invalid_field(cause, desired, live)).collect()
+        refusal
+            .causes
+            .iter()
+            .map(|cause| describe_invalid_field(cause, desired, live))
+            .collect()
     } else {
         vec![describe_refusal(refusal, desired)]
     };
-    problems.into_iter().map(|p| desired.locate_problem(p)).collect()
+    problems
+        .into_iter()
+        .map(|p| desired.locate_problem(p))
+        .collect()
 }
 
 fn describe_conflict(manager: &str, field: &str) -> Problem {
-    let text =
-        format!("the field is managed by `{manager}`: take it with {TAKE_OVER_OPTION}, or remove it from the manifest");
+    let text = format!(
+        "the field is managed by `{manager}`: take it with {TAKE_OVER_OPTION}, or remove it from the manifest"
+    );
     Problem::error("conflict", text).at(field.trim_start_matches('.'))
 }
 
-fn describe_invalid_field(cause: &RefusalCause, desired: &DesiredObject, live: Option<&Value>) -> Problem {
+fn describe_invalid_field(
+    cause: &RefusalCause,
+    desired: &DesiredObject,
+    live: Option<&Value>,
+) -> Problem {
     if cause.message.contains("updates to statefulset spec") {
         return claim_templates::explain_refusal(desired, live);
     }
     let immutable = cause.message.contains("immutable") || cause.message.contains("updates to");
     let (code, advice) = match immutable {
-        true => ("immutable_field", "; it cannot change in place: give the object another name, or delete it first"),
+        true => (
+            "immutable_field",
+            "; it cannot change in place: give the object another name, or delete it first",
+        ),
         false => ("refused_by_cluster", ""),
     };
     let text = match (desired.is_secret(), immutable) {
@@ -73,7 +99,9 @@ fn describe_refusal(refusal: &Refusal, desired: &DesiredObject) -> Problem {
     if refusal.lacks_namespace() {
         return Problem::error(
             "namespace_missing",
-            format!("the namespace `{namespace}` does not exist: ask an administrator to create it"),
+            format!(
+                "the namespace `{namespace}` does not exist: ask an administrator to create it"
+            ),
         );
     }
     if refusal.namespace_terminates() {
@@ -87,20 +115,33 @@ fn describe_refusal(refusal: &Refusal, desired: &DesiredObject) -> Problem {
         413 => "too_large",
         _ => "refused_by_cluster",
     };
-    let text = if desired.is_secret() && !names_rights_only(refusal) { SECRET_REFUSED } else { &refusal.message };
+    let text = if desired.is_secret() && !names_rights_only(refusal) {
+        SECRET_REFUSED
+    } else {
+        &refusal.message
+    };
     Problem::error(code, shorten(text))
 }
 
 /// Returns true if the message only names missing rights or an exceeded quota, in the API server's own words. Messages
 /// of webhooks and policies may repeat the object.
 fn names_rights_only(refusal: &Refusal) -> bool {
-    let own = refusal.message.strip_prefix("secrets ").and_then(|text| text.split_once("is forbidden: "));
-    refusal.code == 403 && own.is_some_and(|(_, why)| why.starts_with("User \"") || why.starts_with("exceeded quota: "))
+    let own = refusal
+        .message
+        .strip_prefix("secrets ")
+        .and_then(|text| text.split_once("is forbidden: "));
+    refusal.code == 403
+        && own.is_some_and(|(_, why)| {
+            why.starts_with("User \"") || why.starts_with("exceeded quota: ")
+        })
 }
 
 /// Shortens a message, because messages of the cluster have no length limit.
 pub(crate) fn shorten(text: &str) -> String {
-    match text.char_indices().nth(limits::MAX_PROBLEM_MESSAGE_BYTES / 2) {
+    match text
+        .char_indices()
+        .nth(limits::MAX_PROBLEM_MESSAGE_BYTES / 2)
+    {
         None => text.to_owned(),
         Some((end, _)) => format!("{}…", &text[..end]),
     }

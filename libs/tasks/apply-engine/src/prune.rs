@@ -46,16 +46,35 @@ type Deletable = (DesiredObject, String);
 pub(crate) fn dropped_objects(current: &Rendered, earlier: &[Rendered]) -> Vec<DesiredObject> {
     // Without the API version, because two revisions may write the same object in different versions.
     let identity = |desired: &DesiredObject| {
-        let ObjectRef { namespace, name, .. } = &desired.object;
-        (desired.kind.group, desired.kind.kind, namespace.clone(), name.clone())
+        let ObjectRef {
+            namespace, name, ..
+        } = &desired.object;
+        (
+            desired.kind.group,
+            desired.kind.kind,
+            namespace.clone(),
+            name.clone(),
+        )
     };
-    let mut seen: BTreeSet<_> = desired_objects_and_checks(current).iter().map(identity).collect();
+    let mut seen: BTreeSet<_> = desired_objects_and_checks(current)
+        .iter()
+        .map(identity)
+        .collect();
     let is_left_out = |object: &ObjectRef| {
         let mut hooks = current.left_out.iter();
-        hooks.any(|hook| hook.name == object.name && hook.kind == object.kind && hook.namespace == object.namespace)
+        hooks.any(|hook| {
+            hook.name == object.name
+                && hook.kind == object.kind
+                && hook.namespace == object.namespace
+        })
     };
-    let dropped = earlier.iter().flat_map(desired_objects).filter(|desired| seen.insert(identity(desired)));
-    dropped.filter(|desired| !is_left_out(&desired.object)).collect()
+    let dropped = earlier
+        .iter()
+        .flat_map(desired_objects)
+        .filter(|desired| seen.insert(identity(desired)));
+    dropped
+        .filter(|desired| !is_left_out(&desired.object))
+        .collect()
 }
 
 /// Returns the objects that an earlier prune kept, in the form of a revision. The next prune keeps the objects again,
@@ -71,19 +90,40 @@ pub fn revision_of_kept_objects(kept: &[ObjectRef]) -> Rendered {
         if Kind::named(&object.kind) != Kind::PersistentVolumeClaim {
             manifest["metadata"]["annotations"] = json!({annotations::ON_DELETE: "keep"});
         }
-        RenderedObject { manifest, file: String::new(), document: 0, line: 0 }
+        RenderedObject {
+            manifest,
+            file: String::new(),
+            document: 0,
+            line: 0,
+        }
     };
-    Rendered { objects: kept.iter().map(render).collect(), ..Rendered::default() }
+    Rendered {
+        objects: kept.iter().map(render).collect(),
+        ..Rendered::default()
+    }
 }
 
 /// Returns the same as [`Session::find_prune_problem`](crate::Session::find_prune_problem), but assumes that every object exists. Pure.
-fn find_expected_prune_problem(current: &Rendered, earlier: &[Rendered], options: &Options) -> Option<Problem> {
+fn find_expected_prune_problem(
+    current: &Rendered,
+    earlier: &[Rendered],
+    options: &Options,
+) -> Option<Problem> {
     let dropped = dropped_objects(current, earlier);
-    let (kept, deleted): (Vec<_>, Vec<_>) = dropped.iter().partition(|desired| is_kept_by_manifest(desired, options));
+    let (kept, deleted): (Vec<_>, Vec<_>) = dropped
+        .iter()
+        .partition(|desired| is_kept_by_manifest(desired, options));
     // Kept objects count neither as deleted nor in the total.
     let kept: BTreeSet<_> = kept.into_iter().map(|desired| &desired.object).collect();
-    let all: BTreeSet<_> = earlier.iter().flat_map(desired_objects).map(|desired| desired.object).collect();
-    let count = deleted.iter().filter(|desired| !is_renamed(desired, current)).count();
+    let all: BTreeSet<_> = earlier
+        .iter()
+        .flat_map(desired_objects)
+        .map(|desired| desired.object)
+        .collect();
+    let count = deleted
+        .iter()
+        .filter(|desired| !is_renamed(desired, current))
+        .count();
     let total = all.iter().filter(|object| !kept.contains(object)).count();
     if options.confirm_prune || count * 2 <= total {
         return None;
@@ -99,28 +139,50 @@ fn find_expected_prune_problem(current: &Rendered, earlier: &[Rendered], options
 
 /// Names the namespaces if `current` has a deleted object in another one, as after a forgotten `--namespace`.
 fn describe_move(deleted: &[&DesiredObject], current: &Rendered) -> Option<String> {
-    current.objects.iter().map(|object| view::object_ref(&object.manifest)).find_map(|new| {
-        let old = &deleted.iter().find(|old| old.object.kind == new.kind && old.object.name == new.name)?.object;
-        Some(format!(" in the namespace `{}`, and create new ones in the namespace `{}`", old.namespace, new.namespace))
-    })
+    current
+        .objects
+        .iter()
+        .map(|object| view::object_ref(&object.manifest))
+        .find_map(|new| {
+            let old = &deleted
+                .iter()
+                .find(|old| old.object.kind == new.kind && old.object.name == new.name)?
+                .object;
+            Some(format!(
+                " in the namespace `{}`, and create new ones in the namespace `{}`",
+                old.namespace, new.namespace
+            ))
+        })
 }
 
 /// Returns true for a setting that `current` has with another hash of kustomize at the end of its name.
 fn is_renamed(dropped: &DesiredObject, current: &Rendered) -> bool {
-    let ObjectRef { namespace, kind, name, .. } = &dropped.object;
-    let Some(base) = strip_hash(name) else { return false };
+    let ObjectRef {
+        namespace,
+        kind,
+        name,
+        ..
+    } = &dropped.object;
+    let Some(base) = strip_hash(name) else {
+        return false;
+    };
 
     dropped.is_setting()
         && current
             .objects
             .iter()
             .map(|object| view::object_ref(&object.manifest))
-            .any(|new| new.kind == *kind && new.namespace == *namespace && strip_hash(&new.name) == Some(base))
+            .any(|new| {
+                new.kind == *kind
+                    && new.namespace == *namespace
+                    && strip_hash(&new.name) == Some(base)
+            })
 }
 
 fn strip_hash(name: &str) -> Option<&str> {
     let (base, hash) = name.rsplit_once('-')?;
-    (hash.len() == 10 && hash.chars().all(|digit| "2456789bcdfghkmt".contains(digit))).then_some(base)
+    (hash.len() == 10 && hash.chars().all(|digit| "2456789bcdfghkmt".contains(digit)))
+        .then_some(base)
 }
 
 /// See [`Session::find_prune_problem`](crate::Session::find_prune_problem).
@@ -131,19 +193,37 @@ pub(crate) async fn find_prune_problem(
     options: &Options,
 ) -> Result<Option<Problem>, StepError> {
     let dropped = dropped_objects(current, earlier);
-    if options.confirm_prune || dropped.iter().all(|desired| is_kept_by_manifest(desired, options)) {
+    if options.confirm_prune
+        || dropped
+            .iter()
+            .all(|desired| is_kept_by_manifest(desired, options))
+    {
         return Ok(None);
     }
-    let all = cluster.read_live_objects(dropped_objects(&Rendered::default(), earlier)).await?;
-    let ours =
-        all.into_iter().filter(|(_, live)| matches!(find_owner(live.as_ref(), &cluster.task), Owner::ThisTask { .. }));
+    let all = cluster
+        .read_live_objects(dropped_objects(&Rendered::default(), earlier))
+        .await?;
+    let ours = all.into_iter().filter(|(_, live)| {
+        matches!(
+            find_owner(live.as_ref(), &cluster.task),
+            Owner::ThisTask { .. }
+        )
+    });
     let mut there: BTreeSet<ObjectRef> = ours.map(|(desired, _)| desired.object).collect();
     // Of the objects that stay, Jobs may have been deleted after their end, and others may wait for dependencies.
-    let may_be_absent = |desired: &DesiredObject| desired.is_job() || !desired.dependencies().is_empty();
-    there.extend(desired_objects(current).into_iter().filter(may_be_absent).map(|desired| desired.object));
+    let may_be_absent =
+        |desired: &DesiredObject| desired.is_job() || !desired.dependencies().is_empty();
+    there.extend(
+        desired_objects(current)
+            .into_iter()
+            .filter(may_be_absent)
+            .map(|desired| desired.object),
+    );
     let mut earlier = earlier.to_vec();
     for revision in &mut earlier {
-        revision.objects.retain(|desired| there.contains(&view::object_ref(&desired.manifest)));
+        revision
+            .objects
+            .retain(|desired| there.contains(&view::object_ref(&desired.manifest)));
     }
     Ok(find_expected_prune_problem(current, &earlier, options))
 }
@@ -158,28 +238,47 @@ pub(crate) async fn prune(
 ) -> Result<Pruned, StepError> {
     let mut pruned = Pruned::default();
     let mut deletable = vec![];
-    for (desired, live) in cluster.read_live_objects(dropped_objects(current, earlier)).await? {
-        let Owner::ThisTask { uid } = find_owner(live.as_ref(), &cluster.task) else { continue };
+    for (desired, live) in cluster
+        .read_live_objects(dropped_objects(current, earlier))
+        .await?
+    {
+        let Owner::ThisTask { uid } = find_owner(live.as_ref(), &cluster.task) else {
+            continue;
+        };
         match live.and_then(|live| reason_to_keep(&desired, &live, options)) {
             None => deletable.push((desired, uid)),
             Some(text) => {
-                pruned.warnings.push(Problem::warning("not_pruned", text).on(&desired.object));
+                pruned
+                    .warnings
+                    .push(Problem::warning("not_pruned", text).on(&desired.object));
                 pruned.kept.push(desired.object);
             }
         }
     }
-    let dropped: Vec<_> = deletable.iter().map(|(desired, _)| desired.object.clone()).collect();
+    let dropped: Vec<_> = deletable
+        .iter()
+        .map(|(desired, _)| desired.object.clone())
+        .collect();
     for (object, text) in find_needed_objects(cluster, current, &dropped).await? {
         deletable.retain(|(desired, _)| desired.object != object);
-        pruned.warnings.insert(0, Problem::warning(PRUNE_HELD, text).on(&object));
+        pruned
+            .warnings
+            .insert(0, Problem::warning(PRUNE_HELD, text).on(&object));
     }
-    if let Some(warning) = take_needed_objects(cluster, &mut deletable, current, observation).await? {
+    if let Some(warning) =
+        take_needed_objects(cluster, &mut deletable, current, observation).await?
+    {
         // First in the list, because the next prune depends on it and records hold a limited number of problems.
         pruned.warnings.insert(0, warning);
     }
     deletable.sort_by_key(|(desired, _)| std::cmp::Reverse(desired.kind.tier));
     for tier in deletable.chunk_by(|(a, _), (b, _)| a.kind.tier == b.kind.tier) {
-        for deleted in join_all(tier.iter().map(|(desired, uid)| delete_object(cluster, desired, uid))).await {
+        for deleted in join_all(
+            tier.iter()
+                .map(|(desired, uid)| delete_object(cluster, desired, uid)),
+        )
+        .await
+        {
             pruned.deleted.push(deleted?);
         }
     }
@@ -198,21 +297,35 @@ async fn take_needed_objects(
     observation: &Observation,
 ) -> Result<Option<Problem>, StepError> {
     let with_old_pods = &observation.with_old_pods;
-    let paused = with_old_pods.iter().find(|workload| Kind::named(&workload.kind) == Kind::Deployment);
-    let workload = paused.or(with_old_pods.first()).filter(|_| !deletable.is_empty());
-    let Some(workload) = workload else { return Ok(None) };
+    let paused = with_old_pods
+        .iter()
+        .find(|workload| Kind::named(&workload.kind) == Kind::Deployment);
+    let workload = paused
+        .or(with_old_pods.first())
+        .filter(|_| !deletable.is_empty());
+    let Some(workload) = workload else {
+        return Ok(None);
+    };
     let held = if paused.is_some() {
         std::mem::take(deletable).len()
     } else {
         let mut sets = desired_objects(current);
         sets.retain(|desired| with_old_pods.contains(&desired.object));
         let pods = find_pods(cluster, &sets.iter().collect::<Vec<_>>()).await?;
-        deletable.extract_if(.., |(object, _)| pods.iter().flatten().any(|pod| refers_to(pod, object))).count()
+        deletable
+            .extract_if(.., |(object, _)| {
+                pods.iter().flatten().any(|pod| refers_to(pod, object))
+            })
+            .count()
     };
     if held == 0 {
         return Ok(None);
     }
-    let kept = format_phrase(held, "object of an earlier revision is kept", "objects of earlier revisions are kept");
+    let kept = format_phrase(
+        held,
+        "object of an earlier revision is kept",
+        "objects of earlier revisions are kept",
+    );
     let text = format!(
         "{kept}, because pods of {workload} still run an earlier template and may need old objects. The next \
          revision without such pods deletes these"
@@ -220,19 +333,29 @@ async fn take_needed_objects(
     Ok(Some(Problem::warning(PRUNE_HELD, text).on(workload)))
 }
 
-async fn delete_object(cluster: &TaskApi, desired: &DesiredObject, uid: &str) -> Result<ObjectRef, StepError> {
+async fn delete_object(
+    cluster: &TaskApi,
+    desired: &DesiredObject,
+    uid: &str,
+) -> Result<ObjectRef, StepError> {
     let call = Call::delete(&desired.path(), uid, propagation_policy(desired.kind));
     match cluster.api.send(&call).await {
         // Already deleted, or replaced by another object of the same name.
-        Err(e) if e.is_not_found() || e.refusal().is_some_and(crate::Refusal::is_race) => Ok(desired.object.clone()),
-        other => other.map(|_| desired.object.clone()).map_err(|e| object_error(desired, e)),
+        Err(e) if e.is_not_found() || e.refusal().is_some_and(crate::Refusal::is_race) => {
+            Ok(desired.object.clone())
+        }
+        other => other
+            .map(|_| desired.object.clone())
+            .map_err(|e| object_error(desired, e)),
     }
 }
 
 /// Returns true if a pod may need the object to start, because a field of the pod has the object's name. Other kinds do
 /// not count: an Ingress or an autoscaler often has the name of a container, and must not stay because of it.
 fn refers_to(pod: &Value, desired: &DesiredObject) -> bool {
-    let ObjectRef { namespace, name, .. } = &desired.object;
+    let ObjectRef {
+        namespace, name, ..
+    } = &desired.object;
     desired.kind.id.is_named_by_pods()
         && view::text(pod, "/metadata/namespace") == namespace
         && view::contains_text(&pod["spec"], name)
@@ -249,8 +372,14 @@ fn is_volume(desired: &DesiredObject) -> bool {
 }
 
 /// Returns the reason why a prune keeps an object; `None` if it deletes the object.
-pub(crate) fn reason_to_keep(desired: &DesiredObject, live: &Value, options: &Options) -> Option<String> {
-    if let Some((key, value)) = find_keep_annotation(live).or_else(|| find_keep_annotation(&desired.manifest)) {
+pub(crate) fn reason_to_keep(
+    desired: &DesiredObject,
+    live: &Value,
+    options: &Options,
+) -> Option<String> {
+    if let Some((key, value)) =
+        find_keep_annotation(live).or_else(|| find_keep_annotation(&desired.manifest))
+    {
         return Some(format!("was kept because of `{key}: {value}`"));
     }
     let text = "was kept with its data; to delete it, send the revision with `--prune-volumes` (over HTTP \

@@ -25,7 +25,10 @@ use crate::{
 };
 
 /// Versions of Kueue's API, newest first.
-const KUEUE_APIS: [&str; 2] = ["/apis/kueue.x-k8s.io/v1beta2", "/apis/kueue.x-k8s.io/v1beta1"];
+const KUEUE_APIS: [&str; 2] = [
+    "/apis/kueue.x-k8s.io/v1beta2",
+    "/apis/kueue.x-k8s.io/v1beta1",
+];
 
 /// Objects of a tenant.
 #[derive(Default)]
@@ -42,28 +45,46 @@ impl Engine {
     /// # Errors
     /// [`StepError::Later`] if the API server does not answer.
     pub async fn read_queue(&self, tenant: &Tenant) -> Result<Vec<QueuedTask>, StepError> {
-        let process = self.api.for_session(None, SendDeadline::unlimited(), Duration::ZERO);
+        let process = self
+            .api
+            .for_session(None, SendDeadline::unlimited(), Duration::ZERO);
         let run_as = manifests::impersonated_user(tenant);
-        let account = self.api.for_session(run_as.as_deref(), SendDeadline::unlimited(), Duration::ZERO);
+        let account =
+            self.api
+                .for_session(run_as.as_deref(), SendDeadline::unlimited(), Duration::ZERO);
         let selector = format!("{TENANT}={}", tenant.name);
         let own = [("labelSelector", selector.as_str())];
-        let may_list_all =
-            tenant.every_namespace && list_items(&process, "/api/v1/pods", &[("limit", "1")]).await?.is_some();
+        let may_list_all = tenant.every_namespace
+            && list_items(&process, "/api/v1/pods", &[("limit", "1")])
+                .await?
+                .is_some();
         let scopes = match may_list_all {
             true => vec![String::new()],
-            false => tenant.namespaces.iter().map(|namespace| format!("/namespaces/{namespace}")).collect(),
+            false => tenant
+                .namespaces
+                .iter()
+                .map(|namespace| format!("/namespaces/{namespace}"))
+                .collect(),
         };
         let mut objects = QueueObjects::default();
         for scope in scopes {
-            objects.pods.extend(list_items(&process, &format!("/api/v1{scope}/pods"), &own).await?.unwrap_or_default());
+            objects.pods.extend(
+                list_items(&process, &format!("/api/v1{scope}/pods"), &own)
+                    .await?
+                    .unwrap_or_default(),
+            );
             if self.queue.is_none() {
                 continue;
             }
-            objects
-                .jobs
-                .extend(list_items(&process, &format!("/apis/batch/v1{scope}/jobs"), &own).await?.unwrap_or_default());
+            objects.jobs.extend(
+                list_items(&process, &format!("/apis/batch/v1{scope}/jobs"), &own)
+                    .await?
+                    .unwrap_or_default(),
+            );
             for api in KUEUE_APIS {
-                if let Some(workloads) = list_items(&account, &format!("{api}{scope}/workloads"), &[]).await? {
+                if let Some(workloads) =
+                    list_items(&account, &format!("{api}{scope}/workloads"), &[]).await?
+                {
                     objects.workloads.extend(workloads);
                     break;
                 }
@@ -81,18 +102,36 @@ pub(crate) async fn find_coordinator_queue(
     namespace: &str,
 ) -> Result<Option<String>, StepError> {
     let name = format!("{queue}-coordinators");
-    let path = format!("{}/namespaces/{namespace}/localqueues/{name}", KUEUE_APIS[0]);
+    let path = format!(
+        "{}/namespaces/{namespace}/localqueues/{name}",
+        KUEUE_APIS[0]
+    );
     match api.send(&Call::get(&path, &[], Accept::Metadata)).await {
         Ok(_) => Ok(Some(name)),
-        Err(error) if error.refusal().is_some_and(|refusal| matches!(refusal.code, 403 | 404)) => Ok(None),
+        Err(error)
+            if error
+                .refusal()
+                .is_some_and(|refusal| matches!(refusal.code, 403 | 404)) =>
+        {
+            Ok(None)
+        }
         Err(error) => Err(error.into()),
     }
 }
 
 /// Returns the items of a list; `None` if it does not exist or may not be read.
-pub(crate) async fn list_items(api: &Api, path: &str, query: &[(&str, &str)]) -> Result<Option<Vec<Value>>, StepError> {
+pub(crate) async fn list_items(
+    api: &Api,
+    path: &str,
+    query: &[(&str, &str)],
+) -> Result<Option<Vec<Value>>, StepError> {
     match api.send(&Call::get(path, query, Accept::Object)).await {
-        Ok(mut list) => Ok(Some(list.body["items"].as_array_mut().map(std::mem::take).unwrap_or_default())),
+        Ok(mut list) => Ok(Some(
+            list.body["items"]
+                .as_array_mut()
+                .map(std::mem::take)
+                .unwrap_or_default(),
+        )),
         Err(error) if error.refusal().is_some() => Ok(None),
         Err(error) => Err(error.into()),
     }
@@ -101,39 +140,59 @@ pub(crate) async fn list_items(api: &Api, path: &str, query: &[(&str, &str)]) ->
 fn order_tasks(objects: &QueueObjects) -> Vec<QueuedTask> {
     let mut by_id = BTreeMap::new();
     let is_active = |pod: &&Value| {
-        !matches!(view::text(pod, "/status/phase"), "Succeeded" | "Failed") && !view::is_terminating(pod)
+        !matches!(view::text(pod, "/status/phase"), "Succeeded" | "Failed")
+            && !view::is_terminating(pod)
     };
     for pod in objects.pods.iter().filter(is_active) {
-        let Some(task) = find_task(&mut by_id, pod) else { continue };
-        if view::list(pod, "/spec/schedulingGates").iter().any(|gate| gate["name"] == QUEUE_GATE) {
+        let Some(task) = find_task(&mut by_id, pod) else {
+            continue;
+        };
+        if view::list(pod, "/spec/schedulingGates")
+            .iter()
+            .any(|gate| gate["name"] == QUEUE_GATE)
+        {
             add_queued(task, pod, 1, &objects.workloads);
         } else if view::text(pod, "/spec/nodeName").is_empty() {
             add_waiting(task, pod, 1);
-            task.waiting_for.get_or_insert_with(|| "a node that fits".to_owned());
+            task.waiting_for
+                .get_or_insert_with(|| "a node that fits".to_owned());
         } else if !has_coordinator(pod) {
             task.running += 1;
             task.reserved.add_times(read_reserved(pod), 1.0);
         }
     }
     for job in objects.jobs.iter().filter(|job| is_queued_job(job)) {
-        let Some(task) = find_task(&mut by_id, job) else { continue };
+        let Some(task) = find_task(&mut by_id, job) else {
+            continue;
+        };
         add_queued(
             task,
             job,
-            u32::try_from(view::int(job, "/spec/parallelism")).unwrap_or(1).max(1),
+            u32::try_from(view::int(job, "/spec/parallelism"))
+                .unwrap_or(1)
+                .max(1),
             &objects.workloads,
         );
     }
     let mut tasks: Vec<QueuedTask> = by_id.into_values().collect();
     // Kueue takes higher priorities first, and then older Workloads.
-    tasks.sort_by_key(|task| (task.before.is_some(), Reverse(task.priority), task.waiting_since));
+    tasks.sort_by_key(|task| {
+        (
+            task.before.is_some(),
+            Reverse(task.priority),
+            task.waiting_since,
+        )
+    });
     for (place, task) in (0..).zip(tasks.iter_mut().filter(|task| task.before.is_some())) {
         task.before = Some(place);
     }
     tasks
 }
 
-fn find_task<'a>(by_id: &'a mut BTreeMap<TaskId, QueuedTask>, object: &Value) -> Option<&'a mut QueuedTask> {
+fn find_task<'a>(
+    by_id: &'a mut BTreeMap<TaskId, QueuedTask>,
+    object: &Value,
+) -> Option<&'a mut QueuedTask> {
     let key = read_task_key(object)?;
     let task = by_id.entry(key.id).or_insert_with(|| QueuedTask {
         tenant: key.tenant,
@@ -157,16 +216,24 @@ fn find_task<'a>(by_id: &'a mut BTreeMap<TaskId, QueuedTask>, object: &Value) ->
 
 fn add_waiting(task: &mut QueuedTask, object: &Value, pods: u32) {
     task.waiting += pods;
-    task.waiting_since = task.waiting_since.into_iter().chain(view::time(object, "/metadata/creationTimestamp")).min();
+    task.waiting_since = task
+        .waiting_since
+        .into_iter()
+        .chain(view::time(object, "/metadata/creationTimestamp"))
+        .min();
 }
 
 fn add_queued(task: &mut QueuedTask, object: &Value, pods: u32, workloads: &[Value]) {
     add_waiting(task, object, pods);
     let is_own = |owner: &Value| owner["uid"] == object["metadata"]["uid"];
-    let workload =
-        workloads.iter().find(|workload| view::list(workload, "/metadata/ownerReferences").iter().any(is_own));
-    let message =
-        workload.and_then(|workload| view::condition(workload, "QuotaReserved")).map(|c| view::text(c, "/message"));
+    let workload = workloads.iter().find(|workload| {
+        view::list(workload, "/metadata/ownerReferences")
+            .iter()
+            .any(is_own)
+    });
+    let message = workload
+        .and_then(|workload| view::condition(workload, "QuotaReserved"))
+        .map(|c| view::text(c, "/message"));
     // Kueue may not have looked at each pod of a task.
     if task.before.is_none() || message.is_some() {
         task.waiting_for = Some(translate_reason(message.unwrap_or_default()));
@@ -183,7 +250,9 @@ fn translate_reason(message: &str) -> String {
         other => Some(other),
     };
     if let Some(resource) = name_resource("insufficient quota for ") {
-        return format!("more {resource} than the tenant can ever get; ask for less, or ask an administrator for more");
+        return format!(
+            "more {resource} than the tenant can ever get; ask for less, or ask an administrator for more"
+        );
     }
     match name_resource("insufficient unused quota for ") {
         _ if message.contains("Pending the preemption") => "other pods to give way".to_owned(),

@@ -99,7 +99,10 @@ pub(crate) enum MissingEnd {
     Unseen,
 }
 
-#[expect(clippy::trivially_copy_pass_by_ref, reason = "serde passes a reference")]
+#[expect(
+    clippy::trivially_copy_pass_by_ref,
+    reason = "serde passes a reference"
+)]
 fn is_zero(n: &u64) -> bool {
     *n == 0
 }
@@ -121,13 +124,18 @@ impl JobRecord {
     /// Records a live Job.
     pub(crate) fn from_live(live: &Value) -> Self {
         let complete = view::job_result(live);
-        let stamp = view::annotation(live, STARTED_BY).parse().unwrap_or_default();
+        let stamp = view::annotation(live, STARTED_BY)
+            .parse()
+            .unwrap_or_default();
         let has_tried_settings = !view::annotation(live, NEW_SETTINGS_ANNOTATION).is_empty();
         Self {
             complete,
             stamp,
             has_tried_settings,
-            ..Self::unfinished(view::text(live, "/metadata/uid"), view::resource_version(live))
+            ..Self::unfinished(
+                view::text(live, "/metadata/uid"),
+                view::resource_version(live),
+            )
         }
     }
 
@@ -160,8 +168,12 @@ pub(crate) fn find_job_record<'a>(
     desired: &DesiredObject,
     task_namespaces: &'a BTreeMap<String, TaskNamespace>,
 ) -> Option<&'a JobRecord> {
-    let task_namespace = task_namespaces.get(&desired.object.namespace).filter(|_| desired.is_job())?;
-    task_namespace.records.job(&desired.object.name, &desired.spec_hash())
+    let task_namespace = task_namespaces
+        .get(&desired.object.namespace)
+        .filter(|_| desired.is_job())?;
+    task_namespace
+        .records
+        .job(&desired.object.name, &desired.spec_hash())
 }
 
 /// Version of an object after this task's last write. Reveals whether a stale process wrote later as the same manager.
@@ -190,13 +202,21 @@ impl ApplyRecords {
         if json.len() <= MAX_RECORDS_BYTES {
             return json;
         }
-        serialize(&Self { applied_versions: BTreeMap::new(), ..self.clone() })
+        serialize(&Self {
+            applied_versions: BTreeMap::new(),
+            ..self.clone()
+        })
     }
 
     /// Returns true if the parent has room for the records of these new Jobs.
     pub(crate) fn has_room_for(&self, new_jobs: &[&DesiredObject]) -> bool {
-        let known = serde_json::to_string(&self.jobs).expect("string keys only").len();
-        let new: usize = new_jobs.iter().map(|job| job.object.name.len() + MAX_JOB_RECORD_BYTES).sum();
+        let known = serde_json::to_string(&self.jobs)
+            .expect("string keys only")
+            .len();
+        let new: usize = new_jobs
+            .iter()
+            .map(|job| job.object.name.len() + MAX_JOB_RECORD_BYTES)
+            .sum();
         known + new <= MAX_RECORDS_BYTES
     }
 
@@ -214,22 +234,27 @@ impl ApplyRecords {
     pub(crate) fn record_job(&mut self, name: &str, live: &Value) {
         let key = job_record_key(name, view::annotation(live, SPEC_HASH));
         let mut job = JobRecord::from_live(live);
-        if let Some(known) = self.jobs.get(&key).filter(|known| known.uid == job.uid && known.complete == job.complete)
+        if let Some(known) = self
+            .jobs
+            .get(&key)
+            .filter(|known| known.uid == job.uid && known.complete == job.complete)
         {
             // Keeps the record unchanged, because a new version alone is not worth a write.
             job.version = known.version;
         }
         // The spec of a check names its revision and step, so no earlier one comes back.
         if !view::annotation(live, CHECKED_ANNOTATION).is_empty() {
-            self.jobs.retain(|earlier, _| !earlier.starts_with(&job_record_key(name, "")));
+            self.jobs
+                .retain(|earlier, _| !earlier.starts_with(&job_record_key(name, "")));
         }
         self.put_job(key, job);
     }
 
     /// Replaces the record of a Job.
     pub(crate) fn put_job(&mut self, key: String, mut job: JobRecord) {
-        let has_succeeded =
-            |known: &JobRecord| known.has_succeeded_before || (known.uid != job.uid && known.has_ever_succeeded());
+        let has_succeeded = |known: &JobRecord| {
+            known.has_succeeded_before || (known.uid != job.uid && known.has_ever_succeeded())
+        };
         job.has_succeeded_before = self.jobs.get(&key).is_some_and(has_succeeded);
         if job.complete.is_some() {
             job.version = 0;
@@ -253,8 +278,14 @@ impl ApplyRecords {
                 self.record_job(name, object);
                 changed = true;
             }
-            let Some(complete) = view::job_result(object) else { continue };
-            for job in self.jobs.values_mut().filter(|job| job.uid == uid && job.complete.is_none()) {
+            let Some(complete) = view::job_result(object) else {
+                continue;
+            };
+            for job in self
+                .jobs
+                .values_mut()
+                .filter(|job| job.uid == uid && job.complete.is_none())
+            {
                 job.complete = Some(complete);
                 job.version = 0;
                 changed = true;
@@ -271,8 +302,14 @@ impl AppliedVersion {
             0 => view::text(live, "/metadata/resourceVersion").to_owned(),
             generation => generation.to_string(),
         };
-        let time = find_apply_entry(live, manager).map(|e| view::text(e, "/time").to_owned()).unwrap_or_default();
-        Self { uid: view::text(live, "/metadata/uid").to_owned(), version, time }
+        let time = find_apply_entry(live, manager)
+            .map(|e| view::text(e, "/time").to_owned())
+            .unwrap_or_default();
+        Self {
+            uid: view::text(live, "/metadata/uid").to_owned(),
+            version,
+            time,
+        }
     }
 
     /// Returns true if the manager wrote again: the time of its last change differs, or no other manager can have
@@ -299,5 +336,7 @@ fn is_only_writer(live: &Value, manager: &str) -> bool {
 /// Returns the manager's entry for server-side applies.
 fn find_apply_entry<'a>(live: &'a Value, manager: &str) -> Option<&'a Value> {
     let entries = view::list(live, "/metadata/managedFields").iter();
-    entries.into_iter().find(|e| e["manager"] == manager && e["operation"] == "Apply")
+    entries
+        .into_iter()
+        .find(|e| e["manager"] == manager && e["operation"] == "Apply")
 }

@@ -6,7 +6,9 @@ use futures::future::try_join_all;
 use manifests::is_never_updated;
 use schema::kinds::Kind;
 use serde_json::Value;
-use task_model::{ObjectRef, Problem, Rendered, annotations, credentials_secret_name, trial::COPY_LABEL};
+use task_model::{
+    ObjectRef, Problem, Rendered, annotations, credentials_secret_name, trial::COPY_LABEL,
+};
 
 use crate::{
     StepError,
@@ -21,7 +23,12 @@ use crate::{
 /// Code of the warning about an object that names something which does not exist.
 const MISSING_REFERENCE: &str = "missing_reference";
 /// Kinds that need the objects they refer to for as long as they exist.
-const USER_KINDS: [Kind; 4] = [Kind::Deployment, Kind::StatefulSet, Kind::CronJob, Kind::Ingress];
+const USER_KINDS: [Kind; 4] = [
+    Kind::Deployment,
+    Kind::StatefulSet,
+    Kind::CronJob,
+    Kind::Ingress,
+];
 
 /// Service or setting that an object cannot work without.
 struct Need {
@@ -32,29 +39,47 @@ struct Need {
 }
 
 fn list_needs(object: &Value) -> Vec<Need> {
-    let required = list_references(object).into_iter().filter(|reference| !reference.is_optional);
-    let mut needs: Vec<_> =
-        required.map(|found| Need { target: found.setting, keys: found.keys, may_be_missing: false }).collect();
+    let required = list_references(object)
+        .into_iter()
+        .filter(|reference| !reference.is_optional);
+    let mut needs: Vec<_> = required
+        .map(|found| Need {
+            target: found.setting,
+            keys: found.keys,
+            may_be_missing: false,
+        })
+        .collect();
     let mut add = |kind, name: &Value| {
-        let Some(name) = name.as_str().filter(|name| !name.is_empty()) else { return };
+        let Some(name) = name.as_str().filter(|name| !name.is_empty()) else {
+            return;
+        };
         needs.push(Need {
             target: refer_to_neighbour(object, kind, name),
             keys: vec![],
             may_be_missing: kind == Kind::Secret,
         });
     };
-    view::list(find_pod_spec(object), "/imagePullSecrets").iter().for_each(|login| add(Kind::Secret, &login["name"]));
+    view::list(find_pod_spec(object), "/imagePullSecrets")
+        .iter()
+        .for_each(|login| add(Kind::Secret, &login["name"]));
     let spec = &object["spec"];
     match view::kind(object) {
         Kind::StatefulSet => add(Kind::Service, &spec["serviceName"]),
         Kind::Ingress => {
-            let paths = view::list(spec, "/rules").iter().flat_map(|rule| view::list(rule, "/http/paths"));
-            let backends = paths.map(|path| &path["backend"]).chain([&spec["defaultBackend"]]);
+            let paths = view::list(spec, "/rules")
+                .iter()
+                .flat_map(|rule| view::list(rule, "/http/paths"));
+            let backends = paths
+                .map(|path| &path["backend"])
+                .chain([&spec["defaultBackend"]]);
             // The controller of AWS uses this port for a backend that is no Service.
-            let services =
-                backends.map(|backend| &backend["service"]).filter(|to| to["port"]["name"] != "use-annotation");
+            let services = backends
+                .map(|backend| &backend["service"])
+                .filter(|to| to["port"]["name"] != "use-annotation");
             services.for_each(|service| add(Kind::Service, &service["name"]));
-            view::list(spec, "/tls").iter().for_each(|tls| add(Kind::Secret, &tls["secretName"]));
+            view::list(spec, "/tls")
+                .iter()
+                .for_each(|tls| add(Kind::Secret, &tls["secretName"]));
         }
         _ => {}
     }
@@ -62,7 +87,10 @@ fn list_needs(object: &Value) -> Vec<Need> {
 }
 
 fn can_be_needed(object: &ObjectRef) -> bool {
-    matches!(Kind::named(&object.kind), Kind::Service | Kind::ConfigMap | Kind::Secret)
+    matches!(
+        Kind::named(&object.kind),
+        Kind::Service | Kind::ConfigMap | Kind::Secret
+    )
 }
 
 fn has_key(setting: &Value, key: &str) -> bool {
@@ -81,12 +109,21 @@ fn describe_user(cluster: &TaskApi, user: &Value) -> String {
 
 /// Returns the tenant's live objects that may need one of `targets`. Sends no request if none of these can be needed.
 async fn list_users(cluster: &TaskApi, targets: &[ObjectRef]) -> Result<Vec<Value>, StepError> {
-    let namespaces: BTreeSet<_> = targets.iter().filter(|target| can_be_needed(target)).map(|t| &t.namespace).collect();
+    let namespaces: BTreeSet<_> = targets
+        .iter()
+        .filter(|target| can_be_needed(target))
+        .map(|t| &t.namespace)
+        .collect();
     let lists = namespaces.into_iter().flat_map(|namespace| {
-        USER_KINDS.map(async |kind| match cluster.list_selected(kind.definition(), namespace, "").await {
-            // The account may not list this kind.
-            Err(StepError::Failed(_)) => Ok(vec![]),
-            listed => listed.map(|list| list.items),
+        USER_KINDS.map(async |kind| {
+            match cluster
+                .list_selected(kind.definition(), namespace, "")
+                .await
+            {
+                // The account may not list this kind.
+                Err(StepError::Failed(_)) => Ok(vec![]),
+                listed => listed.map(|list| list.items),
+            }
         })
     });
     let mut users = try_join_all(lists).await?.concat();
@@ -107,18 +144,34 @@ pub(crate) async fn find_needed_objects(
     if !dropped.iter().any(can_be_needed) {
         return Ok(BTreeMap::new());
     }
-    let own: BTreeMap<_, _> =
-        current.objects.iter().map(|own| (view::object_ref(&own.manifest), &own.manifest)).collect();
+    let own: BTreeMap<_, _> = current
+        .objects
+        .iter()
+        .map(|own| (view::object_ref(&own.manifest), &own.manifest))
+        .collect();
     let mut others = list_users(cluster, dropped).await?;
-    others.retain(|user| !own.contains_key(&view::object_ref(user)) && !dropped.contains(&view::object_ref(user)));
+    others.retain(|user| {
+        !own.contains_key(&view::object_ref(user)) && !dropped.contains(&view::object_ref(user))
+    });
     let mut needed = BTreeMap::new();
-    for user in own.into_values().filter(|manifest| manifest["kind"] != "Job").chain(&others) {
-        for Need { target, .. } in list_needs(user).into_iter().filter(|need| dropped.contains(&need.target)) {
-            let verb = if target.kind == "Service" { "naming" } else { "reading" };
+    for user in own
+        .into_values()
+        .filter(|manifest| manifest["kind"] != "Job")
+        .chain(&others)
+    {
+        for Need { target, .. } in list_needs(user)
+            .into_iter()
+            .filter(|need| dropped.contains(&need.target))
+        {
+            let verb = if target.kind == "Service" {
+                "naming"
+            } else {
+                "reading"
+            };
             let user = describe_user(cluster, user);
-            needed
-                .entry(target)
-                .or_insert_with(|| format!("is no longer in the files, but is kept until {user} stops {verb} it"));
+            needed.entry(target).or_insert_with(|| {
+                format!("is no longer in the files, but is kept until {user} stops {verb} it")
+            });
         }
     }
     Ok(needed)
@@ -132,27 +185,51 @@ pub(crate) async fn find_missing_references(
     pruned: &[ObjectRef],
 ) -> Result<Vec<Problem>, StepError> {
     let all = desired_objects_and_checks(current);
-    let wanted: BTreeMap<_, _> = all.iter().map(|desired| (&desired.object, &desired.manifest)).collect();
+    let wanted: BTreeMap<_, _> = all
+        .iter()
+        .map(|desired| (&desired.object, &desired.manifest))
+        .collect();
     let credentials = credentials_secret_name(cluster.task.key.id);
     let is_met = |need: &Need| {
-        let has_keys =
-            |setting: &&Value| need.keys.iter().all(|key| has_key(setting, key) && !is_never_updated(setting));
-        need.may_be_missing || need.target.name == credentials || wanted.get(&need.target).is_some_and(has_keys)
+        let has_keys = |setting: &&Value| {
+            need.keys
+                .iter()
+                .all(|key| has_key(setting, key) && !is_never_updated(setting))
+        };
+        need.may_be_missing
+            || need.target.name == credentials
+            || wanted.get(&need.target).is_some_and(has_keys)
     };
-    let mut doubts: Vec<_> =
-        all.iter().flat_map(|user| list_needs(&user.manifest).into_iter().map(move |need| (user, need))).collect();
+    let mut doubts: Vec<_> = all
+        .iter()
+        .flat_map(|user| {
+            list_needs(&user.manifest)
+                .into_iter()
+                .map(move |need| (user, need))
+        })
+        .collect();
     doubts.retain(|(_, need)| !is_met(need));
     let targets: BTreeSet<_> = doubts.iter().map(|(_, need)| &need.target).collect();
     let reads = targets.into_iter().map(async |target| {
-        let live = read_target(cluster, target).await?.map(|live| live.filter(|_| !pruned.contains(target)));
+        let live = read_target(cluster, target)
+            .await?
+            .map(|live| live.filter(|_| !pruned.contains(target)));
         Ok::<_, StepError>((target, live))
     });
     let found: BTreeMap<_, _> = try_join_all(reads).await?.into_iter().collect();
     let mut warnings = vec![];
     for (user, need) in &doubts {
-        let Some(live) = &found[&need.target] else { continue };
-        let text = describe_gap(need, wanted.get(&need.target).copied(), live.as_ref(), &cluster.task.manager());
-        let warning = text.map(|text| user.locate_problem(Problem::warning(MISSING_REFERENCE, text)));
+        let Some(live) = &found[&need.target] else {
+            continue;
+        };
+        let text = describe_gap(
+            need,
+            wanted.get(&need.target).copied(),
+            live.as_ref(),
+            &cluster.task.manager(),
+        );
+        let warning =
+            text.map(|text| user.locate_problem(Problem::warning(MISSING_REFERENCE, text)));
         warnings.extend(warning.filter(|warning| !warnings.contains(warning)));
     }
     warnings.extend(find_dropped_keys(cluster, &all, earlier).await?);
@@ -160,8 +237,15 @@ pub(crate) async fn find_missing_references(
 }
 
 /// Reads a Service or a setting. The outer `None` means that the account may not read it.
-async fn read_target(cluster: &TaskApi, target: &ObjectRef) -> Result<Option<Option<Value>>, StepError> {
-    let path = object_path(Kind::named(&target.kind).definition(), &target.namespace, &target.name);
+async fn read_target(
+    cluster: &TaskApi,
+    target: &ObjectRef,
+) -> Result<Option<Option<Value>>, StepError> {
+    let path = object_path(
+        Kind::named(&target.kind).definition(),
+        &target.namespace,
+        &target.name,
+    );
     match cluster.get_object(&path, Accept::Object).await {
         Err(error) if error.refusal().is_some() => Ok(None),
         read => Ok(Some(read?)),
@@ -170,21 +254,39 @@ async fn read_target(cluster: &TaskApi, target: &ObjectRef) -> Result<Option<Opt
 
 /// Describes the part of the target that the revision would leave missing.
 /// `manifest` is the revision's version of the target.
-fn describe_gap(need: &Need, manifest: Option<&Value>, live: Option<&Value>, manager: &str) -> Option<String> {
+fn describe_gap(
+    need: &Need,
+    manifest: Option<&Value>,
+    live: Option<&Value>,
+    manager: &str,
+) -> Option<String> {
     let target = &need.target;
     let will_have = |key: &str| match (manifest, live) {
         (Some(manifest), Some(live)) if !is_never_updated(manifest) => {
-            has_key(manifest, key) || VALUE_MAPS.iter().any(|map| is_foreign_key(live, map, key, manager))
+            has_key(manifest, key)
+                || VALUE_MAPS
+                    .iter()
+                    .any(|map| is_foreign_key(live, map, key, manager))
         }
-        _ => live.or(manifest).is_some_and(|setting| has_key(setting, key)),
+        _ => live
+            .or(manifest)
+            .is_some_and(|setting| has_key(setting, key)),
     };
     if manifest.or(live).is_none() {
-        return Some(format!("names {target}, which is neither in the files nor in the namespace"));
+        return Some(format!(
+            "names {target}, which is neither in the files nor in the namespace"
+        ));
     }
     let key = need.keys.iter().find(|key| !will_have(key))?;
     let is_ignored = manifest.is_some_and(|manifest| has_key(manifest, key));
-    let cause = if is_ignored { ", because it is marked as never updated; apply once without the mark" } else { "" };
-    Some(format!("reads the key `{key}`, which {target} does not have{cause}"))
+    let cause = if is_ignored {
+        ", because it is marked as never updated; apply once without the mark"
+    } else {
+        ""
+    };
+    Some(format!(
+        "reads the key `{key}`, which {target} does not have{cause}"
+    ))
 }
 
 /// Warns about keys that the revision takes out of its settings, and that objects outside it read.
@@ -193,12 +295,31 @@ async fn find_dropped_keys(
     all: &[DesiredObject],
     earlier: &[Rendered],
 ) -> Result<Vec<Problem>, StepError> {
-    let settings: BTreeMap<_, _> = all.iter().filter(|new| new.is_setting()).map(|new| (&new.object, new)).collect();
+    let settings: BTreeMap<_, _> = all
+        .iter()
+        .filter(|new| new.is_setting())
+        .map(|new| (&new.object, new))
+        .collect();
     let mut dropped = BTreeSet::new();
-    for old in earlier.iter().filter(|_| !settings.is_empty()).flat_map(desired_objects) {
-        let Some(new) = settings.get(&old.object).filter(|new| !is_never_updated(&new.manifest)) else { continue };
-        let keys = VALUE_MAPS.iter().filter_map(|map| old.manifest[map].as_object()).flat_map(|values| values.keys());
-        dropped.extend(keys.filter(|key| !has_key(&new.manifest, key)).map(|key| (old.object.clone(), key.clone())));
+    for old in earlier
+        .iter()
+        .filter(|_| !settings.is_empty())
+        .flat_map(desired_objects)
+    {
+        let Some(new) = settings
+            .get(&old.object)
+            .filter(|new| !is_never_updated(&new.manifest))
+        else {
+            continue;
+        };
+        let keys = VALUE_MAPS
+            .iter()
+            .filter_map(|map| old.manifest[map].as_object())
+            .flat_map(|values| values.keys());
+        dropped.extend(
+            keys.filter(|key| !has_key(&new.manifest, key))
+                .map(|key| (old.object.clone(), key.clone())),
+        );
     }
     let targets: Vec<_> = dropped.iter().map(|(setting, _)| setting.clone()).collect();
     let mut warnings = vec![];
@@ -208,12 +329,18 @@ async fn find_dropped_keys(
         .filter(|user| view::label(user, annotations::TASK) != cluster.task.key.id.to_string())
     {
         for Need { target, keys, .. } in list_needs(user) {
-            let Some(key) = keys.into_iter().find(|key| dropped.contains(&(target.clone(), key.clone()))) else {
+            let Some(key) = keys
+                .into_iter()
+                .find(|key| dropped.contains(&(target.clone(), key.clone())))
+            else {
                 continue;
             };
-            let text =
-                format!("loses the key `{key}`, without which {} cannot start a pod", describe_user(cluster, user));
-            warnings.push(settings[&target].locate_problem(Problem::warning(MISSING_REFERENCE, text)));
+            let text = format!(
+                "loses the key `{key}`, without which {} cannot start a pod",
+                describe_user(cluster, user)
+            );
+            warnings
+                .push(settings[&target].locate_problem(Problem::warning(MISSING_REFERENCE, text)));
         }
     }
     Ok(warnings)
@@ -227,13 +354,21 @@ pub(crate) async fn find_stranded_users(
     is_over: bool,
 ) -> Result<Vec<Problem>, StepError> {
     let mut warnings = vec![];
-    for user in
-        list_users(cluster, deleted).await?.iter().filter(|user| is_over || !deleted.contains(&view::object_ref(user)))
+    for user in list_users(cluster, deleted)
+        .await?
+        .iter()
+        .filter(|user| is_over || !deleted.contains(&view::object_ref(user)))
     {
-        let targets: BTreeSet<_> = list_needs(user).into_iter().map(|need| need.target).collect();
+        let targets: BTreeSet<_> = list_needs(user)
+            .into_iter()
+            .map(|need| need.target)
+            .collect();
         for target in targets.iter().filter(|target| deleted.contains(target)) {
             if !is_over || read_target(cluster, target).await? == Some(None) {
-                let text = format!("goes with the task, although {} needs it", describe_user(cluster, user));
+                let text = format!(
+                    "goes with the task, although {} needs it",
+                    describe_user(cluster, user)
+                );
                 warnings.push(Problem::warning(MISSING_REFERENCE, text).on(target));
             }
         }

@@ -27,7 +27,9 @@ pub(crate) async fn find_refused_pods(
     pairs: &[ObjectPair],
     pods: &[Value],
 ) -> Result<RefusedPods, Error> {
-    let waiting = pairs.iter().filter_map(|(desired, live)| Some((desired, live.as_ref()?)));
+    let waiting = pairs
+        .iter()
+        .filter_map(|(desired, live)| Some((desired, live.as_ref()?)));
     let waiting = waiting.filter(|(_, live)| lacks_pods(live, pods));
     let texts = waiting.map(async |(desired, live)| {
         let refusal = read_last_refusal(cluster, &desired.object.namespace, live).await?;
@@ -37,10 +39,19 @@ pub(crate) async fn find_refused_pods(
 }
 
 /// Returns the message of the newest event about creating pods if that event is a refusal.
-async fn read_last_refusal(cluster: &TaskApi, namespace: &str, live: &Value) -> Result<Option<String>, Error> {
+async fn read_last_refusal(
+    cluster: &TaskApi,
+    namespace: &str,
+    live: &Value,
+) -> Result<Option<String>, Error> {
     let about = format!("involvedObject.uid={}", view::text(live, "/metadata/uid"));
     let events = cluster.list_events(namespace, &about).await?.into_iter();
-    let creations = events.filter(|e| matches!(view::text(e, "/reason"), "FailedCreate" | "SuccessfulCreate"));
+    let creations = events.filter(|e| {
+        matches!(
+            view::text(e, "/reason"),
+            "FailedCreate" | "SuccessfulCreate"
+        )
+    });
     let newest = creations.max_by_key(view::resource_version);
     let refusal = newest.filter(|event| view::text(event, "/reason") == "FailedCreate");
     Ok(refusal.map(|event| crate::problems::shorten(view::text(&event, "/message"))))
@@ -52,7 +63,10 @@ fn lacks_pods(live: &Value, pods: &[Value]) -> bool {
         return false;
     }
     let assessment = health::assess(live, pods);
-    let own = pods.iter().filter(|pod| health::belongs_to(pod, live)).count();
+    let own = pods
+        .iter()
+        .filter(|pod| health::belongs_to(pod, live))
+        .count();
     assessment.phase == Phase::InProgress
         && assessment.reason.is_empty()
         && i64::try_from(own).is_ok_and(|n| n < wanted)

@@ -36,7 +36,9 @@ const RULE_AUTOSCALER: &str = "marea-autoscaler";
 /// Managers that own `spec.replicas`.
 pub(crate) fn replicas_managers(live: &Value) -> impl Iterator<Item = &str> {
     let entries = view::list(live, "/metadata/managedFields").iter();
-    entries.filter(|e| !e["fieldsV1"]["f:spec"]["f:replicas"].is_null()).map(|e| view::text(e, "/manager"))
+    entries
+        .filter(|e| !e["fieldsV1"]["f:spec"]["f:replicas"].is_null())
+        .map(|e| view::text(e, "/manager"))
 }
 
 fn read_replicas(manifest: &Value) -> Option<i64> {
@@ -45,8 +47,14 @@ fn read_replicas(manifest: &Value) -> Option<i64> {
 
 /// Returns true if the decision depends on autoscalers outside the revision: another manager set the number, or the
 /// apply would remove pods.
-pub(crate) fn needs_autoscaler(desired: &DesiredObject, live: Option<&Value>, manager: &str) -> bool {
-    let Some(live) = live.filter(|_| desired.is_scalable() && desired.autoscaler != Autoscaler::SameRevision) else {
+pub(crate) fn needs_autoscaler(
+    desired: &DesiredObject,
+    live: Option<&Value>,
+    manager: &str,
+) -> bool {
+    let Some(live) =
+        live.filter(|_| desired.is_scalable() && desired.autoscaler != Autoscaler::SameRevision)
+    else {
         return false;
     };
     if !view::annotation(live, SCALED_BY).is_empty() {
@@ -55,22 +63,33 @@ pub(crate) fn needs_autoscaler(desired: &DesiredObject, live: Option<&Value>, ma
     let others = replicas_managers(live).any(|owner| owner != manager);
     let is_ours = replicas_managers(live).any(|owner| owner == manager);
     let then = read_replicas(&desired.manifest).or(is_ours.then_some(1));
-    others || read_replicas(live).zip(then).is_some_and(|(now, then)| then < now)
+    others
+        || read_replicas(live)
+            .zip(then)
+            .is_some_and(|(now, then)| then < now)
 }
 
 /// Decides from the managers of the live object and from its autoscaler.
 pub(crate) fn decide(desired: &DesiredObject, live: Option<&Value>, manager: &str) -> Replicas {
-    let Some(live) = live.filter(|_| desired.is_scalable()) else { return Replicas::FromManifest };
+    let Some(live) = live.filter(|_| desired.is_scalable()) else {
+        return Replicas::FromManifest;
+    };
     if !view::annotation(live, SCALED_BY).is_empty() {
         return leave_to_rule(live, manager);
     }
-    let other = replicas_managers(live).find(|owner| *owner != manager).map(str::to_owned);
+    let other = replicas_managers(live)
+        .find(|owner| *owner != manager)
+        .map(str::to_owned);
     match (other, desired.autoscaler) {
-        (Some(other), Autoscaler::None) if read_replicas(&desired.manifest).is_some() => Replicas::TakeOver(other),
+        (Some(other), Autoscaler::None) if read_replicas(&desired.manifest).is_some() => {
+            Replicas::TakeOver(other)
+        }
         (Some(other), _) => Replicas::Omit(other),
         (None, Autoscaler::None | Autoscaler::Unknown) => Replicas::FromManifest,
         (None, _) => match read_replicas(live) {
-            Some(now) if replicas_managers(live).any(|owner| owner == manager) => Replicas::KeepLive(now),
+            Some(now) if replicas_managers(live).any(|owner| owner == manager) => {
+                Replicas::KeepLive(now)
+            }
             _ => Replicas::FromManifest,
         },
     }
@@ -114,7 +133,9 @@ impl Replicas {
         let problem = match (self, desired.autoscaler) {
             (Self::TakeOver(manager), _) if now != Some(sent) && !is_controller(manager) => {
                 let before = now.map_or_else(String::new, |now| format!("{now} "));
-                let text = format!("`{manager}` had set {before}replicas; reset to {sent}, as in the manifest");
+                let text = format!(
+                    "`{manager}` had set {before}replicas; reset to {sent}, as in the manifest"
+                );
                 Problem::warning("replicas_reset", text)
             }
             (Self::Omit(_) | Self::KeepLive(_), _) if !rule.is_empty() => {
@@ -128,8 +149,9 @@ impl Replicas {
                 Problem::warning("replicas_left", text)
             }
             (Self::Omit(_) | Self::KeepLive(_), Autoscaler::Other) if now != Some(sent) => {
-                let text =
-                    format!("an autoscaler sets the number of replicas; {sent} from the manifest is not applied");
+                let text = format!(
+                    "an autoscaler sets the number of replicas; {sent} from the manifest is not applied"
+                );
                 Problem::warning("replicas_left", text)
             }
             (Self::Omit(manager), Autoscaler::Unknown) => {
@@ -154,5 +176,8 @@ pub(crate) fn is_scaled_by_hand(desired: &DesiredObject, live: &Value) -> bool {
 
 fn is_controller(manager: &str) -> bool {
     let is_trial = manager.starts_with("marea-") && manager.ends_with(TRIAL_MANAGER_SUFFIX);
-    is_trial || AUTOSCALER_MANAGERS.iter().any(|controller| manager.starts_with(controller))
+    is_trial
+        || AUTOSCALER_MANAGERS
+            .iter()
+            .any(|controller| manager.starts_with(controller))
 }

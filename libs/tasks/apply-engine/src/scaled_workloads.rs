@@ -12,20 +12,30 @@ use crate::view;
 
 /// Returns the description of a kind that kube needs for requests.
 pub fn to_api_resource(kind: AutoscalerKind) -> ApiResource {
-    let AutoscalerKind { group, version, kind, plural } = kind;
+    let AutoscalerKind {
+        group,
+        version,
+        kind,
+        plural,
+    } = kind;
     ApiResource::from_gvk_with_plural(&GroupVersionKind::gvk(group, version, kind), plural)
 }
 
 /// Returns the API group and the kind that a manifest or an owner reference names.
 pub(crate) fn read_group_and_kind(object: &Value) -> (&str, &str) {
-    let group = view::text(object, "/apiVersion").split_once('/').map_or("", |(group, _)| group);
+    let group = view::text(object, "/apiVersion")
+        .split_once('/')
+        .map_or("", |(group, _)| group);
     (group, view::text(object, "/kind"))
 }
 
 /// Returns the kind and name of the workload that an autoscaler scales.
 pub fn read_scaled_workload(autoscaler: &Value) -> (String, String) {
     let kind = resolve_scaled_kind(view::text(autoscaler, "/spec/scaleTargetRef/kind"));
-    (kind.to_owned(), view::text(autoscaler, "/spec/scaleTargetRef/name").to_owned())
+    (
+        kind.to_owned(),
+        view::text(autoscaler, "/spec/scaleTargetRef/name").to_owned(),
+    )
 }
 
 /// Namespace, kind and name of a workload that is scaled.
@@ -40,7 +50,11 @@ pub(crate) fn list_scaled_workloads(rendered: &Rendered) -> BTreeSet<ScaleTarget
     });
     let scaled = autoscalers.map(|manifest| {
         let (kind, name) = read_scaled_workload(manifest);
-        (view::text(manifest, "/metadata/namespace").to_owned(), kind, name)
+        (
+            view::text(manifest, "/metadata/namespace").to_owned(),
+            kind,
+            name,
+        )
     });
     scaled.collect()
 }
@@ -54,7 +68,15 @@ pub fn drops_autoscaler(current: &Rendered, earlier: &[Rendered]) -> bool {
     }
     let is_dropped = |manifest: &Value| {
         let text = |pointer| view::text(manifest, pointer).to_owned();
-        dropped.contains(&(text("/metadata/namespace"), text("/kind"), text("/metadata/name")))
+        dropped.contains(&(
+            text("/metadata/namespace"),
+            text("/kind"),
+            text("/metadata/name"),
+        ))
     };
-    !dropped.is_empty() && current.objects.iter().any(|object| is_dropped(&object.manifest))
+    !dropped.is_empty()
+        && current
+            .objects
+            .iter()
+            .any(|object| is_dropped(&object.manifest))
 }

@@ -8,7 +8,10 @@ use crate::view;
 
 /// Moves `stringData` into `data`, as the API server does.
 pub(crate) fn encode_string_data(manifest: &mut Value) {
-    let Some(Value::Object(plain)) = manifest.as_object_mut().and_then(|fields| fields.remove("stringData")) else {
+    let Some(Value::Object(plain)) = manifest
+        .as_object_mut()
+        .and_then(|fields| fields.remove("stringData"))
+    else {
         return;
     };
     if !manifest["data"].is_object() {
@@ -16,7 +19,9 @@ pub(crate) fn encode_string_data(manifest: &mut Value) {
     }
     for (key, value) in plain {
         // Values of other types stay unchanged, so that the API server refuses them.
-        manifest["data"][key] = value.as_str().map_or(value.clone(), |text| STANDARD.encode(text).into());
+        manifest["data"][key] = value
+            .as_str()
+            .map_or(value.clone(), |text| STANDARD.encode(text).into());
     }
 }
 
@@ -26,17 +31,32 @@ pub(crate) fn unowned_keys(applied: &Value) -> Vec<String> {
     let managers = view::list(applied, "/metadata/managedFields");
     let owned = |key: &str| {
         let field = format!("f:{key}");
-        managers.iter().any(|m| ["f:data", "f:stringData"].iter().any(|map| m["fieldsV1"][*map].get(&field).is_some()))
+        managers.iter().any(|m| {
+            ["f:data", "f:stringData"]
+                .iter()
+                .any(|map| m["fieldsV1"][*map].get(&field).is_some())
+        })
     };
     // Without managers, the origin of the keys is unknown.
-    let keys = applied["data"].as_object().filter(|_| !managers.is_empty()).into_iter().flatten().map(|(key, _)| key);
+    let keys = applied["data"]
+        .as_object()
+        .filter(|_| !managers.is_empty())
+        .into_iter()
+        .flatten()
+        .map(|(key, _)| key);
     keys.filter(|key| !owned(key)).cloned().collect()
 }
 
 /// Returns the keys that this manager applied as `stringData` in the past, as fields of `data`. The manager may take
 /// these fields over.
 pub(crate) fn string_data_fields(live: &Value, manager: &str) -> Vec<String> {
-    let entries = view::list(live, "/metadata/managedFields").iter().filter(|entry| entry["manager"] == manager);
-    let keys = entries.filter_map(|entry| entry["fieldsV1"]["f:stringData"].as_object()).flat_map(Map::keys);
-    keys.filter_map(|key| key.strip_prefix("f:")).map(|key| format!(".data.{key}")).collect()
+    let entries = view::list(live, "/metadata/managedFields")
+        .iter()
+        .filter(|entry| entry["manager"] == manager);
+    let keys = entries
+        .filter_map(|entry| entry["fieldsV1"]["f:stringData"].as_object())
+        .flat_map(Map::keys);
+    keys.filter_map(|key| key.strip_prefix("f:"))
+        .map(|key| format!(".data.{key}"))
+        .collect()
 }

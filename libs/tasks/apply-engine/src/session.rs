@@ -18,10 +18,10 @@ use task_model::{
 };
 
 use crate::{
-    ApplyResult, Crash, Credentials, Deletion, HealthyObjects, LogOptions, Observation, OwnerLookup, PodReadiness,
-    Pruned, RemainingCopies, StableTime, StepError, Trial, WriteRules, claims, computations, deletion,
-    job_ttl::finished_jobs::FinishedJobs, logs, lookup, prune, references, stuck_pods, succession::Succession,
-    task_api::TaskApi, trial, view,
+    ApplyResult, Crash, Credentials, Deletion, HealthyObjects, LogOptions, Observation,
+    OwnerLookup, PodReadiness, Pruned, RemainingCopies, StableTime, StepError, Trial, WriteRules,
+    claims, computations, deletion, job_ttl::finished_jobs::FinishedJobs, logs, lookup, prune,
+    references, stuck_pods, succession::Succession, task_api::TaskApi, trial, view,
 };
 
 /// Work on one task.
@@ -62,20 +62,29 @@ impl Session {
     /// [`Observation::jobs_version`](crate::Observation::jobs_version) of an earlier check.
     #[must_use]
     pub fn with_jobs_version(self, jobs_version: u64) -> Self {
-        Self { jobs_version, ..self }
+        Self {
+            jobs_version,
+            ..self
+        }
     }
 
     /// Requires all new containers to stay up for this time, instead of the engine's rule. `None` changes nothing.
     #[must_use]
     pub fn with_stable_time(self, time: Option<SignedDuration>) -> Self {
-        Self { stable_time: time.map_or(self.stable_time, StableTime::All), ..self }
+        Self {
+            stable_time: time.map_or(self.stable_time, StableTime::All),
+            ..self
+        }
     }
 
     /// Uses the engine's rule, with at most this time. For revisions that have been healthy before.
     #[must_use]
     pub fn with_stable_time_of_at_most(self, time: Option<SignedDuration>) -> Self {
         let usual = self.engine_stable_time.duration();
-        Self { stable_time: StableTime::WithoutProbe(time.map_or(usual, |time| time.min(usual))), ..self }
+        Self {
+            stable_time: StableTime::WithoutProbe(time.map_or(usual, |time| time.min(usual))),
+            ..self
+        }
     }
 
     /// Returns the time for which new containers have to stay up.
@@ -95,7 +104,10 @@ impl Session {
     /// process overwrote objects with an earlier revision.
     #[must_use]
     pub fn for_first_revision(self) -> Self {
-        Self { is_first_revision: true, ..self }
+        Self {
+            is_first_revision: true,
+            ..self
+        }
     }
 
     /// Sets the rules for writes and plans.
@@ -107,41 +119,71 @@ impl Session {
     /// Lets the session find out which objects of other tasks it may take over.
     #[must_use]
     pub fn with_owner_lookup(self, lookup: OwnerLookup) -> Self {
-        Self { owner_lookup: Some(lookup), ..self }
+        Self {
+            owner_lookup: Some(lookup),
+            ..self
+        }
     }
 
     /// Names the live revision, whose fields leave the objects with the files, even if people have edited them.
     #[must_use]
     pub fn following(self, live: Option<Rendered>) -> Self {
-        Self { live: live.map(Arc::new), ..self }
+        Self {
+            live: live.map(Arc::new),
+            ..self
+        }
     }
 
     /// Lets applies and checks of `rendered` undo what only `earlier` revisions have: optional settings that pods have
     /// read, and the fields of [the live one](Self::following).
     #[must_use]
     pub fn replacing(self, rendered: &Rendered, earlier: &[Rendered]) -> Self {
-        Self { succession: Arc::new(Succession::new(rendered, earlier, self.live.as_deref())), ..self }
+        Self {
+            succession: Arc::new(Succession::new(rendered, earlier, self.live.as_deref())),
+            ..self
+        }
     }
 
     /// Lets checks report edited objects. For revisions that are completely applied.
     #[must_use]
     pub fn finding_edits(self) -> Self {
-        Self { finds_edits: true, ..self }
+        Self {
+            finds_edits: true,
+            ..self
+        }
     }
 
     /// Runs work that sends requests to other servers than the cluster. Stops it when this session may no longer send.
     ///
     /// # Errors
     /// [`StepError::LeaseEnds`] if the work was stopped.
-    pub async fn run_until_deadline<T>(&self, work: impl Future<Output = T>) -> Result<T, StepError> {
-        self.cluster.api.send_deadline().run_until_passed(work).await.ok_or(StepError::LeaseEnds)
+    pub async fn run_until_deadline<T>(
+        &self,
+        work: impl Future<Output = T>,
+    ) -> Result<T, StepError> {
+        self.cluster
+            .api
+            .send_deadline()
+            .run_until_passed(work)
+            .await
+            .ok_or(StepError::LeaseEnds)
     }
 
     /// Gives these variables to the pods that refer to the task's Secret. A higher `generation` restarts the pods of
     /// Deployments and StatefulSets.
     #[must_use]
-    pub fn with_credentials(self, variables: BTreeMap<String, String>, generation: Revision) -> Self {
-        Self { credentials: Some(Credentials { generation, variables }), ..self }
+    pub fn with_credentials(
+        self,
+        variables: BTreeMap<String, String>,
+        generation: Revision,
+    ) -> Self {
+        Self {
+            credentials: Some(Credentials {
+                generation,
+                variables,
+            }),
+            ..self
+        }
     }
 
     /// Stops the pods of a failed computation, and keeps those that have logs. Does nothing for other revisions.
@@ -196,8 +238,15 @@ impl Session {
     }
 
     /// Returns a warning for each live object that needs one that was deleted with the task.
-    pub async fn find_stranded_users(&self, inventory: &Rendered) -> Result<Vec<Problem>, StepError> {
-        let objects: Vec<_> = inventory.objects.iter().map(|object| view::object_ref(&object.manifest)).collect();
+    pub async fn find_stranded_users(
+        &self,
+        inventory: &Rendered,
+    ) -> Result<Vec<Problem>, StepError> {
+        let objects: Vec<_> = inventory
+            .objects
+            .iter()
+            .map(|object| view::object_ref(&object.manifest))
+            .collect();
         references::find_stranded_users(&self.cluster, &objects, true).await
     }
 
@@ -262,7 +311,11 @@ impl Session {
     ///
     /// # Errors
     /// [`StepError::Later`] if the API server does not answer.
-    pub async fn explain_health(&self, rendered: &Rendered, healthy: HealthyObjects) -> Result<Explanation, StepError> {
+    pub async fn explain_health(
+        &self,
+        rendered: &Rendered,
+        healthy: HealthyObjects,
+    ) -> Result<Explanation, StepError> {
         self.explainer().explain_health(rendered, healthy).await
     }
 
@@ -343,7 +396,10 @@ impl Session {
     ///
     /// # Errors
     /// [`StepError::Later`] if the API server does not answer.
-    pub async fn read_credentials(&self, revisions: &[&Rendered]) -> Result<Option<Credentials>, StepError> {
+    pub async fn read_credentials(
+        &self,
+        revisions: &[&Rendered],
+    ) -> Result<Option<Credentials>, StepError> {
         self.credential_secrets().read_credentials(revisions).await
     }
 
@@ -369,7 +425,11 @@ impl Session {
     ///
     /// # Errors
     /// [`StepError::Failed`] if a Deployment cannot have a copy.
-    pub async fn plan_trial(&self, rendered: &Rendered, plan: &DryRunResult) -> Result<Option<Trial>, StepError> {
+    pub async fn plan_trial(
+        &self,
+        rendered: &Rendered,
+        plan: &DryRunResult,
+    ) -> Result<Option<Trial>, StepError> {
         trial::plan_trial(&self.cluster, rendered, plan).await
     }
 
@@ -380,7 +440,10 @@ impl Session {
 
     /// Lets Services that select only a copy select its original, too, before a failed trial is reverted. Must be
     /// called until no copy is returned.
-    pub async fn prepare_abort(&self, namespaces: &BTreeSet<String>) -> Result<RemainingCopies, StepError> {
+    pub async fn prepare_abort(
+        &self,
+        namespaces: &BTreeSet<String>,
+    ) -> Result<RemainingCopies, StepError> {
         trial::overlap_return(&self.cluster, namespaces, false).await
     }
 

@@ -19,18 +19,25 @@ pub(crate) struct SettingReference {
 /// of the name in that field.
 pub(crate) fn visit_references(value: &mut Value, visit: &mut dyn FnMut(Kind, &mut Value, &str)) {
     if let Value::Array(items) = value {
-        items.iter_mut().for_each(|item| visit_references(item, visit));
+        items
+            .iter_mut()
+            .for_each(|item| visit_references(item, visit));
     }
     for (key, field) in value.as_object_mut().into_iter().flatten() {
         let kind = match key.as_str() {
             "configMap" | "configMapRef" | "configMapKeyRef" => Kind::ConfigMap,
-            "secret" | "secretRef" | "secretKeyRef" | "nodePublishSecretRef" | "azureFile" => Kind::Secret,
+            "secret" | "secretRef" | "secretKeyRef" | "nodePublishSecretRef" | "azureFile" => {
+                Kind::Secret
+            }
             _ => {
                 visit_references(field, visit);
                 continue;
             }
         };
-        if let Some(name) = ["name", "secretName"].into_iter().find(|name| field[*name].is_string()) {
+        if let Some(name) = ["name", "secretName"]
+            .into_iter()
+            .find(|name| field[*name].is_string())
+        {
             visit(kind, field, name);
         }
     }
@@ -39,24 +46,34 @@ pub(crate) fn visit_references(value: &mut Value, visit: &mut dyn FnMut(Kind, &m
 /// Returns the spec of an object's pods; null if it has none.
 pub(crate) fn find_pod_spec(object: &Value) -> &Value {
     let path = view::kind(object).definition().template;
-    path.map_or(&Value::Null, |path| &path.iter().fold(object, |value, key| &value[key])["spec"])
+    path.map_or(&Value::Null, |path| {
+        &path.iter().fold(object, |value, key| &value[key])["spec"]
+    })
 }
 
 /// Returns the settings that the pods of an object read.
 pub(crate) fn list_settings(object: &Value) -> Vec<ObjectRef> {
-    list_references(object).into_iter().map(|found| found.setting).collect()
+    list_references(object)
+        .into_iter()
+        .map(|found| found.setting)
+        .collect()
 }
 
 pub(crate) fn list_references(object: &Value) -> Vec<SettingReference> {
     let mut found = vec![];
-    visit_references(&mut find_pod_spec(object).clone(), &mut |kind, field, name| {
-        let with_keys = view::list(field, "/items").iter().chain([&*field]);
-        found.push(SettingReference {
-            setting: refer_to_neighbour(object, kind, field[name].as_str().unwrap_or_default()),
-            keys: with_keys.filter_map(|item| item["key"].as_str().map(str::to_owned)).collect(),
-            is_optional: field["optional"] == true,
-        });
-    });
+    visit_references(
+        &mut find_pod_spec(object).clone(),
+        &mut |kind, field, name| {
+            let with_keys = view::list(field, "/items").iter().chain([&*field]);
+            found.push(SettingReference {
+                setting: refer_to_neighbour(object, kind, field[name].as_str().unwrap_or_default()),
+                keys: with_keys
+                    .filter_map(|item| item["key"].as_str().map(str::to_owned))
+                    .collect(),
+                is_optional: field["optional"] == true,
+            });
+        },
+    );
     found
 }
 

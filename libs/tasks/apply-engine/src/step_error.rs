@@ -23,15 +23,18 @@ impl From<Error> for StepError {
     fn from(error: Error) -> Self {
         match error {
             Error::LeaseEnds => Self::LeaseEnds,
-            Error::Later(text) | Error::NoResponse(text) => {
-                Self::Later(vec![Problem::error("cluster_unavailable", problems::shorten(&text))])
-            }
-            Error::Identity(_) => {
-                Self::Failed(vec![Problem::error("invalid_service_account", problems::shorten(&error.to_string()))])
-            }
-            Error::Refused(r) => {
-                Self::Failed(vec![Problem::error("refused_by_cluster", problems::shorten(&r.to_string()))])
-            }
+            Error::Later(text) | Error::NoResponse(text) => Self::Later(vec![Problem::error(
+                "cluster_unavailable",
+                problems::shorten(&text),
+            )]),
+            Error::Identity(_) => Self::Failed(vec![Problem::error(
+                "invalid_service_account",
+                problems::shorten(&error.to_string()),
+            )]),
+            Error::Refused(r) => Self::Failed(vec![Problem::error(
+                "refused_by_cluster",
+                problems::shorten(&r.to_string()),
+            )]),
         }
     }
 }
@@ -43,10 +46,16 @@ pub(crate) fn object_error(desired: &DesiredObject, error: Error) -> StepError {
 
 /// Converts an error about an object. `live` is the object before the write. If the API server refuses a change without
 /// naming the field, a comparison with `live` finds the field.
-pub(crate) fn object_error_with_live(desired: &DesiredObject, live: Option<&Value>, error: Error) -> StepError {
+pub(crate) fn object_error_with_live(
+    desired: &DesiredObject,
+    live: Option<&Value>,
+    error: Error,
+) -> StepError {
     match error {
         Error::LeaseEnds | Error::Identity(_) => error.into(),
-        Error::Later(_) | Error::NoResponse(_) => StepError::Later(problems::from_error(desired, live, &error)),
+        Error::Later(_) | Error::NoResponse(_) => {
+            StepError::Later(problems::from_error(desired, live, &error))
+        }
         Error::Refused(_) => StepError::Failed(problems::from_error(desired, live, &error)),
     }
 }

@@ -28,17 +28,34 @@ impl Succession {
         if earlier.is_empty() {
             return Self::default();
         }
-        let index = |revision| desired_objects(revision).into_iter().map(|desired| (desired.object, desired.manifest));
+        let index = |revision| {
+            desired_objects(revision)
+                .into_iter()
+                .map(|desired| (desired.object, desired.manifest))
+        };
         let now: BTreeMap<_, _> = index(current).collect();
         let is_changed = |(object, old): &(ObjectRef, Value)| {
-            now.get(object).is_some_and(|new| new != old && !is_never_updated(new))
+            now.get(object)
+                .is_some_and(|new| new != old && !is_never_updated(new))
         };
-        let manifests = live.into_iter().flat_map(index).filter(is_changed).collect();
-        Self { emptied_settings: list_emptied_settings(current, earlier), manifests }
+        let manifests = live
+            .into_iter()
+            .flat_map(index)
+            .filter(is_changed)
+            .collect();
+        Self {
+            emptied_settings: list_emptied_settings(current, earlier),
+            manifests,
+        }
     }
 
     /// Prepares objects that have just been read for all decisions about them.
-    pub(crate) fn complete_objects(&self, pairs: &mut [ObjectPair], rules: &WriteRules, task: &Task) {
+    pub(crate) fn complete_objects(
+        &self,
+        pairs: &mut [ObjectPair],
+        rules: &WriteRules,
+        task: &Task,
+    ) {
         for (desired, live) in pairs {
             rules.mark_object(desired);
             if !desired.keep_values(live.as_ref(), task) {
@@ -49,8 +66,14 @@ impl Succession {
 
     /// Takes the emptied settings out of `pairs`.
     pub(crate) fn take_emptied(&self, pairs: &mut Vec<ObjectPair>) -> Vec<ObjectPair> {
-        let is_emptied = |object: &ObjectRef| self.emptied_settings.iter().any(|emptied| emptied.object == *object);
-        pairs.extract_if(.., |(desired, _)| is_emptied(&desired.object)).collect()
+        let is_emptied = |object: &ObjectRef| {
+            self.emptied_settings
+                .iter()
+                .any(|emptied| emptied.object == *object)
+        };
+        pairs
+            .extract_if(.., |(desired, _)| is_emptied(&desired.object))
+            .collect()
     }
 }
 
@@ -58,9 +81,13 @@ impl Succession {
 /// others may have to restart for a setting that only earlier revisions have.
 pub fn has_late_restarts(rendered: &Rendered) -> bool {
     let all = desired_objects(rendered);
-    let mut waiting = all.iter().filter(|desired| desired.kind.id.has_rollouts() && !desired.dependencies().is_empty());
+    let mut waiting = all
+        .iter()
+        .filter(|desired| desired.kind.id.has_rollouts() && !desired.dependencies().is_empty());
     waiting.any(|workload| {
-        let mut optional = list_references(&workload.manifest).into_iter().filter(|read| read.is_optional);
+        let mut optional = list_references(&workload.manifest)
+            .into_iter()
+            .filter(|read| read.is_optional);
         optional.any(|read| all.iter().all(|own| own.object != read.setting))
     })
 }

@@ -54,5 +54,8 @@ impl Task {
 /// Returns the task that the labels of an object name. `None` if they name none; another writer may have changed them.
 pub(crate) fn read_task_key(object: &Value) -> Option<TaskKey> {
     let tenant = view::label(object, annotations::TENANT).parse().ok()?;
-    Some(TaskKey { tenant, id: view::label(object, annotations::TASK).parse().ok()? })
+    Some(TaskKey {
+        tenant,
+        id: view::label(object, annotations::TASK).parse().ok()?,
+    })
 }

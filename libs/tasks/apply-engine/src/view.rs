@@ -7,11 +7,17 @@ use serde_json::Value;
 use task_model::ObjectRef;
 
 pub(crate) fn text<'a>(value: &'a Value, pointer: &str) -> &'a str {
-    value.pointer(pointer).and_then(Value::as_str).unwrap_or_default()
+    value
+        .pointer(pointer)
+        .and_then(Value::as_str)
+        .unwrap_or_default()
 }
 
 pub(crate) fn int(value: &Value, pointer: &str) -> i64 {
-    value.pointer(pointer).and_then(Value::as_i64).unwrap_or_default()
+    value
+        .pointer(pointer)
+        .and_then(Value::as_i64)
+        .unwrap_or_default()
 }
 
 pub(crate) fn time(value: &Value, pointer: &str) -> Option<Timestamp> {
@@ -19,7 +25,10 @@ pub(crate) fn time(value: &Value, pointer: &str) -> Option<Timestamp> {
 }
 
 pub(crate) fn list<'a>(value: &'a Value, pointer: &str) -> &'a [Value] {
-    value.pointer(pointer).and_then(Value::as_array).map_or(&[], Vec::as_slice)
+    value
+        .pointer(pointer)
+        .and_then(Value::as_array)
+        .map_or(&[], Vec::as_slice)
 }
 
 pub(crate) fn kind(object: &Value) -> Kind {
@@ -36,7 +45,11 @@ pub(crate) fn annotation<'a>(object: &'a Value, key: &str) -> &'a str {
 }
 
 fn map_entry<'a>(object: &'a Value, pointer: &str, key: &str) -> &'a str {
-    object.pointer(pointer).and_then(|map| map.get(key)).and_then(Value::as_str).unwrap_or_default()
+    object
+        .pointer(pointer)
+        .and_then(|map| map.get(key))
+        .and_then(Value::as_str)
+        .unwrap_or_default()
 }
 
 pub(crate) fn is_terminating(object: &Value) -> bool {
@@ -44,16 +57,22 @@ pub(crate) fn is_terminating(object: &Value) -> bool {
 }
 
 pub(crate) fn controller(object: &Value) -> Option<&Value> {
-    list(object, "/metadata/ownerReferences").iter().find(|owner| owner["controller"] == true)
+    list(object, "/metadata/ownerReferences")
+        .iter()
+        .find(|owner| owner["controller"] == true)
 }
 
 /// Returns the resourceVersion as a number. Since Kubernetes 1.35, resourceVersions of one resource can be compared.
 pub(crate) fn resource_version(object: &Value) -> u64 {
-    text(object, "/metadata/resourceVersion").parse().unwrap_or_default()
+    text(object, "/metadata/resourceVersion")
+        .parse()
+        .unwrap_or_default()
 }
 
 pub(crate) fn condition<'a>(object: &'a Value, kind: &str) -> Option<&'a Value> {
-    list(object, "/status/conditions").iter().find(|condition| condition["type"] == kind)
+    list(object, "/status/conditions")
+        .iter()
+        .find(|condition| condition["type"] == kind)
 }
 
 pub(crate) fn is_true(condition: Option<&Value>) -> bool {
@@ -63,7 +82,9 @@ pub(crate) fn is_true(condition: Option<&Value>) -> bool {
 /// Returns true if a Job completed, false if it failed, and `None` while it is running.
 pub(crate) fn job_result(live: &Value) -> Option<bool> {
     let has = |kind| is_true(condition(live, kind));
-    has("Complete").then_some(true).or(has("Failed").then_some(false))
+    has("Complete")
+        .then_some(true)
+        .or(has("Failed").then_some(false))
 }
 
 /// Returns true if any field has this text. Pods can refer to a ConfigMap or Secret in many fields.

@@ -32,31 +32,53 @@ const STREAM_DURATION: Duration = Duration::from_mins(10);
 /// the connection counts as dead.
 const MAX_SILENCE: Duration = Duration::from_secs(150);
 /// Pauses before a broken watch is opened again.
-const RETRY_BACKOFF: Backoff = Backoff::new(Duration::from_millis(500), Duration::from_secs(30)).with_jitter();
+const RETRY_BACKOFF: Backoff =
+    Backoff::new(Duration::from_millis(500), Duration::from_secs(30)).with_jitter();
 
 impl Engine {
     /// Watches the kinds that every task may contain, until `shutdown`. Sends the keys of tasks whose objects
     /// changed. While the channel is full the watches wait, so that no change is lost.
-    pub async fn watch(&self, namespaces: &[String], changed: Sender<TaskKey>, shutdown: CancellationToken) {
-        let running = ALLOWED_KINDS.iter().map(|kind| self.watch_kind(kind, WATCHED_OBJECTS, namespaces, &changed));
+    pub async fn watch(
+        &self,
+        namespaces: &[String],
+        changed: Sender<TaskKey>,
+        shutdown: CancellationToken,
+    ) {
+        let running = ALLOWED_KINDS
+            .iter()
+            .map(|kind| self.watch_kind(kind, WATCHED_OBJECTS, namespaces, &changed));
         // Every replica gets every event, and `join_all` would poll the watches of all kinds for each.
-        shutdown.run_until_cancelled(running.collect::<FuturesUnordered<_>>().count()).await;
+        shutdown
+            .run_until_cancelled(running.collect::<FuturesUnordered<_>>().count())
+            .await;
     }
 
     /// Watches a kind that only some tenants may use, in its preferred version. Ends only if the version is unknown.
-    pub async fn watch_extra_kind(&self, kind: &ExtraKind, namespaces: &[String], changed: Sender<TaskKey>) {
-        let Some(api_version) = kind.api_versions.first() else { return };
+    pub async fn watch_extra_kind(
+        &self,
+        kind: &ExtraKind,
+        namespaces: &[String],
+        changed: Sender<TaskKey>,
+    ) {
+        let Some(api_version) = kind.api_versions.first() else {
+            return;
+        };
         let kind = kinds::intern_extra_kind(api_version, &kind.kind, kind.name.plural());
-        self.watch_kind(kind, WATCHED_OBJECTS, namespaces, &changed).await;
+        self.watch_kind(kind, WATCHED_OBJECTS, namespaces, &changed)
+            .await;
     }
 
     /// Measures the pods of a namespace that [`Engine::watch`] does not see, because the operators of extra kinds need
     /// not pass Marea's labels on. Never ends if pods are measured.
     pub async fn watch_other_pods(&self, namespace: String, changed: Sender<TaskKey>) {
         let namespaces = [namespace];
-        let selectors = OTHER_OBJECTS.into_iter().filter(|_| self.pod_times.is_some());
-        join_all(selectors.map(|selector| self.watch_kind(Kind::Pod.definition(), selector, &namespaces, &changed)))
-            .await;
+        let selectors = OTHER_OBJECTS
+            .into_iter()
+            .filter(|_| self.pod_times.is_some());
+        join_all(selectors.map(|selector| {
+            self.watch_kind(Kind::Pod.definition(), selector, &namespaces, &changed)
+        }))
+        .await;
     }
 
     async fn watch_kind(
@@ -67,14 +89,34 @@ impl Engine {
         changed: &Sender<TaskKey>,
     ) {
         let response_timeout = self.api.request_timeout();
-        let limits = WatchLimits { response_timeout, stream_duration: STREAM_DURATION, max_silence: MAX_SILENCE };
+        let limits = WatchLimits {
+            response_timeout,
+            stream_duration: STREAM_DURATION,
+            max_silence: MAX_SILENCE,
+        };
         let watches = watch_paths(kind, namespaces).into_iter().map(|path| {
             let index = HealthIndex::new(kind, self.finished_jobs.clone());
-            let objects = ObjectWatch::new(self.api.client().clone(), &path, Some(selector), limits)
-                .accepting(if index.follows_health() { Accept::Object } else { Accept::Metadata });
-            let pods = self.pod_times.as_ref().filter(|_| kind.id == Kind::Pod).map(PodTimes::add_watch);
-            let watch =
-                HealthWatch { api: self.api.clone(), path, selector, objects, index, pods, changed: changed.clone() };
+            let objects =
+                ObjectWatch::new(self.api.client().clone(), &path, Some(selector), limits)
+                    .accepting(if index.follows_health() {
+                        Accept::Object
+                    } else {
+                        Accept::Metadata
+                    });
+            let pods = self
+                .pod_times
+                .as_ref()
+                .filter(|_| kind.id == Kind::Pod)
+                .map(PodTimes::add_watch);
+            let watch = HealthWatch {
+                api: self.api.clone(),
+                path,
+                selector,
+                objects,
+                index,
+                pods,
+                changed: changed.clone(),
+            };
             watch.run(kind.kind)
         });
         join_all(watches).await;
@@ -84,7 +126,10 @@ impl Engine {
 fn watch_paths(kind: &AllowedKind, namespaces: &[String]) -> Vec<String> {
     match namespaces {
         [] => vec![all_namespaces_path(kind)],
-        some => some.iter().map(|namespace| collection_path(kind, namespace)).collect(),
+        some => some
+            .iter()
+            .map(|namespace| collection_path(kind, namespace))
+            .collect(),
     }
 }
 
@@ -116,7 +161,10 @@ impl HealthWatch {
             if backoff.is_at_start() {
                 tracing::warn!(kind, %error, "watch failed; opening it again");
             }
-            let asked = error.refusal().and_then(Refusal::requested_pause).unwrap_or_default();
+            let asked = error
+                .refusal()
+                .and_then(Refusal::requested_pause)
+                .unwrap_or_default();
             tokio::time::sleep(asked + backoff.next_pause()).await;
         }
     }
@@ -132,8 +180,12 @@ impl HealthWatch {
             }
             match update {
                 WatchUpdate::ListNeeded => self.list_objects().await?,
-                WatchUpdate::Set(object) => report_tasks(self.index.set_object(&object), &self.changed).await,
-                WatchUpdate::Removed(object) => report_tasks(self.index.remove_object(&object), &self.changed).await,
+                WatchUpdate::Set(object) => {
+                    report_tasks(self.index.set_object(&object), &self.changed).await
+                }
+                WatchUpdate::Removed(object) => {
+                    report_tasks(self.index.remove_object(&object), &self.changed).await
+                }
                 WatchUpdate::Ended(interruption) => {
                     if let Some(error) = interruption {
                         tracing::info!(kind, %error, "watch interrupted; opening it again");
@@ -145,15 +197,26 @@ impl HealthWatch {
     }
 
     async fn list_objects(&mut self) -> Result<(), Error> {
-        let session = self.api.for_session(None, SendDeadline::unlimited(), Duration::from_secs(10));
-        let accept = if self.index.follows_health() { Accept::Object } else { Accept::MetadataList };
+        let session =
+            self.api
+                .for_session(None, SendDeadline::unlimited(), Duration::from_secs(10));
+        let accept = if self.index.follows_health() {
+            Accept::Object
+        } else {
+            Accept::MetadataList
+        };
         let call = Call::get(&self.path, &[("labelSelector", self.selector)], accept);
         let list = session.send(&call).await?.body;
         if let Some(pods) = &self.pods {
             pods.replace_pods(view::list(&list, "/items"), Timestamp::now());
         }
-        report_tasks(self.index.replace(view::list(&list, "/items")), &self.changed).await;
-        self.objects.resume_from(view::text(&list, "/metadata/resourceVersion").to_owned());
+        report_tasks(
+            self.index.replace(view::list(&list, "/items")),
+            &self.changed,
+        )
+        .await;
+        self.objects
+            .resume_from(view::text(&list, "/metadata/resourceVersion").to_owned());
         Ok(())
     }
 }

@@ -60,7 +60,11 @@ impl WriteRules {
 
     /// Returns the rules for the return to the live revision, after the command has failed.
     pub fn after_failure(options: &Options, created: Timestamp) -> Self {
-        Self { rerun: None, continues: false, ..Self::new(options, created, true) }
+        Self {
+            rerun: None,
+            continues: false,
+            ..Self::new(options, created, true)
+        }
     }
 
     /// Returns true if a write takes the fields that others have edited.
@@ -77,24 +81,44 @@ impl WriteRules {
         }
         let runs_each_time = view::annotation(&desired.manifest, RUN) == "each-revision";
         // A failed revision may not have got to all of its Jobs.
-        let continued = if self.continues { self.unproven_since } else { None };
+        let continued = if self.continues {
+            self.unproven_since
+        } else {
+            None
+        };
         desired.rerun = match continued {
-            _ if self.rerun.as_ref().is_some_and(|name| *name == desired.object.to_string()) => Rerun::Always,
+            _ if self
+                .rerun
+                .as_ref()
+                .is_some_and(|name| *name == desired.object.to_string()) =>
+            {
+                Rerun::Always
+            }
             _ if self.has_files && runs_each_time => Rerun::Always,
             Some(since) if runs_each_time => Rerun::IfBefore(to_stamp(since)),
-            _ if (self.has_files || continued.is_some()) && is_hook(&desired.manifest) => Rerun::IfFailed,
+            _ if (self.has_files || continued.is_some()) && is_hook(&desired.manifest) => {
+                Rerun::IfFailed
+            }
             _ if self.unproven_since.is_some() => Rerun::NeverUnproven,
             _ => Rerun::Never,
         };
     }
 
     /// Adapts a manifest that is about to replace a live object.
-    pub(crate) fn adapt_manifest(&self, desired: &DesiredObject, live: &Value, manifest: &mut Value) {
+    pub(crate) fn adapt_manifest(
+        &self,
+        desired: &DesiredObject,
+        live: &Value,
+        manifest: &mut Value,
+    ) {
         if desired.kind.id.has_rollouts() {
             // Dropping the annotation would replace the pods again.
-            let last = view::annotation(&live["spec"]["template"], RESTART_ANNOTATION).parse().ok();
+            let last = view::annotation(&live["spec"]["template"], RESTART_ANNOTATION)
+                .parse()
+                .ok();
             if let Some(time) = self.restart.or(last) {
-                manifest["spec"]["template"]["metadata"]["annotations"][RESTART_ANNOTATION] = time.to_string().into();
+                manifest["spec"]["template"]["metadata"]["annotations"][RESTART_ANNOTATION] =
+                    time.to_string().into();
             }
         }
         if self.keep_claim_sizes && desired.kind.id == Kind::PersistentVolumeClaim {

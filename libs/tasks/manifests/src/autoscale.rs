@@ -45,7 +45,10 @@ pub fn create_autoscalers(
     let mut autoscalers = Vec::new();
     for i in find_workers(objects) {
         let worker = &objects[i];
-        if scaled.iter().any(|workload| workload.matches(worker, context.tenant)) {
+        if scaled
+            .iter()
+            .any(|workload| workload.matches(worker, context.tenant))
+        {
             continue;
         }
         report.enter_file(&files::displayed_name(&files[worker.file].name));
@@ -66,13 +69,18 @@ pub fn create_autoscalers(
 /// Finds the workers: objects with the label or annotation, or otherwise the only Deployment named `worker` or
 /// `*-worker`.
 fn find_workers(objects: &[Object]) -> Vec<usize> {
-    let find_indexes =
-        |is: &dyn Fn(&Object) -> bool| (0..objects.len()).filter(|i| is(&objects[*i])).collect::<Vec<_>>();
+    let find_indexes = |is: &dyn Fn(&Object) -> bool| {
+        (0..objects.len())
+            .filter(|i| is(&objects[*i]))
+            .collect::<Vec<_>>()
+    };
     let marked = find_indexes(&|o| o.kind.id.is_scalable() && is_marked_worker(o));
     if !marked.is_empty() {
         return marked;
     }
-    let named = |o: &Object| o.kind.id == Kind::Deployment && (o.name() == "worker" || o.name().ends_with("-worker"));
+    let named = |o: &Object| {
+        o.kind.id == Kind::Deployment && (o.name() == "worker" || o.name().ends_with("-worker"))
+    };
     let named = find_indexes(&named);
     if named.len() == 1 { named } else { vec![] }
 }
@@ -90,7 +98,10 @@ fn metadata_entry<'o>(object: &'o Object, map: &str, key: &str) -> Option<Field<
 
 /// Returns a number from an annotation, whose syntax is already checked.
 fn annotation_number(object: &Object, key: &str) -> Option<u32> {
-    metadata_entry(object, "annotations", key)?.text()?.parse().ok()
+    metadata_entry(object, "annotations", key)?
+        .text()?
+        .parse()
+        .ok()
 }
 
 fn find_settings(
@@ -100,7 +111,8 @@ fn find_settings(
     tenant: &Tenant,
     report: &mut Report,
 ) -> Option<AutoscalerSettings> {
-    let opted_out = metadata_entry(worker, "annotations", AUTOSCALE).is_some_and(|f| f.text() == Some("false"));
+    let opted_out =
+        metadata_entry(worker, "annotations", AUTOSCALE).is_some_and(|f| f.text() == Some("false"));
     if opted_out || objects.iter().any(|o| is_autoscaler_of(o, worker, tenant)) {
         return None;
     }
@@ -114,24 +126,41 @@ fn find_settings(
     Some(settings)
 }
 
-fn read_settings(worker: &Object, tenant: &Tenant, report: &mut Report) -> Option<AutoscalerSettings> {
+fn read_settings(
+    worker: &Object,
+    tenant: &Tenant,
+    report: &mut Report,
+) -> Option<AutoscalerSettings> {
     let root = worker.root();
     let replicas = root.get_path(&["spec", "replicas"]);
-    let own = replicas.as_ref().and_then(|f| f.int()).map_or(1, |n| u32::try_from(n).unwrap_or(0));
+    let own = replicas
+        .as_ref()
+        .and_then(|f| f.int())
+        .map_or(1, |n| u32::try_from(n).unwrap_or(0));
     let min_replicas = annotation_number(worker, MIN_REPLICAS).unwrap_or(own);
-    let max_replicas = annotation_number(worker, MAX_REPLICAS)
-        .unwrap_or_else(|| min_replicas.saturating_mul(DEFAULT_MAX_FACTOR).min(tenant.max_replicas));
+    let max_replicas = annotation_number(worker, MAX_REPLICAS).unwrap_or_else(|| {
+        min_replicas
+            .saturating_mul(DEFAULT_MAX_FACTOR)
+            .min(tenant.max_replicas)
+    });
     let spec = root.get_or_absent("spec");
-    let min_field = metadata_entry(worker, "annotations", MIN_REPLICAS).or(replicas).unwrap_or_else(|| spec.clone());
+    let min_field = metadata_entry(worker, "annotations", MIN_REPLICAS)
+        .or(replicas)
+        .unwrap_or_else(|| spec.clone());
     let max_field = metadata_entry(worker, "annotations", MAX_REPLICAS);
     if min_replicas == 0 {
         let message = "no autoscaler was added: Kubernetes does not scale from replicas: 0; set marea.dev/min-replicas";
         report.warn(&min_field, "no_autoscaler", message);
         return None;
     }
-    if let Some(field) = max_field.as_ref().filter(|_| max_replicas > tenant.max_replicas) {
-        let message =
-            format!("autoscalers of this tenant are limited to {} pods; use a lower value", tenant.max_replicas);
+    if let Some(field) = max_field
+        .as_ref()
+        .filter(|_| max_replicas > tenant.max_replicas)
+    {
+        let message = format!(
+            "autoscalers of this tenant are limited to {} pods; use a lower value",
+            tenant.max_replicas
+        );
         report.error(field, "annotation_value", message);
         return None;
     }
@@ -167,19 +196,27 @@ fn is_autoscaler_of(object: &Object, worker: &Object, tenant: &Tenant) -> bool {
     if !is_autoscaler(object.kind.group, object.kind.kind) {
         return false;
     }
-    let Some(target) = object.root().get_path(&["spec", "scaleTargetRef"]) else { return false };
+    let Some(target) = object.root().get_path(&["spec", "scaleTargetRef"]) else {
+        return false;
+    };
     let kind = resolve_scaled_kind(target.text_of("kind").unwrap_or_default());
     let name = target.text_of("name");
-    object.namespace(tenant) == worker.namespace(tenant) && kind == worker.kind.kind && name == Some(worker.name())
+    object.namespace(tenant) == worker.namespace(tenant)
+        && kind == worker.kind.kind
+        && name == Some(worker.name())
 }
 
 /// Returns the worker's name, with a suffix if another autoscaler has it: one of the task's own, or one in `added`.
 fn find_free_name(worker: &Object, objects: &[Object], added: &[Value], tenant: &Tenant) -> String {
     let namespace = worker.namespace(tenant);
-    let own = objects.iter().filter(|o| o.kind.id == Kind::HorizontalPodAutoscaler && o.namespace(tenant) == namespace);
+    let own = objects
+        .iter()
+        .filter(|o| o.kind.id == Kind::HorizontalPodAutoscaler && o.namespace(tenant) == namespace);
     let own = own.map(Object::name).collect::<Vec<_>>();
     let taken = |name: &str| {
-        let is_same = |hpa: &Value| hpa["metadata"]["name"] == name && hpa["metadata"]["namespace"] == namespace;
+        let is_same = |hpa: &Value| {
+            hpa["metadata"]["name"] == name && hpa["metadata"]["namespace"] == namespace
+        };
         own.contains(&name) || added.iter().any(is_same)
     };
     let mut name = worker.name().to_owned();
@@ -193,14 +230,32 @@ fn find_free_name(worker: &Object, objects: &[Object], added: &[Value], tenant: 
 /// uses the limit if there is no request.
 fn has_cpu_requests(value: &Value) -> bool {
     let spec = &value["spec"]["template"]["spec"];
-    let requests = |v: &Value| ["requests", "limits"].iter().any(|k| v["resources"][*k].get("cpu").is_some());
+    let requests = |v: &Value| {
+        ["requests", "limits"]
+            .iter()
+            .any(|k| v["resources"][*k].get("cpu").is_some())
+    };
     let list = |key: &str| spec[key].as_array().cloned().unwrap_or_default();
-    let sidecars = list("initContainers").into_iter().filter(|c| c["restartPolicy"] == "Always");
-    requests(spec) || list("containers").into_iter().chain(sidecars).all(|c| requests(&c))
+    let sidecars = list("initContainers")
+        .into_iter()
+        .filter(|c| c["restartPolicy"] == "Always");
+    requests(spec)
+        || list("containers")
+            .into_iter()
+            .chain(sidecars)
+            .all(|c| requests(&c))
 }
 
-fn create_manifest(worker: &Object, name: &str, settings: &AutoscalerSettings, context: &RenderContext<'_>) -> Value {
-    let labels = context.labels().into_iter().map(|(k, v)| (k.to_owned(), Value::from(v)));
+fn create_manifest(
+    worker: &Object,
+    name: &str,
+    settings: &AutoscalerSettings,
+    context: &RenderContext<'_>,
+) -> Value {
+    let labels = context
+        .labels()
+        .into_iter()
+        .map(|(k, v)| (k.to_owned(), Value::from(v)));
     let target = json!({"type": "Utilization", "averageUtilization": settings.cpu_percent});
     json!({
         "apiVersion": "autoscaling/v2",

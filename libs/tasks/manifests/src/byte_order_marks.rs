@@ -19,7 +19,11 @@ pub fn remove_byte_order_marks(text: &str) -> Cow<'_, str> {
     for line in text.split_inclusive('\n') {
         let rest = line.trim_start_matches(BYTE_ORDER_MARK);
         let marker = Marker::of(rest);
-        kept.push_str(if before_content || marker.is_some() { rest } else { line });
+        kept.push_str(if before_content || marker.is_some() {
+            rest
+        } else {
+            line
+        });
         before_content = match marker {
             Some(Marker::Alone) => true,
             Some(Marker::WithContent) => false,
@@ -39,7 +43,9 @@ enum Marker {
 
 impl Marker {
     fn of(line: &str) -> Option<Self> {
-        let rest = line.strip_prefix("---").or_else(|| line.strip_prefix("..."))?;
+        let rest = line
+            .strip_prefix("---")
+            .or_else(|| line.strip_prefix("..."))?;
         let alone = is_blank_or_comment(rest);
         (rest.is_empty() || rest.starts_with(char::is_whitespace)).then_some(if alone {
             Self::Alone

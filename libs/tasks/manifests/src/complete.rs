@@ -34,12 +34,18 @@ impl Additions {
 
     /// Records that an object received an addition that others may receive, too.
     pub fn add_shared(&mut self, what: &str, object: &str) {
-        self.shared.entry(what.to_owned()).or_default().push(object.to_owned());
+        self.shared
+            .entry(what.to_owned())
+            .or_default()
+            .push(object.to_owned());
     }
 
     /// Returns the lines: autoscalers first, then additions by type.
     pub fn finish(self) -> Vec<String> {
-        let shared = self.shared.into_iter().map(|(what, objects)| format!("{what}: {}", join_names(&objects)));
+        let shared = self
+            .shared
+            .into_iter()
+            .map(|(what, objects)| format!("{what}: {}", join_names(&objects)));
         self.lines.into_iter().chain(shared).collect()
     }
 }
@@ -48,7 +54,10 @@ impl Additions {
 /// one more is left.
 fn join_names(objects: &[String]) -> String {
     match objects.len().checked_sub(MAX_NAMED_OBJECTS) {
-        Some(more @ 2..) => format!("{} and {more} more", objects[..MAX_NAMED_OBJECTS].join(", ")),
+        Some(more @ 2..) => format!(
+            "{} and {more} more",
+            objects[..MAX_NAMED_OBJECTS].join(", ")
+        ),
         _ => objects.join(", "),
     }
 }
@@ -66,7 +75,10 @@ impl RenderContext<'_> {
     /// Returns the labels for every object and pod template. They do not depend on the revision, so applying an
     /// unchanged object changes nothing.
     pub fn labels(&self) -> [(&'static str, String); 2] {
-        [(annotations::TASK, self.task.to_string()), (annotations::TENANT, self.tenant.name.to_string())]
+        [
+            (annotations::TASK, self.task.to_string()),
+            (annotations::TENANT, self.tenant.name.to_string()),
+        ]
     }
 
     /// Returns the object in the form that is applied.
@@ -83,7 +95,10 @@ impl RenderContext<'_> {
             if !path.is_empty() {
                 self.add_labels(child_map(template, "metadata"));
             }
-            if object.annotation(annotations::ROLLOUT).is_some_and(|field| field.text() == Some("canary")) {
+            if object
+                .annotation(annotations::ROLLOUT)
+                .is_some_and(|field| field.text() == Some("canary"))
+            {
                 template["metadata"]["labels"][annotations::SERVES] = object.name().into();
             }
             if self.defaults == Defaults::Add {
@@ -99,7 +114,11 @@ impl RenderContext<'_> {
         let servers = needs::find_needs(object);
         if !servers.is_empty() {
             needs::add_credentials(template, &servers, self.task);
-            let names = servers.iter().map(|need| need.as_str()).collect::<Vec<_>>().join(", ");
+            let names = servers
+                .iter()
+                .map(|need| need.as_str())
+                .collect::<Vec<_>>()
+                .join(", ");
             added.add_shared(&format!("credentials for {names}"), &object.kind_and_name());
         }
     }
@@ -111,16 +130,24 @@ impl RenderContext<'_> {
         }
     }
 
-    fn complete_pod(&self, object: &Object, spec: &mut Map<String, Value>, added: &mut Additions, report: &mut Report) {
+    fn complete_pod(
+        &self,
+        object: &Object,
+        spec: &mut Map<String, Value>,
+        added: &mut Additions,
+        report: &mut Report,
+    ) {
         let object_name = object.kind_and_name();
         let requested = self.add_requests(spec);
         if !requested.is_empty() {
             added.add_shared(&format!("requests of {requested}"), &object_name);
         }
         // `serviceAccount` is the deprecated name of the same field.
-        let has_account = ["serviceAccountName", "serviceAccount"]
-            .iter()
-            .any(|key| spec.get(*key).and_then(Value::as_str).is_some_and(|name| !name.is_empty()));
+        let has_account = ["serviceAccountName", "serviceAccount"].iter().any(|key| {
+            spec.get(*key)
+                .and_then(Value::as_str)
+                .is_some_and(|name| !name.is_empty())
+        });
         if !has_account && !spec.contains_key("automountServiceAccountToken") {
             spec.insert("automountServiceAccountToken".into(), false.into());
             added.add_shared("automountServiceAccountToken: false", &object_name);
@@ -134,10 +161,14 @@ impl RenderContext<'_> {
 
     /// Adds requests to containers that have neither a request nor a limit. Returns a description of the requests.
     fn add_requests(&self, spec: &mut Map<String, Value>) -> String {
-        let wanted = [("cpu", &self.tenant.default_requests.cpu), ("memory", &self.tenant.default_requests.memory)];
+        let wanted = [
+            ("cpu", &self.tenant.default_requests.cpu),
+            ("memory", &self.tenant.default_requests.memory),
+        ];
         let pod_resources = spec.get("resources").cloned().unwrap_or_default();
-        let wanted =
-            wanted.into_iter().filter(|(name, amount)| !amount.is_empty() && !has_resource(&pod_resources, name));
+        let wanted = wanted
+            .into_iter()
+            .filter(|(name, amount)| !amount.is_empty() && !has_resource(&pod_resources, name));
         let mut added = Vec::new();
         for (name, amount) in wanted {
             let mut is_added = false;
@@ -146,7 +177,8 @@ impl RenderContext<'_> {
                 if has_resource(&Value::Object(resources.clone()), name) {
                     continue;
                 }
-                get_or_insert_map(resources, "requests").insert(name.into(), amount.as_str().into());
+                get_or_insert_map(resources, "requests")
+                    .insert(name.into(), amount.as_str().into());
                 is_added = true;
             }
             if is_added {
@@ -158,28 +190,49 @@ impl RenderContext<'_> {
             _ => format!("{} memory", self.tenant.default_requests.memory),
         };
         for container in containers_mut(spec) {
-            if container.get("resources").and_then(Value::as_object).is_some_and(Map::is_empty) {
+            if container
+                .get("resources")
+                .and_then(Value::as_object)
+                .is_some_and(Map::is_empty)
+            {
                 container.remove("resources");
             }
         }
-        added.into_iter().map(describe).collect::<Vec<_>>().join(", ")
+        added
+            .into_iter()
+            .map(describe)
+            .collect::<Vec<_>>()
+            .join(", ")
     }
 }
 
 fn has_resource(resources: &Value, name: &str) -> bool {
-    ["requests", "limits"].iter().any(|k| resources[*k].get(name).is_some())
+    ["requests", "limits"]
+        .iter()
+        .any(|k| resources[*k].get(name).is_some())
 }
 
 fn containers_mut(spec: &mut Map<String, Value>) -> Vec<&mut Map<String, Value>> {
-    let lists = spec.iter_mut().filter(|(key, _)| matches!(key.as_str(), "containers" | "initContainers"));
-    lists.filter_map(|(_, list)| list.as_array_mut()).flatten().filter_map(Value::as_object_mut).collect()
+    let lists = spec
+        .iter_mut()
+        .filter(|(key, _)| matches!(key.as_str(), "containers" | "initContainers"));
+    lists
+        .filter_map(|(_, list)| list.as_array_mut())
+        .flatten()
+        .filter_map(Value::as_object_mut)
+        .collect()
 }
 
 fn child_map<'v>(value: &'v mut Value, key: &str) -> &'v mut Map<String, Value> {
     if !value.is_object() {
         *value = json!({});
     }
-    get_or_insert_map(value.as_object_mut().expect("the value was made a map above"), key)
+    get_or_insert_map(
+        value
+            .as_object_mut()
+            .expect("the value was made a map above"),
+        key,
+    )
 }
 
 fn get_or_insert_map<'v>(map: &'v mut Map<String, Value>, key: &str) -> &'v mut Map<String, Value> {
@@ -187,7 +240,9 @@ fn get_or_insert_map<'v>(map: &'v mut Map<String, Value>, key: &str) -> &'v mut 
     if !value.is_object() {
         *value = json!({});
     }
-    value.as_object_mut().expect("the value was made a map above")
+    value
+        .as_object_mut()
+        .expect("the value was made a map above")
 }
 
 /// Adds missing settings that the `restricted` policy requires. Existing settings are kept.
@@ -207,22 +262,36 @@ fn add_restricted_settings(
         added.add_shared("runAsNonRoot: true", object_name);
     }
     if missing.seccomp {
-        get_or_insert_map(spec, "securityContext").insert("seccompProfile".into(), json!({"type": "RuntimeDefault"}));
+        get_or_insert_map(spec, "securityContext")
+            .insert("seccompProfile".into(), json!({"type": "RuntimeDefault"}));
         let message = "added seccompProfile: RuntimeDefault (policy restricted): unusual system calls will fail; \
             set a Localhost profile if the program needs them";
-        report.warn(&pod.spec.absent("securityContext"), "defaulted_seccomp", message);
+        report.warn(
+            &pod.spec.absent("securityContext"),
+            "defaulted_seccomp",
+            message,
+        );
         added.add_shared("seccompProfile: RuntimeDefault", object_name);
     }
     let mut i = 0;
     // Same order as `Pod::containers`.
     for list in ["initContainers", "containers", "ephemeralContainers"] {
         let containers = spec.get_mut(list).and_then(Value::as_array_mut);
-        for container in containers.into_iter().flatten().filter_map(Value::as_object_mut) {
+        for container in containers
+            .into_iter()
+            .flatten()
+            .filter_map(Value::as_object_mut)
+        {
             restrict_container(pod, &missing, i, container, report);
             i += 1;
         }
     }
-    if missing.escalation.iter().chain(&missing.drop_all).any(|m| *m) {
+    if missing
+        .escalation
+        .iter()
+        .chain(&missing.drop_all)
+        .any(|m| *m)
+    {
         added.add_shared("no privilege escalation, no capabilities", object_name);
     }
 }
@@ -241,13 +310,20 @@ fn restrict_container(
     let field = &pod.containers[i];
     if missing.escalation[i] {
         context.insert("allowPrivilegeEscalation".into(), false.into());
-        let message =
-            "added allowPrivilegeEscalation: false (policy restricted): sudo and setuid programs will not work";
-        report.warn(&field.absent("securityContext"), "defaulted_escalation", message);
+        let message = "added allowPrivilegeEscalation: false (policy restricted): sudo and setuid programs will not work";
+        report.warn(
+            &field.absent("securityContext"),
+            "defaulted_escalation",
+            message,
+        );
     }
     if missing.drop_all[i] {
         get_or_insert_map(context, "capabilities").insert("drop".into(), json!(["ALL"]));
         let message = "added capabilities: {drop: [ALL]} (policy restricted): to listen on ports below 1024, add NET_BIND_SERVICE";
-        report.warn(&field.absent("securityContext"), "defaulted_capabilities", message);
+        report.warn(
+            &field.absent("securityContext"),
+            "defaulted_capabilities",
+            message,
+        );
     }
 }

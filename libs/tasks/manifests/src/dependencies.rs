@@ -25,10 +25,19 @@ pub fn check_dependencies(
     tenant: &Tenant,
     report: &mut Report,
 ) {
-    let keys = objects.iter().map(|object| (object.namespace(tenant), object.kind.kind, object.name()));
+    let keys = objects
+        .iter()
+        .map(|object| (object.namespace(tenant), object.kind.kind, object.name()));
     let mut indexes = ObjectIndexes::new();
     for hook in left_out {
-        indexes.insert((hook.namespace.as_str(), hook.kind.as_str(), hook.name.as_str()), None);
+        indexes.insert(
+            (
+                hook.namespace.as_str(),
+                hook.kind.as_str(),
+                hook.name.as_str(),
+            ),
+            None,
+        );
     }
     for (i, key) in keys.enumerate() {
         indexes.insert(key, Some(i));
@@ -55,11 +64,17 @@ fn find_dependencies(
     tenant: &Tenant,
     report: &mut Report,
 ) -> BTreeSet<usize> {
-    let Some(field) = object.annotation(DEPENDS_ON) else { return BTreeSet::new() };
+    let Some(field) = object.annotation(DEPENDS_ON) else {
+        return BTreeSet::new();
+    };
     let namespace = object.namespace(tenant);
     let mut found = BTreeSet::new();
     let mut missing = vec![];
-    for (kind, name) in field.text().and_then(parse_dependencies).unwrap_or_default() {
+    for (kind, name) in field
+        .text()
+        .and_then(parse_dependencies)
+        .unwrap_or_default()
+    {
         match indexes.get(&(namespace, kind, name)) {
             Some(index) => found.extend(*index),
             None => missing.push(format!("{kind}/{name}")),
@@ -70,21 +85,35 @@ fn find_dependencies(
             Some(near) => format!("did you mean {near}?"),
             None => "correct the name, or remove it".to_owned(),
         };
-        let names = missing.iter().map(|name| report.quote(name)).collect::<Vec<_>>().join(", ");
-        let message = format!("the task has no such object in the namespace {namespace}: {names}; {advice}");
+        let names = missing
+            .iter()
+            .map(|name| report.quote(name))
+            .collect::<Vec<_>>()
+            .join(", ");
+        let message =
+            format!("the task has no such object in the namespace {namespace}: {names}; {advice}");
         report.error(&field, "unknown_dependency", message);
     }
     found
 }
 
 /// Returns the most similar name among the other objects of the namespace.
-fn suggest_object(missing: &str, object: &Object, namespace: &str, indexes: &ObjectIndexes<'_>) -> Option<String> {
+fn suggest_object(
+    missing: &str,
+    object: &Object,
+    namespace: &str,
+    indexes: &ObjectIndexes<'_>,
+) -> Option<String> {
     if indexes.len() > MAX_COMPARED_OBJECTS {
         return None;
     }
     let own = (namespace, object.kind.kind, object.name());
-    let others = indexes.keys().filter(|key| key.0 == namespace && **key != own);
-    let names = others.map(|(_, kind, name)| format!("{kind}/{name}")).collect::<Vec<_>>();
+    let others = indexes
+        .keys()
+        .filter(|key| key.0 == namespace && **key != own);
+    let names = others
+        .map(|(_, kind, name)| format!("{kind}/{name}"))
+        .collect::<Vec<_>>();
     document::find_nearest(missing, names.iter().map(String::as_str)).map(str::to_owned)
 }
 
@@ -103,20 +132,34 @@ fn find_cycle(
         return None;
     }
     path.push(object);
-    let cycle = dependencies[object].iter().find_map(|next| find_cycle(*next, dependencies, path, visited));
+    let cycle = dependencies[object]
+        .iter()
+        .find_map(|next| find_cycle(*next, dependencies, path, visited));
     path.pop();
     cycle
 }
 
 /// Reports a cycle at its first object.
 fn report_cycle(cycle: &[&Object], report: &mut Report) {
-    let Some(field) = cycle[0].annotation(DEPENDS_ON) else { return };
-    let names = cycle.iter().map(|object| object.kind_and_name()).collect::<Vec<_>>();
+    let Some(field) = cycle[0].annotation(DEPENDS_ON) else {
+        return;
+    };
+    let names = cycle
+        .iter()
+        .map(|object| object.kind_and_name())
+        .collect::<Vec<_>>();
     let message = match names.as_slice() {
         [_] => "an object cannot depend on itself; remove it from the list".to_owned(),
         [first, rest @ ..] => {
-            let chain = rest.iter().chain([first]).map(|name| format!(" waits for {name}")).collect::<Vec<_>>();
-            format!("{first}{}, so none of them would start; remove a dependency", chain.join(", which"))
+            let chain = rest
+                .iter()
+                .chain([first])
+                .map(|name| format!(" waits for {name}"))
+                .collect::<Vec<_>>();
+            format!(
+                "{first}{}, so none of them would start; remove a dependency",
+                chain.join(", which")
+            )
         }
         [] => return,
     };

@@ -24,8 +24,13 @@ pub fn to_yaml(value: &Value) -> String {
 }
 
 fn order_entries(map: &Map<String, Value>) -> impl Iterator<Item = (&String, &Value)> {
-    let first = LEADING_KEYS.iter().filter_map(|key| map.get_key_value(*key));
-    first.chain(map.iter().filter(|(key, _)| !LEADING_KEYS.contains(&key.as_str())))
+    let first = LEADING_KEYS
+        .iter()
+        .filter_map(|key| map.get_key_value(*key));
+    first.chain(
+        map.iter()
+            .filter(|(key, _)| !LEADING_KEYS.contains(&key.as_str())),
+    )
 }
 
 /// Position of a map's first key.
@@ -67,7 +72,9 @@ fn write_list(text: &mut String, items: &[Value], indent: usize) {
         write_indent(text, indent);
         text.push_str("- ");
         match item {
-            Value::Object(inner) if !inner.is_empty() => write_map(text, inner, indent + 2, FirstKey::AfterDash),
+            Value::Object(inner) if !inner.is_empty() => {
+                write_map(text, inner, indent + 2, FirstKey::AfterDash)
+            }
             Value::Array(inner) if !inner.is_empty() => {
                 text.push('\n');
                 write_list(text, inner, indent + 2);
@@ -139,7 +146,10 @@ fn is_readable(c: char) -> bool {
 
 /// Returns true if a block scalar reproduces the text exactly.
 fn fits_block_style(value: &str) -> bool {
-    !value.trim().is_empty() && value.chars().all(|c| matches!(c, '\n' | '\t') || is_readable(c))
+    !value.trim().is_empty()
+        && value
+            .chars()
+            .all(|c| matches!(c, '\n' | '\t') || is_readable(c))
 }
 
 fn write_block(text: &mut String, value: &str, indent: usize) {
@@ -168,10 +178,26 @@ fn fits_plain_style(value: &str) -> bool {
         c.is_ascii_alphanumeric()
             || matches!(
                 c,
-                '-' | '_' | '.' | '/' | '@' | '+' | '$' | '(' | ')' | '=' | ',' | ';' | '%' | '*' | '!' | ' ' | ':'
+                '-' | '_'
+                    | '.'
+                    | '/'
+                    | '@'
+                    | '+'
+                    | '$'
+                    | '('
+                    | ')'
+                    | '='
+                    | ','
+                    | ';'
+                    | '%'
+                    | '*'
+                    | '!'
+                    | ' '
+                    | ':'
             )
     };
-    let first = |c: char| c.is_ascii_alphanumeric() || matches!(c, '/' | '.' | '_' | '$' | '(' | '+');
+    let first =
+        |c: char| c.is_ascii_alphanumeric() || matches!(c, '/' | '.' | '_' | '$' | '(' | '+');
     value.starts_with(first)
         && value.chars().all(inner)
         && !value.ends_with([' ', ':'])

@@ -27,7 +27,11 @@ enum Part<'n> {
 impl<'n> Field<'n> {
     /// Returns a field for the whole object.
     pub fn root(node: &'n YamlNode) -> Self {
-        Self { node, at: node.at, path: None }
+        Self {
+            node,
+            at: node.at,
+            path: None,
+        }
     }
 
     /// Returns the position of the key, or that of the value if the field is a list item or the whole object.
@@ -43,7 +47,8 @@ impl<'n> Field<'n> {
 
     /// Returns the field at the end of a path of keys.
     pub fn get_path(&self, keys: &[&str]) -> Option<Field<'n>> {
-        keys.iter().try_fold(self.clone(), |field, key| field.get(key))
+        keys.iter()
+            .try_fold(self.clone(), |field, key| field.get(key))
     }
 
     /// Returns the text of a child field.
@@ -54,40 +59,68 @@ impl<'n> Field<'n> {
     /// Returns the items of a list.
     pub fn items(&self) -> impl Iterator<Item = Field<'n>> + use<'n> {
         let parent = self.path.clone();
-        self.node.items().iter().enumerate().map(move |(i, node)| Self {
-            node,
-            at: node.at,
-            path: Some(Rc::new(Step { parent: parent.clone(), part: Part::Index(i) })),
-        })
+        self.node
+            .items()
+            .iter()
+            .enumerate()
+            .map(move |(i, node)| Self {
+                node,
+                at: node.at,
+                path: Some(Rc::new(Step {
+                    parent: parent.clone(),
+                    part: Part::Index(i),
+                })),
+            })
     }
 
     /// Returns the items of a child list; empty if it is absent.
     pub fn list(&self, key: &str) -> Vec<Field<'n>> {
-        self.get(key).map(|f| f.items().collect()).unwrap_or_default()
+        self.get(key)
+            .map(|f| f.items().collect())
+            .unwrap_or_default()
     }
 
     /// Returns the entries of a map, including null values.
     pub fn entries(&self) -> impl Iterator<Item = (&'n str, Field<'n>)> + use<'n> {
         let parent = self.clone();
-        self.node.entries().iter().map(move |e| (e.key.as_str(), parent.child(e)))
+        self.node
+            .entries()
+            .iter()
+            .map(move |e| (e.key.as_str(), parent.child(e)))
     }
 
     /// Returns the entries of a child map; empty if it is absent.
     pub fn map(&self, key: &str) -> Vec<(&'n str, Field<'n>)> {
-        self.get(key).map(|f| f.entries().collect()).unwrap_or_default()
+        self.get(key)
+            .map(|f| f.entries().collect())
+            .unwrap_or_default()
     }
 
     /// Returns the field of a map entry.
     pub fn child(&self, entry: &'n MapEntry) -> Field<'n> {
-        let path = Some(Rc::new(Step { parent: self.path.clone(), part: Part::Key(&entry.key) }));
-        Self { node: &entry.value, at: entry.at, path }
+        let path = Some(Rc::new(Step {
+            parent: self.path.clone(),
+            part: Part::Key(&entry.key),
+        }));
+        Self {
+            node: &entry.value,
+            at: entry.at,
+            path,
+        }
     }
 
     /// Returns a field for a problem about a missing child. It has the path of the child, but the value and the
     /// position of the parent.
     pub fn absent(&self, key: &'n str) -> Field<'n> {
-        let path = Some(Rc::new(Step { parent: self.path.clone(), part: Part::Key(key) }));
-        Self { node: self.node, at: self.at, path }
+        let path = Some(Rc::new(Step {
+            parent: self.path.clone(),
+            part: Part::Key(key),
+        }));
+        Self {
+            node: self.node,
+            at: self.at,
+            path,
+        }
     }
 
     /// Returns a child field, or [`Self::absent`] if it is missing.
@@ -102,12 +135,20 @@ impl<'n> Field<'n> {
 
     /// Returns the value if it is a boolean.
     pub fn bool(&self) -> Option<bool> {
-        if let Data::Bool(b) = &self.node.data { Some(*b) } else { None }
+        if let Data::Bool(b) = &self.node.data {
+            Some(*b)
+        } else {
+            None
+        }
     }
 
     /// Returns the value if it is a whole number.
     pub fn int(&self) -> Option<i64> {
-        if let Data::Number(n) = &self.node.data { n.as_i64() } else { None }
+        if let Data::Number(n) = &self.node.data {
+            n.as_i64()
+        } else {
+            None
+        }
     }
 
     /// Returns the boolean value of a child field.

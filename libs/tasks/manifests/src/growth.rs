@@ -13,10 +13,25 @@ use crate::{
 };
 
 /// Fields by which an object of an extra kind shows that its operator starts pods.
-const POD_FIELDS: [&str; 6] = ["containers", "image", "instances", "parallelism", "replicas", "resources"];
+const POD_FIELDS: [&str; 6] = [
+    "containers",
+    "image",
+    "instances",
+    "parallelism",
+    "replicas",
+    "resources",
+];
 /// Suffixes of such an object's fields that hold numbers of pods or amounts of resources.
-const AMOUNT_FIELDS: [&str; 8] =
-    ["completions", "cores", "instances", "limits", "memory", "parallelism", "replicas", "requests"];
+const AMOUNT_FIELDS: [&str; 8] = [
+    "completions",
+    "cores",
+    "instances",
+    "limits",
+    "memory",
+    "parallelism",
+    "replicas",
+    "requests",
+];
 /// Replicas that KEDA allows without `maxReplicaCount`.
 const KEDA_MAX_REPLICAS: f64 = 100.0;
 /// Sums of fractions differ in their last digits.
@@ -25,7 +40,9 @@ const TOLERANCE: f64 = 1e-9;
 /// Describes each way in which `next` needs more than `earlier`. Other changes, such as a new image for a server, are
 /// not listed.
 pub fn list_growth(earlier: &Rendered, next: &Rendered) -> Vec<String> {
-    let before: BTreeMap<_, _> = list_objects(earlier).map(|object| (identify(object), object)).collect();
+    let before: BTreeMap<_, _> = list_objects(earlier)
+        .map(|object| (identify(object), object))
+        .collect();
     let describe = |object| {
         let id @ (kind, _, name) = identify(object);
         let is_extra = is_extra(next, object);
@@ -35,12 +52,21 @@ pub fn list_growth(earlier: &Rendered, next: &Rendered) -> Vec<String> {
     let mut found: Vec<_> = list_objects(next).filter_map(describe).collect();
     let sums = sum_servers(earlier).into_iter().zip(sum_servers(next));
     let raised = sums.flat_map(|(old, new)| {
-        [("CPU", new.cpu - old.cpu), ("memory", new.gib - old.gib), ("GPUs", new.gpu - old.gpu)]
+        [
+            ("CPU", new.cpu - old.cpu),
+            ("memory", new.gib - old.gib),
+            ("GPUs", new.gpu - old.gpu),
+        ]
     });
-    let mut raised: Vec<_> = raised.filter(|(_, more)| *more > TOLERANCE).map(|(resource, _)| resource).collect();
+    let mut raised: Vec<_> = raised
+        .filter(|(_, more)| *more > TOLERANCE)
+        .map(|(resource, _)| resource)
+        .collect();
     raised.sort_unstable();
     raised.dedup();
-    found.extend((!raised.is_empty()).then(|| format!("its pods may request more {}", raised.join(" and "))));
+    found.extend(
+        (!raised.is_empty()).then(|| format!("its pods may request more {}", raised.join(" and "))),
+    );
     found
 }
 
@@ -50,12 +76,21 @@ fn list_objects(rendered: &Rendered) -> impl Iterator<Item = &Value> {
 
 /// Returns kind, namespace and name.
 fn identify(object: &Value) -> (&str, &str, &str) {
-    let fields = [&object["kind"], &object["metadata"]["namespace"], &object["metadata"]["name"]];
-    fields.map(|field| field.as_str().unwrap_or_default()).into()
+    let fields = [
+        &object["kind"],
+        &object["metadata"]["namespace"],
+        &object["metadata"]["name"],
+    ];
+    fields
+        .map(|field| field.as_str().unwrap_or_default())
+        .into()
 }
 
 fn is_extra(rendered: &Rendered, object: &Value) -> bool {
-    rendered.extra_kinds.iter().any(|extra| object["kind"] == extra.kind)
+    rendered
+        .extra_kinds
+        .iter()
+        .any(|extra| object["kind"] == extra.kind)
 }
 
 fn explain_growth(old: Option<&Value>, new: &Value, is_extra: bool) -> Option<&'static str> {
@@ -64,7 +99,9 @@ fn explain_growth(old: Option<&Value>, new: &Value, is_extra: bool) -> Option<&'
     let runs_once = match kind {
         "Job" => true,
         "Pod" => !is_server(new),
-        _ => is_extra && (kind.ends_with("Job") || kind.ends_with("JobSet") || kind.ends_with("Run")),
+        _ => {
+            is_extra && (kind.ends_with("Job") || kind.ends_with("JobSet") || kind.ends_with("Run"))
+        }
     };
     let is_cron = kind == "CronJob" && spec["suspend"] != true;
     if !(runs_once || is_cron || is_extra && has_pod_field(spec)) {
@@ -72,7 +109,10 @@ fn explain_growth(old: Option<&Value>, new: &Value, is_extra: bool) -> Option<&'
     }
     // A check belongs to the trial of each revision.
     let was_check = old.is_some_and(is_check);
-    let Some(old) = old.map(|old| &old["spec"]).filter(|old| !is_cron || old["suspend"] != true) else {
+    let Some(old) = old
+        .map(|old| &old["spec"])
+        .filter(|old| !is_cron || old["suspend"] != true)
+    else {
         return Some("would start new pods");
     };
     if runs_once && (was_check != is_check(new) || !was_check && old != spec) {
@@ -86,16 +126,17 @@ fn explain_growth(old: Option<&Value>, new: &Value, is_extra: bool) -> Option<&'
         return Some("has another schedule");
     }
     let [old, new] = [old, spec].map(sum_amounts);
-    let is_raised = |(field, amount): (&String, &f64)| *amount > old.get(field).unwrap_or(&0.0) + TOLERANCE;
+    let is_raised =
+        |(field, amount): (&String, &f64)| *amount > old.get(field).unwrap_or(&0.0) + TOLERANCE;
     new.iter().any(is_raised).then_some("requests more")
 }
 
 fn has_pod_field(value: &Value) -> bool {
     match value {
         Value::Array(items) => items.iter().any(has_pod_field),
-        Value::Object(fields) => {
-            fields.iter().any(|(name, value)| POD_FIELDS.contains(&name.as_str()) || has_pod_field(value))
-        }
+        Value::Object(fields) => fields
+            .iter()
+            .any(|(name, value)| POD_FIELDS.contains(&name.as_str()) || has_pod_field(value)),
         _ => false,
     }
 }
@@ -106,24 +147,32 @@ fn sum_amounts(spec: &Value) -> BTreeMap<String, f64> {
     let mut pending = vec![(String::new(), spec, false)];
     while let Some((path, value, is_amount)) = pending.pop() {
         match value {
-            Value::Array(items) => pending.extend(items.iter().map(|item| (path.clone(), item, is_amount))),
+            Value::Array(items) => {
+                pending.extend(items.iter().map(|item| (path.clone(), item, is_amount)))
+            }
             Value::Object(fields) => {
                 // A limit counts only where it stands for the request.
                 let is_covered = |name: &str| {
                     name == "limits"
                         && fields.get("requests").is_some_and(|requests| {
-                            value[name]
-                                .as_object()
-                                .is_some_and(|limits| limits.keys().all(|key| !requests[key].is_null()))
+                            value[name].as_object().is_some_and(|limits| {
+                                limits.keys().all(|key| !requests[key].is_null())
+                            })
                         })
                 };
-                pending.extend(fields.iter().filter(|(name, _)| !is_covered(name)).map(|(name, value)| {
-                    let names_amount = AMOUNT_FIELDS.iter().any(|end| name.to_lowercase().ends_with(end));
-                    let name = if name == "limits" { "requests" } else { name };
-                    (format!("{path}.{name}"), value, is_amount || names_amount)
-                }));
+                pending.extend(fields.iter().filter(|(name, _)| !is_covered(name)).map(
+                    |(name, value)| {
+                        let names_amount = AMOUNT_FIELDS
+                            .iter()
+                            .any(|end| name.to_lowercase().ends_with(end));
+                        let name = if name == "limits" { "requests" } else { name };
+                        (format!("{path}.{name}"), value, is_amount || names_amount)
+                    },
+                ));
             }
-            _ if is_amount => *sums.entry(path).or_default() += read_amount(value).unwrap_or_default(),
+            _ if is_amount => {
+                *sums.entry(path).or_default() += read_amount(value).unwrap_or_default()
+            }
             _ => {}
         }
     }
@@ -134,19 +183,27 @@ fn sum_amounts(spec: &Value) -> BTreeMap<String, f64> {
 fn is_server(object: &Value) -> bool {
     match identify(object).0 {
         "Deployment" | "StatefulSet" => true,
-        "Pod" => object["spec"]["restartPolicy"].as_str().is_none_or(|policy| policy == "Always"),
+        "Pod" => object["spec"]["restartPolicy"]
+            .as_str()
+            .is_none_or(|policy| policy == "Always"),
         _ => false,
     }
 }
 
 /// Returns what all servers reserve at the least, and at the most.
 fn sum_servers(rendered: &Rendered) -> [Reserved; 2] {
-    let bounds: Vec<_> = list_objects(rendered).flat_map(list_replica_bounds).collect();
+    let bounds: Vec<_> = list_objects(rendered)
+        .flat_map(list_replica_bounds)
+        .collect();
     let [mut least, mut most] = [Reserved::default(); 2];
     for server in list_objects(rendered).filter(|object| is_server(object)) {
         let pod = read_reserved(server["spec"].get("template").unwrap_or(server));
         let replicas = server["spec"]["replicas"].as_f64().unwrap_or(1.0);
-        let own = || bounds.iter().filter(|bound| bound.workload == identify(server).2);
+        let own = || {
+            bounds
+                .iter()
+                .filter(|bound| bound.workload == identify(server).2)
+        };
         least.add_times(pod, own().map(|bound| bound.min).fold(replicas, f64::max));
         most.add_times(pod, own().map(|bound| bound.max).fold(replicas, f64::max));
     }
@@ -172,16 +229,29 @@ fn list_replica_bounds(object: &Value) -> Vec<ReplicaBounds> {
         if object["kind"] != "ScaledObject" {
             return vec![read(workload, &spec["minReplicas"], &spec["maxReplicas"])];
         }
-        let max = spec["maxReplicaCount"].as_f64().unwrap_or(KEDA_MAX_REPLICAS);
+        let max = spec["maxReplicaCount"]
+            .as_f64()
+            .unwrap_or(KEDA_MAX_REPLICAS);
         return vec![read(workload, &spec["minReplicaCount"], &max.into())];
     }
-    let files = object["data"].as_object().filter(|_| !object["metadata"]["labels"][SCALING_RULES].is_null());
+    let files = object["data"]
+        .as_object()
+        .filter(|_| !object["metadata"]["labels"][SCALING_RULES].is_null());
     let mut bounds = vec![];
     for (name, text) in files.into_iter().flatten() {
-        let file = SourceFile { name: name.clone(), content: text.as_str().unwrap_or_default().to_owned() };
-        for rule in parse_objects(&file).objects.iter().flat_map(|document| list_items(&document["rules"])) {
+        let file = SourceFile {
+            name: name.clone(),
+            content: text.as_str().unwrap_or_default().to_owned(),
+        };
+        for rule in parse_objects(&file)
+            .objects
+            .iter()
+            .flat_map(|document| list_items(&document["rules"]))
+        {
             let limits = list_items(&rule["schedule"]).chain([&rule["replicas"]]);
-            bounds.extend(limits.map(|limits| read(&rule["workload"], &limits["min"], &limits["max"])));
+            bounds.extend(
+                limits.map(|limits| read(&rule["workload"], &limits["min"], &limits["max"])),
+            );
         }
     }
     bounds

@@ -30,13 +30,21 @@ const LEFT_OUT: &str = "hook_left_out";
 
 /// Returns true if a manifest or a live object is a hook of Helm or Argo CD.
 pub fn is_hook(object: &Value) -> bool {
-    let events = [hook::HELM_HOOK, hook::ARGO_HOOK].map(|key| object["metadata"]["annotations"][key].as_str());
-    events.into_iter().flatten().any(|events| hook::split_list(events).next().is_some())
+    let events = [hook::HELM_HOOK, hook::ARGO_HOOK]
+        .map(|key| object["metadata"]["annotations"][key].as_str());
+    events
+        .into_iter()
+        .flatten()
+        .any(|events| hook::split_list(events).next().is_some())
 }
 
 /// Returns the object if it is a hook that no revision runs, with a warning. Such an object needs no checks, so a chart
 /// is not refused for a kind or a permission that only its tests or its uninstallation need.
-pub fn find_unused_hook(node: &YamlNode, tenant: &Tenant, report: &mut Report) -> Option<ObjectRef> {
+pub fn find_unused_hook(
+    node: &YamlNode,
+    tenant: &Tenant,
+    report: &mut Report,
+) -> Option<ObjectRef> {
     let root = Field::root(node);
     let hook = Hook::of(&root)?;
     if hook.phase(Occasion::Install).is_some() || hook.phase(Occasion::Upgrade).is_some() {
@@ -44,17 +52,26 @@ pub fn find_unused_hook(node: &YamlNode, tenant: &Tenant, report: &mut Report) -
     }
     let object = identify_object(&root, tenant);
     report.enter_object(&object.kind, &object.name);
-    let reason = hook
-        .describe_unknown(report)
-        .unwrap_or_else(|| "its hook is neither for installing nor for upgrading; to apply it, remove this".to_owned());
-    report.warn(&hook.field, LEFT_OUT, format!("the object is left out, because {reason}"));
+    let reason = hook.describe_unknown(report).unwrap_or_else(|| {
+        "its hook is neither for installing nor for upgrading; to apply it, remove this".to_owned()
+    });
+    report.warn(
+        &hook.field,
+        LEFT_OUT,
+        format!("the object is left out, because {reason}"),
+    );
     Some(object)
 }
 
 /// Returns the occasion whose hooks run. If that of the revision would leave nothing to apply, the user has sent these
 /// hooks alone in order to run them.
 pub fn choose_occasion(objects: &[Object], occasion: Occasion) -> Occasion {
-    match (objects.iter().any(|object| find_phase(object, occasion).is_some()), occasion) {
+    match (
+        objects
+            .iter()
+            .any(|object| find_phase(object, occasion).is_some()),
+        occasion,
+    ) {
         (true, _) => occasion,
         (false, Occasion::Install) => Occasion::Upgrade,
         (false, Occasion::Upgrade) => Occasion::Install,
@@ -81,7 +98,9 @@ pub fn take_other_hooks(
     let mut left_out = Vec::new();
     objects.retain(|object| {
         let root = object.root();
-        let Some(hook) = Hook::of(&root).filter(|hook| hook.phase(occasion).is_none()) else { return true };
+        let Some(hook) = Hook::of(&root).filter(|hook| hook.phase(occasion).is_none()) else {
+            return true;
+        };
         object.enter(files, report);
         report.warn(&hook.field, LEFT_OUT, message);
         warnings::warn_unused_events(&hook, occasion, report);
@@ -106,7 +125,8 @@ pub fn add_annotations(
         let is_kept = find_keep_annotation(value).is_some();
         // A Pod counts as healthy once it is ready, but a hook has to end.
         let has_to_end = object.kind.id == Kind::Pod && Hook::of(&object.root()).is_some();
-        for (key, text, is_wanted) in [(ON_DELETE, "keep", is_kept), (WAIT, "complete", has_to_end)] {
+        for (key, text, is_wanted) in [(ON_DELETE, "keep", is_kept), (WAIT, "complete", has_to_end)]
+        {
             if is_wanted && object.annotation(key).is_none() {
                 value["metadata"]["annotations"][key] = text.into();
                 added.add_shared(&format!("{key}: {text}"), &object.kind_and_name());
@@ -124,8 +144,14 @@ fn find_phase(object: &Object, occasion: Occasion) -> Option<Phase> {
 
 /// Returns the reference to an object that may not have been checked.
 fn identify_object(root: &Field<'_>, tenant: &Tenant) -> ObjectRef {
-    let text = |path: &[&str]| root.get_path(path).and_then(|field| field.text()).unwrap_or_default().to_owned();
-    let namespace = Some(text(&["metadata", "namespace"])).filter(|namespace| !namespace.is_empty());
+    let text = |path: &[&str]| {
+        root.get_path(path)
+            .and_then(|field| field.text())
+            .unwrap_or_default()
+            .to_owned()
+    };
+    let namespace =
+        Some(text(&["metadata", "namespace"])).filter(|namespace| !namespace.is_empty());
     ObjectRef {
         namespace: namespace.unwrap_or_else(|| tenant.default_namespace().to_owned()),
         api_version: text(&["apiVersion"]),

@@ -31,10 +31,16 @@ pub fn decide_kind(api_version: &str, kind: &str, extra_kinds: &[ExtraKind]) -> 
         return KindDecision::Namespace;
     }
     let group = api_version.split_once('/').map_or("", |(group, _)| group);
-    if let Some(extra) = extra_kinds.iter().find(|extra| extra.kind == kind && extra.name.group() == group) {
+    if let Some(extra) = extra_kinds
+        .iter()
+        .find(|extra| extra.kind == kind && extra.name.group() == group)
+    {
         return decide_extra_version(api_version, extra);
     }
-    let served = ALLOWED_KINDS.iter().find(|k| k.kind == kind).filter(|_| is_kubernetes_group(group));
+    let served = ALLOWED_KINDS
+        .iter()
+        .find(|k| k.kind == kind)
+        .filter(|_| is_kubernetes_group(group));
     if let Some(served) = served {
         return refuse_version(api_version, served);
     }
@@ -52,23 +58,35 @@ fn is_kubernetes_group(group: &str) -> bool {
 }
 
 fn decide_extra_version(api_version: &str, extra: &ExtraKind) -> KindDecision {
-    let ExtraKind { name, kind, api_versions } = extra;
+    let ExtraKind {
+        name,
+        kind,
+        api_versions,
+    } = extra;
     if extra.matches(api_version, kind) {
         return KindDecision::Allowed(intern_extra_kind(api_version, kind, name.plural()));
     }
     let message = format!(
         "the tenant may use {kind} as {}, not as `{api_version}`; if the cluster serves this version by now, the \
          administrator has to allow the kind again",
-        api_versions.iter().map(|version| format!("`{version}`")).collect::<Vec<_>>().join(" or ")
+        api_versions
+            .iter()
+            .map(|version| format!("`{version}`"))
+            .collect::<Vec<_>>()
+            .join(" or ")
     );
     KindDecision::Refused("api_version", message)
 }
 
 fn refuse_version(api_version: &str, served: &AllowedKind) -> KindDecision {
     let current = served.api_version();
-    let is_deprecated = ["alpha", "beta", "extensions/"].iter().any(|w| api_version.contains(w));
+    let is_deprecated = ["alpha", "beta", "extensions/"]
+        .iter()
+        .any(|w| api_version.contains(w));
     let advice = match (served.id, is_deprecated) {
-        (Kind::HorizontalPodAutoscaler, true) => "; targetCPUUtilizationPercentage is now an item of spec.metrics",
+        (Kind::HorizontalPodAutoscaler, true) => {
+            "; targetCPUUtilizationPercentage is now an item of spec.metrics"
+        }
         (Kind::Ingress, true) => {
             "; serviceName and servicePort are now service.name and service.port, and each path needs a pathType"
         }
@@ -78,7 +96,9 @@ fn refuse_version(api_version: &str, served: &AllowedKind) -> KindDecision {
     };
     let kind = served.kind;
     let message = if is_deprecated {
-        format!("`{api_version}` is deprecated or removed for {kind}: write `apiVersion: {current}`{advice}")
+        format!(
+            "`{api_version}` is deprecated or removed for {kind}: write `apiVersion: {current}`{advice}"
+        )
     } else {
         format!("`{api_version}` has no {kind}: write `apiVersion: {current}`")
     };
@@ -86,7 +106,10 @@ fn refuse_version(api_version: &str, served: &AllowedKind) -> KindDecision {
 }
 
 fn describe_unknown_kind(api_version: &str, kind: &str, group: &str) -> String {
-    let known = ALLOWED_KINDS.iter().map(|k| k.kind).chain(["Namespace", "List"]);
+    let known = ALLOWED_KINDS
+        .iter()
+        .map(|k| k.kind)
+        .chain(["Namespace", "List"]);
     if let Some(near) = document::find_nearest(kind, known).filter(|_| is_kubernetes_group(group)) {
         return format!("unknown kind {kind}: did you mean {near}?");
     }
@@ -96,11 +119,18 @@ fn describe_unknown_kind(api_version: &str, kind: &str, group: &str) -> String {
             list_allowed_kinds()
         );
     }
-    format!("a task cannot contain {kind} (`{api_version}`); it may contain {}", list_allowed_kinds())
+    format!(
+        "a task cannot contain {kind} (`{api_version}`); it may contain {}",
+        list_allowed_kinds()
+    )
 }
 
 fn list_allowed_kinds() -> String {
-    ALLOWED_KINDS.iter().map(|k| k.kind).collect::<Vec<_>>().join(", ")
+    ALLOWED_KINDS
+        .iter()
+        .map(|k| k.kind)
+        .collect::<Vec<_>>()
+        .join(", ")
 }
 
 /// Suggests what to use instead of a kind that is not allowed.
@@ -110,10 +140,16 @@ fn suggest_alternative(kind: &str) -> Option<&'static str> {
             "use a Deployment with topologySpreadConstraints to spread pods over nodes; only the administrator can run one pod per node"
         }
         "ReplicaSet" => "use a Deployment (apps/v1), which creates its ReplicaSets",
-        "ReplicationController" => "use a Deployment (apps/v1) and write the selector as matchLabels",
+        "ReplicationController" => {
+            "use a Deployment (apps/v1) and write the selector as matchLabels"
+        }
         "PodTemplate" => "use a Deployment or a Job, which contain their template",
-        "ControllerRevision" | "EndpointSlice" | "Event" | "Lease" => "Kubernetes creates it; remove it",
-        "Endpoints" => "use a Service with a selector; ask the administrator to add addresses outside the cluster",
+        "ControllerRevision" | "EndpointSlice" | "Event" | "Lease" => {
+            "Kubernetes creates it; remove it"
+        }
+        "Endpoints" => {
+            "use a Service with a selector; ask the administrator to add addresses outside the cluster"
+        }
         "ClusterRole" => "use a Role, which applies to its namespace",
         "ClusterRoleBinding" => "use a RoleBinding to a Role, which applies to its namespace",
         "PersistentVolume" => "use a PersistentVolumeClaim; the storage class creates the volume",
@@ -123,13 +159,17 @@ fn suggest_alternative(kind: &str) -> Option<&'static str> {
         "PriorityClass" | "RuntimeClass" | "IngressClass" => {
             "the administrator manages it; ask for one and refer to it by name"
         }
-        "LimitRange" | "ResourceQuota" => "the administrator manages it for the tenant's namespaces; remove it",
+        "LimitRange" | "ResourceQuota" => {
+            "the administrator manages it for the tenant's namespaces; remove it"
+        }
         "CustomResourceDefinition"
         | "APIService"
         | "MutatingWebhookConfiguration"
         | "ValidatingWebhookConfiguration"
         | "ValidatingAdmissionPolicy"
-        | "InitializerConfiguration" => "it affects the whole cluster, so only the administrator can apply it",
+        | "InitializerConfiguration" => {
+            "it affects the whole cluster, so only the administrator can apply it"
+        }
         "PodSecurityPolicy" => {
             "Kubernetes no longer supports it; the tenant's policy (restricted, baseline or privileged) applies instead"
         }
@@ -137,7 +177,9 @@ fn suggest_alternative(kind: &str) -> Option<&'static str> {
         "ServiceMonitor" | "PodMonitor" | "Probe" | "PodMonitoring" => {
             "annotate the pods with prometheus.io/scrape, /port and /path, or ask the administrator to scrape the Service"
         }
-        "PrometheusRule" | "Rules" | "AlertmanagerConfig" => "the administrator manages alerting rules; remove it",
+        "PrometheusRule" | "Rules" | "AlertmanagerConfig" => {
+            "the administrator manages alerting rules; remove it"
+        }
         "ScaledObject" | "ScaledJob" => {
             "use a HorizontalPodAutoscaler, or label the worker app.kubernetes.io/component: worker to get one automatically"
         }
@@ -145,7 +187,9 @@ fn suggest_alternative(kind: &str) -> Option<&'static str> {
         "HelmChart" | "HelmRelease" => "apply the chart itself: `marea apply -f CHART`",
         "Gateway" | "HTTPRoute" | "Route" | "VirtualService" => "use an Ingress",
         "Rollout" => "use a Deployment",
-        "Certificate" | "Issuer" => "refer to a TLS Secret in the Ingress; the administrator issues certificates",
+        "Certificate" | "Issuer" => {
+            "refer to a TLS Secret in the Ingress; the administrator issues certificates"
+        }
         "SealedSecret" | "ExternalSecret" => "use a Secret; Marea never displays its values",
         _ => return None,
     })

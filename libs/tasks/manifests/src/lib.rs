@@ -7,7 +7,10 @@
 //! The crate does no I/O. The result depends only on the files, the tenant, the task's id and the [`Occasion`].
 
 use serde_json::Value;
-use task_model::{ExtraKind, ObjectRef, Problem, Rendered, SourceFile, TaskId, Tenant, limits, record::RenderedObject};
+use task_model::{
+    ExtraKind, ObjectRef, Problem, Rendered, SourceFile, TaskId, Tenant, limits,
+    record::RenderedObject,
+};
 
 mod autoscale;
 mod autoscaling_v1;
@@ -52,7 +55,10 @@ pub use emit::to_yaml;
 pub use equality::{contain_same_objects, have_same_objects};
 pub use files::decode_source;
 pub use growth::list_growth;
-pub use hooks::{Occasion, find_keep_annotation, is_hook, is_never_updated, list_never_marks, take_generated_keys};
+pub use hooks::{
+    Occasion, find_keep_annotation, is_hook, is_never_updated, list_never_marks,
+    take_generated_keys,
+};
 pub use images::{choose_image, list_images, replace_images, strip_version};
 pub use placement::{Placement, render_placed};
 pub use policy::annotations;
@@ -104,7 +110,12 @@ pub fn check_syntax(files: &[SourceFile]) -> Vec<Problem> {
 /// Validates files against Kubernetes and the tenant's permissions, and completes the objects.
 ///
 /// To check against another policy, change `tenant.policy`. Renders the files as a task's first revision.
-pub fn render(files: &[SourceFile], tenant: &Tenant, task: TaskId, defaults: Defaults) -> Rendering {
+pub fn render(
+    files: &[SourceFile],
+    tenant: &Tenant,
+    task: TaskId,
+    defaults: Defaults,
+) -> Rendering {
     render_revision(files, tenant, task, defaults, Occasion::Install)
 }
 
@@ -124,7 +135,13 @@ pub fn render_revision(
     // Includes the hooks of the other occasion, so that their errors show before the first upgrade.
     check_objects(files, &objects, tenant, defaults, &mut report);
     let occasion = hooks::choose_occasion(&objects, occasion);
-    left_out.extend(hooks::take_other_hooks(files, &mut objects, occasion, tenant, &mut report));
+    left_out.extend(hooks::take_other_hooks(
+        files,
+        &mut objects,
+        occasion,
+        tenant,
+        &mut report,
+    ));
     for object in &objects {
         object.enter(files, &mut report);
         hooks::warn_unused_annotations(object, occasion, &mut report);
@@ -137,15 +154,31 @@ pub fn render_revision(
         service_selectors::warn_misspelled_selectors(files, &objects, tenant, &mut report);
     }
     let rendered = (report.error_count() == 0).then(|| {
-        let context = RenderContext { tenant, task, defaults };
-        Rendered { left_out, ..complete_objects(files, &objects, &context, occasion, &mut report) }
+        let context = RenderContext {
+            tenant,
+            task,
+            defaults,
+        };
+        Rendered {
+            left_out,
+            ..complete_objects(files, &objects, &context, occasion, &mut report)
+        }
     });
     let rendered = rendered.filter(|_| report.error_count() == 0);
-    Rendering { problems: report.finish(), rendered }
+    Rendering {
+        problems: report.finish(),
+        rendered,
+    }
 }
 
 /// Checks each object by itself.
-fn check_objects(files: &[SourceFile], objects: &[Object], tenant: &Tenant, defaults: Defaults, report: &mut Report) {
+fn check_objects(
+    files: &[SourceFile],
+    objects: &[Object],
+    tenant: &Tenant,
+    defaults: Defaults,
+    report: &mut Report,
+) {
     for object in objects {
         object.enter(files, report);
         match object.kind.schema() {
@@ -163,9 +196,15 @@ fn check_objects(files: &[SourceFile], objects: &[Object], tenant: &Tenant, defa
 pub fn parse_objects(file: &SourceFile) -> ParsedObjects {
     let mut report = Report::default();
     let documents = read_documents(std::slice::from_ref(file), &mut report);
-    let nodes = documents.into_iter().flat_map(|(_, d)| object::flatten_lists(d.root, &mut report)).collect::<Vec<_>>();
+    let nodes = documents
+        .into_iter()
+        .flat_map(|(_, d)| object::flatten_lists(d.root, &mut report))
+        .collect::<Vec<_>>();
     let objects = nodes.iter().map(node::YamlNode::to_json).collect();
-    ParsedObjects { objects, is_complete: report.error_count() == 0 }
+    ParsedObjects {
+        objects,
+        is_complete: report.error_count() == 0,
+    }
 }
 
 fn read_documents(files: &[SourceFile], report: &mut Report) -> Vec<(usize, yaml::Document)> {
@@ -173,7 +212,11 @@ fn read_documents(files: &[SourceFile], report: &mut Report) -> Vec<(usize, yaml
     let mut documents = Vec::new();
     for (i, file) in files::check_files(files, report) {
         report.enter_file(&files::displayed_name(&file.name));
-        documents.extend(yaml::parse_documents(file, &mut budget, report).into_iter().map(|d| (i, d)));
+        documents.extend(
+            yaml::parse_documents(file, &mut budget, report)
+                .into_iter()
+                .map(|d| (i, d)),
+        );
         if budget.is_spent() {
             break;
         }
@@ -182,12 +225,18 @@ fn read_documents(files: &[SourceFile], report: &mut Report) -> Vec<(usize, yaml
 }
 
 /// Returns the objects of allowed kinds, and the hooks that no revision runs.
-fn read_objects(files: &[SourceFile], tenant: &Tenant, report: &mut Report) -> (Vec<Object>, Vec<ObjectRef>) {
+fn read_objects(
+    files: &[SourceFile],
+    tenant: &Tenant,
+    report: &mut Report,
+) -> (Vec<Object>, Vec<ObjectRef>) {
     let mut found = Vec::new();
     let mut left_out = Vec::new();
     let documents = read_documents(files, report);
     let has_documents = !documents.is_empty();
-    let has_objects = documents.iter().any(|(_, document)| object::contains_object(&document.root));
+    let has_objects = documents
+        .iter()
+        .any(|(_, document)| object::contains_object(&document.root));
     for (i, document) in documents {
         report.enter_file(&files::displayed_name(&files[i].name));
         for node in object::flatten_lists(document.root, report) {
@@ -202,13 +251,23 @@ fn read_objects(files: &[SourceFile], tenant: &Tenant, report: &mut Report) -> (
     report.enter_file("");
     let count = found.len() + left_out.len();
     if count > limits::MAX_OBJECTS {
-        let message = format!("the task has {count} objects, the limit is {}; split the task", limits::MAX_OBJECTS);
-        report.push(Position::default(), Problem::error("too_many_objects", message));
+        let message = format!(
+            "the task has {count} objects, the limit is {}; split the task",
+            limits::MAX_OBJECTS
+        );
+        report.push(
+            Position::default(),
+            Problem::error("too_many_objects", message),
+        );
         found.clear();
     } else if found.is_empty() && report.error_count() == 0 {
         let contents = match (has_documents, has_objects) {
-            _ if !left_out.is_empty() => "nothing to apply: its hooks are left out; send at least one other object",
-            (_, true) => "nothing to apply: the tenant already has this Namespace; send at least one other object",
+            _ if !left_out.is_empty() => {
+                "nothing to apply: its hooks are left out; send at least one other object"
+            }
+            (_, true) => {
+                "nothing to apply: the tenant already has this Namespace; send at least one other object"
+            }
             (true, false) => "no objects: the list is empty; send at least one object",
             (false, false) => "no objects; send at least one manifest",
         };
@@ -219,21 +278,44 @@ fn read_objects(files: &[SourceFile], tenant: &Tenant, report: &mut Report) -> (
 
 /// Reports that there is nothing to apply. `contents` follows the words "the task contains".
 fn report_empty(files: &[SourceFile], contents: &str, report: &mut Report) {
-    let first = files.first().map(|f| files::displayed_name(&f.name)).unwrap_or_default();
+    let first = files
+        .first()
+        .map(|f| files::displayed_name(&f.name))
+        .unwrap_or_default();
     report.enter_file(&first);
-    report.push(Position { line: 1, column: 1 }, Problem::error("empty", format!("the task contains {contents}")));
+    report.push(
+        Position { line: 1, column: 1 },
+        Problem::error("empty", format!("the task contains {contents}")),
+    );
 }
 
 /// Reports objects that occur more than once.
-fn report_duplicates(files: &[SourceFile], objects: &[Object], tenant: &Tenant, report: &mut Report) {
+fn report_duplicates(
+    files: &[SourceFile],
+    objects: &[Object],
+    tenant: &Tenant,
+    report: &mut Report,
+) {
     let mut seen = std::collections::HashMap::new();
     for object in objects.iter().filter(|o| !o.name().is_empty()) {
-        let key = (object.kind.group, object.kind.kind, object.namespace(tenant), object.name());
+        let key = (
+            object.kind.group,
+            object.kind.kind,
+            object.namespace(tenant),
+            object.name(),
+        );
         if let Some(first) = seen.insert(key, object) {
             object.enter(files, report);
-            let place = format!("{}:{}", files::displayed_name(&files[first.file].name), first.node.at.line);
+            let place = format!(
+                "{}:{}",
+                files::displayed_name(&files[first.file].name),
+                first.node.at.line
+            );
             let message = format!("duplicate of the object at {place}; keep one");
-            report.push(object.node.at, Problem::error(DUPLICATE_OBJECT, message).at("metadata.name"));
+            report.push(
+                object.node.at,
+                Problem::error(DUPLICATE_OBJECT, message).at("metadata.name"),
+            );
         }
     }
 }
@@ -254,21 +336,49 @@ fn complete_objects(
     // Searched in any case, because the search reports rules that cannot be read.
     let scaled = scaling_rules::find_scaled_workloads(files, objects, context.tenant, report);
     let hpas = if context.defaults == Defaults::Add {
-        hooks::add_annotations(files, objects, &mut values, occasion, context.tenant, &mut added, report);
-        autoscale::create_autoscalers(files, objects, &values, &scaled, context, &mut added, report)
+        hooks::add_annotations(
+            files,
+            objects,
+            &mut values,
+            occasion,
+            context.tenant,
+            &mut added,
+            report,
+        );
+        autoscale::create_autoscalers(
+            files, objects, &values, &scaled, context, &mut added, report,
+        )
     } else {
         vec![]
     };
     rollout_rules::check_rollouts(files, objects, &values, report);
-    let own = objects.iter().zip(values).map(|(object, manifest)| RenderedObject {
+    let own = objects
+        .iter()
+        .zip(values)
+        .map(|(object, manifest)| RenderedObject {
+            manifest,
+            file: files[object.file].name.clone(),
+            document: object.document,
+            line: object.node.at.line,
+        });
+    let hpas = hpas.into_iter().map(|manifest| RenderedObject {
         manifest,
-        file: files[object.file].name.clone(),
-        document: object.document,
-        line: object.node.at.line,
+        file: String::new(),
+        document: 0,
+        line: 0,
     });
-    let hpas = hpas.into_iter().map(|manifest| RenderedObject { manifest, file: String::new(), document: 0, line: 0 });
-    let uses = |extra: &&ExtraKind| objects.iter().any(|o| o.kind.is_extra && o.kind.kind == extra.kind);
-    let extra_kinds = context.tenant.extra_kinds.iter().filter(uses).cloned().collect::<Vec<_>>();
+    let uses = |extra: &&ExtraKind| {
+        objects
+            .iter()
+            .any(|o| o.kind.is_extra && o.kind.kind == extra.kind)
+    };
+    let extra_kinds = context
+        .tenant
+        .extra_kinds
+        .iter()
+        .filter(uses)
+        .cloned()
+        .collect::<Vec<_>>();
     Rendered {
         objects: own.chain(hpas).collect(),
         added: added.finish(),
@@ -285,5 +395,8 @@ fn complete_objects(
 /// Returns the user name of the tenant's ServiceAccount, for impersonation.
 pub fn impersonated_user(tenant: &Tenant) -> Option<String> {
     let account = tenant.service_account.as_ref()?;
-    Some(format!("system:serviceaccount:{}:{account}", tenant.default_namespace()))
+    Some(format!(
+        "system:serviceaccount:{}:{account}",
+        tenant.default_namespace()
+    ))
 }

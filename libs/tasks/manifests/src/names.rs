@@ -10,14 +10,18 @@ pub fn check_label(text: &str) -> Option<&'static str> {
 
 /// Checks an RFC 1035 label: an RFC 1123 label that begins with a letter.
 pub fn check_label_1035(text: &str) -> Option<&'static str> {
-    let is_valid = check_label(text).is_none() && text.starts_with(|c: char| c.is_ascii_lowercase());
-    (!is_valid).then_some("expected at most 63 lower case letters, digits and inner hyphens, beginning with a letter")
+    let is_valid =
+        check_label(text).is_none() && text.starts_with(|c: char| c.is_ascii_lowercase());
+    (!is_valid).then_some(
+        "expected at most 63 lower case letters, digits and inner hyphens, beginning with a letter",
+    )
 }
 
 /// Checks an RFC 1123 subdomain: labels separated by dots, at most 253 bytes.
 pub fn check_subdomain(text: &str) -> Option<&'static str> {
     let is_valid = text.len() <= 253 && text.split('.').all(is_dns_label);
-    (!is_valid).then_some("expected at most 253 lower case letters, digits, inner hyphens and inner dots")
+    (!is_valid)
+        .then_some("expected at most 253 lower case letters, digits, inner hyphens and inner dots")
 }
 
 /// Checks a name that only has to be a valid path segment of a URL, such as a Role's.
@@ -35,17 +39,28 @@ pub fn check_label_value(text: &str) -> Option<&'static str> {
 
 /// Checks the key of a label or annotation: a name with an optional domain and `/` in front.
 pub fn check_qualified_name(text: &str) -> Option<&'static str> {
-    let (domain, name) = text.split_once('/').map_or((None, text), |(d, n)| (Some(d), n));
-    let is_valid = name.len() <= 63 && is_label_word(name) && domain.is_none_or(|d| check_subdomain(d).is_none());
-    (!is_valid).then_some("expected at most 63 letters, digits, `-`, `_` and `.`, optionally after a domain and `/`")
+    let (domain, name) = text
+        .split_once('/')
+        .map_or((None, text), |(d, n)| (Some(d), n));
+    let is_valid = name.len() <= 63
+        && is_label_word(name)
+        && domain.is_none_or(|d| check_subdomain(d).is_none());
+    (!is_valid).then_some(
+        "expected at most 63 letters, digits, `-`, `_` and `.`, optionally after a domain and `/`",
+    )
 }
 
 /// Checks a key of a ConfigMap or Secret.
 pub fn check_data_key(text: &str) -> Option<&'static str> {
     let inner = |c: char| c.is_ascii_alphanumeric() || matches!(c, '-' | '_' | '.');
-    let is_valid =
-        !text.is_empty() && text.len() <= 253 && text.chars().all(inner) && text != "." && !text.starts_with("..");
-    (!is_valid).then_some("expected at most 253 letters, digits, `-`, `_` and `.`, not beginning with `..`")
+    let is_valid = !text.is_empty()
+        && text.len() <= 253
+        && text.chars().all(inner)
+        && text != "."
+        && !text.starts_with("..");
+    (!is_valid).then_some(
+        "expected at most 253 letters, digits, `-`, `_` and `.`, not beginning with `..`",
+    )
 }
 
 /// Checks the name of an environment variable, by the relaxed rules since 1.34.
@@ -63,7 +78,11 @@ pub fn check_header_name(text: &str) -> Option<&'static str> {
 /// Checks a DNS search domain: a subdomain that may also contain `_` and end with a dot.
 pub fn check_search_domain(text: &str) -> Option<&'static str> {
     let plain = text.strip_suffix('.').unwrap_or(text).replace('_', "x");
-    if text == "." { None } else { check_subdomain(&plain) }
+    if text == "." {
+        None
+    } else {
+        check_subdomain(&plain)
+    }
 }
 
 /// Checks the name of a sysctl.

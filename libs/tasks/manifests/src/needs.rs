@@ -13,7 +13,10 @@ use crate::{
 
 /// Returns the servers that an object asks for.
 pub fn find_needs(object: &Object) -> BTreeSet<TaskServer> {
-    object.annotation(NEEDS).and_then(|field| parse_needs(field.text()?)).unwrap_or_default()
+    object
+        .annotation(NEEDS)
+        .and_then(|field| parse_needs(field.text()?))
+        .unwrap_or_default()
 }
 
 /// Adds the credentials to the environment of every container, and the labels by which NetworkPolicies select the pods.
@@ -37,12 +40,21 @@ pub fn add_credentials(template: &mut Value, needs: &BTreeSet<TaskServer>, task:
 
 /// Warns about an object without pods that asks for a server, if no pod of the task gets the credentials.
 pub fn warn_unused_needs(files: &[SourceFile], objects: &[Object], report: &mut Report) {
-    let with_pods = objects.iter().filter(|object| object.kind.template.is_some());
+    let with_pods = objects
+        .iter()
+        .filter(|object| object.kind.template.is_some());
     let used = with_pods.flat_map(find_needs).collect::<BTreeSet<_>>();
-    for object in objects.iter().filter(|object| !find_needs(object).is_subset(&used)) {
-        let Some(field) = object.annotation(NEEDS) else { continue };
+    for object in objects
+        .iter()
+        .filter(|object| !find_needs(object).is_subset(&used))
+    {
+        let Some(field) = object.annotation(NEEDS) else {
+            continue;
+        };
         object.enter(files, report);
-        let message = format!("no pod gets these credentials; write {NEEDS} on the Deployment or Job that uses them");
+        let message = format!(
+            "no pod gets these credentials; write {NEEDS} on the Deployment or Job that uses them"
+        );
         report.warn(&field, "annotation_unused", message);
     }
 }

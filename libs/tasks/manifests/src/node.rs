@@ -50,12 +50,18 @@ impl YamlNode {
 
     /// Returns the map entry with this key for changes.
     pub fn entry_mut(&mut self, key: &str) -> Option<&mut MapEntry> {
-        if let Data::Map(entries) = &mut self.data { entries.iter_mut().find(|e| e.key == key) } else { None }
+        if let Data::Map(entries) = &mut self.data {
+            entries.iter_mut().find(|e| e.key == key)
+        } else {
+            None
+        }
     }
 
     /// Removes a map entry.
     pub fn remove(&mut self, key: &str) -> Option<MapEntry> {
-        let Data::Map(entries) = &mut self.data else { return None };
+        let Data::Map(entries) = &mut self.data else {
+            return None;
+        };
         let index = entries.iter().position(|e| e.key == key)?;
         Some(entries.remove(index))
     }
@@ -74,7 +80,9 @@ impl YamlNode {
             Value::Bool(b) => Data::Bool(*b),
             Value::Number(number) => Data::Number(number.clone()),
             Value::String(text) => Data::String(text.clone()),
-            Value::Array(items) => Data::List(items.iter().map(|item| Self::from_json(item, at)).collect()),
+            Value::Array(items) => {
+                Data::List(items.iter().map(|item| Self::from_json(item, at)).collect())
+            }
             Value::Object(map) => {
                 let entry = |(key, value): (&String, &Value)| MapEntry {
                     key: key.clone(),
@@ -89,17 +97,29 @@ impl YamlNode {
 
     /// Returns the entries of a map; empty for other values.
     pub fn entries(&self) -> &[MapEntry] {
-        if let Data::Map(entries) = &self.data { entries } else { &[] }
+        if let Data::Map(entries) = &self.data {
+            entries
+        } else {
+            &[]
+        }
     }
 
     /// Returns the items of a list; empty for other values.
     pub fn items(&self) -> &[YamlNode] {
-        if let Data::List(items) = &self.data { items } else { &[] }
+        if let Data::List(items) = &self.data {
+            items
+        } else {
+            &[]
+        }
     }
 
     /// Returns the value if it is text.
     pub fn text(&self) -> Option<&str> {
-        if let Data::String(text) = &self.data { Some(text) } else { None }
+        if let Data::String(text) = &self.data {
+            Some(text)
+        } else {
+            None
+        }
     }
 
     /// Returns true for null, which the API server treats as absent.
@@ -139,9 +159,12 @@ impl YamlNode {
             Data::Number(n) => Value::Number(n.clone()),
             Data::String(s) => Value::String(s.clone()),
             Data::List(items) => Value::Array(items.iter().map(Self::to_json).collect()),
-            Data::Map(entries) => {
-                Value::Object(entries.iter().map(|e| (e.key.clone(), e.value.to_json())).collect::<Map<_, _>>())
-            }
+            Data::Map(entries) => Value::Object(
+                entries
+                    .iter()
+                    .map(|e| (e.key.clone(), e.value.to_json()))
+                    .collect::<Map<_, _>>(),
+            ),
         }
     }
 }

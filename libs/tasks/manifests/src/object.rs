@@ -51,8 +51,13 @@ impl Object {
 
     /// Returns the object's namespace, or the tenant's default.
     pub fn namespace<'o>(&'o self, tenant: &'o Tenant) -> &'o str {
-        let own = self.node.entry("metadata").and_then(|m| m.value.entry("namespace")).and_then(|n| n.value.text());
-        own.filter(|n| !n.is_empty()).unwrap_or_else(|| tenant.default_namespace())
+        let own = self
+            .node
+            .entry("metadata")
+            .and_then(|m| m.value.entry("namespace"))
+            .and_then(|n| n.value.text());
+        own.filter(|n| !n.is_empty())
+            .unwrap_or_else(|| tenant.default_namespace())
     }
 
     /// Returns an annotation of the object itself, not of its pods.
@@ -69,7 +74,10 @@ impl Object {
             all.push(self.template().and_then(|t| t.get("metadata")));
             all.push(root.get_path(&["spec", "jobTemplate", "metadata"]));
         }
-        let claims = root.get("spec").map(|s| s.list("volumeClaimTemplates")).unwrap_or_default();
+        let claims = root
+            .get("spec")
+            .map(|s| s.list("volumeClaimTemplates"))
+            .unwrap_or_default();
         all.extend(claims.iter().map(|c| c.get("metadata")));
         all.into_iter().flatten().collect()
     }
@@ -86,7 +94,10 @@ impl Object {
 }
 
 fn object_name(node: &YamlNode) -> &str {
-    let name = node.entry("metadata").and_then(|m| m.value.entry("name")).and_then(|n| n.value.text());
+    let name = node
+        .entry("metadata")
+        .and_then(|m| m.value.entry("name"))
+        .and_then(|n| n.value.text());
     name.unwrap_or_default()
 }
 
@@ -102,7 +113,9 @@ fn collect_items(node: YamlNode, items: &mut Vec<YamlNode>, report: &mut Report)
         return items.push(node);
     }
     let inherited = inheritable_entries(&node);
-    let Data::Map(entries) = node.data else { return };
+    let Data::Map(entries) = node.data else {
+        return;
+    };
     for entry in entries {
         match (entry.key.as_str(), entry.value.data) {
             ("items", Data::List(inner)) => inner.into_iter().for_each(|mut item| {
@@ -111,11 +124,13 @@ fn collect_items(node: YamlNode, items: &mut Vec<YamlNode>, report: &mut Report)
             }),
             ("items", Data::Null) | ("apiVersion" | "kind" | "metadata", _) => {}
             ("items", _) => {
-                let problem = Problem::error("wrong_type", "expected a list of objects").at("items");
+                let problem =
+                    Problem::error("wrong_type", "expected a list of objects").at("items");
                 report.push(entry.at, problem.on("List"));
             }
             (key, _) => {
-                let problem = Problem::error("unknown_field", "unknown field of a List; remove it").at(key);
+                let problem =
+                    Problem::error("unknown_field", "unknown field of a List; remove it").at(key);
                 report.push(entry.at, problem);
             }
         }
@@ -124,25 +139,42 @@ fn collect_items(node: YamlNode, items: &mut Vec<YamlNode>, report: &mut Report)
 
 /// Returns true for an object, and for a `List` that contains one at any depth.
 pub fn contains_object(node: &YamlNode) -> bool {
-    !is_list(node) || node.entry("items").is_some_and(|items| items.value.items().iter().any(contains_object))
+    !is_list(node)
+        || node
+            .entry("items")
+            .is_some_and(|items| items.value.items().iter().any(contains_object))
 }
 
 fn is_list(node: &YamlNode) -> bool {
-    let kind = node.entry("kind").and_then(|e| e.value.text()).unwrap_or_default();
+    let kind = node
+        .entry("kind")
+        .and_then(|e| e.value.text())
+        .unwrap_or_default();
     kind == "List" || (kind.ends_with("List") && node.entry("items").is_some())
 }
 
 /// Returns the `apiVersion` and `kind` that the items of a typed list such as `DeploymentList` may omit.
 fn inheritable_entries(list: &YamlNode) -> Vec<MapEntry> {
-    let kind = list.entry("kind").and_then(|e| e.value.text()).and_then(|k| k.strip_suffix("List"));
-    let (Some(kind), Some(version)) = (kind.filter(|k| !k.is_empty()), list.entry("apiVersion")) else { return vec![] };
+    let kind = list
+        .entry("kind")
+        .and_then(|e| e.value.text())
+        .and_then(|k| k.strip_suffix("List"));
+    let (Some(kind), Some(version)) = (kind.filter(|k| !k.is_empty()), list.entry("apiVersion"))
+    else {
+        return vec![];
+    };
     let mut named = list.entry("kind").cloned().expect("a list has a kind");
     named.value.data = Data::String(kind.to_owned());
     vec![version.clone(), named]
 }
 
 fn add_inherited(item: &mut YamlNode, inherited: &[MapEntry]) {
-    for entry in inherited.iter().filter(|e| item.entry(&e.key).is_none()).cloned().collect::<Vec<_>>() {
+    for entry in inherited
+        .iter()
+        .filter(|e| item.entry(&e.key).is_none())
+        .cloned()
+        .collect::<Vec<_>>()
+    {
         if let Data::Map(entries) = &mut item.data {
             entries.push(entry);
         }
@@ -150,22 +182,40 @@ fn add_inherited(item: &mut YamlNode, inherited: &[MapEntry]) {
 }
 
 /// Returns the object if it has an allowed kind, and reports it otherwise. `file` and `document` are indexes.
-pub fn read_object(node: YamlNode, file: usize, document: u32, tenant: &Tenant, report: &mut Report) -> Option<Object> {
+pub fn read_object(
+    node: YamlNode,
+    file: usize,
+    document: u32,
+    tenant: &Tenant,
+    report: &mut Report,
+) -> Option<Object> {
     let kind = check_kind(&node, tenant, report)?;
     let node = match Field::root(&node).text_of("apiVersion") {
         Some(autoscaling_v1::API_VERSION) => autoscaling_v1::convert(node, report),
         _ => Some(node),
     };
-    node.map(|node| Object { kind, node, file, document })
+    node.map(|node| Object {
+        kind,
+        node,
+        file,
+        document,
+    })
 }
 
-fn check_kind(node: &YamlNode, tenant: &Tenant, report: &mut Report) -> Option<&'static AllowedKind> {
+fn check_kind(
+    node: &YamlNode,
+    tenant: &Tenant,
+    report: &mut Report,
+) -> Option<&'static AllowedKind> {
     let root = Field::root(node);
     if !matches!(node.data, Data::Map(_)) {
         let message = match node.text().and_then(|text| StandIn::find(text.as_bytes())) {
             Some(stand_in) => format!("the file {}", stand_in.describe()),
             None => {
-                format!("expected an object (a map with apiVersion, kind and metadata), found {}", node.type_name())
+                format!(
+                    "expected an object (a map with apiVersion, kind and metadata), found {}",
+                    node.type_name()
+                )
             }
         };
         report.push(node.at, Problem::error("not_an_object", message));
@@ -181,7 +231,11 @@ fn check_kind(node: &YamlNode, tenant: &Tenant, report: &mut Report) -> Option<&
             None
         }
         KindDecision::Refused(code, message) => {
-            let field = if code == "api_version" { "apiVersion" } else { "kind" };
+            let field = if code == "api_version" {
+                "apiVersion"
+            } else {
+                "kind"
+            };
             report.error(&root.get_or_absent(field), code, message);
             None
         }
@@ -192,7 +246,11 @@ fn require_text<'n>(root: &Field<'n>, key: &'static str, report: &mut Report) ->
     let field = root.get_or_absent(key);
     let found = root.text_of(key).filter(|t| !t.is_empty());
     if found.is_none() {
-        report.error(&field, "missing_field", format!("every object needs `{key}`{}", suggest_command(root, key)));
+        report.error(
+            &field,
+            "missing_field",
+            format!("every object needs `{key}`{}", suggest_command(root, key)),
+        );
     }
     found
 }
@@ -218,7 +276,9 @@ fn suggest_command(root: &Field<'_>, key: &str) -> &'static str {
 /// may use every namespace, and an administrator creates those of all other tenants.
 fn check_namespace(root: &Field<'_>, tenant: &Tenant, report: &mut Report) {
     let name = object_name(root.node);
-    let field = root.get_path(&["metadata", "name"]).unwrap_or_else(|| root.absent("metadata"));
+    let field = root
+        .get_path(&["metadata", "name"])
+        .unwrap_or_else(|| root.absent("metadata"));
     if name.is_empty() {
         report.error(&field, "missing_field", "a Namespace needs metadata.name");
     } else if tenant.owns_namespace(name) {
@@ -226,7 +286,11 @@ fn check_namespace(root: &Field<'_>, tenant: &Tenant, report: &mut Report) {
             true => "Marea creates missing namespaces itself",
             false => "an administrator manages the tenant's namespaces",
         };
-        report.warn(&field, "namespace_not_applied", format!("{reason}, so this object is ignored"));
+        report.warn(
+            &field,
+            "namespace_not_applied",
+            format!("{reason}, so this object is ignored"),
+        );
     } else {
         let message = describe_foreign_namespace(name, tenant, report);
         report.error(&field, "foreign_namespace", message);

@@ -4,8 +4,8 @@ use serde_json::Value;
 use task_model::{Problem, Rendered, SourceFile, TaskId, Tenant, annotations::GENERATED};
 
 use crate::{
-    Defaults, Occasion, Rendering, impersonated_user, namespaces::describe_foreign_namespace, parse_objects,
-    render_revision, report::Report, rollouts::name_object,
+    Defaults, Occasion, Rendering, impersonated_user, namespaces::describe_foreign_namespace,
+    parse_objects, render_revision, report::Report, rollouts::name_object,
 };
 
 /// Namespace that a revision asks for.
@@ -32,7 +32,11 @@ pub fn render_placed(
     }
 
     let first = tenant.default_namespace();
-    if namespace != first && earlier.as_ref().is_some_and(|earlier| has_unplaced_objects(earlier, files, first)) {
+    if namespace != first
+        && earlier
+            .as_ref()
+            .is_some_and(|earlier| has_unplaced_objects(earlier, files, first))
+    {
         // The chart has looked for its values in the other namespace.
         if let Some(secret) = list_unplaced(files).find(has_generated_values) {
             let message = format!(
@@ -40,7 +44,10 @@ pub fn render_placed(
                  --values, or leave out --namespace"
             );
             let problem = Problem::error("namespace_kept", message).on(name_object(&secret));
-            return Rendering { problems: vec![problem], rendered: None };
+            return Rendering {
+                problems: vec![problem],
+                rendered: None,
+            };
         }
 
         let mut rendering = render_revision(files, tenant, task, Defaults::Add, occasion);
@@ -48,14 +55,19 @@ pub fn render_placed(
             "the objects that name no namespace stay in `{first}`, where the task has them; for `{namespace}`, delete \
              the task and apply it again, or use another name"
         );
-        rendering.problems.insert(0, Problem::warning("namespace_kept", message));
+        rendering
+            .problems
+            .insert(0, Problem::warning("namespace_kept", message));
         return rendering;
     }
 
     if !tenant.owns_namespace(namespace) {
         let message = describe_foreign_namespace(namespace, tenant, &Report::default());
         let problem = Problem::error("foreign_namespace", message).at("namespace");
-        return Rendering { problems: vec![problem], rendered: None };
+        return Rendering {
+            problems: vec![problem],
+            rendered: None,
+        };
     }
 
     let placing = tenant.clone().with_default_namespace(namespace);
@@ -74,15 +86,21 @@ fn has_unplaced_objects(earlier: &Rendered, files: &[SourceFile], first: &str) -
     }
 
     let manifests = earlier.objects.iter().map(|object| &object.manifest);
-    let there: Vec<_> =
-        manifests.filter(|manifest| manifest["metadata"]["namespace"] == first).map(name_object).collect();
+    let there: Vec<_> = manifests
+        .filter(|manifest| manifest["metadata"]["namespace"] == first)
+        .map(name_object)
+        .collect();
 
     list_unplaced(files).any(|object| there.contains(&name_object(&object)))
 }
 
 fn list_unplaced(files: &[SourceFile]) -> impl Iterator<Item = Value> {
     let objects = files.iter().flat_map(|file| parse_objects(file).objects);
-    objects.filter(|object| object["metadata"]["namespace"].as_str().is_none_or(str::is_empty))
+    objects.filter(|object| {
+        object["metadata"]["namespace"]
+            .as_str()
+            .is_none_or(str::is_empty)
+    })
 }
 
 fn has_generated_values(object: &Value) -> bool {

@@ -20,7 +20,11 @@ use crate::{
 /// to the files and lines of the original submission; objects that Marea added have none.
 pub fn check_rendered(rendered: &Rendered, tenant: &Tenant) -> Vec<Problem> {
     let mut report = Report::default();
-    let objects = rendered.objects.iter().filter_map(|one| read_object(one, tenant, &mut report)).collect::<Vec<_>>();
+    let objects = rendered
+        .objects
+        .iter()
+        .filter_map(|one| read_object(one, tenant, &mut report))
+        .collect::<Vec<_>>();
     for (object, original) in &objects {
         report.enter_file(&original.file);
         report.enter_object(object.kind.kind, object.name());
@@ -29,13 +33,23 @@ pub fn check_rendered(rendered: &Rendered, tenant: &Tenant) -> Vec<Problem> {
     }
     report.enter_file("");
     if rendered.run_as != impersonated_user(tenant) {
-        report.push(Position::default(), describe_changed_account(rendered.run_as.as_deref(), tenant));
+        report.push(
+            Position::default(),
+            describe_changed_account(rendered.run_as.as_deref(), tenant),
+        );
     }
     // The stricter a policy, the smaller its value.
     if let Some(then) = rendered.pod_security.filter(|then| *then > tenant.policy) {
-        report.push(Position::default(), describe_stricter_policy(then, tenant.policy));
+        report.push(
+            Position::default(),
+            describe_stricter_policy(then, tenant.policy),
+        );
     }
-    report.finish().into_iter().filter(Problem::is_error).collect()
+    report
+        .finish()
+        .into_iter()
+        .filter(Problem::is_error)
+        .collect()
 }
 
 /// Describes that the tenant's policy has become stricter. Without this error, a revert would apply objects of extra
@@ -49,20 +63,41 @@ fn describe_stricter_policy(then: Policy, now: Policy) -> Problem {
 }
 
 /// Checks that an autoscaler added by Marea, which belongs to no file, stays within the tenant's limit.
-fn check_added_autoscaler(object: &Object, original: &RenderedObject, tenant: &Tenant, report: &mut Report) {
-    let max_replicas = object.root().get_path(&["spec", "maxReplicas"]).filter(|_| original.file.is_empty());
-    if let Some(field) = max_replicas.filter(|field| field.int().is_some_and(|n| n > i64::from(tenant.max_replicas))) {
-        let message = format!("autoscalers of this tenant are limited to {} pods", tenant.max_replicas);
+fn check_added_autoscaler(
+    object: &Object,
+    original: &RenderedObject,
+    tenant: &Tenant,
+    report: &mut Report,
+) {
+    let max_replicas = object
+        .root()
+        .get_path(&["spec", "maxReplicas"])
+        .filter(|_| original.file.is_empty());
+    if let Some(field) = max_replicas.filter(|field| {
+        field
+            .int()
+            .is_some_and(|n| n > i64::from(tenant.max_replicas))
+    }) {
+        let message = format!(
+            "autoscalers of this tenant are limited to {} pods",
+            tenant.max_replicas
+        );
         report.error(&field, "annotation_value", message);
     }
 }
 
 fn describe_changed_account(then: Option<&str>, tenant: &Tenant) -> Problem {
-    let describe = |user: Option<&str>| user.map_or_else(|| "no ServiceAccount".to_owned(), |user| format!("`{user}`"));
+    let describe = |user: Option<&str>| {
+        user.map_or_else(
+            || "no ServiceAccount".to_owned(),
+            |user| format!("`{user}`"),
+        )
+    };
     let then = describe(then);
     let now = describe(impersonated_user(tenant).as_deref());
-    let message =
-        format!("the revision was rendered for {then}, but the tenant now uses {now}; submit the files again");
+    let message = format!(
+        "the revision was rendered for {then}, but the tenant now uses {now}; submit the files again"
+    );
     Problem::error("other_service_account", message)
 }
 
@@ -74,19 +109,33 @@ fn read_object<'r>(
 ) -> Option<(Object, &'r RenderedObject)> {
     let manifest = &rendered.manifest;
     let text = |key: &str| manifest[key].as_str().unwrap_or_default();
-    let position = Position { line: rendered.line, column: 0 };
+    let position = Position {
+        line: rendered.line,
+        column: 0,
+    };
     let kind = match kinds::decide_kind(text("apiVersion"), text("kind"), &tenant.extra_kinds) {
         KindDecision::Allowed(kind) => kind,
         KindDecision::Refused(code, message) => {
             report.enter_file(&rendered.file);
-            report.enter_object(text("kind"), manifest["metadata"]["name"].as_str().unwrap_or_default());
+            report.enter_object(
+                text("kind"),
+                manifest["metadata"]["name"].as_str().unwrap_or_default(),
+            );
             report.push(position, Problem::error(code, message).at("kind"));
             return None;
         }
         // Namespaces are never rendered.
         KindDecision::Namespace => return None,
     };
-    Some((Object { kind, node: read_node(manifest, position), file: 0, document: rendered.document }, rendered))
+    Some((
+        Object {
+            kind,
+            node: read_node(manifest, position),
+            file: 0,
+            document: rendered.document,
+        },
+        rendered,
+    ))
 }
 
 fn read_node(value: &Value, at: Position) -> YamlNode {
@@ -97,9 +146,17 @@ fn read_node(value: &Value, at: Position) -> YamlNode {
         Value::String(text) => Data::String(text.clone()),
         Value::Array(items) => Data::List(items.iter().map(|item| read_node(item, at)).collect()),
         Value::Object(map) => {
-            let submitted = map.iter().filter(|(key, _)| !annotations::is_own_label(key));
+            let submitted = map
+                .iter()
+                .filter(|(key, _)| !annotations::is_own_label(key));
             Data::Map(
-                submitted.map(|(key, value)| MapEntry { key: key.clone(), at, value: read_node(value, at) }).collect(),
+                submitted
+                    .map(|(key, value)| MapEntry {
+                        key: key.clone(),
+                        at,
+                        value: read_node(value, at),
+                    })
+                    .collect(),
             )
         }
     };

@@ -16,7 +16,10 @@ const HIDDEN_SOURCE: &str = "# hidden: the file may contain a Secret and is not 
 pub fn redact(value: &Value) -> Value {
     match value {
         Value::Object(map) if is_secret(map) => redact_secret(map),
-        Value::Object(map) => map.iter().map(|(key, value)| (key.clone(), redact(value))).collect(),
+        Value::Object(map) => map
+            .iter()
+            .map(|(key, value)| (key.clone(), redact(value)))
+            .collect(),
         Value::Array(items) => items.iter().map(redact).collect(),
         scalar => scalar.clone(),
     }
@@ -41,13 +44,19 @@ pub fn redact_source(file: &SourceFile) -> String {
     if report.error_count() > 0 {
         return HIDDEN_SOURCE.to_owned();
     }
-    let sent = documents.iter().map(|(_, document)| document.root.to_json()).collect::<Vec<_>>();
+    let sent = documents
+        .iter()
+        .map(|(_, document)| document.root.to_json())
+        .collect::<Vec<_>>();
     let shown = sent.iter().map(redact).collect::<Vec<_>>();
     if shown == sent {
         return file.content.clone();
     }
     let documents = shown.iter().map(crate::to_yaml).collect::<Vec<_>>();
-    format!("# rewritten without comments because the file contains a Secret\n{}", documents.join("---\n"))
+    format!(
+        "# rewritten without comments because the file contains a Secret\n{}",
+        documents.join("---\n")
+    )
 }
 
 /// Returns true if the file must be parsed to find Secrets: it contains the word `secret`, or escapes or tags such as
@@ -57,14 +66,15 @@ fn may_contain_secret(text: &str) -> bool {
 }
 
 fn is_secret(map: &Map<String, Value>) -> bool {
-    map.iter().any(|(key, kind)| key.trim().eq_ignore_ascii_case("kind") && names_secret(kind))
+    map.iter()
+        .any(|(key, kind)| key.trim().eq_ignore_ascii_case("kind") && names_secret(kind))
 }
 
 fn names_secret(kind: &Value) -> bool {
     match kind {
-        Value::String(text) => {
-            ["Secret", "Secrets", "SecretList"].iter().any(|known| known.eq_ignore_ascii_case(text.trim()))
-        }
+        Value::String(text) => ["Secret", "Secrets", "SecretList"]
+            .iter()
+            .any(|known| known.eq_ignore_ascii_case(text.trim())),
         Value::Array(kinds) => kinds.iter().any(names_secret),
         _ => false,
     }
@@ -85,14 +95,18 @@ fn redact_secret(map: &Map<String, Value>) -> Value {
 }
 
 fn redact_item(value: &Value) -> Value {
-    value.as_object().map_or_else(|| hide_values(value), redact_secret)
+    value
+        .as_object()
+        .map_or_else(|| hide_values(value), redact_secret)
 }
 
 fn redact_metadata(metadata: &Map<String, Value>) -> Value {
-    let shown = metadata.iter().map(|(key, value)| match (key.as_str(), value) {
-        ("name" | "namespace", Value::String(_)) => (key.clone(), value.clone()),
-        _ => (redact_key(key), hide_values(value)),
-    });
+    let shown = metadata
+        .iter()
+        .map(|(key, value)| match (key.as_str(), value) {
+            ("name" | "namespace", Value::String(_)) => (key.clone(), value.clone()),
+            _ => (redact_key(key), hide_values(value)),
+        });
     shown.collect()
 }
 
@@ -103,7 +117,16 @@ fn hide_values(value: &Value) -> Value {
         Value::Array(items) => items.iter().map(hide_values).collect(),
         Value::Object(map) => map
             .iter()
-            .map(|(k, v)| (if v.is_null() { REDACTED.into() } else { redact_key(k) }, hide_values(v)))
+            .map(|(k, v)| {
+                (
+                    if v.is_null() {
+                        REDACTED.into()
+                    } else {
+                        redact_key(k)
+                    },
+                    hide_values(v),
+                )
+            })
             .collect(),
         _ => REDACTED.into(),
     }
@@ -112,6 +135,8 @@ fn hide_values(value: &Value) -> Value {
 /// Returns a key, or [`REDACTED`] if the key may contain a secret value. In `{password:VALUE}`, which lacks a space,
 /// the value is part of the key.
 fn redact_key(key: &str) -> String {
-    let valid = key.bytes().all(|b| b.is_ascii_alphanumeric() || b"-._/".contains(&b));
+    let valid = key
+        .bytes()
+        .all(|b| b.is_ascii_alphanumeric() || b"-._/".contains(&b));
     (if valid { key } else { REDACTED }).to_owned()
 }

@@ -31,7 +31,11 @@ impl Report {
     /// Sets the object that the next problems belong to.
     pub fn enter_object(&mut self, kind: &str, name: &str) {
         self.secret = kind == "Secret";
-        self.object = if name.is_empty() { kind.to_owned() } else { format!("{kind}/{name}") };
+        self.object = if name.is_empty() {
+            kind.to_owned()
+        } else {
+            format!("{kind}/{name}")
+        };
     }
 
     /// Clears the object, so that the next problems belong to the file only.
@@ -45,8 +49,16 @@ impl Report {
         if self.secret {
             return "the value".to_owned();
         }
-        let short = text.chars().take(80).map(|c| if c.is_control() { ' ' } else { c }).collect::<String>();
-        if short.len() < text.len() { format!("`{short}…`") } else { format!("`{short}`") }
+        let short = text
+            .chars()
+            .take(80)
+            .map(|c| if c.is_control() { ' ' } else { c })
+            .collect::<String>();
+        if short.len() < text.len() {
+            format!("`{short}…`")
+        } else {
+            format!("`{short}`")
+        }
     }
 
     /// Adds an error about a field.
@@ -93,8 +105,10 @@ impl Report {
     /// Returns the problems in the order found. If some are unlisted, the last problem gives their number.
     pub fn finish(mut self) -> Vec<Problem> {
         if self.unlisted > 0 {
-            let message =
-                format!("{} more problems are not listed; fix the listed ones and check again", self.unlisted);
+            let message = format!(
+                "{} more problems are not listed; fix the listed ones and check again",
+                self.unlisted
+            );
             self.problems.push(if self.error_count > 0 {
                 Problem::error("more_problems", message)
             } else {
@@ -107,7 +121,10 @@ impl Report {
 
 fn truncate(text: &mut String) {
     if text.len() > limits::MAX_PROBLEM_MESSAGE_BYTES {
-        let end = (0..=limits::MAX_PROBLEM_MESSAGE_BYTES - 4).rev().find(|i| text.is_char_boundary(*i)).unwrap_or(0);
+        let end = (0..=limits::MAX_PROBLEM_MESSAGE_BYTES - 4)
+            .rev()
+            .find(|i| text.is_char_boundary(*i))
+            .unwrap_or(0);
         text.truncate(end);
         text.push('…');
     }

@@ -13,12 +13,20 @@ pub fn read_reserved(pod: &Value) -> Reserved {
     Reserved {
         cpu: sum_requests(pod, "cpu"),
         gib: sum_requests(pod, "memory") / GIB,
-        gpu: GPU_RESOURCES.iter().map(|resource| sum_requests(pod, resource)).sum(),
+        gpu: GPU_RESOURCES
+            .iter()
+            .map(|resource| sum_requests(pod, resource))
+            .sum(),
     }
 }
 
 pub(crate) fn read_amount(amount: &Value) -> Option<f64> {
-    amount.as_f64().or_else(|| amount.as_str().and_then(Quantity::parse).map(Quantity::to_f64))
+    amount.as_f64().or_else(|| {
+        amount
+            .as_str()
+            .and_then(Quantity::parse)
+            .map(Quantity::to_f64)
+    })
 }
 
 /// Returns the items of a list; none for any other value.
@@ -28,7 +36,9 @@ pub(crate) fn list_items(list: &Value) -> impl Iterator<Item = &Value> {
 
 /// A limit without a request is also the request.
 fn read_request(container: &Value, resource: &str) -> Option<f64> {
-    ["requests", "limits"].into_iter().find_map(|bound| read_amount(&container["resources"][bound][resource]))
+    ["requests", "limits"]
+        .into_iter()
+        .find_map(|bound| read_amount(&container["resources"][bound][resource]))
 }
 
 fn sum_requests(pod: &Value, resource: &str) -> f64 {
@@ -41,9 +51,12 @@ fn sum_requests(pod: &Value, resource: &str) -> f64 {
             sidecars += request;
         }
     }
-    let containers: f64 = list_items(&pod["spec"]["containers"]).filter_map(|c| read_request(c, resource)).sum();
+    let containers: f64 = list_items(&pod["spec"]["containers"])
+        .filter_map(|c| read_request(c, resource))
+        .sum();
     let of_pod = read_amount(&pod["spec"]["resources"]["requests"][resource]).unwrap_or_default();
-    peak.max(sidecars + containers).max(of_pod) + read_amount(&pod["spec"]["overhead"][resource]).unwrap_or_default()
+    peak.max(sidecars + containers).max(of_pod)
+        + read_amount(&pod["spec"]["overhead"][resource]).unwrap_or_default()
 }
 
 #[cfg(test)]
@@ -59,6 +72,13 @@ mod tests {
             "initContainers": [{"restartPolicy": "Always", "resources": asks("250m", "1Gi")}, {"resources": asks("100m", "6Gi")}],
             "containers": [{"resources": asks("1", "512Mi")}, {"resources": {"limits": {"cpu": "500m", "nvidia.com/gpu": 2}}}],
         }});
-        assert_eq!(read_reserved(&pod), Reserved { cpu: 1.75, gib: 7.0, gpu: 2.0 });
+        assert_eq!(
+            read_reserved(&pod),
+            Reserved {
+                cpu: 1.75,
+                gib: 7.0,
+                gpu: 2.0
+            }
+        );
     }
 }

@@ -9,8 +9,8 @@ use crate::{
     policy::annotations::{CANARY_FOR, CANARY_REPLICAS, DEPENDS_ON, OVERLAP_FOR, ROLLOUT},
     report::Report,
     rollouts::{
-        COPY_SUFFIX, RolloutStrategy, are_neighbours, depends_on, find_checked_workload, is_check, list_items,
-        name_object, read_kind, read_strategy, selects_workload,
+        COPY_SUFFIX, RolloutStrategy, are_neighbours, depends_on, find_checked_workload, is_check,
+        list_items, name_object, read_kind, read_strategy, selects_workload,
     },
 };
 
@@ -20,10 +20,16 @@ pub const ROLLOUT_NOT_POSSIBLE: &str = "rollout_not_possible";
 const MAX_NAME_LENGTH: usize = 63 - COPY_SUFFIX.len();
 
 /// Checks the rollouts and checks of a revision. `values` are the objects as applied.
-pub fn check_rollouts(files: &[SourceFile], objects: &[Object], values: &[Value], report: &mut Report) {
+pub fn check_rollouts(
+    files: &[SourceFile],
+    objects: &[Object],
+    values: &[Value],
+    report: &mut Report,
+) {
     let all: Vec<&Value> = values.iter().collect();
     let checks: Vec<&Value> = values.iter().filter(|value| is_check(value)).collect();
-    let has_copies = !checks.is_empty() || values.iter().any(|value| read_strategy(value).is_some());
+    let has_copies =
+        !checks.is_empty() || values.iter().any(|value| read_strategy(value).is_some());
     for (object, value) in objects.iter().zip(values) {
         object.enter(files, report);
         if let Some(field) = object.annotation(ROLLOUT)
@@ -31,21 +37,43 @@ pub fn check_rollouts(files: &[SourceFile], objects: &[Object], values: &[Value]
         {
             report.error(&field, ROLLOUT_NOT_POSSIBLE, describe_obstacle(&obstacle));
         }
-        let original = object.name().strip_suffix(COPY_SUFFIX).filter(|_| has_copies);
+        let original = object
+            .name()
+            .strip_suffix(COPY_SUFFIX)
+            .filter(|_| has_copies);
         if original.is_some_and(|name| {
-            all.iter().any(|other| are_neighbours(value, other) && other["metadata"]["name"] == name)
+            all.iter()
+                .any(|other| are_neighbours(value, other) && other["metadata"]["name"] == name)
         }) {
-            let message = "rollouts and checks need this name for a temporary copy; choose another name";
-            report.error(&object.root().get_or_absent("metadata"), "reserved_name", message);
+            let message =
+                "rollouts and checks need this name for a temporary copy; choose another name";
+            report.error(
+                &object.root().get_or_absent("metadata"),
+                "reserved_name",
+                message,
+            );
         }
         let is_canary = matches!(read_strategy(value), Some(RolloutStrategy::Canary { .. }));
-        for field in
-            [CANARY_FOR, CANARY_REPLICAS].iter().filter_map(|key| object.annotation(key)).filter(|_| !is_canary)
+        for field in [CANARY_FOR, CANARY_REPLICAS]
+            .iter()
+            .filter_map(|key| object.annotation(key))
+            .filter(|_| !is_canary)
         {
-            report.warn(&field, "annotation_unused", format!("this has no effect without `{ROLLOUT}: canary`"));
+            report.warn(
+                &field,
+                "annotation_unused",
+                format!("this has no effect without `{ROLLOUT}: canary`"),
+            );
         }
-        if let Some(field) = object.annotation(OVERLAP_FOR).filter(|_| read_strategy(value).is_none()) {
-            report.warn(&field, "annotation_unused", format!("this has no effect without {ROLLOUT}"));
+        if let Some(field) = object
+            .annotation(OVERLAP_FOR)
+            .filter(|_| read_strategy(value).is_none())
+        {
+            report.warn(
+                &field,
+                "annotation_unused",
+                format!("this has no effect without {ROLLOUT}"),
+            );
         }
         if is_check(value) {
             if find_checked_workload(value, &all).is_none() {
@@ -53,7 +81,11 @@ pub fn check_rollouts(files: &[SourceFile], objects: &[Object], values: &[Value]
                     "a check tests one Deployment or StatefulSet of the task in its namespace; name it, for example \
                      with `{DEPENDS_ON}: Deployment/web`"
                 );
-                report.error(&object.root().get_or_absent("metadata"), "check_without_target", message);
+                report.error(
+                    &object.root().get_or_absent("metadata"),
+                    "check_without_target",
+                    message,
+                );
             }
         } else if let Some(field) = object.annotation(DEPENDS_ON)
             && checks.iter().any(|check| depends_on(value, check))
@@ -66,7 +98,9 @@ pub fn check_rollouts(files: &[SourceFile], objects: &[Object], values: &[Value]
 
 /// Returns the message about a workload that cannot have a copy.
 pub fn describe_obstacle(obstacle: &str) -> String {
-    format!("a copy cannot run next to this workload, because {obstacle}; change that, or remove {ROLLOUT}")
+    format!(
+        "a copy cannot run next to this workload, because {obstacle}; change that, or remove {ROLLOUT}"
+    )
 }
 
 fn find_obstacle(object: &Object, workload: &Value, all: &[&Value]) -> Option<String> {
@@ -77,15 +111,28 @@ fn find_obstacle(object: &Object, workload: &Value, all: &[&Value]) -> Option<St
         .any(|port| port["hostPort"].as_i64() > Some(0));
     let causes = [
         (object.kind.id != Kind::Deployment, "it is not a Deployment"),
-        (workload["spec"]["strategy"]["type"] == "Recreate", "the strategy Recreate allows only one version at a time"),
+        (
+            workload["spec"]["strategy"]["type"] == "Recreate",
+            "the strategy Recreate allows only one version at a time",
+        ),
         (workload["spec"]["paused"] == true, "it is paused"),
-        (pod["hostNetwork"] == true || has_host_port, "its pods use ports of their node (hostPort or hostNetwork)"),
-        (object.name().len() > MAX_NAME_LENGTH, &format!("its name has more than {MAX_NAME_LENGTH} characters")),
+        (
+            pod["hostNetwork"] == true || has_host_port,
+            "its pods use ports of their node (hostPort or hostNetwork)",
+        ),
+        (
+            object.name().len() > MAX_NAME_LENGTH,
+            &format!("its name has more than {MAX_NAME_LENGTH} characters"),
+        ),
     ];
-    let own = causes.iter().find(|(applies, _)| *applies).map(|(_, cause)| (*cause).to_owned());
+    let own = causes
+        .iter()
+        .find(|(applies, _)| *applies)
+        .map(|(_, cause)| (*cause).to_owned());
     own.or_else(|| {
         all.iter().find_map(|other| {
-            find_claim_obstacle(workload, other).or_else(|| find_service_obstacle(workload, other, all))
+            find_claim_obstacle(workload, other)
+                .or_else(|| find_service_obstacle(workload, other, all))
         })
     })
 }
@@ -95,10 +142,15 @@ pub fn find_claim_obstacle(workload: &Value, claim: &Value) -> Option<String> {
     let mut volumes = list_items(&workload["spec"]["template"]["spec"]["volumes"]);
     let is_mounted = read_kind(claim) == Kind::PersistentVolumeClaim
         && are_neighbours(workload, claim)
-        && volumes.any(|volume| volume["persistentVolumeClaim"]["claimName"] == claim["metadata"]["name"]);
-    let modes: Vec<_> = list_items(&claim["spec"]["accessModes"]).filter_map(Value::as_str).collect();
+        && volumes.any(|volume| {
+            volume["persistentVolumeClaim"]["claimName"] == claim["metadata"]["name"]
+        });
+    let modes: Vec<_> = list_items(&claim["spec"]["accessModes"])
+        .filter_map(Value::as_str)
+        .collect();
     let is_shared = modes.iter().any(|mode| mode.ends_with("Many"));
-    (is_mounted && !is_shared).then(|| format!("its {} is {}", name_object(claim), modes.join(", ")))
+    (is_mounted && !is_shared)
+        .then(|| format!("its {} is {}", name_object(claim), modes.join(", ")))
 }
 
 /// A switch of this Service would take the traffic from the other workload.
@@ -106,8 +158,12 @@ fn find_service_obstacle(workload: &Value, service: &Value, all: &[&Value]) -> O
     if !selects_workload(service, workload) {
         return None;
     }
-    let other = all
-        .iter()
-        .find(|other| read_kind(other).has_rollouts() && **other != workload && selects_workload(service, other))?;
-    Some(format!("its {} also selects the pods of {}", name_object(service), name_object(other)))
+    let other = all.iter().find(|other| {
+        read_kind(other).has_rollouts() && **other != workload && selects_workload(service, other)
+    })?;
+    Some(format!(
+        "its {} also selects the pods of {}",
+        name_object(service),
+        name_object(other)
+    ))
 }

@@ -53,7 +53,12 @@ fn check_child_syntax(parent: &Field<'_>, key: &'static str, syntax: Syntax, rep
 }
 
 /// Checks the text of a child field that the API server ignores if it is empty. Templates often write such fields.
-fn check_optional_syntax(parent: &Field<'_>, key: &'static str, syntax: Syntax, report: &mut Report) {
+fn check_optional_syntax(
+    parent: &Field<'_>,
+    key: &'static str,
+    syntax: Syntax,
+    report: &mut Report,
+) {
     if parent.text_of(key) != Some("") {
         check_child_syntax(parent, key, syntax, report);
     }
@@ -63,22 +68,39 @@ fn check_optional_syntax(parent: &Field<'_>, key: &'static str, syntax: Syntax, 
 fn check_syntax_at(field: &Field<'_>, text: &str, syntax: Syntax, report: &mut Report) {
     if let Some(expected) = syntax(text) {
         let shown = report.quote(text);
-        report.error(field, "invalid_name", format!("invalid value {shown}: {expected}"));
+        report.error(
+            field,
+            "invalid_name",
+            format!("invalid value {shown}: {expected}"),
+        );
     }
 }
 
 /// Reports a child field that is present but empty.
 fn check_not_empty(parent: &Field<'_>, key: &'static str, report: &mut Report) {
     if parent.get(key).is_some_and(|f| f.text() == Some("")) {
-        report.error(&parent.get_or_absent(key), "missing_field", format!("`{key}` is empty; set it"));
+        report.error(
+            &parent.get_or_absent(key),
+            "missing_field",
+            format!("`{key}` is empty; set it"),
+        );
     }
 }
 
 /// Checks a required child field that contains the name of another object.
 fn check_name_reference(parent: &Field<'_>, key: &'static str, report: &mut Report) {
     match parent.text_of(key).filter(|t| !t.is_empty()) {
-        None => report.error(&parent.get_or_absent(key), "missing_field", format!("`{key}` is required; add it")),
-        Some(text) => check_syntax_at(&parent.get_or_absent(key), text, names::check_subdomain, report),
+        None => report.error(
+            &parent.get_or_absent(key),
+            "missing_field",
+            format!("`{key}` is required; add it"),
+        ),
+        Some(text) => check_syntax_at(
+            &parent.get_or_absent(key),
+            text,
+            names::check_subdomain,
+            report,
+        ),
     }
 }
 
@@ -87,7 +109,9 @@ fn check_unique(items: &[Field<'_>], key: &'static str, report: &mut Report) {
     let mut seen = std::collections::HashSet::new();
     for item in items {
         let Some(field) = item.get(key) else { continue };
-        let Some(text) = field.text().filter(|t| !t.is_empty()) else { continue };
+        let Some(text) = field.text().filter(|t| !t.is_empty()) else {
+            continue;
+        };
         if !seen.insert(text) {
             let shown = report.quote(text);
             report.error(
@@ -104,10 +128,18 @@ fn check_port(parent: &Field<'_>, key: &'static str, report: &mut Report) {
     let Some(field) = parent.get(key) else { return };
     match (field.int(), field.text()) {
         (Some(number), _) if !(1..=65_535).contains(&number) => {
-            report.error(&field, "out_of_range", "expected a port number from 1 to 65535, or a port name");
+            report.error(
+                &field,
+                "out_of_range",
+                "expected a port number from 1 to 65535, or a port name",
+            );
         }
         (None, Some(text)) if text.parse::<u16>().is_ok() => {
-            report.error(&field, "invalid_name", "a port number in quotes is read as a name; remove the quotes");
+            report.error(
+                &field,
+                "invalid_name",
+                "a port number in quotes is read as a name; remove the quotes",
+            );
         }
         (None, Some(text)) => check_syntax_at(&field, text, names::check_port_name, report),
         _ => {}

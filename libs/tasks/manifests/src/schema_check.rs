@@ -44,7 +44,8 @@ pub fn check_metadata(root: &Field<'_>, report: &mut Report) {
 
 /// Returns the schema of `metadata`, which all kinds share.
 fn metadata_schema() -> &'static TypeSchema {
-    schema::find_type("io.k8s.apimachinery.pkg.apis.meta.v1.ObjectMeta").expect("every kind refers to it")
+    schema::find_type("io.k8s.apimachinery.pkg.apis.meta.v1.ObjectMeta")
+        .expect("every kind refers to it")
 }
 
 fn check_fields(field: &Field<'_>, type_schema: &'static TypeSchema, report: &mut Report) {
@@ -61,8 +62,16 @@ fn check_fields(field: &Field<'_>, type_schema: &'static TypeSchema, report: &mu
     }
     // A misspelled field is reported already.
     let may_be_missing = |key: &str| misspelled.contains(&key) || is_lenient(key, type_schema);
-    for key in type_schema.required.iter().filter(|key| is_missing(field, key, type_schema) && !may_be_missing(key)) {
-        report.error(&field.absent(key), "missing_field", format!("`{key}` is required; add it"));
+    for key in type_schema
+        .required
+        .iter()
+        .filter(|key| is_missing(field, key, type_schema) && !may_be_missing(key))
+    {
+        report.error(
+            &field.absent(key),
+            "missing_field",
+            format!("`{key}` is required; add it"),
+        );
     }
     if let Some(union) = &type_schema.union {
         check_union(field, union, report);
@@ -72,15 +81,26 @@ fn check_fields(field: &Field<'_>, type_schema: &'static TypeSchema, report: &mu
 fn check_union(field: &Field<'_>, union: &'static Union, report: &mut Report) {
     // The API server treats empty text as absent, such as the name of a port next to its number.
     let is_set = |child: &Field<'_>| child.text() != Some("");
-    let mut found = union.fields.iter().filter_map(|key| Some((key, field.get(key).filter(is_set)?)));
+    let mut found = union
+        .fields
+        .iter()
+        .filter_map(|key| Some((key, field.get(key).filter(is_set)?)));
     match (found.next(), found.next()) {
         (Some((first, _)), Some((key, second))) => {
             let message = format!("`{key}` and `{first}` exclude each other; keep one");
             report.error(&second, "one_only", message);
         }
         (None, _) if union.required => {
-            let list = if union.fields.len() > 6 { "a source".into() } else { union.fields.join(", ") };
-            report.error(field, "missing_field", format!("one of these fields is required: {list}"));
+            let list = if union.fields.len() > 6 {
+                "a source".into()
+            } else {
+                union.fields.join(", ")
+            };
+            report.error(
+                field,
+                "missing_field",
+                format!("one of these fields is required: {list}"),
+            );
         }
         _ => {}
     }
@@ -88,8 +108,13 @@ fn check_union(field: &Field<'_>, union: &'static Union, report: &mut Report) {
 
 /// Returns true if a required field is missing. Empty text counts as missing if the field has a fixed set of values.
 fn is_missing(field: &Field<'_>, key: &str, type_schema: &TypeSchema) -> bool {
-    let limited = type_schema.fields.get(key).is_some_and(|s| !s.values_allowed.is_empty());
-    field.get(key).is_none_or(|f| limited && f.text() == Some(""))
+    let limited = type_schema
+        .fields
+        .get(key)
+        .is_some_and(|s| !s.values_allowed.is_empty());
+    field
+        .get(key)
+        .is_none_or(|f| limited && f.text() == Some(""))
 }
 
 /// Returns true if the API server tolerates the missing field. For `value`, only in HTTP headers and sysctls, which are
@@ -125,11 +150,20 @@ fn report_unknown_field(
 
 /// Returns the path of a field with the name `key` that is one level deeper than the misplaced one.
 fn find_parent_field(key: &str, type_schema: &'static TypeSchema) -> Option<String> {
-    type_schema.fields.iter().filter(|(name, _)| *name != "status").find_map(|(name, schema)| {
-        let inner = schema.referenced_type().or_else(|| schema.items.as_ref().and_then(|s| s.referenced_type()))?;
-        let item = if schema.items.is_some() { "[]" } else { "" };
-        inner.fields.contains_key(key).then(|| format!("{name}{item}.{key}"))
-    })
+    type_schema
+        .fields
+        .iter()
+        .filter(|(name, _)| *name != "status")
+        .find_map(|(name, schema)| {
+            let inner = schema
+                .referenced_type()
+                .or_else(|| schema.items.as_ref().and_then(|s| s.referenced_type()))?;
+            let item = if schema.items.is_some() { "[]" } else { "" };
+            inner
+                .fields
+                .contains_key(key)
+                .then(|| format!("{name}{item}.{key}"))
+        })
 }
 
 fn check_value(field: &Field<'_>, schema: &'static ValueSchema, report: &mut Report) {
@@ -149,9 +183,15 @@ fn check_value(field: &Field<'_>, schema: &'static ValueSchema, report: &mut Rep
 }
 
 fn check_range(field: &Field<'_>, schema: &ValueSchema, report: &mut Report) {
-    let (Some(Range { least, most }), Some(number)) = (schema.range, field.int()) else { return };
+    let (Some(Range { least, most }), Some(number)) = (schema.range, field.int()) else {
+        return;
+    };
     if !(least..=most).contains(&number) {
-        let bounds = if most == i64::MAX { format!("at least {least}") } else { format!("{least} to {most}") };
+        let bounds = if most == i64::MAX {
+            format!("at least {least}")
+        } else {
+            format!("{least} to {most}")
+        };
         report.error(field, "out_of_range", format!("expected {bounds}"));
     }
 }
@@ -159,14 +199,22 @@ fn check_range(field: &Field<'_>, schema: &ValueSchema, report: &mut Report) {
 /// Checks a field with a fixed set of values. The API server treats empty text as unset.
 fn check_allowed_values(field: &Field<'_>, schema: &ValueSchema, report: &mut Report) {
     let unset = |t: &str| t.is_empty() && schema.items.is_none();
-    let Some(text) = field.text().filter(|t| !unset(t) && !schema.values_allowed.is_empty()) else { return };
+    let Some(text) = field
+        .text()
+        .filter(|t| !unset(t) && !schema.values_allowed.is_empty())
+    else {
+        return;
+    };
     let values = || schema.values_allowed.iter().filter_map(|v| v.as_str());
     if !values().any(|v| v == text) {
         let shown = report.quote(text);
         let message = match document::find_nearest(text, values()) {
             Some(near) => format!("invalid value {shown}: did you mean {near}?"),
             None => {
-                format!("invalid value {shown}; expected one of {}", values().collect::<Vec<_>>().join(", "))
+                format!(
+                    "invalid value {shown}; expected one of {}",
+                    values().collect::<Vec<_>>().join(", ")
+                )
             }
         };
         report.error(field, "unknown_value", message);
@@ -174,10 +222,16 @@ fn check_allowed_values(field: &Field<'_>, schema: &ValueSchema, report: &mut Re
 }
 
 fn check_list(field: &Field<'_>, schema: &'static ValueSchema, report: &mut Report) {
-    let Some(items) = schema.items.as_deref() else { return };
+    let Some(items) = schema.items.as_deref() else {
+        return;
+    };
     for item in field.items() {
         if item.node.is_null() {
-            report.error(&item, "null_item", "the list item is empty; set a value or remove the `-`");
+            report.error(
+                &item,
+                "null_item",
+                "the list item is empty; set a value or remove the `-`",
+            );
         } else {
             check_value(&item, items, report);
             check_range(&item, schema, report);
@@ -210,25 +264,50 @@ fn check_distinct_items(
         let Some(keys) = keys.filter(|k| !k.is_empty()) else {
             // `check_fields` has reported the missing key if the schema requires it. The schema does not require the
             // name in an `ObjectReference`, but a server-side apply does.
-            let named = items.reference.as_deref().is_some_and(|r| r.ends_with(".ObjectReference"));
-            if let Some(first) = schema.keys.first().filter(|k| named && item.get(k).is_none()) {
-                report.error(&item.absent(first), "missing_field", format!("`{first}` is required; add it"));
+            let named = items
+                .reference
+                .as_deref()
+                .is_some_and(|r| r.ends_with(".ObjectReference"));
+            if let Some(first) = schema
+                .keys
+                .first()
+                .filter(|k| named && item.get(k).is_none())
+            {
+                report.error(
+                    &item.absent(first),
+                    "missing_field",
+                    format!("`{first}` is required; add it"),
+                );
             }
             continue;
         };
         if seen.contains(&keys) {
-            let at = schema.keys.first().map_or_else(|| item.clone(), |key| item.get_or_absent(key));
+            let at = schema
+                .keys
+                .first()
+                .map_or_else(|| item.clone(), |key| item.get_or_absent(key));
             let shown = report.quote(&keys);
-            report.error(&at, "duplicate", format!("{shown} occurs twice in this list; keep one"));
+            report.error(
+                &at,
+                "duplicate",
+                format!("{shown} occurs twice in this list; keep one"),
+            );
         }
         seen.insert(keys);
     }
 }
 
 /// Returns the value of a key field that identifies a list item, or the default of the field.
-fn item_identity(item: &Field<'_>, key: &'static str, items: &'static ValueSchema) -> Option<String> {
+fn item_identity(
+    item: &Field<'_>,
+    key: &'static str,
+    items: &'static ValueSchema,
+) -> Option<String> {
     let default = || items.referenced_type()?.fields.get(key)?.default.clone();
-    let own = item.get(key).map(|f| f.node.to_json()).filter(|v| v.as_str() != Some(""));
+    let own = item
+        .get(key)
+        .map(|f| f.node.to_json())
+        .filter(|v| v.as_str() != Some(""));
     match own.or_else(default)? {
         Value::String(text) => Some(text),
         other => Some(other.to_string()),
@@ -236,13 +315,22 @@ fn item_identity(item: &Field<'_>, key: &'static str, items: &'static ValueSchem
 }
 
 fn check_map(field: &Field<'_>, schema: &'static ValueSchema, report: &mut Report) {
-    let Some(values) = schema.values.as_deref() else { return };
+    let Some(values) = schema.values.as_deref() else {
+        return;
+    };
     for (_, item) in field.entries() {
-        let textual = matches!(values.primitive, Some(Primitive::String | Primitive::Bytes | Primitive::Any));
+        let textual = matches!(
+            values.primitive,
+            Some(Primitive::String | Primitive::Bytes | Primitive::Any)
+        );
         if !item.node.is_null() {
             check_value(&item, values, report);
         } else if !textual {
-            report.error(&item, "null_value", "the value is empty; set it or remove the key");
+            report.error(
+                &item,
+                "null_value",
+                "the value is empty; set it or remove the key",
+            );
         }
     }
 }

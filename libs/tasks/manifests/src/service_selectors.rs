@@ -15,35 +15,75 @@ type Labels<'n> = Vec<(&'n str, Field<'n>)>;
 
 /// Warns about each Service that selects no pod of the task, but would if the value of one label were spelled like that
 /// of a pod. Any other selector may be meant for pods of another task.
-pub fn warn_misspelled_selectors(files: &[SourceFile], objects: &[Object], tenant: &Tenant, report: &mut Report) {
+pub fn warn_misspelled_selectors(
+    files: &[SourceFile],
+    objects: &[Object],
+    tenant: &Tenant,
+    report: &mut Report,
+) {
     if objects.len() > MAX_COMPARED_OBJECTS {
         return;
     }
-    for service in objects.iter().filter(|object| object.kind.id == Kind::Service) {
-        let selector = service.root().get("spec").map(|spec| spec.map("selector")).unwrap_or_default();
-        let neighbours = objects.iter().filter(|other| other.namespace(tenant) == service.namespace(tenant));
+    for service in objects
+        .iter()
+        .filter(|object| object.kind.id == Kind::Service)
+    {
+        let selector = service
+            .root()
+            .get("spec")
+            .map(|spec| spec.map("selector"))
+            .unwrap_or_default();
+        let neighbours = objects
+            .iter()
+            .filter(|other| other.namespace(tenant) == service.namespace(tenant));
         let pods: Vec<Labels<'_>> = neighbours.filter_map(read_pod_labels).collect();
-        let Some((field, meant)) = find_misspelled_label(&selector, &pods) else { continue };
+        let Some((field, meant)) = find_misspelled_label(&selector, &pods) else {
+            continue;
+        };
         service.enter(files, report);
-        report.warn(&field, "selects_no_pod", format!("no pod of this task has this label; did you mean `{meant}`?"));
+        report.warn(
+            &field,
+            "selects_no_pod",
+            format!("no pod of this task has this label; did you mean `{meant}`?"),
+        );
     }
 }
 
 /// Returns the labels of an object's pods; `None` if it has no pods.
 fn read_pod_labels(object: &Object) -> Option<Labels<'_>> {
-    Some(object.template()?.get("metadata").map(|metadata| metadata.map("labels")).unwrap_or_default())
+    Some(
+        object
+            .template()?
+            .get("metadata")
+            .map(|metadata| metadata.map("labels"))
+            .unwrap_or_default(),
+    )
 }
 
 /// Returns the label whose value is probably misspelled, and the value that a pod has. `None` if a pod is selected.
-fn find_misspelled_label<'n>(selector: &Labels<'n>, pods: &[Labels<'n>]) -> Option<(Field<'n>, &'n str)> {
+fn find_misspelled_label<'n>(
+    selector: &Labels<'n>,
+    pods: &[Labels<'n>],
+) -> Option<(Field<'n>, &'n str)> {
     let mut misspelled = None;
     for labels in pods {
-        let value = |key: &str| labels.iter().find(|(name, _)| *name == key).and_then(|(_, field)| field.text());
-        let different: Vec<_> = selector.iter().filter(|(key, field)| value(key) != field.text()).collect();
+        let value = |key: &str| {
+            labels
+                .iter()
+                .find(|(name, _)| *name == key)
+                .and_then(|(_, field)| field.text())
+        };
+        let different: Vec<_> = selector
+            .iter()
+            .filter(|(key, field)| value(key) != field.text())
+            .collect();
         match different.as_slice() {
             [] => return None,
             [(key, field)] => {
-                let near = field.text().zip(value(key)).filter(|(wanted, found)| is_misspelled(wanted, found));
+                let near = field
+                    .text()
+                    .zip(value(key))
+                    .filter(|(wanted, found)| is_misspelled(wanted, found));
                 misspelled = misspelled.or(near.map(|(_, found)| (field.clone(), found)));
             }
             _ => {}
@@ -54,6 +94,8 @@ fn find_misspelled_label<'n>(selector: &Labels<'n>, pods: &[Labels<'n>]) -> Opti
 
 /// Values with digits, such as `v1` and `v2`, differ on purpose.
 fn is_misspelled(wanted: &str, found: &str) -> bool {
-    let is_word = |value: &str| value.len() >= MIN_VALUE_LENGTH && !value.contains(|c: char| c.is_ascii_digit());
+    let is_word = |value: &str| {
+        value.len() >= MIN_VALUE_LENGTH && !value.contains(|c: char| c.is_ascii_digit())
+    };
     is_word(wanted) && is_word(found) && document::find_nearest(wanted, [found]).is_some()
 }

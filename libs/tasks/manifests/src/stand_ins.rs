@@ -30,16 +30,25 @@ impl StandIn {
         } else if content.starts_with(GIT_CRYPT_HEADER) {
             Some(Self::GitCrypt)
         } else {
-            content.windows(SOPS_VALUE.len()).any(|part| part == SOPS_VALUE).then_some(Self::Sops)
+            content
+                .windows(SOPS_VALUE.len())
+                .any(|part| part == SOPS_VALUE)
+                .then_some(Self::Sops)
         }
     }
 
     /// Returns the cause and the remedy. The name of the file or the value comes before it.
     pub fn describe(self) -> &'static str {
         match self {
-            Self::Sops => "has text that SOPS has encrypted, and Marea decrypts nothing; decrypt it with `sops -d`",
-            Self::GitCrypt => "is encrypted by git-crypt, and Marea decrypts nothing; run `git-crypt unlock`",
-            Self::LfsPointer => "is only a pointer of Git LFS; install git-lfs, or commit the file without it",
+            Self::Sops => {
+                "has text that SOPS has encrypted, and Marea decrypts nothing; decrypt it with `sops -d`"
+            }
+            Self::GitCrypt => {
+                "is encrypted by git-crypt, and Marea decrypts nothing; run `git-crypt unlock`"
+            }
+            Self::LfsPointer => {
+                "is only a pointer of Git LFS; install git-lfs, or commit the file without it"
+            }
         }
     }
 }
@@ -47,17 +56,22 @@ impl StandIn {
 /// Reports the first stand-in of an object.
 pub fn check(object: &Object, report: &mut Report) {
     // The controllers of extra kinds may decrypt, as that of a SopsSecret does.
-    let may_be_encrypted =
-        object.kind.is_extra || object.annotation(ENCRYPTED).is_some_and(|mark| mark.text() == Some("true"));
+    let may_be_encrypted = object.kind.is_extra
+        || object
+            .annotation(ENCRYPTED)
+            .is_some_and(|mark| mark.text() == Some("true"));
     let is_refused = |stand_in: StandIn| stand_in == StandIn::LfsPointer || !may_be_encrypted;
 
     for (key, field) in object.root().entries() {
         let is_base64 = key == "binaryData" || (key == "data" && object.kind.id == Kind::Secret);
-        let Some((field, stand_in)) = search_field(&field, is_base64, &is_refused) else { continue };
+        let Some((field, stand_in)) = search_field(&field, is_base64, &is_refused) else {
+            continue;
+        };
 
         let mut message = format!("the value {}", stand_in.describe());
         if stand_in != StandIn::LfsPointer {
-            message += &format!("; if the pods decrypt it, add the annotation `{ENCRYPTED}: \"true\"`");
+            message +=
+                &format!("; if the pods decrypt it, add the annotation `{ENCRYPTED}: \"true\"`");
         }
         return report.error(&field, "stand_in", message);
     }
@@ -73,7 +87,11 @@ fn search_field<'n>(
         return children.find_map(|child| search_field(&child, is_base64, is_refused));
     };
 
-    let decoded = if is_base64 { STANDARD.decode(text.replace(['\n', '\r'], "")).ok() } else { None };
+    let decoded = if is_base64 {
+        STANDARD.decode(text.replace(['\n', '\r'], "")).ok()
+    } else {
+        None
+    };
     let stand_in = StandIn::find(decoded.as_deref().unwrap_or(text.as_bytes()))?;
     is_refused(stand_in).then(|| (field.clone(), stand_in))
 }

@@ -25,7 +25,10 @@ mod windows;
 mod zones;
 
 fn file(name: &str, content: &str) -> SourceFile {
-    SourceFile { name: name.into(), content: content.into() }
+    SourceFile {
+        name: name.into(),
+        content: content.into(),
+    }
 }
 
 fn task() -> TaskId {
@@ -43,7 +46,9 @@ fn rendering(content: &str) -> Rendering {
 /// Returns `line field code` for every error.
 fn errors_of(rendering: &Rendering) -> Vec<String> {
     let errors = rendering.problems.iter().filter(|p| p.is_error());
-    errors.map(|p| format!("{} {} {}", p.line, p.field, p.code)).collect()
+    errors
+        .map(|p| format!("{} {} {}", p.line, p.field, p.code))
+        .collect()
 }
 
 fn errors(content: &str) -> Vec<String> {
@@ -51,17 +56,30 @@ fn errors(content: &str) -> Vec<String> {
 }
 
 fn warnings(rendering: &Rendering) -> Vec<&Problem> {
-    rendering.problems.iter().filter(|p| !p.is_error()).collect()
+    rendering
+        .problems
+        .iter()
+        .filter(|p| !p.is_error())
+        .collect()
 }
 
 fn objects(rendering: &Rendering) -> Vec<Value> {
-    let rendered = rendering.rendered.as_ref().unwrap_or_else(|| panic!("refused: {:#?}", rendering.problems));
-    rendered.objects.iter().map(|o| o.manifest.clone()).collect()
+    let rendered = rendering
+        .rendered
+        .as_ref()
+        .unwrap_or_else(|| panic!("refused: {:#?}", rendering.problems));
+    rendered
+        .objects
+        .iter()
+        .map(|o| o.manifest.clone())
+        .collect()
 }
 
 /// Returns a Pod with one container and more fields in its spec.
 fn pod(spec: &str) -> String {
-    format!("apiVersion: v1\nkind: Pod\nmetadata: {{name: p}}\nspec:\n  containers: [{{name: c, image: i}}]\n{spec}")
+    format!(
+        "apiVersion: v1\nkind: Pod\nmetadata: {{name: p}}\nspec:\n  containers: [{{name: c, image: i}}]\n{spec}"
+    )
 }
 
 /// Returns a Deployment with one container and more metadata, spec and container fields.

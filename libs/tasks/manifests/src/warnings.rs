@@ -35,10 +35,20 @@ pub fn check(object: &Object, report: &mut Report) {
     if let Some(template) = object.template() {
         pod::check(&template, report);
     }
-    for template in root.get("spec").map(|s| s.list("volumeClaimTemplates")).unwrap_or_default() {
+    for template in root
+        .get("spec")
+        .map(|s| s.list("volumeClaimTemplates"))
+        .unwrap_or_default()
+    {
         warn_storage(&template, report);
     }
-    for job in [root.get("spec"), root.get_path(&["spec", "jobTemplate", "spec"])].into_iter().flatten() {
+    for job in [
+        root.get("spec"),
+        root.get_path(&["spec", "jobTemplate", "spec"]),
+    ]
+    .into_iter()
+    .flatten()
+    {
         warn_indexes(&job, report);
     }
 }
@@ -51,13 +61,25 @@ fn warn_host_name(object: &Object, report: &mut Report) {
     if is_valid_name && !is_host_name {
         let message = "the name becomes part of the pods' host names, where dots or more than 63 characters may cause \
             problems; use lower case letters, digits and hyphens";
-        report.warn(&object.root().get_or_absent("metadata").get_or_absent("name"), "host_name", message);
+        report.warn(
+            &object
+                .root()
+                .get_or_absent("metadata")
+                .get_or_absent("name"),
+            "host_name",
+            message,
+        );
     }
 }
 
 fn warn_claim(root: &Field<'_>, report: &mut Report) {
     let class = "volume.beta.kubernetes.io/storage-class";
-    warn_deprecated_annotation(root, class, "deprecated since 1.8; use spec.storageClassName", report);
+    warn_deprecated_annotation(
+        root,
+        class,
+        "deprecated since 1.8; use spec.storageClassName",
+        report,
+    );
     warn_storage(root, report);
 }
 
@@ -71,13 +93,23 @@ fn warn_storage(claim: &Field<'_>, report: &mut Report) {
 }
 
 fn warn_service_account(root: &Field<'_>, report: &mut Report) {
-    let message = "deprecated since 1.32; keep Secrets that must not be mounted in a separate namespace";
-    warn_deprecated_annotation(root, "kubernetes.io/enforce-mountable-secrets", message, report);
+    let message =
+        "deprecated since 1.32; keep Secrets that must not be mounted in a separate namespace";
+    warn_deprecated_annotation(
+        root,
+        "kubernetes.io/enforce-mountable-secrets",
+        message,
+        report,
+    );
 }
 
 /// Warns about Indexed Jobs that are so large that Kubernetes may lose track of failed indexes.
 fn warn_indexes(spec: &Field<'_>, report: &mut Report) {
-    let above = |key: &str, most: i64| spec.get(key).and_then(|f| f.int()).is_some_and(|n| n > most);
+    let above = |key: &str, most: i64| {
+        spec.get(key)
+            .and_then(|f| f.int())
+            .is_some_and(|n| n > most)
+    };
     let indexed = spec.text_of("completionMode") == Some("Indexed");
     if indexed && above("completions", 100_000) && above("parallelism", 10_000) {
         let message = "with more than 100,000 completions and a parallelism above 10,000, Kubernetes may lose track of \

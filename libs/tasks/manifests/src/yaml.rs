@@ -44,7 +44,11 @@ pub struct ParseBudget {
 
 impl Default for ParseBudget {
     fn default() -> Self {
-        Self { documents: limits::MAX_DOCUMENTS, nodes: limits::MAX_YAML_NODES, bytes: limits::MAX_BODY_BYTES }
+        Self {
+            documents: limits::MAX_DOCUMENTS,
+            nodes: limits::MAX_YAML_NODES,
+            bytes: limits::MAX_BODY_BYTES,
+        }
     }
 }
 
@@ -60,9 +64,13 @@ pub fn is_plain_text(text: &str) -> bool {
     let resolved = scalar::resolve_scalar(scalar::Tag::None, text, ScalarStyle::Plain);
     // Parsers disagree about numbers such as 0o17, 1_000 and 1:30. A letter that occurs in no such number makes the
     // text a string for all of them.
-    let number_like = text.starts_with(|c: char| c.is_ascii_digit() || matches!(c, '+' | '.')) && !text.contains('/');
-    let letters = text.contains(|c: char| c.is_ascii_alphabetic() && !matches!(c, 'e' | 'E' | 'x' | 'o' | 'b'));
-    matches!(resolved, Ok(crate::node::Data::String(_))) && (!number_like || letters) && !text.starts_with("0x")
+    let number_like = text.starts_with(|c: char| c.is_ascii_digit() || matches!(c, '+' | '.'))
+        && !text.contains('/');
+    let letters = text
+        .contains(|c: char| c.is_ascii_alphabetic() && !matches!(c, 'e' | 'E' | 'x' | 'o' | 'b'));
+    matches!(resolved, Ok(crate::node::Data::String(_)))
+        && (!number_like || letters)
+        && !text.starts_with("0x")
 }
 
 /// Error that ends parsing of the whole file (limits) or of one document.
@@ -82,7 +90,11 @@ fn parser_options() -> granit_parser::Options {
 }
 
 /// Parses the documents of a file. Empty ones are omitted.
-pub fn parse_documents(file: &SourceFile, budget: &mut ParseBudget, report: &mut Report) -> Vec<Document> {
+pub fn parse_documents(
+    file: &SourceFile,
+    budget: &mut ParseBudget,
+    report: &mut Report,
+) -> Vec<Document> {
     let text = byte_order_marks::remove_byte_order_marks(&file.content);
     let mut reader = Reader {
         text: &text,
@@ -129,7 +141,12 @@ impl Reader<'_, '_> {
         }
     }
 
-    fn handle_event(&mut self, event: Event<'_>, span: &Span, report: &mut Report) -> Result<(), Stop> {
+    fn handle_event(
+        &mut self,
+        event: Event<'_>,
+        span: &Span,
+        report: &mut Report,
+    ) -> Result<(), Stop> {
         if let Some((text, ScalarStyle::Plain)) = event.scalar() {
             invisible::check_plain_scalar(text, span_start(span), report);
         }
@@ -137,7 +154,10 @@ impl Reader<'_, '_> {
             Event::DocumentStart(..) => self.builder.begin_document(span_start(span)),
             Event::DocumentEnd => {
                 if let Some(root) = self.builder.end_document().filter(|root| !root.is_null()) {
-                    self.documents.push(Document { index: self.index, root });
+                    self.documents.push(Document {
+                        index: self.index,
+                        root,
+                    });
                 }
                 self.index += 1;
                 Ok(())
@@ -155,13 +175,27 @@ impl Reader<'_, '_> {
         if !matches!(error.kind(), ErrorKind::BomInsideDocument)
             && let Some(cause) = invisible::find_cause(self.text, at.line)
         {
-            let problem = Problem::error("yaml_syntax", format!("not valid YAML: this line has {}", cause.description));
-            return Stop::Document(Position { line: cause.line, column: cause.column }, problem.into());
+            let problem = Problem::error(
+                "yaml_syntax",
+                format!("not valid YAML: this line has {}", cause.description),
+            );
+            return Stop::Document(
+                Position {
+                    line: cause.line,
+                    column: cause.column,
+                },
+                problem.into(),
+            );
         }
-        let template = if self.template { "; if this is a template, render it first" } else { "" };
+        let template = if self.template {
+            "; if this is a template, render it first"
+        } else {
+            ""
+        };
         // The file may contain a Secret, so the message must not quote it. `error.info()` names single characters at
         // most.
-        let advice = find_markdown_fence(self.text, at.line).unwrap_or_else(|| suggest_fix(error.kind()));
+        let advice =
+            find_markdown_fence(self.text, at.line).unwrap_or_else(|| suggest_fix(error.kind()));
         let message = format!("not valid YAML: {}{advice}{template}", error.info());
         Stop::Document(at, Problem::error("yaml_syntax", message).into())
     }
@@ -171,7 +205,8 @@ impl Reader<'_, '_> {
 fn find_markdown_fence(text: &str, line: u32) -> Option<&'static str> {
     let last = usize::try_from(line).ok()?;
     let mut near = text.lines().take(last).skip(last.saturating_sub(2));
-    near.any(|line| line.trim_start().starts_with("```")).then_some("; remove the lines with ```, which are Markdown")
+    near.any(|line| line.trim_start().starts_with("```"))
+        .then_some("; remove the lines with ```, which are Markdown")
 }
 
 /// Returns the fix for common mistakes.
@@ -184,13 +219,17 @@ fn suggest_fix(kind: &ErrorKind) -> &'static str {
         ErrorKind::MappingValueNotAllowed | ErrorKind::InvalidColonPlacement => {
             "; indent the keys of a map equally, and quote values that contain `: `"
         }
-        ErrorKind::ExpectedBlockMappingKey | ErrorKind::InvalidIndentation => "; indent the keys of a map equally",
+        ErrorKind::ExpectedBlockMappingKey | ErrorKind::InvalidIndentation => {
+            "; indent the keys of a map equally"
+        }
         ErrorKind::SimpleKeyExpected => "; write a colon and a space after the key",
         ErrorKind::UnexpectedCharacter { .. } => "; quote the value",
         ErrorKind::BomInsideDocument => {
             "; delete the invisible U+FEFF, or if another file starts here, put `---` on a line before it"
         }
-        ErrorKind::ExpectedDocumentStart => "; if another object starts here, put `---` on a line before it",
+        ErrorKind::ExpectedDocumentStart => {
+            "; if another object starts here, put `---` on a line before it"
+        }
         ErrorKind::UnclosedQuotedScalar => "; close it with the same quotation mark",
         _ => "",
     }
@@ -199,13 +238,19 @@ fn suggest_fix(kind: &ErrorKind) -> &'static str {
 fn depth_problem() -> Problem {
     Problem::error(
         "too_deep",
-        format!("nested more than {} levels deep; Kubernetes objects need about 30", limits::MAX_YAML_DEPTH),
+        format!(
+            "nested more than {} levels deep; Kubernetes objects need about 30",
+            limits::MAX_YAML_DEPTH
+        ),
     )
 }
 
 fn new_position(line: usize, column: usize) -> Position {
     let narrow = |n: usize| u32::try_from(n).unwrap_or(u32::MAX);
-    Position { line: narrow(line.max(1)), column: narrow(column).saturating_add(1) }
+    Position {
+        line: narrow(line.max(1)),
+        column: narrow(column).saturating_add(1),
+    }
 }
 
 fn span_start(span: &Span) -> Position {

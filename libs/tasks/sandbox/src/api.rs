@@ -83,7 +83,11 @@ impl CallContext {
 
     /// Returns a uid that is unique among all versions of this store.
     fn new_uid(&self, store: &Store) -> String {
-        Uuid::new_v5(&Uuid::from_u128(self.seed.into()), store.version().to_string().as_bytes()).to_string()
+        Uuid::new_v5(
+            &Uuid::from_u128(self.seed.into()),
+            store.version().to_string().as_bytes(),
+        )
+        .to_string()
     }
 }
 
@@ -101,7 +105,14 @@ pub(crate) fn execute(store: &Store, call: &Call, context: CallContext) -> Resul
         Verb::Apply { force } => apply::apply_object(store, call, *force, context),
         Verb::Delete(options) => delete::delete_object(store, call, options, context),
     }?;
-    Ok(if call.dry_run { Reply { write: None, ..reply } } else { reply })
+    Ok(if call.dry_run {
+        Reply {
+            write: None,
+            ..reply
+        }
+    } else {
+        reply
+    })
 }
 
 impl Call {
@@ -129,11 +140,16 @@ impl Call {
     }
 
     pub(crate) fn with_subresource(self, subresource: &'static str) -> Self {
-        Self { subresource, ..self }
+        Self {
+            subresource,
+            ..self
+        }
     }
 
     fn find_live<'a>(&self, store: &'a Store) -> Result<&'a Arc<Value>, Failure> {
-        store.get(&self.key()).ok_or_else(|| Failure::not_found(self.resource, &self.name))
+        store
+            .get(&self.key())
+            .ok_or_else(|| Failure::not_found(self.resource, &self.name))
     }
 
     /// Checks that the body names the same object as the path, or none.
@@ -177,7 +193,9 @@ impl Call {
             return Ok(());
         }
         let name = &self.namespace;
-        let why = format!("unable to create new content in namespace {name} because it is being terminated");
+        let why = format!(
+            "unable to create new content in namespace {name} because it is being terminated"
+        );
         let mut failure = Failure::forbidden(self.resource, &self.name, &why);
         failure.details["causes"] = json!([{
             "reason": "NamespaceTerminating",
@@ -189,9 +207,25 @@ impl Call {
 }
 
 /// Builds the reply to a write of `object`, with the resource version that the commit will assign.
-fn reply_to_write(store: &Store, resource: &'static Resource, code: u16, mut object: Value) -> Reply {
-    crate::json::put(&mut object, "metadata.resourceVersion", (store.version() + 1).to_string());
+fn reply_to_write(
+    store: &Store,
+    resource: &'static Resource,
+    code: u16,
+    mut object: Value,
+) -> Reply {
+    crate::json::put(
+        &mut object,
+        "metadata.resourceVersion",
+        (store.version() + 1).to_string(),
+    );
     let object = Arc::new(object);
-    let write = Write { key: Key::of_object(resource, &object), object: Some(object.clone()) };
-    Reply { code, body: object, write: Some(write) }
+    let write = Write {
+        key: Key::of_object(resource, &object),
+        object: Some(object.clone()),
+    };
+    Reply {
+        code,
+        body: object,
+        write: Some(write),
+    }
 }

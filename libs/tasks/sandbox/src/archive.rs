@@ -48,7 +48,11 @@ fn label_entry(resource: &Resource, label: &str) -> String {
 /// Like [`label_entry`], but returns the first and the last entry, because the label may also be given as `key`.
 pub(crate) fn label_entries(resource: &Resource, label: &str) -> (String, String) {
     let entry = label_entry(resource, label);
-    if label.contains('=') { (entry.clone(), entry) } else { (format!("{entry}="), format!("{entry}={}", char::MAX)) }
+    if label.contains('=') {
+        (entry.clone(), entry)
+    } else {
+        (format!("{entry}="), format!("{entry}={}", char::MAX))
+    }
 }
 
 /// Returns the index entry of the objects with an owner reference to `uid`.

@@ -25,7 +25,9 @@ impl RunningClock {
     }
 
     pub(crate) fn now(&self) -> Timestamp {
-        self.0.as_ref().map_or_else(Timestamp::now, |now| *now.lock())
+        self.0
+            .as_ref()
+            .map_or_else(Timestamp::now, |now| *now.lock())
     }
 
     /// Sets a manual clock.

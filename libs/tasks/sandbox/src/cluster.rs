@@ -49,14 +49,20 @@ struct ClusterState {
 impl Cluster {
     pub(crate) fn new(options: Options) -> Self {
         let restored = options.restored.unwrap_or_default();
-        let history = HistoryLimits { changes: options.history, bytes: options.history_bytes };
+        let history = HistoryLimits {
+            changes: options.history,
+            bytes: options.history_bytes,
+        };
         let mut store = Store::new(history, restored.version, options.archive.clone());
         let mut controllers = Controllers::default();
         restore_objects(&mut store, &mut controllers, &restored.objects);
         if let Some(archive) = &options.archive {
             restore_archived(&mut store, &mut controllers, &**archive);
         }
-        let is_new = store.list(resource_of_kind("Namespace"), "").next().is_none();
+        let is_new = store
+            .list(resource_of_kind("Namespace"), "")
+            .next()
+            .is_none();
         let cluster = Self {
             durable: watch::Sender::new(store.version()),
             state: Mutex::new(ClusterState {
@@ -80,7 +86,9 @@ impl Cluster {
     fn create_namespaces(&self) {
         let mut state = self.state.lock();
         for call in crate::controllers::initial_namespaces() {
-            state.execute_call(&call, self.call_context()).expect("the first namespaces fit an empty store");
+            state
+                .execute_call(&call, self.call_context())
+                .expect("the first namespaces fit an empty store");
         }
         if self.journal.is_none() {
             self.durable.send_replace(state.store.version());
@@ -92,7 +100,10 @@ impl Cluster {
     }
 
     fn call_context(&self) -> CallContext {
-        CallContext { now: self.now(), seed: self.seed }
+        CallContext {
+            now: self.now(),
+            seed: self.seed,
+        }
     }
 
     /// Reads the store. Do not show clients anything newer than [`Cluster::durable_version`].
@@ -104,7 +115,10 @@ impl Cluster {
     }
 
     /// Reads the store, and returns once the state that was read is durable.
-    pub(crate) async fn read_durable<T>(&self, read: impl FnOnce(&Store) -> T) -> Result<T, Failure> {
+    pub(crate) async fn read_durable<T>(
+        &self,
+        read: impl FnOnce(&Store) -> T,
+    ) -> Result<T, Failure> {
         let (seen, version) = self.read_store(|store| (read(store), store.version()));
         self.await_durable(version).await.map(|()| seen)
     }
@@ -112,8 +126,12 @@ impl Cluster {
     /// Returns an object once its last change is durable. Changes of other objects are not waited for.
     pub(crate) async fn get_object(&self, key: &Key) -> Result<Option<Arc<Value>>, Failure> {
         let durable = self.durable_version();
-        let (object, version) =
-            self.read_store(|store| (store.get(key).cloned(), store.find_last_change(key, durable)));
+        let (object, version) = self.read_store(|store| {
+            (
+                store.get(key).cloned(),
+                store.find_last_change(key, durable),
+            )
+        });
         self.await_durable(version).await.map(|()| object)
     }
 
@@ -131,7 +149,10 @@ impl Cluster {
     pub(crate) async fn execute_call(&self, call: &Call) -> Result<Reply, Failure> {
         let (reply, version) = {
             let mut state = self.state.lock();
-            (state.execute_call(call, self.call_context()), state.store.version())
+            (
+                state.execute_call(call, self.call_context()),
+                state.store.version(),
+            )
         };
         if reply.as_ref().is_ok_and(|reply| reply.write.is_some()) {
             self.wake.notify_one();
@@ -141,7 +162,9 @@ impl Cluster {
     }
 
     async fn await_durable(&self, version: u64) -> Result<(), Failure> {
-        self.save_until(version).await.map_err(|e| Failure::internal(e.to_string()))
+        self.save_until(version)
+            .await
+            .map_err(|e| Failure::internal(e.to_string()))
     }
 
     /// Waits until `version` is durable. The first caller writes the changes of all that wait.
@@ -184,7 +207,10 @@ impl Cluster {
         loop {
             let (busy, due) = {
                 let mut state = self.state.lock();
-                (state.reconcile_some(self.call_context()), state.controllers.next_timer())
+                (
+                    state.reconcile_some(self.call_context()),
+                    state.controllers.next_timer(),
+                )
             };
             if !busy {
                 let saved = self.try_save().await;
@@ -212,7 +238,8 @@ impl Cluster {
             match self.run_controllers().await {
                 None => self.wake.notified().await,
                 Some(due) => {
-                    let wait = Duration::try_from(due.duration_since(self.now())).unwrap_or_default();
+                    let wait =
+                        Duration::try_from(due.duration_since(self.now())).unwrap_or_default();
                     let _woken = tokio::time::timeout(wait, self.wake.notified()).await;
                 }
             }
@@ -222,7 +249,10 @@ impl Cluster {
     /// Moves a manual clock forward.
     pub(crate) async fn advance(&self, by: Duration) {
         let by = SignedDuration::try_from(by).unwrap_or(SignedDuration::MAX);
-        let end = self.now().checked_add(by).expect("the new time is within the calendar");
+        let end = self
+            .now()
+            .checked_add(by)
+            .expect("the new time is within the calendar");
         while let Some(due) = self.run_controllers().await.filter(|due| *due <= end) {
             self.clock.set(due.max(self.now()));
         }
@@ -238,7 +268,10 @@ impl Cluster {
 impl ClusterState {
     fn execute_call(&mut self, call: &Call, context: CallContext) -> Result<Reply, Failure> {
         let reply = api::execute(&self.store, call, context);
-        if let Ok(Reply { write: Some(write), .. }) = &reply {
+        if let Ok(Reply {
+            write: Some(write), ..
+        }) = &reply
+        {
             self.commit(write.clone());
         }
         self.store.drop_copies();
@@ -251,28 +284,41 @@ impl ClusterState {
         // Before the commit, because a failed read of the archive must not leave a change that is not journaled.
         let orphans = find_orphans(&self.store, &write);
         self.store.commit(write);
-        let Some(change) = self.store.last_change() else { return };
+        let Some(change) = self.store.last_change() else {
+            return;
+        };
         self.controllers.enqueue_affected(change, &orphans);
         if self.has_journal {
             let index = index_change(change, &orphans);
-            self.unsaved.push(ObjectChange { key: key.to_text(), version: self.store.version(), object, index });
+            self.unsaved.push(ObjectChange {
+                key: key.to_text(),
+                version: self.store.version(),
+                object,
+                index,
+            });
         }
     }
 
     /// Reconciles up to [`OBJECTS_PER_TURN`] objects. Returns true if more may be waiting.
     fn reconcile_some(&mut self, context: CallContext) -> bool {
         for _ in 0..OBJECTS_PER_TURN {
-            let Some(key) = self.controllers.take_due(context.now) else { return false };
+            let Some(key) = self.controllers.take_due(context.now) else {
+                return false;
+            };
             let plan = self.controllers.reconcile(&self.store, &key, context);
             self.store.drop_copies();
             let mut refusal = None;
             for call in &plan.calls {
                 if let Err(failure) = self.execute_call(call, context) {
-                    tracing::debug!(reason = failure.message, "simulated cluster: call of a controller refused");
+                    tracing::debug!(
+                        reason = failure.message,
+                        "simulated cluster: call of a controller refused"
+                    );
                     refusal = Some(failure.message);
                 }
             }
-            self.controllers.schedule_next(&key, plan.next_run, refusal, context.now);
+            self.controllers
+                .schedule_next(&key, plan.next_run, refusal, context.now);
         }
         true
     }

@@ -90,7 +90,8 @@ pub(crate) fn initial_namespaces() -> Vec<Call> {
     let names = ["default", "kube-system", "kube-public", "kube-node-lease"];
     let create = |name: &str| {
         let key = Key::new(resource_of_kind("Namespace"), "", name);
-        Call::new(Verb::Create, &key, "kube-apiserver").with_body(json!({"metadata": {"name": name}}))
+        Call::new(Verb::Create, &key, "kube-apiserver")
+            .with_body(json!({"metadata": {"name": name}}))
     };
     names.into_iter().map(create).collect()
 }
@@ -163,9 +164,16 @@ impl Controllers {
     }
 
     /// Reconciles one object.
-    pub(crate) fn reconcile(&mut self, store: &Store, key: &Key, context: CallContext) -> Reconciliation {
+    pub(crate) fn reconcile(
+        &mut self,
+        store: &Store,
+        key: &Key,
+        context: CallContext,
+    ) -> Reconciliation {
         let view = View { store, context };
-        let Some(object) = store.get(key) else { return Reconciliation::default() };
+        let Some(object) = store.get(key) else {
+            return Reconciliation::default();
+        };
         if let Some(plan) = garbage::collect_garbage(view, key, object) {
             return plan;
         }
@@ -178,10 +186,14 @@ impl Controllers {
             Kind::StatefulSet => stateful_set::reconcile(view, key, object),
             Kind::Job => job::reconcile(view, key, object),
             Kind::CronJob => cron_job::reconcile(view, key, object),
-            Kind::HorizontalPodAutoscaler => autoscaler::reconcile(view, key, object, &mut self.memory),
+            Kind::HorizontalPodAutoscaler => {
+                autoscaler::reconcile(view, key, object, &mut self.memory)
+            }
             Kind::PodDisruptionBudget => disruption_budget::reconcile(view, key, object),
             Kind::Other if resource.kind == "Namespace" => namespace::reconcile(view, key, object),
-            Kind::Other if resource.kind == "ReplicaSet" => replica_set::reconcile(view, key, object, &self.memory),
+            Kind::Other if resource.kind == "ReplicaSet" => {
+                replica_set::reconcile(view, key, object, &self.memory)
+            }
             Kind::Other if resource.kind == "Event" => garbage::expire_event(view, key, object),
             Kind::ConfigMap
             | Kind::Ingress
@@ -205,7 +217,12 @@ fn owner_key(reference: &Value, namespace: &str) -> Option<Key> {
 impl Memory {
     /// Returns the time since which a pod waits for a stage. The first call records `now`.
     fn start_waiting(&mut self, uid: &str, stage: &'static str, now: Timestamp) -> Timestamp {
-        *self.waiting_since.entry(uid.to_owned()).or_default().entry(stage).or_insert(now)
+        *self
+            .waiting_since
+            .entry(uid.to_owned())
+            .or_default()
+            .entry(stage)
+            .or_insert(now)
     }
 }
 
@@ -219,7 +236,11 @@ impl Reconciliation {
         if at(object, "status") != &status {
             let mut new = object.clone();
             put(&mut new, "status", status);
-            self.push_call(Call::new(Verb::Update, key, MANAGER).with_body(new).with_subresource("status"));
+            self.push_call(
+                Call::new(Verb::Update, key, MANAGER)
+                    .with_body(new)
+                    .with_subresource("status"),
+            );
         }
     }
 
@@ -288,11 +309,21 @@ fn time_after(time: Timestamp, duration: SignedDuration) -> Timestamp {
 }
 
 /// Returns a call that reports an event about an object. A repeated event is counted.
-fn report_event(view: View, about: (&Key, &Value), kind: &str, (reason, message): (&str, &str), source: &str) -> Call {
+fn report_event(
+    view: View,
+    about: (&Key, &Value),
+    kind: &str,
+    (reason, message): (&str, &str),
+    source: &str,
+) -> Call {
     let (key, object) = about;
     let uid = text(object, "metadata.uid");
     let now = format_time(view.now());
-    let name = format!("{}.{}", key.name, crate::api::derive_suffix(&format!("{uid}{reason}{message}")));
+    let name = format!(
+        "{}.{}",
+        key.name,
+        crate::api::derive_suffix(&format!("{uid}{reason}{message}"))
+    );
     let event_key = Key::new(resource_of_kind("Event"), &key.namespace, &name);
     if let Some(earlier) = view.store.get(&event_key) {
         let mut event = Value::clone(earlier);

@@ -23,12 +23,24 @@ pub(crate) struct Cause {
 
 impl Cause {
     pub(crate) fn required(field: impl Into<String>, detail: &str) -> Self {
-        let message = if detail.is_empty() { "Required value".to_owned() } else { format!("Required value: {detail}") };
-        Self { reason: "FieldValueRequired", message, field: field.into() }
+        let message = if detail.is_empty() {
+            "Required value".to_owned()
+        } else {
+            format!("Required value: {detail}")
+        };
+        Self {
+            reason: "FieldValueRequired",
+            message,
+            field: field.into(),
+        }
     }
 
     pub(crate) fn invalid(field: impl Into<String>, value: &Value, detail: &str) -> Self {
-        Self { reason: "FieldValueInvalid", message: format!("Invalid value: {value}: {detail}"), field: field.into() }
+        Self {
+            reason: "FieldValueInvalid",
+            message: format!("Invalid value: {value}: {detail}"),
+            field: field.into(),
+        }
     }
 
     pub(crate) fn immutable(field: impl Into<String>, value: &Value) -> Self {
@@ -36,17 +48,32 @@ impl Cause {
     }
 
     pub(crate) fn forbidden(field: impl Into<String>, detail: &str) -> Self {
-        Self { reason: "FieldValueForbidden", message: format!("Forbidden: {detail}"), field: field.into() }
+        Self {
+            reason: "FieldValueForbidden",
+            message: format!("Forbidden: {detail}"),
+            field: field.into(),
+        }
     }
 
     pub(crate) fn unsupported(field: impl Into<String>, value: &Value, allowed: &[&str]) -> Self {
         let allowed: Vec<String> = allowed.iter().map(|a| format!("{a:?}")).collect();
-        let message = format!("Unsupported value: {value}: supported values: {}", allowed.join(", "));
-        Self { reason: "FieldValueNotSupported", message, field: field.into() }
+        let message = format!(
+            "Unsupported value: {value}: supported values: {}",
+            allowed.join(", ")
+        );
+        Self {
+            reason: "FieldValueNotSupported",
+            message,
+            field: field.into(),
+        }
     }
 
     pub(crate) fn duplicate(field: impl Into<String>, value: &Value) -> Self {
-        Self { reason: "FieldValueDuplicate", message: format!("Duplicate value: {value}"), field: field.into() }
+        Self {
+            reason: "FieldValueDuplicate",
+            message: format!("Duplicate value: {value}"),
+            field: field.into(),
+        }
     }
 
     fn to_json(&self) -> Value {
@@ -56,7 +83,12 @@ impl Cause {
 
 impl Failure {
     fn new(code: u16, reason: &'static str, message: impl Into<String>, details: Value) -> Self {
-        Self { code, reason, message: message.into(), details }
+        Self {
+            code,
+            reason,
+            message: message.into(),
+            details,
+        }
     }
 
     fn for_object(
@@ -80,12 +112,23 @@ impl Failure {
 
     /// 404 for an object.
     pub(crate) fn not_found(resource: &Resource, name: &str) -> Self {
-        Self::for_object(404, "NotFound", format!("{} {name:?} not found", resource.qualified_name()), resource, name)
+        Self::for_object(
+            404,
+            "NotFound",
+            format!("{} {name:?} not found", resource.qualified_name()),
+            resource,
+            name,
+        )
     }
 
     /// 404 for a path.
     pub(crate) fn no_such_path() -> Self {
-        Self::new(404, "NotFound", "the server could not find the requested resource", json!({}))
+        Self::new(
+            404,
+            "NotFound",
+            "the server could not find the requested resource",
+            json!({}),
+        )
     }
 
     /// 405.
@@ -107,7 +150,10 @@ impl Failure {
 
     /// 409 for an object that differs from what the request expects.
     pub(crate) fn conflict(resource: &Resource, name: &str, why: &str) -> Self {
-        let message = format!("Operation cannot be fulfilled on {} {name:?}: {why}", resource.qualified_name());
+        let message = format!(
+            "Operation cannot be fulfilled on {} {name:?}: {why}",
+            resource.qualified_name()
+        );
         Self::for_object(409, "Conflict", message, resource, name)
     }
 
@@ -125,9 +171,16 @@ impl Failure {
 
     /// 422.
     pub(crate) fn invalid(resource: &Resource, name: &str, causes: &[Cause]) -> Self {
-        let mut texts: Vec<String> = causes.iter().map(|c| format!("{}: {}", c.field, c.message)).collect();
+        let mut texts: Vec<String> = causes
+            .iter()
+            .map(|c| format!("{}: {}", c.field, c.message))
+            .collect();
         texts.dedup();
-        let list = if texts.len() == 1 { texts[0].clone() } else { format!("[{}]", texts.join(", ")) };
+        let list = if texts.len() == 1 {
+            texts[0].clone()
+        } else {
+            format!("[{}]", texts.join(", "))
+        };
         let message = format!("{} {name:?} is invalid: {list}", resource.qualified_kind());
         let mut failure = Self::for_object(422, "Invalid", message, resource, name);
         failure.details["kind"] = resource.kind.into();
@@ -152,7 +205,9 @@ impl Failure {
 
     /// 501 for features that the sandbox does not simulate.
     pub(crate) fn not_simulated(feature: &str) -> Self {
-        let message = format!("simulated cluster: {feature} is not simulated; use a real cluster (--kube-context)");
+        let message = format!(
+            "simulated cluster: {feature} is not simulated; use a real cluster (--kube-context)"
+        );
         Self::new(501, "NotImplemented", message, Value::Null)
     }
 

@@ -63,7 +63,10 @@ impl FaultLayer {
     /// Creates a layer with these faults.
     pub fn new(faults: Faults) -> Self {
         let random = Mutex::new(SmallRng::seed_from_u64(faults.seed));
-        Self(Arc::new(FaultPicker { faults: Mutex::new(faults), random }))
+        Self(Arc::new(FaultPicker {
+            faults: Mutex::new(faults),
+            random,
+        }))
     }
 
     /// Replaces the faults from now on; the default has none.
@@ -76,7 +79,10 @@ impl<S> tower::Layer<S> for FaultLayer {
     type Service = FaultyService<S>;
 
     fn layer(&self, inner: S) -> FaultyService<S> {
-        FaultyService { inner, picker: self.0.clone() }
+        FaultyService {
+            inner,
+            picker: self.0.clone(),
+        }
     }
 }
 
@@ -104,23 +110,37 @@ impl FaultPicker {
             left < 0.0
         });
         let latency = faults.latency.mul_f64(random.random());
-        (fault.map_or(Fault::None, |(fault, _)| fault), faults, latency)
+        (
+            fault.map_or(Fault::None, |(fault, _)| fault),
+            faults,
+            latency,
+        )
     }
 }
 
 type ResponseBody = UnsyncBoxBody<bytes::Bytes, BoxError>;
 
 fn refusal_response(failure: &Failure) -> Response<ResponseBody> {
-    let body = Full::from(failure.to_status().to_string()).map_err(|never| match never {}).boxed_unsync();
+    let body = Full::from(failure.to_status().to_string())
+        .map_err(|never| match never {})
+        .boxed_unsync();
     let mut response = Response::new(body);
     *response.status_mut() = StatusCode::from_u16(failure.code).expect("codes are written here");
-    response.headers_mut().insert(header::CONTENT_TYPE, header::HeaderValue::from_static("application/json"));
-    response.headers_mut().insert(header::RETRY_AFTER, header::HeaderValue::from_static("1"));
+    response.headers_mut().insert(
+        header::CONTENT_TYPE,
+        header::HeaderValue::from_static("application/json"),
+    );
+    response
+        .headers_mut()
+        .insert(header::RETRY_AFTER, header::HeaderValue::from_static("1"));
     response
 }
 
 fn connection_error(kind: std::io::ErrorKind, message: &str) -> BoxError {
-    Box::new(std::io::Error::new(kind, format!("{message} (simulated fault)")))
+    Box::new(std::io::Error::new(
+        kind,
+        format!("{message} (simulated fault)"),
+    ))
 }
 
 impl<S, B> tower::Service<Request<Body>> for FaultyService<S>
@@ -146,20 +166,32 @@ where
         let (fault, faults, latency) = self.picker.pick_fault();
         Box::pin(async move {
             tokio::time::sleep(latency).await;
-            let failure = |code, reason, text: &str| Failure { code, reason, ..Failure::internal(text) };
+            let failure = |code, reason, text: &str| Failure {
+                code,
+                reason,
+                ..Failure::internal(text)
+            };
             match fault {
-                Fault::TooMany => {
-                    Ok(refusal_response(&failure(429, "TooManyRequests", "too many requests (simulated fault)")))
-                }
-                Fault::Internal => {
-                    Ok(refusal_response(&failure(500, "InternalError", "internal error (simulated fault)")))
-                }
-                Fault::ResetBefore => {
-                    Err(connection_error(std::io::ErrorKind::ConnectionReset, "connection reset before the request"))
-                }
+                Fault::TooMany => Ok(refusal_response(&failure(
+                    429,
+                    "TooManyRequests",
+                    "too many requests (simulated fault)",
+                ))),
+                Fault::Internal => Ok(refusal_response(&failure(
+                    500,
+                    "InternalError",
+                    "internal error (simulated fault)",
+                ))),
+                Fault::ResetBefore => Err(connection_error(
+                    std::io::ErrorKind::ConnectionReset,
+                    "connection reset before the request",
+                )),
                 Fault::TimeOut => {
                     tokio::time::sleep(faults.hang).await;
-                    Err(connection_error(std::io::ErrorKind::TimedOut, "no answer in time"))
+                    Err(connection_error(
+                        std::io::ErrorKind::TimedOut,
+                        "no answer in time",
+                    ))
                 }
                 Fault::None | Fault::ResetAfter => {
                     let response = inner.call(request).await.map_err(Into::into)?;

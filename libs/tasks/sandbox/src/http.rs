@@ -56,13 +56,20 @@ impl tower::Service<Request<Body>> for Service {
         let cluster = self.0.clone();
         Box::pin(async move {
             let response = handle_request(&cluster, request).await;
-            Ok(response.unwrap_or_else(|failure| json_response(failure.code, &failure.to_status())))
+            Ok(
+                response
+                    .unwrap_or_else(|failure| json_response(failure.code, &failure.to_status())),
+            )
         })
     }
 }
 
 /// Builds a response with the headers that all have.
-fn build_response(code: u16, content_type: &'static str, body: ResponseBody) -> Response<ResponseBody> {
+fn build_response(
+    code: u16,
+    content_type: &'static str,
+    body: ResponseBody,
+) -> Response<ResponseBody> {
     Response::builder()
         .status(StatusCode::from_u16(code).expect("codes are written here"))
         .header(header::CONTENT_TYPE, content_type)
@@ -73,36 +80,74 @@ fn build_response(code: u16, content_type: &'static str, body: ResponseBody) -> 
 
 fn json_response(code: u16, body: &Value) -> Response<ResponseBody> {
     let bytes = serde_json::to_vec(body).expect("a value is JSON");
-    build_response(code, "application/json", Full::new(Bytes::from(bytes)).boxed_unsync())
+    build_response(
+        code,
+        "application/json",
+        Full::new(Bytes::from(bytes)).boxed_unsync(),
+    )
 }
 
-async fn handle_request(cluster: &Arc<Cluster>, request: Request<Body>) -> Result<Response<ResponseBody>, Failure> {
+async fn handle_request(
+    cluster: &Arc<Cluster>,
+    request: Request<Body>,
+) -> Result<Response<ResponseBody>, Failure> {
     let (head, body) = request.into_parts();
     let query = Query::parse(head.uri.query().unwrap_or_default());
-    let accept = head.headers.get(header::ACCEPT).and_then(|v| v.to_str().ok()).unwrap_or_default().to_owned();
-    let content_type =
-        head.headers.get(header::CONTENT_TYPE).and_then(|v| v.to_str().ok()).unwrap_or_default().to_owned();
-    let agent = head.headers.get(header::USER_AGENT).and_then(|v| v.to_str().ok()).unwrap_or("unknown");
-    let manager = query.get("fieldManager").map_or_else(|| agent_name(agent), str::to_owned);
-    let bytes = body.collect_bytes().await.map_err(|e| Failure::bad_request(e.to_string()))?;
+    let accept = head
+        .headers
+        .get(header::ACCEPT)
+        .and_then(|v| v.to_str().ok())
+        .unwrap_or_default()
+        .to_owned();
+    let content_type = head
+        .headers
+        .get(header::CONTENT_TYPE)
+        .and_then(|v| v.to_str().ok())
+        .unwrap_or_default()
+        .to_owned();
+    let agent = head
+        .headers
+        .get(header::USER_AGENT)
+        .and_then(|v| v.to_str().ok())
+        .unwrap_or("unknown");
+    let manager = query
+        .get("fieldManager")
+        .map_or_else(|| agent_name(agent), str::to_owned);
+    let bytes = body
+        .collect_bytes()
+        .await
+        .map_err(|e| Failure::bad_request(e.to_string()))?;
     match route::parse_path(head.uri.path(), &accept)? {
-        Route::Fixed(document) => require_method(&head.method, &Method::GET).map(|()| json_response(200, &document)),
+        Route::Fixed(document) => {
+            require_method(&head.method, &Method::GET).map(|()| json_response(200, &document))
+        }
         Route::Health => {
             let body = Full::new(Bytes::from_static(b"ok")).boxed_unsync();
-            require_method(&head.method, &Method::GET).map(|()| build_response(200, "text/plain", body))
+            require_method(&head.method, &Method::GET)
+                .map(|()| build_response(200, "text/plain", body))
         }
-        Route::Review(review) => {
-            require_method(&head.method, &Method::POST).and_then(|()| review_response(&review, &bytes))
-        }
+        Route::Review(review) => require_method(&head.method, &Method::POST)
+            .and_then(|()| review_response(&review, &bytes)),
         Route::Object(target) => {
-            let request = ObjectRequest { target, query, accept, content_type, manager, bytes };
+            let request = ObjectRequest {
+                target,
+                query,
+                accept,
+                content_type,
+                manager,
+                bytes,
+            };
             request.handle(cluster, &head.method).await
         }
     }
 }
 
 fn require_method(method: &Method, allowed: &Method) -> Result<(), Failure> {
-    if method == allowed { Ok(()) } else { Err(Failure::method_not_allowed()) }
+    if method == allowed {
+        Ok(())
+    } else {
+        Err(Failure::method_not_allowed())
+    }
 }
 
 /// Returns the field manager of a client that names none: its program, with which the user agent begins.
@@ -114,7 +159,9 @@ fn agent_name(agent: &str) -> String {
 fn review_response(kind: &str, bytes: &Bytes) -> Result<Response<ResponseBody>, Failure> {
     let mut review = parse_body(bytes)?;
     review["status"] = match kind {
-        "selfsubjectaccessreviews" => json!({"allowed": true, "reason": "simulated: everybody may do everything"}),
+        "selfsubjectaccessreviews" => {
+            json!({"allowed": true, "reason": "simulated: everybody may do everything"})
+        }
         _ => json!({"userInfo": {"username": "simulated", "groups": ["system:authenticated"]}}),
     };
     Ok(json_response(201, &review))
@@ -123,7 +170,11 @@ fn review_response(kind: &str, bytes: &Bytes) -> Result<Response<ResponseBody>, 
 fn parse_body(bytes: &Bytes) -> Result<Value, Failure> {
     let parsed = serde_json::from_slice::<Value>(bytes);
     let body = parsed.map_err(|e| Failure::bad_request(format!("error decoding the body: {e}")))?;
-    if body.is_object() { Ok(body) } else { Err(Failure::bad_request("the body must be a JSON object")) }
+    if body.is_object() {
+        Ok(body)
+    } else {
+        Err(Failure::bad_request("the body must be a JSON object"))
+    }
 }
 
 /// A request for objects.
@@ -137,25 +188,46 @@ struct ObjectRequest {
 }
 
 impl ObjectRequest {
-    async fn handle(self, cluster: &Arc<Cluster>, method: &Method) -> Result<Response<ResponseBody>, Failure> {
-        let Target { resource, namespace, name, .. } = &self.target;
+    async fn handle(
+        self,
+        cluster: &Arc<Cluster>,
+        method: &Method,
+    ) -> Result<Response<ResponseBody>, Failure> {
+        let Target {
+            resource,
+            namespace,
+            name,
+            ..
+        } = &self.target;
         let named = !name.is_empty();
         // A list may span all namespaces, a write may not. Namespaces are deleted one at a time.
-        let is_read_only = !named && if resource.namespaced { namespace.is_empty() } else { method == Method::DELETE };
+        let is_read_only = !named
+            && if resource.namespaced {
+                namespace.is_empty()
+            } else {
+                method == Method::DELETE
+            };
         match (method, self.target.subresource.as_str()) {
             (&Method::GET, "log") => logs::answer_log(cluster, &self.target, &self.query),
             (&Method::GET, _) if named => self.get_object(cluster).await,
             (&Method::GET, _) if self.query.is_true("watch") => watch::answer_watch(cluster, &self),
             (&Method::GET, _) => list::answer_list(cluster, &self).await,
             _ if is_read_only => Err(Failure::method_not_allowed()),
-            (&Method::POST, "") if !named => self.write_object(cluster, Verb::Create, parse_body(&self.bytes)?).await,
+            (&Method::POST, "") if !named => {
+                self.write_object(cluster, Verb::Create, parse_body(&self.bytes)?)
+                    .await
+            }
             (&Method::PUT, "" | "status" | "scale") if named => {
-                self.write_object(cluster, Verb::Update, parse_body(&self.bytes)?).await
+                self.write_object(cluster, Verb::Update, parse_body(&self.bytes)?)
+                    .await
             }
             (&Method::PATCH, "" | "status" | "scale") if named => self.patch_object(cluster).await,
             (&Method::DELETE, "") => self.delete_objects(cluster).await,
             (_, "") => Err(Failure::method_not_allowed()),
-            (method, sub) => Err(Failure::not_simulated(&format!("{method} of {}/{sub}", self.target.resource.plural))),
+            (method, sub) => Err(Failure::not_simulated(&format!(
+                "{method} of {}/{sub}",
+                self.target.resource.plural
+            ))),
         }
     }
 
@@ -169,11 +241,15 @@ impl ObjectRequest {
 
     async fn get_object(&self, cluster: &Cluster) -> Result<Response<ResponseBody>, Failure> {
         let object = cluster.get_object(&self.target.key()).await?;
-        let object = object.ok_or_else(|| Failure::not_found(self.target.resource, &self.target.name))?;
+        let object =
+            object.ok_or_else(|| Failure::not_found(self.target.resource, &self.target.name))?;
         match self.target.subresource.as_str() {
             "scale" => Ok(json_response(200, &scale_of(&object))),
             "" | "status" => Ok(json_response(200, &self.as_requested(&object))),
-            sub => Err(Failure::not_simulated(&format!("GET of {}/{sub}", self.target.resource.plural))),
+            sub => Err(Failure::not_simulated(&format!(
+                "GET of {}/{sub}",
+                self.target.resource.plural
+            ))),
         }
     }
 
@@ -181,12 +257,20 @@ impl ObjectRequest {
         let strict = match self.query.get("fieldValidation").unwrap_or("Warn") {
             "Strict" => true,
             "Warn" | "Ignore" => false,
-            other => return Err(Failure::bad_request(format!("invalid fieldValidation {other:?}"))),
+            other => {
+                return Err(Failure::bad_request(format!(
+                    "invalid fieldValidation {other:?}"
+                )));
+            }
         };
         let dry_run = match self.query.get("dryRun").unwrap_or_default() {
             "" => false,
             "All" => true,
-            other => return Err(Failure::bad_request(format!("invalid dryRun {other:?}: only \"All\" is known"))),
+            other => {
+                return Err(Failure::bad_request(format!(
+                    "invalid dryRun {other:?}: only \"All\" is known"
+                )));
+            }
         };
         let subresource = match self.target.subresource.as_str() {
             "status" => "status",
@@ -198,8 +282,14 @@ impl ObjectRequest {
             Verb::Apply { .. } => self.query.get("fieldManager").unwrap_or_default(),
             _ => self.manager.as_str(),
         };
-        let call = Call::new(verb, &self.target.key(), manager).with_body(body).with_subresource(subresource);
-        Ok(Call { strict, dry_run, ..call })
+        let call = Call::new(verb, &self.target.key(), manager)
+            .with_body(body)
+            .with_subresource(subresource);
+        Ok(Call {
+            strict,
+            dry_run,
+            ..call
+        })
     }
 
     async fn write_object(
@@ -218,13 +308,22 @@ impl ObjectRequest {
                 if self.target.subresource == "scale" {
                     return Err(Failure::not_simulated("a server-side apply of a scale"));
                 }
-                Verb::Apply { force: self.query.is_true("force") }
+                Verb::Apply {
+                    force: self.query.is_true("force"),
+                }
             }
             "application/merge-patch+json" => Verb::MergePatch,
             "application/json-patch+json" | "application/strategic-merge-patch+json" => {
-                return Err(Failure::not_simulated(&format!("a patch of type {}", self.content_type)));
+                return Err(Failure::not_simulated(&format!(
+                    "a patch of type {}",
+                    self.content_type
+                )));
             }
-            other => return Err(Failure::unsupported_media(format!("the patch type {other:?} is not supported"))),
+            other => {
+                return Err(Failure::unsupported_media(format!(
+                    "the patch type {other:?} is not supported"
+                )));
+            }
         };
         let body = parse_body(&self.bytes)?;
         self.write_object(cluster, verb, body).await
@@ -236,20 +335,28 @@ impl ObjectRequest {
             return parse_body(&self.bytes);
         }
         let grace = self.query.get_number("gracePeriodSeconds");
-        Ok(json!({"propagationPolicy": self.query.get("propagationPolicy"), "gracePeriodSeconds": grace}))
+        Ok(
+            json!({"propagationPolicy": self.query.get("propagationPolicy"), "gracePeriodSeconds": grace}),
+        )
     }
 
     async fn delete_objects(&self, cluster: &Cluster) -> Result<Response<ResponseBody>, Failure> {
         let options = self.read_delete_options()?;
         let call = self.build_call(Verb::Delete(DeleteOptions::parse(&options)?), Value::Null)?;
-        let call = Call { dry_run: call.dry_run || options["dryRun"][0] == "All", ..call };
+        let call = Call {
+            dry_run: call.dry_run || options["dryRun"][0] == "All",
+            ..call
+        };
         if !self.target.name.is_empty() {
             let reply = cluster.execute_call(&call).await?;
             return Ok(json_response(reply.code, &self.as_requested(&reply.body)));
         }
         let (objects, mut document) = list::select_objects(cluster, self).await?;
         for object in &objects {
-            let call = Call { name: text(object, "metadata.name").to_owned(), ..call.clone() };
+            let call = Call {
+                name: text(object, "metadata.name").to_owned(),
+                ..call.clone()
+            };
             match cluster.execute_call(&call).await {
                 Err(failure) if failure.code != 404 => return Err(failure),
                 _ => {}

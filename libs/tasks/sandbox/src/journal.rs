@@ -51,13 +51,25 @@ struct Snapshot {
 /// Writes a snapshot.
 pub(crate) fn write_snapshot(store: &Store, seed: u64) -> Vec<u8> {
     let raw = |object: &Value| RawValue::from_string(object.to_string()).expect("JSON was written");
-    let objects = store.iter_objects().map(|(_, object)| raw(object)).collect();
-    serde_json::to_vec(&Snapshot { seed, version: store.version(), objects }).expect("a snapshot is JSON")
+    let objects = store
+        .iter_objects()
+        .map(|(_, object)| raw(object))
+        .collect();
+    serde_json::to_vec(&Snapshot {
+        seed,
+        version: store.version(),
+        objects,
+    })
+    .expect("a snapshot is JSON")
 }
 
 /// Reads a snapshot: its state and its seed.
 pub(crate) fn read_snapshot(bytes: &[u8]) -> Result<(SavedState, u64), Error> {
     let error = |e: serde_json::Error| Error(e.to_string());
-    let Snapshot { seed, version, objects } = serde_json::from_slice(bytes).map_err(error)?;
+    let Snapshot {
+        seed,
+        version,
+        objects,
+    } = serde_json::from_slice(bytes).map_err(error)?;
     Ok((SavedState { version, objects }, seed))
 }

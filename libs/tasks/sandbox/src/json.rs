@@ -6,7 +6,9 @@ static NULL: Value = Value::Null;
 
 /// Returns the value at `path`; null if any part of the path is absent.
 pub(crate) fn at<'a>(value: &'a Value, path: &str) -> &'a Value {
-    path.split('.').try_fold(value, |v, field| v.get(field)).unwrap_or(&NULL)
+    path.split('.')
+        .try_fold(value, |v, field| v.get(field))
+        .unwrap_or(&NULL)
 }
 
 /// Returns the text at `path`; empty if absent.
@@ -26,11 +28,17 @@ pub(crate) fn flag(value: &Value, path: &str) -> bool {
 
 /// Returns the items of the list at `path`.
 pub(crate) fn items<'a>(value: &'a Value, path: &str) -> &'a [Value] {
-    at(value, path).as_array().map(Vec::as_slice).unwrap_or_default()
+    at(value, path)
+        .as_array()
+        .map(Vec::as_slice)
+        .unwrap_or_default()
 }
 
 /// Returns the entries of the map at `path`.
-pub(crate) fn entries<'a>(value: &'a Value, path: &str) -> impl Iterator<Item = (&'a String, &'a Value)> {
+pub(crate) fn entries<'a>(
+    value: &'a Value,
+    path: &str,
+) -> impl Iterator<Item = (&'a String, &'a Value)> {
     at(value, path).as_object().into_iter().flatten()
 }
 
@@ -39,12 +47,16 @@ pub(crate) fn as_map(value: &mut Value) -> &mut Map<String, Value> {
     if !value.is_object() {
         *value = Value::Object(Map::new());
     }
-    value.as_object_mut().expect("any other value was replaced above")
+    value
+        .as_object_mut()
+        .expect("any other value was replaced above")
 }
 
 /// Returns the value at `path` for writing. Creates missing maps on the way; a missing value is null.
 pub(crate) fn get_or_insert<'a>(value: &'a mut Value, path: &str) -> &'a mut Value {
-    path.split('.').fold(value, |v, field| as_map(v).entry(field).or_insert(Value::Null))
+    path.split('.').fold(value, |v, field| {
+        as_map(v).entry(field).or_insert(Value::Null)
+    })
 }
 
 /// Sets the value at `path`, and creates missing maps on the way.
@@ -62,16 +74,24 @@ pub(crate) fn put_default(value: &mut Value, path: &str, new: impl Into<Value>) 
 
 /// Removes and returns the value at `path`; null if absent.
 pub(crate) fn remove(value: &mut Value, path: &str) -> Value {
-    let (parent, field) = path.rsplit_once('.').map_or((None, path), |(p, f)| (Some(p), f));
+    let (parent, field) = path
+        .rsplit_once('.')
+        .map_or((None, path), |(p, f)| (Some(p), f));
     let parent = match parent {
         Some(parent) => parent.split('.').try_fold(value, |v, f| v.get_mut(f)),
         None => Some(value),
     };
-    parent.and_then(Value::as_object_mut).and_then(|m| m.remove(field)).unwrap_or_default()
+    parent
+        .and_then(Value::as_object_mut)
+        .and_then(|m| m.remove(field))
+        .unwrap_or_default()
 }
 
 /// Returns the list at `path` for changes; empty if absent.
 pub(crate) fn items_mut<'a>(value: &'a mut Value, path: &str) -> &'a mut [Value] {
-    let list = path.split('.').try_fold(value, |v, f| v.get_mut(f)).and_then(Value::as_array_mut);
+    let list = path
+        .split('.')
+        .try_fold(value, |v, f| v.get_mut(f))
+        .and_then(Value::as_array_mut);
     list.map(Vec::as_mut_slice).unwrap_or_default()
 }

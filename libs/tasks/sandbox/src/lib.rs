@@ -129,7 +129,11 @@ impl Sandbox {
     /// Restores a [`Sandbox::snapshot`]. The snapshot replaces `options.restored` and `options.seed`.
     pub fn restore(bytes: &[u8], options: Options) -> Result<Self, Error> {
         let (restored, seed) = journal::read_snapshot(bytes)?;
-        Ok(Self::new(Options { restored: Some(restored), seed, ..options }))
+        Ok(Self::new(Options {
+            restored: Some(restored),
+            seed,
+            ..options
+        }))
     }
 
     /// Returns the time of the sandbox's clock.

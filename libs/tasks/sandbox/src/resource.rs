@@ -72,7 +72,13 @@ const fn accepted(id: Kind) -> Resource {
 
 /// Returns a resource that a task cannot contain.
 const fn other(group: &'static str, kind: &'static str, plural: &'static str) -> Resource {
-    Resource { group, version: "v1", kind, plural, ..accepted(Kind::Other) }
+    Resource {
+        group,
+        version: "v1",
+        kind,
+        plural,
+        ..accepted(Kind::Other)
+    }
 }
 
 /// Number of resources that a task cannot contain.
@@ -87,14 +93,43 @@ pub(crate) static RESOURCES: [Resource; KIND_COUNT + OTHER_COUNT] = [
         status: Some(|| json!({"phase": "Active"})),
         ..other("", "Namespace", "namespaces")
     },
-    Resource { short: &["sa"], ..accepted(Kind::ServiceAccount) },
-    Resource { short: &["cm"], archive: ArchiveMode::Passive, ..accepted(Kind::ConfigMap) },
-    Resource { archive: ArchiveMode::Passive, ..accepted(Kind::Secret) },
-    Resource { short: &["pvc"], status: Some(pending_status), ..accepted(Kind::PersistentVolumeClaim) },
-    Resource { short: &["svc"], status: Some(balancer_status), ..accepted(Kind::Service) },
-    Resource { short: &["po"], status: Some(pending_status), ..accepted(Kind::Pod) },
-    Resource { short: &["ev"], ..other("", "Event", "events") },
-    Resource { short: &["deploy"], status: Some(empty_status), ..accepted(Kind::Deployment) },
+    Resource {
+        short: &["sa"],
+        ..accepted(Kind::ServiceAccount)
+    },
+    Resource {
+        short: &["cm"],
+        archive: ArchiveMode::Passive,
+        ..accepted(Kind::ConfigMap)
+    },
+    Resource {
+        archive: ArchiveMode::Passive,
+        ..accepted(Kind::Secret)
+    },
+    Resource {
+        short: &["pvc"],
+        status: Some(pending_status),
+        ..accepted(Kind::PersistentVolumeClaim)
+    },
+    Resource {
+        short: &["svc"],
+        status: Some(balancer_status),
+        ..accepted(Kind::Service)
+    },
+    Resource {
+        short: &["po"],
+        status: Some(pending_status),
+        ..accepted(Kind::Pod)
+    },
+    Resource {
+        short: &["ev"],
+        ..other("", "Event", "events")
+    },
+    Resource {
+        short: &["deploy"],
+        status: Some(empty_status),
+        ..accepted(Kind::Deployment)
+    },
     Resource {
         short: &["rs"],
         status: Some(|| json!({"replicas": 0})),
@@ -110,8 +145,17 @@ pub(crate) static RESOURCES: [Resource; KIND_COUNT + OTHER_COUNT] = [
         status: Some(|| json!({"replicas": 0, "availableReplicas": 0})),
         ..accepted(Kind::StatefulSet)
     },
-    Resource { status: Some(empty_status), archive: ArchiveMode::Active, ..accepted(Kind::Job) },
-    Resource { short: &["cj"], status: Some(empty_status), archive: ArchiveMode::Active, ..accepted(Kind::CronJob) },
+    Resource {
+        status: Some(empty_status),
+        archive: ArchiveMode::Active,
+        ..accepted(Kind::Job)
+    },
+    Resource {
+        short: &["cj"],
+        status: Some(empty_status),
+        archive: ArchiveMode::Active,
+        ..accepted(Kind::CronJob)
+    },
     Resource {
         short: &["hpa"],
         status: Some(|| json!({"desiredReplicas": 0})),
@@ -124,18 +168,34 @@ pub(crate) static RESOURCES: [Resource; KIND_COUNT + OTHER_COUNT] = [
         archive: ArchiveMode::Passive,
         ..accepted(Kind::Ingress)
     },
-    Resource { short: &["netpol"], generation: true, archive: ArchiveMode::Passive, ..accepted(Kind::NetworkPolicy) },
+    Resource {
+        short: &["netpol"],
+        generation: true,
+        archive: ArchiveMode::Passive,
+        ..accepted(Kind::NetworkPolicy)
+    },
     Resource {
         short: &["pdb"],
         names: NameRule::Subdomain,
-        status: Some(|| json!({"disruptionsAllowed": 0, "currentHealthy": 0, "desiredHealthy": 0, "expectedPods": 0})),
+        status: Some(
+            || json!({"disruptionsAllowed": 0, "currentHealthy": 0, "desiredHealthy": 0, "expectedPods": 0}),
+        ),
         generation: true,
         ..accepted(Kind::PodDisruptionBudget)
     },
-    Resource { archive: ArchiveMode::Passive, ..accepted(Kind::Role) },
-    Resource { archive: ArchiveMode::Passive, ..accepted(Kind::RoleBinding) },
+    Resource {
+        archive: ArchiveMode::Passive,
+        ..accepted(Kind::Role)
+    },
+    Resource {
+        archive: ArchiveMode::Passive,
+        ..accepted(Kind::RoleBinding)
+    },
     other("coordination.k8s.io", "Lease", "leases"),
-    Resource { generation: true, ..other("discovery.k8s.io", "EndpointSlice", "endpointslices") },
+    Resource {
+        generation: true,
+        ..other("discovery.k8s.io", "EndpointSlice", "endpointslices")
+    },
     other("apps", "ControllerRevision", "controllerrevisions"),
 ];
 
@@ -153,18 +213,27 @@ fn balancer_status() -> Value {
 
 /// Finds a resource by group (empty for the core group), version and plural.
 pub(crate) fn find_resource(group: &str, version: &str, plural: &str) -> Option<&'static Resource> {
-    RESOURCES.iter().find(|r| r.group == group && r.version == version && r.plural == plural)
+    RESOURCES
+        .iter()
+        .find(|r| r.group == group && r.version == version && r.plural == plural)
 }
 
 /// Returns the resource of a kind; kinds are unique in the table.
 pub(crate) fn resource_of_kind(kind: &str) -> &'static Resource {
-    RESOURCES.iter().find(|r| r.kind == kind).expect("controllers name kinds of the table")
+    RESOURCES
+        .iter()
+        .find(|r| r.kind == kind)
+        .expect("controllers name kinds of the table")
 }
 
 impl Resource {
     /// Returns `apps/v1`, or `v1` for the core group.
     pub(crate) fn api_version(&self) -> String {
-        if self.group.is_empty() { self.version.to_owned() } else { format!("{}/{}", self.group, self.version) }
+        if self.group.is_empty() {
+            self.version.to_owned()
+        } else {
+            format!("{}/{}", self.group, self.version)
+        }
     }
 
     /// Returns the start of the keys of all objects, for example `apps/v1/deployments/`.
@@ -174,22 +243,34 @@ impl Resource {
 
     /// Returns `deployments.apps`, or `pods` for the core group, as in the API server's messages.
     pub(crate) fn qualified_name(&self) -> String {
-        if self.group.is_empty() { self.plural.to_owned() } else { format!("{}.{}", self.plural, self.group) }
+        if self.group.is_empty() {
+            self.plural.to_owned()
+        } else {
+            format!("{}.{}", self.plural, self.group)
+        }
     }
 
     /// Returns `Deployment.apps`, or `Pod` for the core group.
     pub(crate) fn qualified_kind(&self) -> String {
-        if self.group.is_empty() { self.kind.to_owned() } else { format!("{}.{}", self.kind, self.group) }
+        if self.group.is_empty() {
+            self.kind.to_owned()
+        } else {
+            format!("{}.{}", self.kind, self.group)
+        }
     }
 
     /// Returns the kind's type from the schema.
     pub(crate) fn schema(&self) -> &'static TypeSchema {
-        schema::schema_of_kind(self.group, self.version, self.kind).expect("every served kind is a root of extract.py")
+        schema::schema_of_kind(self.group, self.version, self.kind)
+            .expect("every served kind is a root of extract.py")
     }
 
     /// Returns the position in the table.
     pub(crate) fn index(&self) -> ResourceIndex {
-        let position = RESOURCES.iter().position(|r| r.kind == self.kind).expect("the resource is in the table");
+        let position = RESOURCES
+            .iter()
+            .position(|r| r.kind == self.kind)
+            .expect("the resource is in the table");
         u8::try_from(position).expect("the table is short")
     }
 }

@@ -16,12 +16,19 @@ use crate::{
 mod tests;
 
 /// Adds saved objects to the store, and queues all of them.
-pub(crate) fn restore_objects(store: &mut Store, controllers: &mut Controllers, objects: &[Box<RawValue>]) {
+pub(crate) fn restore_objects(
+    store: &mut Store,
+    controllers: &mut Controllers,
+    objects: &[Box<RawValue>],
+) {
     for object in objects.iter().filter_map(|json| parse_object(json.get())) {
         let kind = text(&object, "kind");
         let version = text(&object, "apiVersion");
         // Skips objects of kinds that are not served any more.
-        if let Some(resource) = RESOURCES.iter().find(|r| r.kind == kind && r.api_version() == version) {
+        if let Some(resource) = RESOURCES
+            .iter()
+            .find(|r| r.kind == kind && r.api_version() == version)
+        {
             let key = Key::of_object(resource, &object);
             store.restore(&key, &Arc::new(object));
             controllers.enqueue(&key);
@@ -31,14 +38,23 @@ pub(crate) fn restore_objects(store: &mut Store, controllers: &mut Controllers, 
 
 /// Reads the objects that must be in memory from the archive, and queues what a controller must handle. Most objects
 /// stay unread, because a start with a million objects would otherwise take minutes.
-pub(crate) fn restore_archived(store: &mut Store, controllers: &mut Controllers, archive: &dyn Archive) {
+pub(crate) fn restore_archived(
+    store: &mut Store,
+    controllers: &mut Controllers,
+    archive: &dyn Archive,
+) {
     for resource in RESOURCES.iter().filter(|resource| !is_archived(resource)) {
         for (key, json) in expect_read(archive.list_objects(&resource.key_prefix())) {
-            let (Some(key), Some(object)) = (Key::from_text(&key), parse_object(&json)) else { continue };
+            let (Some(key), Some(object)) = (Key::from_text(&key), parse_object(&json)) else {
+                continue;
+            };
             store.restore(&key, &Arc::new(object));
             controllers.enqueue(&key);
         }
     }
     let archived = expect_read(archive.find_keys(TO_RECONCILE..=TO_RECONCILE));
-    archived.iter().filter_map(|key| Key::from_text(key)).for_each(|key| controllers.enqueue(&key));
+    archived
+        .iter()
+        .filter_map(|key| Key::from_text(key))
+        .for_each(|key| controllers.enqueue(&key));
 }

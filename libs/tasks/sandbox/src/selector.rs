@@ -31,15 +31,27 @@ pub(crate) struct Selection {
 impl Selection {
     /// Parses `labelSelector` and `fieldSelector`. Fails for a field that the API server does not select by.
     pub(crate) fn parse(resource: &Resource, labels: &str, fields: &str) -> Result<Self, Failure> {
-        let labels = split_requirements(labels).into_iter().map(parse_requirement).collect::<Option<_>>();
-        let labels = labels.ok_or_else(|| Failure::bad_request("unable to parse requirement of the label selector"))?;
-        let fields = fields.split(',').filter(|f| !f.is_empty()).map(parse_field).collect::<Option<Vec<_>>>();
+        let labels = split_requirements(labels)
+            .into_iter()
+            .map(parse_requirement)
+            .collect::<Option<_>>();
+        let labels = labels.ok_or_else(|| {
+            Failure::bad_request("unable to parse requirement of the label selector")
+        })?;
+        let fields = fields
+            .split(',')
+            .filter(|f| !f.is_empty())
+            .map(parse_field)
+            .collect::<Option<Vec<_>>>();
         let fields = fields.ok_or_else(|| Failure::bad_request("invalid field selector"))?;
         let is_supported = |name: &str| {
-            matches!(name, "metadata.name" | "metadata.namespace") || selectable_fields(resource).contains(&name)
+            matches!(name, "metadata.name" | "metadata.namespace")
+                || selectable_fields(resource).contains(&name)
         };
         if let Some((name, ..)) = fields.iter().find(|(name, ..)| !is_supported(name)) {
-            return Err(Failure::bad_request(format!("field label not supported: {name}")));
+            return Err(Failure::bad_request(format!(
+                "field label not supported: {name}"
+            )));
         }
         Ok(Self { labels, fields })
     }
@@ -48,21 +60,31 @@ impl Selection {
     pub(crate) fn matches(&self, object: &Value) -> bool {
         let labels = at(object, "metadata.labels");
         let label_value = |key: &str| labels.get(key).and_then(Value::as_str);
-        self.labels.iter().all(|requirement| requirement.is_met(label_value))
-            && self.fields.iter().all(|(name, value, equal)| (field_value(object, name) == value.as_str()) == *equal)
+        self.labels
+            .iter()
+            .all(|requirement| requirement.is_met(label_value))
+            && self
+                .fields
+                .iter()
+                .all(|(name, value, equal)| (field_value(object, name) == value.as_str()) == *equal)
     }
 
     /// Returns a label that every selected object has, as `key=value`, or as `key` if its value does not matter.
     pub(crate) fn required_label(&self) -> Option<String> {
         let with_value = |r: &Requirement| match r {
-            Requirement::In(key, values) if values.len() == 1 => Some(format!("{key}={}", values[0])),
+            Requirement::In(key, values) if values.len() == 1 => {
+                Some(format!("{key}={}", values[0]))
+            }
             _ => None,
         };
         let any_value = |r: &Requirement| match r {
             Requirement::Exists(key) => Some(key.clone()),
             _ => None,
         };
-        self.labels.iter().find_map(with_value).or_else(|| self.labels.iter().find_map(any_value))
+        self.labels
+            .iter()
+            .find_map(with_value)
+            .or_else(|| self.labels.iter().find_map(any_value))
     }
 }
 
@@ -112,7 +134,9 @@ fn field_value<'a>(object: &'a Value, name: &str) -> Cow<'a, str> {
 
 impl Requirement {
     fn is_met<'a>(&self, label_value: impl Fn(&str) -> Option<&'a str>) -> bool {
-        let is_in = |key: &str, values: &[String]| label_value(key).is_some_and(|v| values.iter().any(|w| w == v));
+        let is_in = |key: &str, values: &[String]| {
+            label_value(key).is_some_and(|v| values.iter().any(|w| w == v))
+        };
         match self {
             Self::In(key, values) => is_in(key, values),
             Self::NotIn(key, values) => !is_in(key, values),
@@ -167,17 +191,27 @@ fn parse_field(text: &str) -> Option<(String, String, bool)> {
 
 /// Formats a `metav1.LabelSelector` as a `labelSelector`, sorted by key as in the API server.
 pub(crate) fn format_selector(selector: &Value) -> String {
-    let format_pair = |(key, value): (&String, &Value)| format!("{key}={}", value.as_str().unwrap_or_default());
+    let format_pair =
+        |(key, value): (&String, &Value)| format!("{key}={}", value.as_str().unwrap_or_default());
     let labels = entries(selector, "matchLabels").map(|pair| (pair.0.as_str(), format_pair(pair)));
-    let expressions = items(selector, "matchExpressions").iter().map(|e| (text(e, "key"), format_expression(e)));
+    let expressions = items(selector, "matchExpressions")
+        .iter()
+        .map(|e| (text(e, "key"), format_expression(e)));
     let mut requirements: Vec<(&str, String)> = labels.chain(expressions).collect();
     requirements.sort_by_key(|(key, _)| *key);
-    requirements.into_iter().map(|(_, requirement)| requirement).collect::<Vec<_>>().join(",")
+    requirements
+        .into_iter()
+        .map(|(_, requirement)| requirement)
+        .collect::<Vec<_>>()
+        .join(",")
 }
 
 fn format_expression(expression: &Value) -> String {
     let key = text(expression, "key");
-    let mut values: Vec<&str> = items(expression, "values").iter().filter_map(Value::as_str).collect();
+    let mut values: Vec<&str> = items(expression, "values")
+        .iter()
+        .filter_map(Value::as_str)
+        .collect();
     values.sort_unstable();
     match text(expression, "operator") {
         "In" => format!("{key} in ({})", values.join(",")),
@@ -202,5 +236,9 @@ pub(crate) fn matches_labels(selector: &Value, object: &Value) -> bool {
             _ => false,
         }
     };
-    selector.is_object() && equal && items(selector, "matchExpressions").iter().all(is_expression_met)
+    selector.is_object()
+        && equal
+        && items(selector, "matchExpressions")
+            .iter()
+            .all(is_expression_met)
 }

@@ -72,12 +72,20 @@ pub(crate) struct Store {
 
 impl Key {
     pub(crate) fn new(resource: &Resource, namespace: &str, name: &str) -> Self {
-        Self { resource: resource.index(), namespace: namespace.into(), name: name.into() }
+        Self {
+            resource: resource.index(),
+            namespace: namespace.into(),
+            name: name.into(),
+        }
     }
 
     /// Returns the key of an object from its metadata.
     pub(crate) fn of_object(resource: &Resource, object: &Value) -> Self {
-        Self::new(resource, text(object, "metadata.namespace"), text(object, "metadata.name"))
+        Self::new(
+            resource,
+            text(object, "metadata.namespace"),
+            text(object, "metadata.name"),
+        )
     }
 
     pub(crate) fn resource(&self) -> &'static Resource {
@@ -86,7 +94,12 @@ impl Key {
 
     /// Returns a unique text, for example `apps/v1/deployments/default/worker`.
     pub(crate) fn to_text(&self) -> String {
-        format!("{}{}/{}", self.resource().key_prefix(), self.namespace, self.name)
+        format!(
+            "{}{}/{}",
+            self.resource().key_prefix(),
+            self.namespace,
+            self.name
+        )
     }
 
     /// Parses the result of [`Key::to_text`]. Returns `None` if the resource is not served any more.
@@ -94,16 +107,29 @@ impl Key {
         let (rest, name) = text.rsplit_once('/')?;
         let (rest, namespace) = rest.rsplit_once('/')?;
         let (api_version, plural) = rest.rsplit_once('/')?;
-        let resource = RESOURCES.iter().find(|r| r.plural == plural && r.api_version() == api_version)?;
+        let resource = RESOURCES
+            .iter()
+            .find(|r| r.plural == plural && r.api_version() == api_version)?;
         Some(Self::new(resource, namespace, name))
     }
 }
 
 impl Store {
     /// Creates a store at a version, with the objects of the archive.
-    pub(crate) fn new(history: HistoryLimits, version: u64, archive: Option<Arc<dyn Archive>>) -> Self {
+    pub(crate) fn new(
+        history: HistoryLimits,
+        version: u64,
+        archive: Option<Arc<dyn Archive>>,
+    ) -> Self {
         let objects = ObjectMap::new(archive);
-        Self { objects, history, version, compacted: version, archived: version, ..Self::default() }
+        Self {
+            objects,
+            history,
+            version,
+            compacted: version,
+            archived: version,
+            ..Self::default()
+        }
     }
 
     pub(crate) fn version(&self) -> u64 {
@@ -130,24 +156,48 @@ impl Store {
 
     /// Like [`Store::dependent_keys`], but returns the objects too.
     pub(crate) fn dependents(&self, uid: &str) -> Vec<(&Key, &Arc<Value>)> {
-        self.dependent_keys(uid).iter().filter_map(|key| self.objects.get_entry(key)).collect()
+        self.dependent_keys(uid)
+            .iter()
+            .filter_map(|key| self.objects.get_entry(key))
+            .collect()
     }
 
     /// Like [`Store::dependents`], but returns only objects of one resource.
-    pub(crate) fn list_dependents(&self, resource: &Resource, uid: &str) -> Vec<(&Key, &Arc<Value>)> {
+    pub(crate) fn list_dependents(
+        &self,
+        resource: &Resource,
+        uid: &str,
+    ) -> Vec<(&Key, &Arc<Value>)> {
         let entry = archive::owner_entry(uid);
-        self.find_objects((resource, ""), self.indexes.list_dependents(uid), &entry..=&entry)
+        self.find_objects(
+            (resource, ""),
+            self.indexes.list_dependents(uid),
+            &entry..=&entry,
+        )
     }
 
     /// Returns the objects of a resource in one namespace, or in all if it is empty, sorted by namespace and name.
-    pub(crate) fn list(&self, resource: &Resource, namespace: &str) -> impl Iterator<Item = (&Key, &Arc<Value>)> {
+    pub(crate) fn list(
+        &self,
+        resource: &Resource,
+        namespace: &str,
+    ) -> impl Iterator<Item = (&Key, &Arc<Value>)> {
         self.objects.list(resource, namespace).into_iter()
     }
 
     /// Like [`Store::list`], but returns only objects with a label, given as `key=value` or `key`.
-    pub(crate) fn list_by_label(&self, resource: &Resource, namespace: &str, label: &str) -> Vec<(&Key, &Arc<Value>)> {
+    pub(crate) fn list_by_label(
+        &self,
+        resource: &Resource,
+        namespace: &str,
+        label: &str,
+    ) -> Vec<(&Key, &Arc<Value>)> {
         let (first, last) = archive::label_entries(resource, label);
-        self.find_objects((resource, namespace), self.indexes.list_by_label(label), &first..=&last)
+        self.find_objects(
+            (resource, namespace),
+            self.indexes.list_by_label(label),
+            &first..=&last,
+        )
     }
 
     /// Returns the objects in memory with these keys, and those in the archive whose index rows have one of the
@@ -159,12 +209,20 @@ impl Store {
         archived: RangeInclusive<&str>,
     ) -> Vec<(&'a Key, &'a Arc<Value>)> {
         let index = resource.index();
-        let is_listed = |key: &Key| key.resource == index && (namespace.is_empty() || &*key.namespace == namespace);
+        let is_listed = |key: &Key| {
+            key.resource == index && (namespace.is_empty() || &*key.namespace == namespace)
+        };
         let listed = resident.filter(|key| is_listed(key));
-        let mut found: Vec<_> = listed.filter_map(|key| self.objects.get_entry(key)).collect();
+        let mut found: Vec<_> = listed
+            .filter_map(|key| self.objects.get_entry(key))
+            .collect();
         if archive::is_archived(resource) {
             let keys = self.objects.find_archived_keys(archived);
-            found.extend(keys.iter().filter(|key| is_listed(key)).filter_map(|key| self.objects.get_entry(key)));
+            found.extend(
+                keys.iter()
+                    .filter(|key| is_listed(key))
+                    .filter_map(|key| self.objects.get_entry(key)),
+            );
             found.sort_unstable_by_key(|(key, _)| *key);
         }
         found
@@ -172,7 +230,9 @@ impl Store {
 
     /// Returns all objects.
     pub(crate) fn iter_objects(&self) -> impl Iterator<Item = (&Key, &Arc<Value>)> {
-        RESOURCES.iter().flat_map(|resource| self.list(resource, ""))
+        RESOURCES
+            .iter()
+            .flat_map(|resource| self.list(resource, ""))
     }
 
     /// Returns true if a Service has this cluster address or node port.
@@ -181,7 +241,10 @@ impl Store {
     }
 
     /// Returns the log after `version`, oldest first.
-    pub(crate) fn changes_after(&self, version: u64) -> impl DoubleEndedIterator<Item = &ChangeRecord> {
+    pub(crate) fn changes_after(
+        &self,
+        version: u64,
+    ) -> impl DoubleEndedIterator<Item = &ChangeRecord> {
         let from = self.log.partition_point(|change| change.version <= version);
         self.log.range(from..)
     }
@@ -191,7 +254,10 @@ impl Store {
         if version < self.compacted {
             return self.version;
         }
-        self.changes_after(version).rev().find(|change| change.key == *key).map_or(0, |change| change.version)
+        self.changes_after(version)
+            .rev()
+            .find(|change| change.key == *key)
+            .map_or(0, |change| change.version)
     }
 
     /// Returns the newest change in the log.
@@ -207,7 +273,9 @@ impl Store {
         if let Some((_, old)) = self.objects.get_resident(&key) {
             self.indexes.remove_object(&key, old);
         }
-        let after = object.clone().or_else(|| before.clone().map(|old| with_version(&old, self.version)));
+        let after = object
+            .clone()
+            .or_else(|| before.clone().map(|old| with_version(&old, self.version)));
         let Some(after) = after else { return };
         match &object {
             Some(new) => self.insert_object(&key, new, self.version),
@@ -228,7 +296,8 @@ impl Store {
 
     fn compact(&mut self) {
         let is_full = |store: &Self| {
-            store.log.len() > store.history.changes || (store.log_bytes > store.history.bytes && store.log.len() > 1)
+            store.log.len() > store.history.changes
+                || (store.log_bytes > store.history.bytes && store.log.len() > 1)
         };
         while is_full(self)
             && let Some(oldest) = self.log.pop_front()
@@ -279,7 +348,10 @@ fn estimated_size(value: &Value) -> usize {
     NODE + match value {
         Value::String(text) => text.len(),
         Value::Array(items) => items.iter().map(estimated_size).sum(),
-        Value::Object(fields) => fields.iter().map(|(key, value)| 2 * NODE + key.len() + estimated_size(value)).sum(),
+        Value::Object(fields) => fields
+            .iter()
+            .map(|(key, value)| 2 * NODE + key.len() + estimated_size(value))
+            .sum(),
         Value::Null | Value::Bool(_) | Value::Number(_) => 0,
     }
 }

@@ -22,8 +22,12 @@ impl AutoscalerKind {
         plural: "horizontalpodautoscalers",
     };
     /// KEDA's kind. Clusters without KEDA do not have its API.
-    pub const SCALED_OBJECT: Self =
-        Self { group: "keda.sh", version: "v1alpha1", kind: "ScaledObject", plural: "scaledobjects" };
+    pub const SCALED_OBJECT: Self = Self {
+        group: "keda.sh",
+        version: "v1alpha1",
+        kind: "ScaledObject",
+        plural: "scaledobjects",
+    };
 
     /// Returns the `apiVersion`, for example `autoscaling/v2`.
     pub fn api_version(self) -> String {
@@ -38,13 +42,20 @@ impl AutoscalerKind {
 
 /// Returns true if objects of a kind scale a workload.
 pub fn is_autoscaler(group: &str, kind: &str) -> bool {
-    [AutoscalerKind::HORIZONTAL_POD_AUTOSCALER, AutoscalerKind::SCALED_OBJECT]
-        .iter()
-        .any(|autoscaler| autoscaler.matches(group, kind))
+    [
+        AutoscalerKind::HORIZONTAL_POD_AUTOSCALER,
+        AutoscalerKind::SCALED_OBJECT,
+    ]
+    .iter()
+    .any(|autoscaler| autoscaler.matches(group, kind))
 }
 
 /// Returns the kind of the workload that an autoscaler scales. `named` is the kind in its `scaleTargetRef`. It is empty
 /// if a ScaledObject omits the kind, which means a Deployment.
 pub fn resolve_scaled_kind(named: &str) -> &str {
-    if named.is_empty() { "Deployment" } else { named }
+    if named.is_empty() {
+        "Deployment"
+    } else {
+        named
+    }
 }

@@ -15,7 +15,9 @@ const MACROS: [(&str, &str); 7] = [
     ("@midnight", "0 0 * * *"),
     ("@hourly", "0 * * * *"),
 ];
-const MONTHS: [&str; 12] = ["jan", "feb", "mar", "apr", "may", "jun", "jul", "aug", "sep", "oct", "nov", "dec"];
+const MONTHS: [&str; 12] = [
+    "jan", "feb", "mar", "apr", "may", "jun", "jul", "aug", "sep", "oct", "nov", "dec",
+];
 const WEEKDAYS: [&str; 7] = ["sun", "mon", "tue", "wed", "thu", "fri", "sat"];
 /// Minutes after which the search for the next time ends, because some schedules never match, such as 30 February.
 const MAX_SEARCHED_MINUTES: i64 = 5 * 366 * 24 * 60;
@@ -29,11 +31,36 @@ struct FieldRule {
     names: &'static [&'static str],
 }
 
-const MINUTE: FieldRule = FieldRule { name: "minute", min: 0, max: 59, names: &[] };
-const HOUR: FieldRule = FieldRule { name: "hour", min: 0, max: 23, names: &[] };
-const DAY_OF_MONTH: FieldRule = FieldRule { name: "day of month", min: 1, max: 31, names: &[] };
-const MONTH: FieldRule = FieldRule { name: "month", min: 1, max: 12, names: &MONTHS };
-const DAY_OF_WEEK: FieldRule = FieldRule { name: "day of week", min: 0, max: 6, names: &WEEKDAYS };
+const MINUTE: FieldRule = FieldRule {
+    name: "minute",
+    min: 0,
+    max: 59,
+    names: &[],
+};
+const HOUR: FieldRule = FieldRule {
+    name: "hour",
+    min: 0,
+    max: 23,
+    names: &[],
+};
+const DAY_OF_MONTH: FieldRule = FieldRule {
+    name: "day of month",
+    min: 1,
+    max: 31,
+    names: &[],
+};
+const MONTH: FieldRule = FieldRule {
+    name: "month",
+    min: 1,
+    max: 12,
+    names: &MONTHS,
+};
+const DAY_OF_WEEK: FieldRule = FieldRule {
+    name: "day of week",
+    min: 0,
+    max: 6,
+    names: &WEEKDAYS,
+};
 
 /// A schedule of five fields. Each field is a set of bits.
 #[derive(Debug, PartialEq, Eq)]
@@ -93,7 +120,9 @@ impl Schedule {
             days: DAY_OF_MONTH.parse(days)?,
             months: MONTH.parse(months)?,
             weekdays: DAY_OF_WEEK.parse(weekdays)?,
-            any_day: [days, weekdays].iter().any(|field| field.split(',').any(is_unrestricted)),
+            any_day: [days, weekdays]
+                .iter()
+                .any(|field| field.split(',').any(is_unrestricted)),
         })
     }
 
@@ -108,7 +137,11 @@ impl Schedule {
                 return Some(time);
             }
             // Skips the rest of an hour in which no minute can match.
-            let skip = if self.matches_hour(local) { 1 } else { 60 - i64::from(local.minute()) };
+            let skip = if self.matches_hour(local) {
+                1
+            } else {
+                60 - i64::from(local.minute())
+            };
             time += SignedDuration::from_mins(skip);
         }
         None
@@ -118,7 +151,11 @@ impl Schedule {
         let contains = |set: u64, n: i8| set & (1 << n) != 0;
         let day = contains(self.days, time.day());
         let weekday = contains(self.weekdays, time.weekday().to_sunday_zero_offset());
-        let matches_day = if self.any_day { day && weekday } else { day || weekday };
+        let matches_day = if self.any_day {
+            day && weekday
+        } else {
+            day || weekday
+        };
         matches_day && contains(self.months, time.month()) && contains(self.hours, time.hour())
     }
 
@@ -147,13 +184,17 @@ fn expand_macro(text: &str) -> Result<&str, String> {
 impl FieldRule {
     /// Parses a field as a set of bits.
     fn parse(&self, field: &str) -> Result<u64, String> {
-        let set = field.split(',').try_fold(0, |set, part| Some(set | self.parse_range(part)?));
+        let set = field
+            .split(',')
+            .try_fold(0, |set, part| Some(set | self.parse_range(part)?));
         let Self { name, min, max, .. } = self;
         set.ok_or_else(|| format!("invalid {name}; expected {min} to {max}, `*`, a-b or */n"))
     }
 
     fn parse_range(&self, part: &str) -> Option<u64> {
-        let (range, step) = part.split_once('/').map_or((part, None), |(range, step)| (range, Some(step)));
+        let (range, step) = part
+            .split_once('/')
+            .map_or((part, None), |(range, step)| (range, Some(step)));
         let (from, to) = match range.split_once('-') {
             _ if matches!(range, "*" | "?") => (self.min, self.max),
             Some((from, to)) => (self.parse_value(from)?, self.parse_value(to)?),
@@ -161,15 +202,24 @@ impl FieldRule {
             None if step.is_some() => (self.parse_value(range)?, self.max),
             None => (self.parse_value(range)?, self.parse_value(range)?),
         };
-        let step = step.map_or(Some(1), |text| text.parse::<usize>().ok().filter(|step| *step > 0))?;
+        let step = step.map_or(Some(1), |text| {
+            text.parse::<usize>().ok().filter(|step| *step > 0)
+        })?;
         (from <= to).then(|| (from..=to).step_by(step).fold(0, |set, n| set | (1 << n)))
     }
 
     fn parse_value(&self, text: &str) -> Option<u32> {
-        let named = self.names.iter().position(|name| text.eq_ignore_ascii_case(name));
+        let named = self
+            .names
+            .iter()
+            .position(|name| text.eq_ignore_ascii_case(name));
         if let Some(position) = named {
-            return u32::try_from(position).ok().map(|position| position + self.min);
+            return u32::try_from(position)
+                .ok()
+                .map(|position| position + self.min);
         }
-        text.parse().ok().filter(|n| (self.min..=self.max).contains(n))
+        text.parse()
+            .ok()
+            .filter(|n| (self.min..=self.max).contains(n))
     }
 }

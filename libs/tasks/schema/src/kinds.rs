@@ -171,7 +171,9 @@ const EXTRA_KIND: AllowedKind = AllowedKind {
 
 /// Returns the allowed kind with this `apiVersion` and `kind`.
 pub fn find_allowed_kind(api_version: &str, kind: &str) -> Option<&'static AllowedKind> {
-    ALLOWED_KINDS.iter().find(|k| k.kind == kind && k.api_version() == api_version)
+    ALLOWED_KINDS
+        .iter()
+        .find(|k| k.kind == kind && k.api_version() == api_version)
 }
 
 /// Returns the kind with this definition, which an administrator allowed in addition to [`ALLOWED_KINDS`]. Each
@@ -180,7 +182,8 @@ pub fn intern_extra_kind(api_version: &str, kind: &str, plural: &str) -> &'stati
     static EXTRA_KINDS: Mutex<Vec<&'static AllowedKind>> = Mutex::new(vec![]);
     let (group, version) = api_version.split_once('/').unwrap_or(("", api_version));
     let mut known = EXTRA_KINDS.lock().unwrap_or_else(PoisonError::into_inner);
-    let is_same = |k: &&AllowedKind| (k.group, k.version, k.kind, k.plural) == (group, version, kind, plural);
+    let is_same =
+        |k: &&AllowedKind| (k.group, k.version, k.kind, k.plural) == (group, version, kind, plural);
     if let Some(found) = known.iter().copied().find(is_same) {
         return found;
     }
@@ -189,7 +192,14 @@ pub fn intern_extra_kind(api_version: &str, kind: &str, plural: &str) -> &'stati
     let version = keep(version);
     let kind = keep(kind);
     let plural = keep(plural);
-    let new = AllowedKind { group, version, kind, plural, id: Kind::named(kind), ..EXTRA_KIND };
+    let new = AllowedKind {
+        group,
+        version,
+        kind,
+        plural,
+        id: Kind::named(kind),
+        ..EXTRA_KIND
+    };
     let new: &'static AllowedKind = Box::leak(Box::new(new));
     known.push(new);
     new
@@ -199,18 +209,28 @@ impl Kind {
     /// Returns the kind with this name. The API group does not count, because a tenant cannot have two kinds with the
     /// same name.
     pub fn named(name: &str) -> Self {
-        ALLOWED_KINDS.iter().find(|known| known.kind == name).map_or(Self::Other, |known| known.id)
+        ALLOWED_KINDS
+            .iter()
+            .find(|known| known.kind == name)
+            .map_or(Self::Other, |known| known.id)
     }
 
     /// Returns the kind's row of the table. That of [`Kind::Other`] has empty names.
     pub const fn definition(self) -> &'static AllowedKind {
-        if matches!(self, Self::Other) { &EXTRA_KIND } else { &ALLOWED_KINDS[self as usize] }
+        if matches!(self, Self::Other) {
+            &EXTRA_KIND
+        } else {
+            &ALLOWED_KINDS[self as usize]
+        }
     }
 
     /// Returns true if the health of an object can change after the API server has accepted it.
     pub const fn is_active(self) -> bool {
         use Kind::{Deployment, Job, Other, PersistentVolumeClaim, Pod, StatefulSet};
-        matches!(self, Deployment | StatefulSet | Pod | Job | PersistentVolumeClaim | Other)
+        matches!(
+            self,
+            Deployment | StatefulSet | Pod | Job | PersistentVolumeClaim | Other
+        )
     }
 
     /// Returns how objects of the kind run pods.
@@ -249,12 +269,18 @@ impl Kind {
 
     /// Returns true if pods may need an object of the kind to start, and refer to it by name.
     pub fn is_named_by_pods(self) -> bool {
-        matches!(self.definition().provides, Provides::Data | Provides::Identity)
+        matches!(
+            self.definition().provides,
+            Provides::Data | Provides::Identity
+        )
     }
 
     /// Returns true if objects of the kind only give permissions.
     pub fn gives_permissions(self) -> bool {
-        matches!(self.definition().provides, Provides::Identity | Provides::Permissions)
+        matches!(
+            self.definition().provides,
+            Provides::Identity | Provides::Permissions
+        )
     }
 }
 
@@ -273,12 +299,20 @@ impl PodMode {
 impl AllowedKind {
     /// Returns the `apiVersion`: `apps/v1`, or `v1` for the core group.
     pub fn api_version(&self) -> String {
-        if self.group.is_empty() { self.version.to_owned() } else { format!("{}/{}", self.group, self.version) }
+        if self.group.is_empty() {
+            self.version.to_owned()
+        } else {
+            format!("{}/{}", self.group, self.version)
+        }
     }
 
     /// Returns the schema of the kind; `None` for an extra kind.
     pub fn schema(&self) -> Option<&'static TypeSchema> {
-        if self.is_extra { None } else { crate::schema_of_kind(self.group, self.version, self.kind) }
+        if self.is_extra {
+            None
+        } else {
+            crate::schema_of_kind(self.group, self.version, self.kind)
+        }
     }
 
     /// Returns true if objects of the kind may create pods.

@@ -149,8 +149,12 @@ pub fn find_type(name: &str) -> Option<&'static TypeSchema> {
 /// Returns the schema of a kind by group (empty for the core group), version and kind.
 pub fn schema_of_kind(group: &str, version: &str, kind: &str) -> Option<&'static TypeSchema> {
     static KINDS: LazyLock<BTreeMap<(&str, &str, &str), &TypeSchema>> = LazyLock::new(|| {
-        let kinds = TYPES.values().filter_map(|t| t.kind.as_ref().map(|k| (k, t)));
-        kinds.map(|(k, t)| ((&*k.group, &*k.version, &*k.kind), t)).collect()
+        let kinds = TYPES
+            .values()
+            .filter_map(|t| t.kind.as_ref().map(|k| (k, t)));
+        kinds
+            .map(|(k, t)| ((&*k.group, &*k.version, &*k.kind), t))
+            .collect()
     });
     KINDS.get(&(group, version, kind)).copied()
 }

@@ -12,8 +12,18 @@ const EXPONENTS: std::ops::RangeInclusive<i32> = -40..=40;
 /// Suffixes for the powers of 1024, in ascending order from 1024^1.
 const BINARY_SUFFIXES: [&str; 6] = ["Ki", "Mi", "Gi", "Ti", "Pi", "Ei"];
 /// Suffixes with the power of ten that converts them to nano, in ascending order.
-const DECIMAL_SUFFIXES: [(&str, u32); 10] =
-    [("n", 0), ("u", 3), ("m", 6), ("", 9), ("k", 12), ("M", 15), ("G", 18), ("T", 21), ("P", 24), ("E", 27)];
+const DECIMAL_SUFFIXES: [(&str, u32); 10] = [
+    ("n", 0),
+    ("u", 3),
+    ("m", 6),
+    ("", 9),
+    ("k", 12),
+    ("M", 15),
+    ("G", 18),
+    ("T", 21),
+    ("P", 24),
+    ("E", 27),
+];
 /// Power of ten that converts a unit to nano.
 const UNIT_POWER: i32 = 9;
 /// Number of nanos in a thousandth of a unit.
@@ -27,10 +37,13 @@ impl Quantity {
             b'+' => (false, &text[1..]),
             _ => (false, text),
         };
-        let end = rest.find(|c: char| !c.is_ascii_digit() && c != '.').unwrap_or(rest.len());
+        let end = rest
+            .find(|c: char| !c.is_ascii_digit() && c != '.')
+            .unwrap_or(rest.len());
         let (number, suffix) = rest.split_at(end);
         let (whole, fraction) = number.split_once('.').unwrap_or((number, ""));
-        if (whole.is_empty() && fraction.is_empty()) || fraction.contains('.') || number.len() > 40 {
+        if (whole.is_empty() && fraction.is_empty()) || fraction.contains('.') || number.len() > 40
+        {
             return None;
         }
         let (factor, power) = parse_suffix(suffix)?;
@@ -88,7 +101,10 @@ pub fn canonical_text(text: &str) -> Option<String> {
     if nano == 0 {
         return Some("0".to_owned());
     }
-    if let Some(power) = BINARY_SUFFIXES.iter().position(|suffix| text.ends_with(suffix)) {
+    if let Some(power) = BINARY_SUFFIXES
+        .iter()
+        .position(|suffix| text.ends_with(suffix))
+    {
         let number = &text[..text.len() - BINARY_SUFFIXES[power].len()];
         return Some(canonical_binary(number, power).unwrap_or_else(|| text.to_owned()));
     }
@@ -116,7 +132,9 @@ fn parse_suffix(suffix: &str) -> Option<(i128, i32)> {
         return Some((1, i32::try_from(*power).ok()?));
     }
     let exponent = suffix.strip_prefix(['e', 'E'])?.parse::<i32>().ok()?;
-    EXPONENTS.contains(&exponent).then_some((1, exponent + UNIT_POWER))
+    EXPONENTS
+        .contains(&exponent)
+        .then_some((1, exponent + UNIT_POWER))
 }
 
 /// Multiplies by a power of ten. The result saturates, and fractions below a nano are rounded up as in Kubernetes.

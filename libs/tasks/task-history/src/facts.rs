@@ -5,8 +5,8 @@ use blobs::Error;
 use futures::stream::{self, StreamExt as _, TryStreamExt as _};
 use jiff::Timestamp;
 use task_model::{
-    Command, Fact, FactBody, Health, ObjectStatus, Outcome, Problem, Rendered, Revision, TaskKey, problem,
-    record::Ending, trial::TrialStep,
+    Command, Fact, FactBody, Health, ObjectStatus, Outcome, Problem, Rendered, Revision, TaskKey,
+    problem, record::Ending, trial::TrialStep,
 };
 use task_records::{ExistingRecords, Records};
 
@@ -28,19 +28,38 @@ pub fn create_fact(command: &Command, time: Timestamp, body: FactBody) -> Fact {
     let tenant = command.tenant.clone();
     let task = command.task;
     let name = command.name.clone();
-    Fact { tenant, task, name, revision: command.revision, time, stamps: Default::default(), body }
+    Fact {
+        tenant,
+        task,
+        name,
+        revision: command.revision,
+        time,
+        stamps: Default::default(),
+        body,
+    }
 }
 
 /// Creates the body of the fact that a revision was accepted. `problems` come from the validation.
 pub fn create_validation_body(rendered: &Rendered, mut problems: Vec<Problem>) -> FactBody {
     problems.retain(|problem| !problem.is_error());
-    let added = rendered.added.iter().take(MAX_ADDED_LINES).cloned().collect();
-    FactBody::Validated { objects: count_objects(rendered), warnings: problem::limit_problems(problems), added }
+    let added = rendered
+        .added
+        .iter()
+        .take(MAX_ADDED_LINES)
+        .cloned()
+        .collect();
+    FactBody::Validated {
+        objects: count_objects(rendered),
+        warnings: problem::limit_problems(problems),
+        added,
+    }
 }
 
 /// Creates the body of the fact that a revision is being applied.
 pub fn create_start_body(rendered: &Rendered) -> FactBody {
-    FactBody::ApplyStarted { objects: count_objects(rendered) }
+    FactBody::ApplyStarted {
+        objects: count_objects(rendered),
+    }
 }
 
 /// Creates the body of a fact about the health of a task's objects.
@@ -51,33 +70,66 @@ pub fn create_progress_body(
     trial_step: Option<TrialStep>,
 ) -> FactBody {
     let objects = limit_objects(objects.to_vec());
-    FactBody::Progress { observed_version, health, objects, trial_step, after_failure: false }
+    FactBody::Progress {
+        observed_version,
+        health,
+        objects,
+        trial_step,
+        after_failure: false,
+    }
 }
 
 /// Creates the bodies of the facts about an outcome, in the order in which they must be published.
 pub fn create_outcome_bodies(outcome: &Outcome) -> Vec<FactBody> {
-    let Outcome { ending, observed_version, live, kept, .. } = outcome;
+    let Outcome {
+        ending,
+        observed_version,
+        live,
+        kept,
+        ..
+    } = outcome;
     let observed_version = *observed_version;
     let kept = kept.clone();
     let problems = problem::limit_problems(outcome.problems.clone());
     let objects = limit_objects(outcome.objects.clone());
     match ending {
-        Ending::Applied => vec![FactBody::Applied { observed_version, objects, kept, warnings: problems }],
+        Ending::Applied => vec![FactBody::Applied {
+            observed_version,
+            objects,
+            kept,
+            warnings: problems,
+        }],
         Ending::Rejected => vec![FactBody::Rejected { problems }],
         Ending::Failed => vec![FactBody::Failed { problems, objects }],
         Ending::Reverted => {
-            let reverted = live.map(|to| FactBody::Reverted { to, observed_version });
-            [Some(FactBody::Failed { problems, objects }), reverted].into_iter().flatten().collect()
+            let reverted = live.map(|to| FactBody::Reverted {
+                to,
+                observed_version,
+            });
+            [Some(FactBody::Failed { problems, objects }), reverted]
+                .into_iter()
+                .flatten()
+                .collect()
         }
-        Ending::RolledBack => vec![FactBody::RolledBack { kept, warnings: problems }],
+        Ending::RolledBack => vec![FactBody::RolledBack {
+            kept,
+            warnings: problems,
+        }],
         Ending::Superseded => vec![],
     }
 }
 
 /// Removes the `message` of each object if the objects are too large for a fact.
 pub fn limit_objects(mut objects: Vec<ObjectStatus>) -> Vec<ObjectStatus> {
-    let texts = |o: &ObjectStatus| o.object.name.len() + o.object.namespace.len() + o.reason.len() + o.message.len();
-    if objects.iter().map(|object| EMPTY_OBJECT_BYTES + texts(object)).sum::<usize>() > MAX_OBJECT_BYTES {
+    let texts = |o: &ObjectStatus| {
+        o.object.name.len() + o.object.namespace.len() + o.reason.len() + o.message.len()
+    };
+    if objects
+        .iter()
+        .map(|object| EMPTY_OBJECT_BYTES + texts(object))
+        .sum::<usize>()
+        > MAX_OBJECT_BYTES
+    {
         objects.iter_mut().for_each(|object| object.message.clear());
     }
     objects
@@ -87,17 +139,28 @@ pub fn limit_objects(mut objects: Vec<ObjectStatus>) -> Vec<ObjectStatus> {
 /// was validated and its apply began, so these facts get the time of the command.
 pub async fn read_facts(records: &Records, key: &TaskKey) -> Result<Vec<Fact>, Error> {
     // Clients ask for a new task before its first fact is stored. It has only its first command then.
-    let (existing, first) = tokio::join!(records.list_existing_records(key), records.read_command(key, 1));
+    let (existing, first) = tokio::join!(
+        records.list_existing_records(key),
+        records.read_command(key, 1)
+    );
     let existing = existing?;
     if let Ok(Some(first)) = first
-        && existing.iter().all(|(revision, existing)| *revision == 1 && !existing.rendered && !existing.outcome)
+        && existing
+            .iter()
+            .all(|(revision, existing)| *revision == 1 && !existing.rendered && !existing.outcome)
     {
         return Ok(vec![first.to_fact()]);
     }
 
-    let commands = existing.into_iter().filter(|(_, existing)| existing.command);
-    let reads = commands.map(|(revision, existing)| read_command_facts(records, key, revision, existing));
-    let facts: Vec<_> = stream::iter(reads).buffered(MAX_CONCURRENT_READS).try_collect().await?;
+    let commands = existing
+        .into_iter()
+        .filter(|(_, existing)| existing.command);
+    let reads =
+        commands.map(|(revision, existing)| read_command_facts(records, key, revision, existing));
+    let facts: Vec<_> = stream::iter(reads)
+        .buffered(MAX_CONCURRENT_READS)
+        .try_collect()
+        .await?;
     Ok(facts.into_iter().flatten().collect())
 }
 
@@ -120,9 +183,15 @@ async fn read_command_facts(
         read_acceptance(records, key, revision, existing),
         read_outcome
     )?;
-    let Some(command) = command else { return Ok(vec![]) };
+    let Some(command) = command else {
+        return Ok(vec![]);
+    };
     let mut facts = vec![command.to_fact()];
-    facts.extend(acceptance.into_iter().map(|body| create_fact(&command, command.created, body)));
+    facts.extend(
+        acceptance
+            .into_iter()
+            .map(|body| create_fact(&command, command.created, body)),
+    );
     if let Some(outcome) = outcome {
         let bodies = create_outcome_bodies(&outcome).into_iter();
         facts.extend(bodies.map(|body| create_fact(&command, outcome.time, body)));
@@ -141,11 +210,21 @@ async fn read_acceptance(
     if !existing.report || !existing.rendered {
         return Ok(vec![]);
     }
-    let (report, rendered) =
-        tokio::try_join!(records.read_report(key, revision), records.read_rendered(key, revision))?;
-    let (Some(report), Some(rendered)) = (report, rendered) else { return Ok(vec![]) };
+    let (report, rendered) = tokio::try_join!(
+        records.read_report(key, revision),
+        records.read_rendered(key, revision)
+    )?;
+    let (Some(report), Some(rendered)) = (report, rendered) else {
+        return Ok(vec![]);
+    };
     let started = existing.notes.then(|| create_start_body(&rendered));
-    Ok([Some(create_validation_body(&rendered, report.problems)), started].into_iter().flatten().collect())
+    Ok([
+        Some(create_validation_body(&rendered, report.problems)),
+        started,
+    ]
+    .into_iter()
+    .flatten()
+    .collect())
 }
 
 fn count_objects(rendered: &Rendered) -> u32 {

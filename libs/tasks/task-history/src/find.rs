@@ -67,7 +67,9 @@ impl TaskFinder<'_> {
             (None, Some(suffix)) => self.find_by_id_suffix(&suffix).await?,
             (None, None) => None,
         };
-        found.map(|id| self.key(id)).ok_or_else(|| FindError::missing(text))
+        found
+            .map(|id| self.key(id))
+            .ok_or_else(|| FindError::missing(text))
     }
 
     /// Finds a task to change or delete. Like [`TaskFinder::find`], but does not take text such as `cafe` for the end
@@ -75,7 +77,10 @@ impl TaskFinder<'_> {
     pub async fn find_to_change(&self, text: &str) -> Result<TaskKey, FindError> {
         match text.parse::<TaskName>() {
             Ok(name) if !is_distinct_suffix(text) => {
-                let id = self.find_by_name(&name).await?.ok_or_else(|| FindError::missing(text))?;
+                let id = self
+                    .find_by_name(&name)
+                    .await?
+                    .ok_or_else(|| FindError::missing(text))?;
                 Ok(self.key(id))
             }
             _ => self.find(text).await,
@@ -88,7 +93,10 @@ impl TaskFinder<'_> {
     }
 
     fn key(&self, id: TaskId) -> TaskKey {
-        TaskKey { tenant: self.tenant.clone(), id }
+        TaskKey {
+            tenant: self.tenant.clone(),
+            id,
+        }
     }
 
     async fn find_by_name(&self, name: &TaskName) -> Result<Option<TaskId>, FindError> {
@@ -100,15 +108,28 @@ impl TaskFinder<'_> {
             }
         }
         // A newer task without a state may have taken the name of a deleted task.
-        Ok(self.records.find_name_holder(self.tenant, name).await?.or(with_state))
+        Ok(self
+            .records
+            .find_name_holder(self.tenant, name)
+            .await?
+            .or(with_state))
     }
 
     async fn find_by_id_suffix(&self, suffix: &str) -> Result<Option<TaskId>, FindError> {
         let mut found = self.states.find_by_suffix(self.tenant, suffix).await?;
         if found.is_empty() {
-            let new_tasks =
-                self.records.list_tasks(self.tenant, compute_lowest_task_id(NEW_TASK_AGE), MAX_NEW_TASKS).await?;
-            found = new_tasks.into_iter().filter(|id| format_digits(*id).ends_with(suffix)).collect();
+            let new_tasks = self
+                .records
+                .list_tasks(
+                    self.tenant,
+                    compute_lowest_task_id(NEW_TASK_AGE),
+                    MAX_NEW_TASKS,
+                )
+                .await?;
+            found = new_tasks
+                .into_iter()
+                .filter(|id| format_digits(*id).ends_with(suffix))
+                .collect();
         }
         match found.as_slice() {
             [] => Ok(None),
@@ -129,7 +150,10 @@ pub async fn guess_last_revision(states: &dyn StateStore, key: &TaskKey) -> Opti
 /// Returns the digits of an id's suffix. In a generated name, the digits follow `task-`.
 fn parse_id_suffix(text: &str) -> Option<String> {
     let digits = text.strip_prefix("task-").unwrap_or(text).replace('-', "");
-    let valid = (4..=32).contains(&digits.len()) && digits.bytes().all(|b| matches!(b, b'0'..=b'9' | b'a'..=b'f'));
+    let valid = (4..=32).contains(&digits.len())
+        && digits
+            .bytes()
+            .all(|b| matches!(b, b'0'..=b'9' | b'a'..=b'f'));
     valid.then_some(digits)
 }
 
@@ -142,5 +166,7 @@ fn format_digits(id: TaskId) -> String {
 pub fn compute_lowest_task_id(max_age: SignedDuration) -> Option<TaskId> {
     let earliest = Timestamp::now().checked_sub(max_age).ok()?;
     let seconds = u64::try_from(earliest.as_second()).ok()?;
-    Some(TaskId::from(Uuid::new_v7(uuid::Timestamp::from_unix(NoContext, seconds, 0))))
+    Some(TaskId::from(Uuid::new_v7(uuid::Timestamp::from_unix(
+        NoContext, seconds, 0,
+    ))))
 }

@@ -56,14 +56,20 @@ impl<'a> History<'a> {
 
     /// Lists the records that a new `revision` depends on, and all later ones. The list reaches back at least to a
     /// revision that became live and pruned all objects of earlier ones. A deletion needs [`Self::complete`].
-    pub async fn read_recent(records: &'a Records, key: &'a TaskKey, revision: Revision) -> Result<Self, Error> {
+    pub async fn read_recent(
+        records: &'a Records,
+        key: &'a TaskKey,
+        revision: Revision,
+    ) -> Result<Self, Error> {
         if revision <= 1 {
             return Self::read(records, key).await;
         }
 
         let first = revision.saturating_sub(RECENT_COMMANDS).max(1);
-        let (history, previous) =
-            tokio::join!(Self::read_from(records, key, first), records.read_outcome(key, revision - 1));
+        let (history, previous) = tokio::join!(
+            Self::read_from(records, key, first),
+            records.read_outcome(key, revision - 1)
+        );
         let mut history = history?;
         // After an error, a caller that needs the outcome reads it again.
         if let Ok(Some(previous)) = previous {
@@ -76,7 +82,11 @@ impl<'a> History<'a> {
         Ok(history)
     }
 
-    async fn read_from(records: &'a Records, key: &'a TaskKey, first_listed: Revision) -> Result<Self, Error> {
+    async fn read_from(
+        records: &'a Records,
+        key: &'a TaskKey,
+        first_listed: Revision,
+    ) -> Result<Self, Error> {
         let existing = records.list_records_from(key, first_listed).await?;
         Ok(Self {
             records,
@@ -97,7 +107,10 @@ impl<'a> History<'a> {
                 Err(error) => return Err(error),
             };
             let is_live = outcome.ending == Ending::Applied && outcome.live == Some(below);
-            let is_held = outcome.problems.iter().any(|problem| problem.code == PRUNE_HELD);
+            let is_held = outcome
+                .problems
+                .iter()
+                .any(|problem| problem.code == PRUNE_HELD);
 
             self.known_outcomes.insert(below, outcome);
             if is_live && !is_held {
@@ -135,13 +148,23 @@ impl<'a> History<'a> {
     }
 
     /// Returns the existing records of all commands below `revision`, newest first.
-    pub fn existing_records_below(&self, revision: Revision) -> impl Iterator<Item = (Revision, ExistingRecords)> {
-        self.existing.range(..revision).rev().map(|(revision, existing)| (*revision, *existing))
+    pub fn existing_records_below(
+        &self,
+        revision: Revision,
+    ) -> impl Iterator<Item = (Revision, ExistingRecords)> {
+        self.existing
+            .range(..revision)
+            .rev()
+            .map(|(revision, existing)| (*revision, *existing))
     }
 
     /// Returns the number of the last command. `None` if the task does not exist.
     pub fn last_revision(&self) -> Option<Revision> {
-        self.existing.iter().rev().find(|(_, existing)| existing.command).map(|(revision, _)| *revision)
+        self.existing
+            .iter()
+            .rev()
+            .find(|(_, existing)| existing.command)
+            .map(|(revision, _)| *revision)
     }
 
     /// Returns the last command. `None` if the task does not exist.
@@ -180,7 +203,12 @@ impl<'a> History<'a> {
 
     /// Returns the newest rendered revision up to `revision`.
     pub async fn newest_rendered(&self, revision: Revision) -> Result<Option<Rendered>, Error> {
-        match self.existing.range(..=revision).rev().find(|(_, existing)| existing.rendered) {
+        match self
+            .existing
+            .range(..=revision)
+            .rev()
+            .find(|(_, existing)| existing.rendered)
+        {
             Some((newest, _)) => self.rendered(*newest).await,
             None => Ok(None),
         }
@@ -201,16 +229,20 @@ impl<'a> History<'a> {
         revisions: Vec<Revision>,
         reduce: fn(Rendered) -> T,
     ) -> impl Stream<Item = Result<T, Error>> {
-        let reads = revisions
-            .into_iter()
-            .map(move |revision| async move { Ok::<_, Error>(self.rendered(revision).await?.map(reduce)) });
-        stream::iter(reads).buffered(MAX_CONCURRENT_READS).try_filter_map(future::ok)
+        let reads = revisions.into_iter().map(move |revision| async move {
+            Ok::<_, Error>(self.rendered(revision).await?.map(reduce))
+        });
+        stream::iter(reads)
+            .buffered(MAX_CONCURRENT_READS)
+            .try_filter_map(future::ok)
     }
 
     /// Returns true if an accepted revision below `revision` asked for servers for tasks.
     pub async fn needed_servers_below(&self, revision: Revision) -> Result<bool, Error> {
         let needs_servers = |rendered: Rendered| !rendered.needs.is_empty();
-        self.reduce_rendered(self.accepted_below(revision), needs_servers).try_any(future::ready).await
+        self.reduce_rendered(self.accepted_below(revision), needs_servers)
+            .try_any(future::ready)
+            .await
     }
 
     /// Returns the generation of the credentials that `revision` uses: the newest accepted revision up to this one that
@@ -218,7 +250,9 @@ impl<'a> History<'a> {
     pub async fn credentials_generation(&self, revision: Revision) -> Result<Revision, Error> {
         let mut candidate = revision;
         while candidate > 1 {
-            let Some(command) = self.command(candidate).await? else { break };
+            let Some(command) = self.command(candidate).await? else {
+                break;
+            };
             if command.options.rotate_credentials && self.rendered(candidate).await?.is_some() {
                 return Ok(candidate);
             }
@@ -232,16 +266,29 @@ impl<'a> History<'a> {
             return Ok(1);
         }
         let whole = self.read_whole().await?;
-        whole.as_ref().unwrap_or(self).search_rotation(candidate).await
+        whole
+            .as_ref()
+            .unwrap_or(self)
+            .search_rotation(candidate)
+            .await
     }
 
     /// Finds the generation without `no_rotation_since`, which commands of versions up to 0.6.0 lack.
     async fn search_rotation(&self, revision: Revision) -> Result<Revision, Error> {
-        let accepted = self.existing.range(..=revision).rev().filter(|(_, existing)| existing.rendered);
+        let accepted = self
+            .existing
+            .range(..=revision)
+            .rev()
+            .filter(|(_, existing)| existing.rendered);
         let accepted: Vec<_> = accepted.map(|(accepted, _)| *accepted).collect();
         for chunk in accepted.chunks(MAX_CONCURRENT_READS) {
-            let commands = try_join_all(chunk.iter().map(|accepted| self.command(*accepted))).await?;
-            if let Some(newest) = commands.into_iter().flatten().find(|command| command.options.rotate_credentials) {
+            let commands =
+                try_join_all(chunk.iter().map(|accepted| self.command(*accepted))).await?;
+            if let Some(newest) = commands
+                .into_iter()
+                .flatten()
+                .find(|command| command.options.rotate_credentials)
+            {
                 return Ok(newest.revision);
             }
         }
@@ -261,7 +308,10 @@ impl<'a> History<'a> {
 
     /// Returns the outcome of the last command below `revision` that has one.
     pub async fn last_outcome_below(&self, revision: Revision) -> Result<Option<Outcome>, Error> {
-        match self.existing_records_below(revision).find(|(_, existing)| existing.outcome) {
+        match self
+            .existing_records_below(revision)
+            .find(|(_, existing)| existing.outcome)
+        {
             Some((below, _)) => self.outcome(below).await,
             None => Ok(None),
         }
@@ -270,7 +320,10 @@ impl<'a> History<'a> {
     /// Returns the outcomes of those commands that have one.
     pub async fn outcomes(&self, revisions: Vec<Revision>) -> Result<Vec<Outcome>, Error> {
         let reads = revisions.into_iter().map(|revision| self.outcome(revision));
-        let outcomes: Vec<_> = stream::iter(reads).buffered(MAX_CONCURRENT_READS).try_collect().await?;
+        let outcomes: Vec<_> = stream::iter(reads)
+            .buffered(MAX_CONCURRENT_READS)
+            .try_collect()
+            .await?;
         Ok(outcomes.into_iter().flatten().collect())
     }
 
@@ -281,22 +334,38 @@ impl<'a> History<'a> {
 
     /// Returns true if the last command has deleted the task completely.
     pub async fn is_deleted(&self) -> Result<bool, Error> {
-        let Some(last) = self.last_revision() else { return Ok(false) };
-        Ok(self.outcome(last).await?.is_some_and(|outcome| outcome.ending == Ending::RolledBack))
+        let Some(last) = self.last_revision() else {
+            return Ok(false);
+        };
+        Ok(self
+            .outcome(last)
+            .await?
+            .is_some_and(|outcome| outcome.ending == Ending::RolledBack))
     }
 
     /// Returns the last command above `revision` that supersedes earlier commands: a deletion or an accepted revision.
     /// Revisions that are rejected or not validated yet do not count, so that the current command continues.
-    pub async fn find_superseding(&self, revision: Revision) -> Result<Option<SupersedingCommand>, Error> {
+    pub async fn find_superseding(
+        &self,
+        revision: Revision,
+    ) -> Result<Option<SupersedingCommand>, Error> {
         // Neither deletions nor revisions that are not validated yet have a report. The loop reads their commands to
         // tell them apart.
-        let may_supersede = |existing: &ExistingRecords| existing.command && (existing.rendered || !existing.report);
+        let may_supersede = |existing: &ExistingRecords| {
+            existing.command && (existing.rendered || !existing.report)
+        };
         let above = self.existing.range(revision + 1..).rev();
         for (&revision, existing) in above.filter(|(_, existing)| may_supersede(existing)) {
             if existing.rendered {
-                return Ok(Some(SupersedingCommand { revision, deletion: None }));
+                return Ok(Some(SupersedingCommand {
+                    revision,
+                    deletion: None,
+                }));
             }
-            let deletion = self.command(revision).await?.filter(|command| command.action == Action::Delete);
+            let deletion = self
+                .command(revision)
+                .await?
+                .filter(|command| command.action == Action::Delete);
             if deletion.is_some() {
                 return Ok(Some(SupersedingCommand { revision, deletion }));
             }
@@ -307,7 +376,10 @@ impl<'a> History<'a> {
     /// Returns the command in force: the last accepted revision, or a later deletion. `None` if there is neither.
     pub async fn command_in_force(&self) -> Result<Option<Command>, Error> {
         match self.find_superseding(0).await? {
-            Some(SupersedingCommand { deletion: Some(deletion), .. }) => Ok(Some(deletion)),
+            Some(SupersedingCommand {
+                deletion: Some(deletion),
+                ..
+            }) => Ok(Some(deletion)),
             Some(accepted) => self.command(accepted.revision).await,
             None => Ok(None),
         }

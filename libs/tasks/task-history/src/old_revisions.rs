@@ -16,18 +16,28 @@ impl History<'_> {
         count: usize,
         are_same: fn(&Rendered, &Rendered) -> bool,
     ) -> Result<BTreeSet<Revision>, Error> {
-        let all: Vec<Revision> = self.existing_records_below(Revision::MAX).map(|(revision, _)| revision).collect();
-        let Some(last) = self.last_revision().filter(|last| self.existing_records(*last).outcome) else {
+        let all: Vec<Revision> = self
+            .existing_records_below(Revision::MAX)
+            .map(|(revision, _)| revision)
+            .collect();
+        let Some(last) = self
+            .last_revision()
+            .filter(|last| self.existing_records(*last).outcome)
+        else {
             return Ok(BTreeSet::new());
         };
-        let Some((pruned_at, pruned)) = self.find_last_prune(&all).await? else { return Ok(BTreeSet::new()) };
+        let Some((pruned_at, pruned)) = self.find_last_prune(&all).await? else {
+            return Ok(BTreeSet::new());
+        };
         let live = pruned.live.unwrap_or(pruned_at);
         let mut kept: BTreeSet<Revision> = all.iter().copied().take(count).chain([live]).collect();
         kept.extend(all.iter().filter(|revision| **revision >= pruned_at));
         kept.extend(self.find_previous(are_same).await?);
         kept.extend(self.find_healthy_below(live).await?);
         // The passwords of the task follow from its last rotation.
-        kept.extend(Some(self.credentials_generation(last).await?).filter(|rotation| *rotation > 1));
+        kept.extend(
+            Some(self.credentials_generation(last).await?).filter(|rotation| *rotation > 1),
+        );
         kept.extend(self.find_followed(&all).await?);
         self.add_lasting(&mut kept, &pruned.kept).await?;
         for revision in kept.clone() {
@@ -35,16 +45,25 @@ impl History<'_> {
                 kept.extend(self.follow_reverts(command).await?.1);
             }
         }
-        Ok(all.into_iter().filter(|revision| !kept.contains(revision)).collect())
+        Ok(all
+            .into_iter()
+            .filter(|revision| !kept.contains(revision))
+            .collect())
     }
 
     /// Returns the last command that has pruned the objects of all revisions before it.
-    async fn find_last_prune(&self, newest_first: &[Revision]) -> Result<Option<(Revision, Outcome)>, Error> {
+    async fn find_last_prune(
+        &self,
+        newest_first: &[Revision],
+    ) -> Result<Option<(Revision, Outcome)>, Error> {
         let mut outcomes = RecordReader::for_outcomes(self);
         for revision in newest_first {
             if let Some(outcome) = outcomes.read(*revision).await?
                 && matches!(outcome.ending, Ending::Applied | Ending::Reverted)
-                && outcome.problems.iter().all(|problem| problem.code != PRUNE_HELD)
+                && outcome
+                    .problems
+                    .iter()
+                    .all(|problem| problem.code != PRUNE_HELD)
             {
                 return Ok(Some((*revision, outcome)));
             }
@@ -57,13 +76,21 @@ impl History<'_> {
     async fn find_followed(&self, newest_first: &[Revision]) -> Result<Vec<Revision>, Error> {
         let mut reverts = Vec::new();
         for revision in newest_first {
-            let Some(command) = self.command(*revision).await? else { continue };
+            let Some(command) = self.command(*revision).await? else {
+                continue;
+            };
             match command.action {
-                Action::Revert { .. } => reverts.push((*revision, self.follow_reverts(command).await?.0.revision)),
+                Action::Revert { .. } => {
+                    reverts.push((*revision, self.follow_reverts(command).await?.0.revision))
+                }
                 Action::Apply { .. } if !command.options.provenance.followed_path.is_empty() => {
                     // The oldest one has taken it back; later ones may only be restarts.
                     let back = reverts.iter().rev().find(|(_, files)| files < revision);
-                    return Ok(back.map(|(revert, _)| *revert).into_iter().chain([*revision]).collect());
+                    return Ok(back
+                        .map(|(revert, _)| *revert)
+                        .into_iter()
+                        .chain([*revision])
+                        .collect());
                 }
                 Action::Apply { .. } | Action::Delete => {}
             }
@@ -74,7 +101,11 @@ impl History<'_> {
     async fn find_healthy_below(&self, revision: Revision) -> Result<Option<Revision>, Error> {
         let mut outcomes = RecordReader::for_outcomes(self);
         for below in self.accepted_below(revision) {
-            if outcomes.read(below).await?.is_some_and(|outcome| outcome.ending == Ending::Applied) {
+            if outcomes
+                .read(below)
+                .await?
+                .is_some_and(|outcome| outcome.ending == Ending::Applied)
+            {
                 return Ok(Some(below));
             }
         }
@@ -82,13 +113,20 @@ impl History<'_> {
     }
 
     /// Adds the newest revision that knows of each thing which only the deletion of the task removes or reports.
-    async fn add_lasting(&self, kept: &mut BTreeSet<Revision>, unpruned: &[ObjectRef]) -> Result<(), Error> {
+    async fn add_lasting(
+        &self,
+        kept: &mut BTreeSet<Revision>,
+        unpruned: &[ObjectRef],
+    ) -> Result<(), Error> {
         let mut accepted = self.accepted_below(Revision::MAX);
         accepted.sort_by_key(|revision| !kept.contains(revision));
         let mut known = BTreeSet::new();
         for revision in accepted {
             let before = known.len();
-            known.extend(list_lasting(&self.rendered(revision).await?.unwrap_or_default(), unpruned));
+            known.extend(list_lasting(
+                &self.rendered(revision).await?.unwrap_or_default(),
+                unpruned,
+            ));
             kept.extend((known.len() > before).then_some(revision));
         }
         Ok(())
@@ -97,16 +135,34 @@ impl History<'_> {
 
 /// Names the servers, namespaces, claim templates and unpruned objects of a revision.
 fn list_lasting(rendered: &Rendered, unpruned: &[ObjectRef]) -> Vec<String> {
-    let mut lasting: Vec<String> = rendered.needs.iter().map(|server| format!("server {server}")).collect();
+    let mut lasting: Vec<String> = rendered
+        .needs
+        .iter()
+        .map(|server| format!("server {server}"))
+        .collect();
     for manifest in rendered.objects.iter().map(|object| &object.manifest) {
-        let text = |pointer| manifest.pointer(pointer).and_then(Value::as_str).unwrap_or_default();
+        let text = |pointer| {
+            manifest
+                .pointer(pointer)
+                .and_then(Value::as_str)
+                .unwrap_or_default()
+        };
         let [kind, namespace, name] = ["/kind", "/metadata/namespace", "/metadata/name"].map(text);
         lasting.push(format!("namespace {namespace}"));
-        if unpruned.iter().any(|object| [&object.kind, &object.namespace, &object.name] == [kind, namespace, name]) {
+        if unpruned.iter().any(|object| {
+            [&object.kind, &object.namespace, &object.name] == [kind, namespace, name]
+        }) {
             lasting.push(format!("object {kind} {namespace} {name}"));
         }
-        let templates = manifest["spec"]["volumeClaimTemplates"].as_array().into_iter().flatten();
-        lasting.extend(templates.map(|template| format!("claims {namespace} {name} {}", template["metadata"]["name"])));
+        let templates = manifest["spec"]["volumeClaimTemplates"]
+            .as_array()
+            .into_iter()
+            .flatten();
+        lasting.extend(
+            templates.map(|template| {
+                format!("claims {namespace} {name} {}", template["metadata"]["name"])
+            }),
+        );
     }
     lasting
 }

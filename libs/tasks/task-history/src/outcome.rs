@@ -30,7 +30,10 @@ pub fn create_outcome_at(ending: Ending, time: Timestamp) -> Outcome {
 
 /// Returns the problem of a task whose tenant does not exist any more.
 pub fn missing_tenant_problem() -> Problem {
-    Problem::error("tenant_gone", "the tenant was deleted; ask an administrator")
+    Problem::error(
+        "tenant_gone",
+        "the tenant was deleted; ask an administrator",
+    )
 }
 
 /// Returns the problem of a command that needs the Secrets of a revision, which cannot be decrypted.
@@ -51,8 +54,20 @@ pub async fn create_rejection(
 ) -> Result<Outcome, Error> {
     let earlier = match revision {
         1 => None,
-        _ => History::read_recent(records, key, revision).await?.last_outcome_below(revision).await?,
+        _ => {
+            History::read_recent(records, key, revision)
+                .await?
+                .last_outcome_below(revision)
+                .await?
+        }
     };
-    let (live, kept, finished_jobs) = earlier.map_or_else(Default::default, |o| (o.live, o.kept, o.finished_jobs));
-    Ok(Outcome { problems, kept, live, finished_jobs, ..create_outcome(Ending::Rejected) })
+    let (live, kept, finished_jobs) =
+        earlier.map_or_else(Default::default, |o| (o.live, o.kept, o.finished_jobs));
+    Ok(Outcome {
+        problems,
+        kept,
+        live,
+        finished_jobs,
+        ..create_outcome(Ending::Rejected)
+    })
 }

@@ -46,9 +46,14 @@ pub enum RepublishError {
 }
 
 /// Publishes a fact, and waits for the confirm.
-pub async fn publish_fact(bus: &dyn Bus, fact: &Fact, traceparent: Option<&str>) -> Result<(), PublishError> {
+pub async fn publish_fact(
+    bus: &dyn Bus,
+    fact: &Fact,
+    traceparent: Option<&str>,
+) -> Result<(), PublishError> {
     let message = to_message(fact).with_traceparent(traceparent);
-    bus.publish(&Route::Fact(fact.body.type_name()), message).await
+    bus.publish(&Route::Fact(fact.body.type_name()), message)
+        .await
 }
 
 /// Publishes a stored command, and waits for the confirm. May be repeated, because the message id stays the same.
@@ -66,7 +71,9 @@ pub async fn republish_commands(
     revisions: &[Revision],
 ) -> Result<(), RepublishError> {
     for revision in revisions.iter().rev() {
-        let Some(command) = records.read_command(key, *revision).await? else { continue };
+        let Some(command) = records.read_command(key, *revision).await? else {
+            continue;
+        };
         publish_command(bus, &command).await?;
         tracing::info!(task.id = %key.id, task.revision = revision, "republished a stored command, because its message may be lost");
         if command.action == Action::Delete {
@@ -89,7 +96,9 @@ pub async fn republish_lost(
     }
     let given_up = find_given_up_commands(bus).await?;
     for (key, revisions) in lost {
-        let last_given_up = revisions.iter().rposition(|revision| given_up.contains(&(key.id, *revision)));
+        let last_given_up = revisions
+            .iter()
+            .rposition(|revision| given_up.contains(&(key.id, *revision)));
         let later = &revisions[last_given_up.map_or(0, |index| index + 1)..];
         match republish_commands(bus, records, key, later).await {
             // One invalid record must not stop the commands of other tasks.
@@ -105,18 +114,31 @@ pub async fn republish_lost(
 /// Returns the commands on which yaml-manager or cluster-applier gave up.
 async fn find_given_up_commands(bus: &dyn Bus) -> Result<HashSet<(TaskId, Revision)>, BrokerError> {
     let mut letters = bus.list_dead_letters(MAX_DEAD_LETTERS).await?;
-    letters.retain(|letter| letter.queue == YAML_MANAGER.name || letter.queue == CLUSTER_APPLIER.name);
-    let commands = letters.iter().filter_map(|letter| letter.decode_data::<CommandReference>());
-    Ok(commands.map(|command| (command.task, command.revision)).collect())
+    letters
+        .retain(|letter| letter.queue == YAML_MANAGER.name || letter.queue == CLUSTER_APPLIER.name);
+    let commands = letters
+        .iter()
+        .filter_map(|letter| letter.decode_data::<CommandReference>());
+    Ok(commands
+        .map(|command| (command.task, command.revision))
+        .collect())
 }
 
 async fn is_backlogged(bus: &dyn Bus) -> Result<bool, BrokerError> {
-    let (to_validate, to_apply) =
-        tokio::try_join!(bus.queue_depth(YAML_MANAGER.name), bus.queue_depth(CLUSTER_APPLIER.name))?;
+    let (to_validate, to_apply) = tokio::try_join!(
+        bus.queue_depth(YAML_MANAGER.name),
+        bus.queue_depth(CLUSTER_APPLIER.name)
+    )?;
     Ok(to_validate.ready.max(to_apply.ready) >= BACKLOG_LIMIT)
 }
 
 /// Returns the message for a fact.
 pub fn to_message(fact: &Fact) -> Message {
-    Message::event(fact.body.type_name(), fact.message_id(), fact.key().to_string(), fact.time, fact)
+    Message::event(
+        fact.body.type_name(),
+        fact.message_id(),
+        fact.key().to_string(),
+        fact.time,
+        fact,
+    )
 }

@@ -25,20 +25,29 @@ type ReadRecord<'a, T> = fn(&'a History<'a>, Revision) -> BoxFuture<'a, Result<O
 impl<'a> RecordReader<'a, Command> {
     /// Creates a reader of commands.
     pub(crate) fn for_commands(history: &'a History<'a>) -> Self {
-        Self::new(history, |history, revision| Box::pin(history.command(revision)))
+        Self::new(history, |history, revision| {
+            Box::pin(history.command(revision))
+        })
     }
 }
 
 impl<'a> RecordReader<'a, Outcome> {
     /// Creates a reader of outcomes.
     pub fn for_outcomes(history: &'a History<'a>) -> Self {
-        Self::new(history, |history, revision| Box::pin(history.outcome(revision)))
+        Self::new(history, |history, revision| {
+            Box::pin(history.outcome(revision))
+        })
     }
 }
 
 impl<'a, T> RecordReader<'a, T> {
     fn new(history: &'a History<'a>, read_record: ReadRecord<'a, T>) -> Self {
-        Self { history, read_record, read_ahead: HashMap::new(), batch_size: 1 }
+        Self {
+            history,
+            read_record,
+            read_ahead: HashMap::new(),
+            batch_size: 1,
+        }
     }
 
     /// Returns the record of a command. `revision` must be lower than in the previous call.
@@ -47,7 +56,8 @@ impl<'a, T> RecordReader<'a, T> {
             let history = self.history;
             let read_record = self.read_record;
             let batch = (1..=revision).rev().take(self.batch_size);
-            let reads = batch.map(|revision| async move { (revision, read_record(history, revision).await) });
+            let reads = batch
+                .map(|revision| async move { (revision, read_record(history, revision).await) });
             self.read_ahead = join_all(reads).await.into_iter().collect();
             self.batch_size = (2 * self.batch_size).min(MAX_CONCURRENT_READS);
         }
@@ -59,12 +69,19 @@ impl History<'_> {
     /// Follows reverts from `command` to the command that contains the files. Returns that command, and all revisions
     /// on the way, newest first, including both ends. If the returned command is a revert, the revision that it names
     /// does not exist.
-    pub async fn follow_reverts(&self, mut command: Command) -> Result<(Command, Vec<Revision>), Error> {
+    pub async fn follow_reverts(
+        &self,
+        mut command: Command,
+    ) -> Result<(Command, Vec<Revision>), Error> {
         let mut reader = RecordReader::for_commands(self);
         let mut revisions = vec![command.revision];
         while let Action::Revert { to } = command.action {
             // A revert always names a lower revision. An invalid record must not cause an endless loop.
-            let earlier = if to < command.revision { reader.read(to).await? } else { None };
+            let earlier = if to < command.revision {
+                reader.read(to).await?
+            } else {
+                None
+            };
             let Some(earlier) = earlier else { break };
             revisions.push(to);
             command = earlier;
@@ -75,7 +92,11 @@ impl History<'_> {
     /// Returns `no_rotation_since` for the command after `last`. Reads earlier commands only if `last` lacks the field.
     pub async fn find_last_possible_rotation(&self, last: &Command) -> Revision {
         let read_rotation = |command: &Command| {
-            if command.options.rotate_credentials { Some(command.revision) } else { command.no_rotation_since }
+            if command.options.rotate_credentials {
+                Some(command.revision)
+            } else {
+                command.no_rotation_since
+            }
         };
         if let Some(known) = read_rotation(last) {
             return known;
@@ -84,7 +105,9 @@ impl History<'_> {
         let mut reader = RecordReader::for_commands(self);
         for revision in (2..last.revision).rev() {
             // A command that cannot be read may have asked for a rotation.
-            let Ok(Some(command)) = reader.read(revision).await else { return revision };
+            let Ok(Some(command)) = reader.read(revision).await else {
+                return revision;
+            };
             if let Some(known) = read_rotation(&command) {
                 return known;
             }
@@ -94,7 +117,10 @@ impl History<'_> {
 
     /// Returns the revision to which a revert goes: the last healthy one whose objects differ from the latest one. If
     /// the latest one only restarts or reruns something and has not become healthy, going back means to give that up.
-    pub async fn find_previous(&self, are_same: fn(&Rendered, &Rendered) -> bool) -> Result<Option<Revision>, Error> {
+    pub async fn find_previous(
+        &self,
+        are_same: fn(&Rendered, &Rendered) -> bool,
+    ) -> Result<Option<Revision>, Error> {
         if let Some(previous) = self.search_previous(are_same).await? {
             return Ok(Some(previous));
         }
@@ -104,19 +130,33 @@ impl History<'_> {
         }
     }
 
-    async fn search_previous(&self, are_same: fn(&Rendered, &Rendered) -> bool) -> Result<Option<Revision>, Error> {
-        let Some(latest) = self.last_command().await? else { return Ok(None) };
-        let Options { restart, rotate_credentials, rerun, .. } = &latest.options;
-        let is_repeat =
-            matches!(latest.action, Action::Revert { .. }) && (*restart || *rotate_credentials || rerun.is_some());
-        let is_healthy = |outcome: Option<Outcome>| outcome.is_some_and(|outcome| outcome.ending == Ending::Applied);
+    async fn search_previous(
+        &self,
+        are_same: fn(&Rendered, &Rendered) -> bool,
+    ) -> Result<Option<Revision>, Error> {
+        let Some(latest) = self.last_command().await? else {
+            return Ok(None);
+        };
+        let Options {
+            restart,
+            rotate_credentials,
+            rerun,
+            ..
+        } = &latest.options;
+        let is_repeat = matches!(latest.action, Action::Revert { .. })
+            && (*restart || *rotate_credentials || rerun.is_some());
+        let is_healthy = |outcome: Option<Outcome>| {
+            outcome.is_some_and(|outcome| outcome.ending == Ending::Applied)
+        };
         let gives_up = is_repeat && !is_healthy(self.outcome(latest.revision).await?);
         let unwanted = self.rendered(latest.revision).await?.filter(|_| !gives_up);
         let mut outcomes = RecordReader::for_outcomes(self);
         for revision in self.accepted_below(latest.revision) {
             if is_healthy(outcomes.read(revision).await?)
                 && let Some(rendered) = self.rendered(revision).await?
-                && unwanted.as_ref().is_none_or(|unwanted| !are_same(unwanted, &rendered))
+                && unwanted
+                    .as_ref()
+                    .is_none_or(|unwanted| !are_same(unwanted, &rendered))
             {
                 return Ok(Some(revision));
             }
@@ -126,10 +166,16 @@ impl History<'_> {
 
     /// Returns the time at which the files of a revision were sent, unless it has been healthy.
     pub async fn find_unproven_time(&self, revision: Revision) -> Result<Option<Timestamp>, Error> {
-        if self.outcome(revision).await?.is_some_and(|outcome| outcome.ending == Ending::Applied) {
+        if self
+            .outcome(revision)
+            .await?
+            .is_some_and(|outcome| outcome.ending == Ending::Applied)
+        {
             return Ok(None);
         }
-        let Some(command) = self.command(revision).await? else { return Ok(None) };
+        let Some(command) = self.command(revision).await? else {
+            return Ok(None);
+        };
         Ok(Some(self.follow_reverts(command).await?.0.created))
     }
 
@@ -149,7 +195,8 @@ impl History<'_> {
                 Some(outcome) if outcome.ending == Ending::RolledBack => return Ok(None),
                 // Rejected and superseded commands do not change the live revision. Their `live` may be outdated,
                 // because an earlier command may have ended after them.
-                Some(outcome) if matches!(outcome.ending, Ending::Rejected | Ending::Superseded) => {}
+                Some(outcome)
+                    if matches!(outcome.ending, Ending::Rejected | Ending::Superseded) => {}
                 Some(outcome) if outcome.live.is_some() => return Ok(outcome.live),
                 _ => {}
             }

@@ -11,8 +11,12 @@ use crate::{
 };
 
 /// Codes of problems with which a revision fails in cluster-applier before its first write.
-const CODES_BEFORE_FIRST_WRITE: [&str; 4] =
-    ["unknown_target", "already_exists", "owned_by_task", "generated_value_exists"];
+const CODES_BEFORE_FIRST_WRITE: [&str; 4] = [
+    "unknown_target",
+    "already_exists",
+    "owned_by_task",
+    "generated_value_exists",
+];
 
 /// Objects that a task may have left in its cluster.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -62,10 +66,13 @@ impl History<'_> {
         exists: &impl Fn(&str) -> bool,
     ) -> Result<Option<String>, Error> {
         let mut reader = RecordReader::for_commands(self);
-        for (below, _) in
-            self.existing_records_below(revision).filter(|(_, existing)| existing.command && existing.rendered)
+        for (below, _) in self
+            .existing_records_below(revision)
+            .filter(|(_, existing)| existing.command && existing.rendered)
         {
-            let Some(command) = reader.read(below).await? else { continue };
+            let Some(command) = reader.read(below).await? else {
+                continue;
+            };
             if names_target(&command) && exists(&command.options.target) {
                 return Ok(Some(command.options.target));
             }
@@ -76,7 +83,9 @@ impl History<'_> {
     /// Finds out whether the task may have left objects in its cluster. A task without remains can move to another
     /// cluster.
     pub async fn find_remains(&self) -> Result<Remains, Error> {
-        for (revision, existing) in self.existing_records_below(Revision::MAX).filter(|(_, existing)| existing.command)
+        for (revision, existing) in self
+            .existing_records_below(Revision::MAX)
+            .filter(|(_, existing)| existing.command)
         {
             if !existing.rendered && self.is_rejected(revision, existing).await? {
                 continue;
@@ -92,20 +101,29 @@ impl History<'_> {
 
     /// Returns every accepted revision below `revision` that may have written into the cluster, newest first.
     pub async fn written_below(&self, revision: Revision) -> Result<Vec<Revision>, Error> {
-        let accepted: Vec<_> =
-            self.existing_records_below(revision).filter(|(_, existing)| existing.rendered).collect();
+        let accepted: Vec<_> = self
+            .existing_records_below(revision)
+            .filter(|(_, existing)| existing.rendered)
+            .collect();
         let reads = accepted.into_iter().map(|(below, existing)| async move {
             let outcome = self.outcome(below).await?;
             let may_have_written = outcome.is_none_or(|outcome| !wrote_nothing(&outcome, existing));
             Ok::<_, Error>(may_have_written.then_some(below))
         });
-        let written: Vec<_> = stream::iter(reads).buffered(MAX_CONCURRENT_READS).try_collect().await?;
+        let written: Vec<_> = stream::iter(reads)
+            .buffered(MAX_CONCURRENT_READS)
+            .try_collect()
+            .await?;
         Ok(written.into_iter().flatten().collect())
     }
 
     /// Returns the revision that shows where the task's objects are, if `options` ask for a namespace: the live one
     /// below `revision`, or else the last one that may have written.
-    pub async fn read_placed_below(&self, revision: Revision, options: &Options) -> Result<Option<Rendered>, Error> {
+    pub async fn read_placed_below(
+        &self,
+        revision: Revision,
+        options: &Options,
+    ) -> Result<Option<Rendered>, Error> {
         if options.namespace.is_empty() {
             return Ok(None);
         }
@@ -119,8 +137,16 @@ impl History<'_> {
         }
     }
 
-    async fn is_rejected(&self, revision: Revision, existing: ExistingRecords) -> Result<bool, Error> {
-        let report = if existing.report { self.report(revision).await? } else { None };
+    async fn is_rejected(
+        &self,
+        revision: Revision,
+        existing: ExistingRecords,
+    ) -> Result<bool, Error> {
+        let report = if existing.report {
+            self.report(revision).await?
+        } else {
+            None
+        };
         Ok(report.is_some_and(|report| report.rejected))
     }
 }
@@ -138,7 +164,9 @@ fn wrote_nothing(outcome: &Outcome, existing: ExistingRecords) -> bool {
     let refused = |problem: &Problem| CODES_BEFORE_FIRST_WRITE.contains(&problem.code.as_str());
     match outcome.ending {
         Ending::Rejected => true,
-        Ending::Failed => !existing.notes && !outcome.problems.is_empty() && outcome.problems.iter().all(refused),
+        Ending::Failed => {
+            !existing.notes && !outcome.problems.is_empty() && outcome.problems.iter().all(refused)
+        }
         _ => false,
     }
 }

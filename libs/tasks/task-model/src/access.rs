@@ -34,7 +34,10 @@ impl fmt::Display for Policy {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 #[serde(rename_all = "camelCase")]
-#[expect(missing_docs, reason = "each names the field or the Service type that it allows")]
+#[expect(
+    missing_docs,
+    reason = "each names the field or the Service type that it allows"
+)]
 pub enum Capability {
     ExternalIps,
     ExternalName,
@@ -62,7 +65,10 @@ pub struct DefaultRequests {
 
 impl Default for DefaultRequests {
     fn default() -> Self {
-        Self { cpu: "100m".into(), memory: "128Mi".into() }
+        Self {
+            cpu: "100m".into(),
+            memory: "128Mi".into(),
+        }
     }
 }
 
@@ -142,7 +148,11 @@ impl Tenant {
             namespaces: vec!["default".into()],
             every_namespace: true,
             policy: Policy::Baseline,
-            allow: BTreeSet::from([Capability::NodePort, Capability::LoadBalancer, Capability::AnyIngressHost]),
+            allow: BTreeSet::from([
+                Capability::NodePort,
+                Capability::LoadBalancer,
+                Capability::AnyIngressHost,
+            ]),
             domains: vec![],
             default_requests: DefaultRequests::default(),
             max_replicas: default_max_replicas(),
@@ -210,7 +220,11 @@ impl Scope {
 
     /// Returns the names of scopes, separated by commas.
     pub fn join(scopes: &BTreeSet<Self>) -> String {
-        scopes.iter().map(|scope| scope.as_str()).collect::<Vec<_>>().join(",")
+        scopes
+            .iter()
+            .map(|scope| scope.as_str())
+            .collect::<Vec<_>>()
+            .join(",")
     }
 }
 

@@ -20,17 +20,23 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-pub use admin::{AuditEntry, AuditPage, CreatedToken, DeadLetter, NamespaceState, QuotaUse, TenantUse, TokenRequest};
+pub use admin::{
+    AuditEntry, AuditPage, CreatedToken, DeadLetter, NamespaceState, QuotaUse, TenantUse,
+    TokenRequest,
+};
 pub use explanation::{Explanation, ObjectPods, PodStatus};
 pub use follow::{FollowReport, FollowStatus, FollowedTask};
 pub use history::{FileComparison, HistoryEntry, HistoryPage, ImageChange, describe_image_change};
-pub use lookup::{ApiResource, Capabilities, LookupAnswer, LookupRequest, READ_PERMISSION, Withheld};
+pub use lookup::{
+    ApiResource, Capabilities, LookupAnswer, LookupRequest, READ_PERMISSION, Withheld,
+};
 pub use plan::{Change, ChangeKind, DryRunResult, FieldChange, PlanSummary, PlannedTrial};
 pub use queue::{Priority, QueuedTask};
 pub use receivers::{CreatedReceiver, DeliveryAttempt, EventFormat, Receiver, ReceiverRequest};
 pub use remains::{KeptObjects, LeftObject, LeftState, PurgeProgress, TenantRemains};
 pub use session::{
-    BrowserLogin, CurrentSession, DeviceLogin, LoginProof, LoginProvider, RedirectRequest, Session, SessionRequest,
+    BrowserLogin, CurrentSession, DeviceLogin, LoginProof, LoginProvider, RedirectRequest, Session,
+    SessionRequest,
 };
 pub use usage::{Reserved, UsageColumn, UsageReport, UsageRow};
 
@@ -71,14 +77,29 @@ impl Accepted {
         let id = command.task;
         let name = command.name.clone();
         let revision = command.revision;
-        let links = ["status", "yaml"].map(|route| (route.to_owned(), format!("/{route}/{id}"))).into();
-        Self { id, name, revision, state, links }
+        let links = ["status", "yaml"]
+            .map(|route| (route.to_owned(), format!("/{route}/{id}")))
+            .into();
+        Self {
+            id,
+            name,
+            revision,
+            state,
+            links,
+        }
     }
 
     /// Returns the response for a command that was just published.
     pub fn for_published(command: &Command) -> Self {
         let deletes = command.action == Action::Delete;
-        Self::new(command, if deletes { State::RollingBack } else { State::Pending })
+        Self::new(
+            command,
+            if deletes {
+                State::RollingBack
+            } else {
+                State::Pending
+            },
+        )
     }
 }
 
@@ -149,7 +170,11 @@ pub struct ProblemDetails {
     pub detail: String,
     /// For `outcome-unknown`, id of the task that may have been stored. For `name-taken`, id of the task that has the
     /// name.
-    #[serde(default, skip_serializing_if = "Option::is_none", deserialize_with = "read_own_id")]
+    #[serde(
+        default,
+        skip_serializing_if = "Option::is_none",
+        deserialize_with = "read_own_id"
+    )]
     #[cfg_attr(feature = "openapi", schema(value_type = Option<String>, nullable = false))]
     pub id: Option<TaskId>,
     /// Problems found, each with its place.
@@ -159,7 +184,9 @@ pub struct ProblemDetails {
 }
 
 /// Ignores any other id, such as a gateway's id of the request.
-fn read_own_id<'de, D: serde::Deserializer<'de>>(deserializer: D) -> Result<Option<TaskId>, D::Error> {
+fn read_own_id<'de, D: serde::Deserializer<'de>>(
+    deserializer: D,
+) -> Result<Option<TaskId>, D::Error> {
     Ok(TaskId::deserialize(serde_json::Value::deserialize(deserializer)?).ok())
 }
 

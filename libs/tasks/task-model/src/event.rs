@@ -88,8 +88,15 @@ impl FromStr for EventType {
     type Err = String;
 
     fn from_str(name: &str) -> Result<Self, String> {
-        let found = Self::SUBSCRIBABLE.into_iter().find(|known| known.as_str() == name);
-        found.ok_or_else(|| format!("expected one of: {}", Self::SUBSCRIBABLE.map(Self::as_str).join(", ")))
+        let found = Self::SUBSCRIBABLE
+            .into_iter()
+            .find(|known| known.as_str() == name);
+        found.ok_or_else(|| {
+            format!(
+                "expected one of: {}",
+                Self::SUBSCRIBABLE.map(Self::as_str).join(", ")
+            )
+        })
     }
 }
 
@@ -110,10 +117,22 @@ pub struct Event {
 
 impl Event {
     /// Creates an event. `occurrence` distinguishes it from the tenant's other events of this type.
-    pub fn new(kind: EventType, tenant: TenantName, occurrence: &str, time: Timestamp, data: EventData) -> Self {
+    pub fn new(
+        kind: EventType,
+        tenant: TenantName,
+        occurrence: &str,
+        time: Timestamp,
+        data: EventData,
+    ) -> Self {
         let name = format!("marea:{tenant}/{}/{occurrence}", kind.as_str());
         let id = uuid::Uuid::new_v5(&uuid::Uuid::NAMESPACE_URL, name.as_bytes()).to_string();
-        Self { id, kind, tenant, time, data }
+        Self {
+            id,
+            kind,
+            tenant,
+            time,
+            data,
+        }
     }
 }
 
@@ -195,12 +214,32 @@ impl NotificationStep {
     /// Returns the id of the step's message.
     pub fn message_id(&self) -> String {
         match self {
-            Self::Inspect { tenant, task, revision, fact } => {
-                format!("{}/{revision}/{fact}", TaskKey { tenant: tenant.clone(), id: *task })
+            Self::Inspect {
+                tenant,
+                task,
+                revision,
+                fact,
+            } => {
+                format!(
+                    "{}/{revision}/{fact}",
+                    TaskKey {
+                        tenant: tenant.clone(),
+                        id: *task
+                    }
+                )
             }
-            Self::WatchFollower { tenant, task, checked } => format!("{tenant}/{task}/{checked}"),
+            Self::WatchFollower {
+                tenant,
+                task,
+                checked,
+            } => format!("{tenant}/{task}/{checked}"),
             Self::Distribute { event } => event.id.clone(),
-            Self::Deliver { event, receiver, failures, .. } => format!("{}/{receiver}/{failures}", event.id),
+            Self::Deliver {
+                event,
+                receiver,
+                failures,
+                ..
+            } => format!("{}/{receiver}/{failures}", event.id),
         }
     }
 }

@@ -54,7 +54,10 @@ impl FromStr for ResourceName {
     fn from_str(text: &str) -> Result<Self, InvalidResourceName> {
         let is_inner = |c: char| c.is_ascii_lowercase() || c.is_ascii_digit() || c == '-';
         let is_label = |part: &str| {
-            !part.is_empty() && part.chars().all(is_inner) && !part.starts_with('-') && !part.ends_with('-')
+            !part.is_empty()
+                && part.chars().all(is_inner)
+                && !part.starts_with('-')
+                && !part.ends_with('-')
         };
         match text.len() <= MAX_NAME_BYTES && text.split('.').all(is_label) {
             true => Ok(Self(text.to_owned())),
@@ -101,6 +104,10 @@ impl ExtraKind {
 /// Creates a kind whose definition is not known yet.
 impl From<ResourceName> for ExtraKind {
     fn from(name: ResourceName) -> Self {
-        Self { name, kind: String::new(), api_versions: vec![] }
+        Self {
+            name,
+            kind: String::new(),
+            api_versions: vec![],
+        }
     }
 }

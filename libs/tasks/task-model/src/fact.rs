@@ -9,8 +9,8 @@ use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 
 use crate::{
-    Health, ObjectRef, ObjectStatus, Problem, Provenance, Revision, TaskId, TaskKey, TaskName, TenantName,
-    trial::TrialStep,
+    Health, ObjectRef, ObjectStatus, Problem, Provenance, Revision, TaskId, TaskKey, TaskName,
+    TenantName, trial::TrialStep,
 };
 
 mod flat;
@@ -254,7 +254,10 @@ impl FactBody {
 
     /// Returns true for the first fact about each command, which entrypoint publishes.
     pub fn begins_command(&self) -> bool {
-        matches!(self, Self::Submitted { .. } | Self::RollbackRequested { .. })
+        matches!(
+            self,
+            Self::Submitted { .. } | Self::RollbackRequested { .. }
+        )
     }
 
     /// Returns true if a revision with this fact supersedes earlier revisions. A revision that is only submitted, or
@@ -285,7 +288,10 @@ impl FactBody {
 impl Fact {
     /// Returns the key of the task.
     pub fn key(&self) -> TaskKey {
-        TaskKey { tenant: self.tenant.clone(), id: self.task }
+        TaskKey {
+            tenant: self.tenant.clone(),
+            id: self.task,
+        }
     }
 
     /// Returns the key of this fact in the task's set, which holds one fact per revision and type. If two facts have
@@ -299,7 +305,9 @@ impl Fact {
     /// `task.rollback_blocked`. Of other facts, one from a message replaces one from the records, which lack its times.
     pub fn precedence(&self) -> u64 {
         match self.body {
-            FactBody::Progress { observed_version, .. } => observed_version,
+            FactBody::Progress {
+                observed_version, ..
+            } => observed_version,
             FactBody::RollbackBlocked { .. } => self.time.as_millisecond().max(0).cast_unsigned(),
             _ => u64::from(self.stamps.stored.is_some()),
         }

@@ -64,8 +64,11 @@ impl FromStr for TaskId {
     type Err = InvalidId;
 
     fn from_str(text: &str) -> Result<Self, InvalidId> {
-        let invalid =
-            || InvalidId { kind: "task id", value: text.chars().take(64).collect(), expected: "expected a UUID" };
+        let invalid = || InvalidId {
+            kind: "task id",
+            value: text.chars().take(64).collect(),
+            expected: "expected a UUID",
+        };
         // Accept only the hyphenated form, so that a task has one spelling in paths and logs.
         match Uuid::try_parse(text) {
             Ok(id) if text.len() == 36 => Ok(Self(id)),
@@ -78,9 +81,16 @@ impl FromStr for TaskId {
 /// `task-2024` may mean a name. If no task has that name, taking it for the end of an id could delete the wrong task.
 pub fn is_distinct_suffix(text: &str) -> bool {
     // In ids and in generated names, the last group has 12 digits.
-    let (group, has_prefix) = text.rsplit_once('-').map_or((text, false), |(_, last)| (last, true));
-    let is_end_of_id = if has_prefix { group.len() == 12 } else { group.len() >= 6 };
-    text.parse::<TaskName>().is_err() || (is_end_of_id && group.contains(|c: char| c.is_ascii_digit()))
+    let (group, has_prefix) = text
+        .rsplit_once('-')
+        .map_or((text, false), |(_, last)| (last, true));
+    let is_end_of_id = if has_prefix {
+        group.len() == 12
+    } else {
+        group.len() >= 6
+    };
+    text.parse::<TaskName>().is_err()
+        || (is_end_of_id && group.contains(|c: char| c.is_ascii_digit()))
 }
 
 /// Number of a command of a task, from 1.
@@ -167,8 +177,11 @@ impl TaskName {
     /// Derives a name from any text, for example a folder name, by replacing invalid characters with hyphens. Returns
     /// `None` if nothing is left.
     pub fn from_text(text: &str) -> Option<Self> {
-        let mapped =
-            text.to_lowercase().chars().map(|c| if c.is_ascii_alphanumeric() { c } else { '-' }).collect::<String>();
+        let mapped = text
+            .to_lowercase()
+            .chars()
+            .map(|c| if c.is_ascii_alphanumeric() { c } else { '-' })
+            .collect::<String>();
         let trimmed = mapped.trim_start_matches(|c: char| !c.is_ascii_lowercase());
         let cut = trimmed.get(..trimmed.len().min(52))?.trim_end_matches('-');
         cut.parse().ok()

@@ -42,15 +42,32 @@ pub struct LogExcerpts {
 
 impl LogExcerpt {
     /// Takes the end of a log. Returns `None` if it has no text.
-    pub fn from_log(status: &ObjectStatus, pod: String, container: String, log: &str) -> Option<Self> {
-        let newest_first = log.trim_end().lines().rev().flat_map(|line| split_log_line(line).into_iter().rev());
+    pub fn from_log(
+        status: &ObjectStatus,
+        pod: String,
+        container: String,
+        log: &str,
+    ) -> Option<Self> {
+        let newest_first = log
+            .trim_end()
+            .lines()
+            .rev()
+            .flat_map(|line| split_log_line(line).into_iter().rev());
         let mut lines = vec![];
         let mut room = MAX_LOG_EXCERPT_BYTES;
         for line in newest_first.take(MAX_LINES) {
             if line.len() >= room {
                 // The line that names the error is often the last one, and long.
-                let start = || line.char_indices().map(|(at, _)| at).find(|at| line.len() - at < room);
-                lines.extend(start().filter(|_| lines.is_empty()).map(|at| line[at..].to_owned()));
+                let start = || {
+                    line.char_indices()
+                        .map(|(at, _)| at)
+                        .find(|at| line.len() - at < room)
+                };
+                lines.extend(
+                    start()
+                        .filter(|_| lines.is_empty())
+                        .map(|at| line[at..].to_owned()),
+                );
                 break;
             }
             room -= line.len() + 1;
@@ -59,36 +76,62 @@ impl LogExcerpt {
         lines.reverse();
         let object = status.object.clone();
         let reason = status.reason.clone();
-        (!lines.is_empty()).then_some(Self { object, reason, pod, container, lines })
+        (!lines.is_empty()).then_some(Self {
+            object,
+            reason,
+            pod,
+            container,
+            lines,
+        })
     }
 }
 
 impl LogExcerpts {
     /// Adds newer excerpts. Drops those of other revisions.
     pub fn add(&mut self, revision: Revision, mut newer: Vec<LogExcerpt>) {
-        let mut older = if revision == self.revision { std::mem::take(&mut self.excerpts) } else { vec![] };
+        let mut older = if revision == self.revision {
+            std::mem::take(&mut self.excerpts)
+        } else {
+            vec![]
+        };
         older.retain(|old| newer.iter().all(|new| new.object != old.object));
         newer.append(&mut older);
         newer.truncate(MAX_LOG_EXCERPTS);
-        *self = Self { revision, excerpts: newer };
+        *self = Self {
+            revision,
+            excerpts: newer,
+        };
     }
 
     /// Returns the excerpts that explain a status: those of a failed revision, or of objects that are still unhealthy
     /// for the same reason.
     pub fn select(self, status: &TaskStatus) -> Vec<LogExcerpt> {
         let has_failed = |excerpt: &LogExcerpt| {
-            let problems = status.revisions.first().map_or(&[][..], |revision| &revision.problems);
+            let problems = status
+                .revisions
+                .first()
+                .map_or(&[][..], |revision| &revision.problems);
             status.state == State::Failed
-                && problems.iter().any(|p| p.is_error() && p.object == excerpt.object.to_string())
+                && problems
+                    .iter()
+                    .any(|p| p.is_error() && p.object == excerpt.object.to_string())
         };
         let is_unhealthy = |excerpt: &LogExcerpt| {
             // The reason of a Job changes with each attempt, and its message names the last one that has failed.
             let same = |now: &ObjectStatus| {
-                now.object == excerpt.object && (now.reason == excerpt.reason || now.object.kind == "Job")
+                now.object == excerpt.object
+                    && (now.reason == excerpt.reason || now.object.kind == "Job")
             };
-            status.objects.iter().any(|now| now.health != Health::Healthy && same(now))
+            status
+                .objects
+                .iter()
+                .any(|now| now.health != Health::Healthy && same(now))
         };
-        let mut excerpts = if self.revision == status.desired_revision { self.excerpts } else { vec![] };
+        let mut excerpts = if self.revision == status.desired_revision {
+            self.excerpts
+        } else {
+            vec![]
+        };
         excerpts.retain(|excerpt| has_failed(excerpt) || is_unhealthy(excerpt));
         excerpts
     }
@@ -99,7 +142,8 @@ impl TaskStatus {
     pub fn may_have_logs(&self) -> bool {
         // Objects without a reason are on their way, and so is a Job that has only run.
         let has_cause = |object: &ObjectStatus| {
-            let is_plain = matches!(object.reason.as_str(), "" | "Waiting") || !object.message.contains(": ");
+            let is_plain =
+                matches!(object.reason.as_str(), "" | "Waiting") || !object.message.contains(": ");
             object.health != Health::Healthy && !is_plain
         };
         match self.state {

@@ -52,7 +52,10 @@ impl FromStr for TaskServer {
 
     fn from_str(text: &str) -> Result<Self, UnknownTaskServer> {
         let unknown = || UnknownTaskServer(text.chars().take(64).collect());
-        Self::ALL.into_iter().find(|need| need.as_str() == text).ok_or_else(unknown)
+        Self::ALL
+            .into_iter()
+            .find(|need| need.as_str() == text)
+            .ok_or_else(unknown)
     }
 }
 

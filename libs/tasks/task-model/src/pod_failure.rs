@@ -65,9 +65,11 @@ impl PodFailure {
             "Evicted" => Self::Evicted(Shortage::read(message)),
             PROBE_FAILED => Self::Probe,
             "FailedMount" | "FailedAttachVolume" => Self::Volume,
-            "ErrImagePull" | "ImagePullBackOff" | "ErrImageNeverPull" | "RegistryUnavailable" | "ImageInspectError" => {
-                Self::ImagePull
-            }
+            "ErrImagePull"
+            | "ImagePullBackOff"
+            | "ErrImageNeverPull"
+            | "RegistryUnavailable"
+            | "ImageInspectError" => Self::ImagePull,
             START_ERROR
             | "ContainerCannotRun"
             | "RunContainerError"
@@ -104,7 +106,10 @@ impl Shortage {
             ("inodes", Self::NodeDisk),
             ("memory", Self::NodeMemory),
         ];
-        words.into_iter().find(|(word, _)| message.contains(word)).map_or(Self::Unknown, |(_, shortage)| shortage)
+        words
+            .into_iter()
+            .find(|(word, _)| message.contains(word))
+            .map_or(Self::Unknown, |(_, shortage)| shortage)
     }
 }
 
@@ -118,7 +123,9 @@ impl fmt::Display for PodFailure {
             Self::ImagePull => "the image cannot be pulled",
             Self::Start => "the container cannot be started",
             Self::Crash(None) => "the container keeps exiting",
-            Self::Crash(Some(code)) => return write!(f, "the container keeps exiting with code {code}"),
+            Self::Crash(Some(code)) => {
+                return write!(f, "the container keeps exiting with code {code}");
+            }
             Self::OutOfMemory => "the container exceeds its memory limit",
             Self::Configuration => "the container's configuration is missing or not valid",
             Self::ImageName => "the name of the image is not valid",

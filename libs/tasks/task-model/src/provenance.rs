@@ -47,13 +47,20 @@ impl Provenance {
 
     /// Returns the beginning of the commit's id, with `+changes` if the files differed from it.
     pub fn format_commit(&self) -> String {
-        format!("{}{}", shorten_commit(&self.commit), if self.uncommitted { "+changes" } else { "" })
+        format!(
+            "{}{}",
+            shorten_commit(&self.commit),
+            if self.uncommitted { "+changes" } else { "" }
+        )
     }
 }
 
 /// Returns true for the full id of a commit, in SHA-1 or SHA-256.
 pub fn is_commit_id(text: &str) -> bool {
-    [40, 64].contains(&text.len()) && text.bytes().all(|digit| matches!(digit, b'0'..=b'9' | b'a'..=b'f'))
+    [40, 64].contains(&text.len())
+        && text
+            .bytes()
+            .all(|digit| matches!(digit, b'0'..=b'9' | b'a'..=b'f'))
 }
 
 /// Returns the beginning of a commit's id.

@@ -7,8 +7,8 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 use crate::{
-    ExtraKind, Fact, FactBody, ObjectRef, ObjectStatus, Problem, Provenance, Revision, TaskId, TaskKey, TaskName,
-    TaskServer, TenantName,
+    ExtraKind, Fact, FactBody, ObjectRef, ObjectStatus, Problem, Provenance, Revision, TaskId,
+    TaskKey, TaskName, TaskServer, TenantName,
     access::Policy,
     fact::{CommandContext, CommandKind, RevertDetails},
 };
@@ -140,7 +140,8 @@ impl Options {
 
     /// Returns the time for which all new containers have to stay up, if the revision sets one.
     pub fn stable_for(&self) -> Option<SignedDuration> {
-        self.stable_for_seconds.map(|seconds| SignedDuration::from_secs(seconds.into()))
+        self.stable_for_seconds
+            .map(|seconds| SignedDuration::from_secs(seconds.into()))
     }
 }
 
@@ -199,7 +200,10 @@ pub struct Command {
 impl Command {
     /// Returns the key of the task.
     pub fn key(&self) -> TaskKey {
-        TaskKey { tenant: self.tenant.clone(), id: self.task }
+        TaskKey {
+            tenant: self.tenant.clone(),
+            id: self.task,
+        }
     }
 
     /// Returns true if the command may release something new, so that its trial and its checks run.
@@ -211,8 +215,19 @@ impl Command {
     /// always the same, so it may be published repeatedly.
     pub fn to_fact(&self) -> Fact {
         let actor = || Some(self.actor.clone());
-        let Options { rotate_credentials, restart, take_over, delete_at, .. } = self.options;
-        let context = || Box::new(CommandContext { provenance: self.options.provenance.clone(), delete_at });
+        let Options {
+            rotate_credentials,
+            restart,
+            take_over,
+            delete_at,
+            ..
+        } = self.options;
+        let context = || {
+            Box::new(CommandContext {
+                provenance: self.options.provenance.clone(),
+                delete_at,
+            })
+        };
         let submitted = |command, files, to| FactBody::Submitted {
             command,
             files,
@@ -222,15 +237,22 @@ impl Command {
             context: context(),
         };
         let body = match &self.action {
-            Action::Apply { sources } => {
-                submitted(CommandKind::Apply, u32::try_from(sources.len()).unwrap_or(u32::MAX), None)
-            }
+            Action::Apply { sources } => submitted(
+                CommandKind::Apply,
+                u32::try_from(sources.len()).unwrap_or(u32::MAX),
+                None,
+            ),
             Action::Revert { to } => {
                 let rerun = self.options.rerun.is_some();
                 submitted(
                     CommandKind::Revert,
                     0,
-                    Some(RevertDetails { revision: *to, rotate_credentials, restart, rerun }),
+                    Some(RevertDetails {
+                        revision: *to,
+                        rotate_credentials,
+                        restart,
+                        rerun,
+                    }),
                 )
             }
             Action::Delete => FactBody::RollbackRequested { actor: actor() },
@@ -238,7 +260,15 @@ impl Command {
         let tenant = self.tenant.clone();
         let task = self.task;
         let name = self.name.clone();
-        Fact { tenant, task, name, revision: self.revision, time: self.created, stamps: Default::default(), body }
+        Fact {
+            tenant,
+            task,
+            name,
+            revision: self.revision,
+            time: self.created,
+            stamps: Default::default(),
+            body,
+        }
     }
 }
 

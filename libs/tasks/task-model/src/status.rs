@@ -5,7 +5,8 @@ use jiff::{SignedDuration, Timestamp};
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    Health, LogExcerpt, ObjectRef, ObjectStatus, Problem, Provenance, Revision, TaskId, TaskName, TenantName,
+    Health, LogExcerpt, ObjectRef, ObjectStatus, Problem, Provenance, Revision, TaskId, TaskName,
+    TenantName,
     fact::{CommandKind, FactStamps},
     trial::TrialStep,
 };
@@ -56,12 +57,18 @@ impl State {
 
     /// Returns true if the state changes only through a new command.
     pub fn is_final(self) -> bool {
-        matches!(self, Self::Done | Self::Rejected | Self::Failed | Self::RolledBack | Self::Superseded)
+        matches!(
+            self,
+            Self::Done | Self::Rejected | Self::Failed | Self::RolledBack | Self::Superseded
+        )
     }
 
     /// Returns true if the task is deleted or being deleted. It then accepts no new revisions.
     pub fn is_deletion(self) -> bool {
-        matches!(self, Self::RollingBack | Self::RolledBack | Self::RollbackBlocked)
+        matches!(
+            self,
+            Self::RollingBack | Self::RolledBack | Self::RollbackBlocked
+        )
     }
 
     /// Returns the name of the state in the API.
@@ -162,19 +169,25 @@ impl RevisionStatus {
     /// Returns true for a revert that goes back. All others only repeat a revision, as a restart or a repair does.
     pub fn goes_back(&self) -> bool {
         let Provenance { repair, resume, .. } = self.provenance;
-        let is_repetition = self.restart || self.rotate_credentials || self.rerun || repair || resume;
+        let is_repetition =
+            self.restart || self.rotate_credentials || self.rerun || repair || resume;
         self.command == CommandKind::Revert && !is_repetition
     }
 
     /// Returns the time of a fact about this revision, by the type of the fact.
     pub fn find_fact_time(&self, fact: &str) -> Option<Timestamp> {
-        let mut own = self.transitions.iter().filter(|step| step.state != State::Superseded);
+        let mut own = self
+            .transitions
+            .iter()
+            .filter(|step| step.state != State::Superseded);
         own.find(|step| step.event == fact).map(|step| step.time)
     }
 
     /// Returns true if the manifests were completed, so that the objects are known.
     pub fn has_objects(&self) -> bool {
-        ["task.validated", "task.apply_started", "task.applied"].iter().any(|fact| self.find_fact_time(fact).is_some())
+        ["task.validated", "task.apply_started", "task.applied"]
+            .iter()
+            .any(|fact| self.find_fact_time(fact).is_some())
     }
 
     /// Returns true if the revision has failed and was reverted automatically.
@@ -219,7 +232,11 @@ pub struct TaskStatus {
     /// Health of the objects; kept up to date after DONE.
     pub health: Health,
     /// Step of the trial in progress, if there is one.
-    #[serde(default, skip_serializing_if = "Option::is_none", deserialize_with = "TrialStep::read_known")]
+    #[serde(
+        default,
+        skip_serializing_if = "Option::is_none",
+        deserialize_with = "TrialStep::read_known"
+    )]
     #[cfg_attr(feature = "openapi", schema(nullable = false))]
     pub trial_step: Option<TrialStep>,
     /// Version of the status, for `?after=` and `ETag`. Grows with every fact.
@@ -257,33 +274,51 @@ pub const GENERATED_VALUE_CHANGED: &str = "generated_value_changed";
 
 /// Returns true if these problems have failed a revision only because its time was over.
 pub fn has_missed_deadline(problems: &[Problem]) -> bool {
-    let mut errors = problems.iter().filter(|problem| problem.is_error()).peekable();
+    let mut errors = problems
+        .iter()
+        .filter(|problem| problem.is_error())
+        .peekable();
     errors.peek().is_some() && errors.all(|error| error.code == NOT_READY_IN_TIME)
 }
 
 impl TaskStatus {
     /// Returns the last accepted revision if it has missed its deadline, but its objects have become healthy since.
     pub fn find_late_revision(&self) -> Option<&RevisionStatus> {
-        let newest = self.revisions.iter().find(|revision| revision.state != State::Rejected)?;
+        let newest = self
+            .revisions
+            .iter()
+            .find(|revision| revision.state != State::Rejected)?;
         let has_failed = newest.state == State::Failed && !newest.is_reverted();
-        (has_failed && has_missed_deadline(&newest.problems) && self.health != Health::Degraded).then_some(newest)
+        (has_failed && has_missed_deadline(&newest.problems) && self.health != Health::Degraded)
+            .then_some(newest)
     }
 
     /// Returns for example `reverted to revision 1` if the desired revision has failed and was reverted automatically.
     pub fn describe_automatic_revert(&self) -> Option<String> {
         let is_reverted = self.revisions.first()?.is_reverted();
-        self.live_revision.filter(|_| is_reverted).map(|live| format!("reverted to revision {live}"))
+        self.live_revision
+            .filter(|_| is_reverted)
+            .map(|live| format!("reverted to revision {live}"))
     }
 
     /// Returns a revision.
     pub fn find_revision(&self, number: Revision) -> Option<&RevisionStatus> {
-        let position = self.revisions.binary_search_by(|known| number.cmp(&known.revision)).ok()?;
+        let position = self
+            .revisions
+            .binary_search_by(|known| number.cmp(&known.revision))
+            .ok()?;
         self.revisions.get(position)
     }
 
     /// Follows reverts to the revision that has brought the files.
-    pub fn find_files_revision<'a>(&'a self, mut revision: &'a RevisionStatus) -> &'a RevisionStatus {
-        while let Some(earlier) = revision.to.filter(|to| *to < revision.revision).and_then(|to| self.find_revision(to))
+    pub fn find_files_revision<'a>(
+        &'a self,
+        mut revision: &'a RevisionStatus,
+    ) -> &'a RevisionStatus {
+        while let Some(earlier) = revision
+            .to
+            .filter(|to| *to < revision.revision)
+            .and_then(|to| self.find_revision(to))
         {
             revision = earlier;
         }
@@ -292,14 +327,27 @@ impl TaskStatus {
 
     /// Returns the provenance of a revision for people. A revert has its own message, and the commit of its files.
     pub fn find_provenance(&self, revision: &RevisionStatus) -> Provenance {
-        let Provenance { commit, uncommitted, .. } = self.find_files_revision(revision).provenance.clone();
-        Provenance { commit, uncommitted, fingerprint: String::new(), ..revision.provenance.clone() }
+        let Provenance {
+            commit,
+            uncommitted,
+            ..
+        } = self.find_files_revision(revision).provenance.clone();
+        Provenance {
+            commit,
+            uncommitted,
+            fingerprint: String::new(),
+            ..revision.provenance.clone()
+        }
     }
 
     /// Returns the revision to which the task has returned by itself after this one had failed.
     pub fn find_automatic_revert(&self, failed: &RevisionStatus) -> Option<Revision> {
-        let mut earlier =
-            self.revisions.iter().filter(|other| failed.is_reverted() && other.revision < failed.revision);
-        earlier.find(|other| other.state == State::Done).map(|healthy| healthy.revision)
+        let mut earlier = self
+            .revisions
+            .iter()
+            .filter(|other| failed.is_reverted() && other.revision < failed.revision);
+        earlier
+            .find(|other| other.state == State::Done)
+            .map(|healthy| healthy.revision)
     }
 }

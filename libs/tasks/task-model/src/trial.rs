@@ -66,8 +66,12 @@ impl TrialStep {
     }
 
     /// Reads an optional step. One that only a newer version has counts as none.
-    pub(crate) fn read_known<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<Self>, D::Error> {
-        Ok(Option::<String>::deserialize(deserializer)?.as_deref().and_then(Self::parse))
+    pub(crate) fn read_known<'de, D: Deserializer<'de>>(
+        deserializer: D,
+    ) -> Result<Option<Self>, D::Error> {
+        Ok(Option::<String>::deserialize(deserializer)?
+            .as_deref()
+            .and_then(Self::parse))
     }
 
     /// Describes the step for people.

@@ -16,7 +16,10 @@ pub fn find_last_healthy_revision(status: &TaskStatus) -> Option<Revision> {
         }
     }
     let earlier = status.revisions.iter().filter(|r| r.revision < latest);
-    earlier.filter(|r| r.command != CommandKind::Delete && r.state == State::Done).map(|r| r.revision).next()
+    earlier
+        .filter(|r| r.command != CommandKind::Delete && r.state == State::Done)
+        .map(|r| r.revision)
+        .next()
 }
 
 /// Returns the command that undoes the latest revision: a revert to the healthy one before it, or else a deletion.
@@ -25,8 +28,19 @@ pub fn find_last_healthy_revision(status: &TaskStatus) -> Option<Revision> {
 pub fn suggest_command(status: &TaskStatus) -> Option<String> {
     let latest = status.revisions.first()?;
     let Some(healthy) = find_last_healthy_revision(status) else {
-        let has_taken_over = status.revisions.iter().any(|revision| revision.take_over && !revision.provenance.repair);
-        return Some(format!("delete {}{}", if has_taken_over { "--keep-objects " } else { "" }, status.name));
+        let has_taken_over = status
+            .revisions
+            .iter()
+            .any(|revision| revision.take_over && !revision.provenance.repair);
+        return Some(format!(
+            "delete {}{}",
+            if has_taken_over {
+                "--keep-objects "
+            } else {
+                ""
+            },
+            status.name
+        ));
     };
     (latest.to != Some(healthy) && !latest.take_over).then(|| format!("revert {}", status.name))
 }

@@ -31,10 +31,14 @@ pub(crate) fn key_of_token(prefix: &str, id: &str) -> Option<String> {
 impl Records {
     /// Writes a tenant, or replaces it.
     pub async fn put_tenant(&self, record: &Tenant) -> Result<(), Error> {
-        self.change_tenant(self.blobs.put_json(&tenant_key(&record.name), record)).await
+        self.change_tenant(self.blobs.put_json(&tenant_key(&record.name), record))
+            .await
     }
 
-    async fn change_tenant(&self, change: impl Future<Output = Result<(), Error>>) -> Result<(), Error> {
+    async fn change_tenant(
+        &self,
+        change: impl Future<Output = Result<(), Error>>,
+    ) -> Result<(), Error> {
         let announced = Box::pin(ACCESS_CHANGES.announce(&*self.blobs, change));
         TENANT_CHANGES.announce(&*self.blobs, announced).await
     }
@@ -52,7 +56,8 @@ impl Records {
 
     /// Deletes a tenant's access record, but neither its tokens nor its tasks.
     pub async fn delete_tenant(&self, name: &TenantName) -> Result<(), Error> {
-        self.change_tenant(self.blobs.delete(&tenant_key(name))).await
+        self.change_tenant(self.blobs.delete(&tenant_key(name)))
+            .await
     }
 
     /// Writes a token, or replaces it.
@@ -61,7 +66,9 @@ impl Records {
             key: keys::TOKENS.to_owned(),
             reason: "a token's id is 1 to 64 letters, digits, hyphens and underscores".to_owned(),
         })?;
-        ACCESS_CHANGES.announce(&*self.blobs, self.blobs.put_json(&key, record)).await
+        ACCESS_CHANGES
+            .announce(&*self.blobs, self.blobs.put_json(&key, record))
+            .await
     }
 
     /// Returns a token by its id, which may come from any caller.
@@ -86,9 +93,15 @@ impl Records {
 
     /// Deletes a token if it exists, even if the store is full.
     pub async fn delete_token(&self, id: &str) -> Result<(), Error> {
-        let Some(key) = token_key(id) else { return Ok(()) };
+        let Some(key) = token_key(id) else {
+            return Ok(());
+        };
 
-        if ACCESS_CHANGES.announce(&*self.blobs, self.blobs.delete(&key)).await.is_err() {
+        if ACCESS_CHANGES
+            .announce(&*self.blobs, self.blobs.delete(&key))
+            .await
+            .is_err()
+        {
             // Readers list the tokens for as long as the mark is missing.
             self.blobs.delete(ACCESS_CHANGES.key).await?;
             self.blobs.delete(&key).await?;
@@ -105,7 +118,10 @@ impl Records {
     /// [`Records::list_token_changes`].
     pub async fn list_tenant_changes(&self) -> Result<Vec<(TenantName, Timestamp)>, Error> {
         let changes = self.list_changes(keys::TENANTS).await?;
-        Ok(changes.into_iter().filter_map(|(name, time)| Some((name.parse().ok()?, time))).collect())
+        Ok(changes
+            .into_iter()
+            .filter_map(|(name, time)| Some((name.parse().ok()?, time)))
+            .collect())
     }
 
     async fn list_changes(&self, prefix: &str) -> Result<Vec<(String, Timestamp)>, Error> {
@@ -117,13 +133,19 @@ impl Records {
         Ok(named.collect())
     }
 
-    pub(crate) async fn read_all_under<T: DeserializeOwned>(&self, prefix: &str) -> Result<Vec<T>, Error> {
+    pub(crate) async fn read_all_under<T: DeserializeOwned>(
+        &self,
+        prefix: &str,
+    ) -> Result<Vec<T>, Error> {
         let entries = self.blobs.list(prefix, None, usize::MAX).await?;
         let reads = entries.into_iter().map(|entry| async move {
             let read = self.blobs.read_json(&entry.key).await;
             skip_invalid(read).map(Option::flatten)
         });
-        let found: Vec<Option<T>> = stream::iter(reads).buffered(CONCURRENT_READS).try_collect().await?;
+        let found: Vec<Option<T>> = stream::iter(reads)
+            .buffered(CONCURRENT_READS)
+            .try_collect()
+            .await?;
         Ok(found.into_iter().flatten().collect())
     }
 }

@@ -7,13 +7,25 @@ use blobs::{ChangeMark, Error};
 use crate::Records;
 
 /// Announces changes of tokens and tenants.
-pub const ACCESS_CHANGES: ChangeMark = ChangeMark { key: "_changes/access", max_read_age: Duration::from_mins(5) };
+pub const ACCESS_CHANGES: ChangeMark = ChangeMark {
+    key: "_changes/access",
+    max_read_age: Duration::from_mins(5),
+};
 /// Announces changes of tenants, and the erasures of deleted ones.
-pub const TENANT_CHANGES: ChangeMark = ChangeMark { key: "_changes/tenants", max_read_age: Duration::from_hours(1) };
+pub const TENANT_CHANGES: ChangeMark = ChangeMark {
+    key: "_changes/tenants",
+    max_read_age: Duration::from_hours(1),
+};
 /// Announces changes of the histories of the version board.
-pub const VERSION_CHANGES: ChangeMark = ChangeMark { key: "_changes/versions", max_read_age: Duration::from_mins(5) };
+pub const VERSION_CHANGES: ChangeMark = ChangeMark {
+    key: "_changes/versions",
+    max_read_age: Duration::from_mins(5),
+};
 /// Reports new commands. Unlike the other marks it follows its changes, so that no request waits for it.
-pub const COMMAND_CHANGES: ChangeMark = ChangeMark { key: "_changes/commands", max_read_age: Duration::from_hours(1) };
+pub const COMMAND_CHANGES: ChangeMark = ChangeMark {
+    key: "_changes/commands",
+    max_read_age: Duration::from_hours(1),
+};
 
 impl Records {
     /// Makes the next [`Self::report_commands`] renew the mark.
@@ -26,6 +38,9 @@ impl Records {
         if !self.has_new_commands.swap(false, Ordering::Relaxed) {
             return Ok(());
         }
-        COMMAND_CHANGES.renew(&*self.blobs).await.inspect_err(|_| self.note_new_command())
+        COMMAND_CHANGES
+            .renew(&*self.blobs)
+            .await
+            .inspect_err(|_| self.note_new_command())
     }
 }

@@ -81,9 +81,18 @@ struct IdempotencyRecord {
 
 impl Records {
     /// Claims a name for a task. Repeated claims of the same task succeed.
-    pub async fn claim_name(&self, tenant: &TenantName, name: &TaskName, id: TaskId) -> Result<NameClaim, Error> {
+    pub async fn claim_name(
+        &self,
+        tenant: &TenantName,
+        name: &TaskName,
+        id: TaskId,
+    ) -> Result<NameClaim, Error> {
         let first = encode(&StoredNameClaim { task: Some(id) });
-        if self.blobs.create(&keys::name_claim_key(tenant, name, 1), first).await? {
+        if self
+            .blobs
+            .create(&keys::name_claim_key(tenant, name, 1), first)
+            .await?
+        {
             return Ok(NameClaim::Claimed);
         }
         self.claim_name_from(tenant, name, None, id).await
@@ -102,8 +111,15 @@ impl Records {
     }
 
     /// Returns the task that has a name. If that task was deleted, returns it until another task claims the name.
-    pub async fn find_name_holder(&self, tenant: &TenantName, name: &TaskName) -> Result<Option<TaskId>, Error> {
-        Ok(self.read_last_name_claim(tenant, name).await?.and_then(|last| last.holder))
+    pub async fn find_name_holder(
+        &self,
+        tenant: &TenantName,
+        name: &TaskName,
+    ) -> Result<Option<TaskId>, Error> {
+        Ok(self
+            .read_last_name_claim(tenant, name)
+            .await?
+            .and_then(|last| last.holder))
     }
 
     /// Returns the number of a name's last claim and the time of its creation, by the store's clock.
@@ -121,8 +137,13 @@ impl Records {
         loop {
             let after = last.map(|(number, _)| (number + skipped).min(MAX_CLAIM_NUMBER));
             let after = after.map(|number| keys::name_claim_key(tenant, name, number));
-            let page = self.blobs.list(&prefix, after.as_deref(), MAX_KEYS_PER_LIST).await?;
-            let found = page.last().and_then(|claim| Some((keys::parse_name_claim_key(&claim.key)?.1, claim.modified)));
+            let page = self
+                .blobs
+                .list(&prefix, after.as_deref(), MAX_KEYS_PER_LIST)
+                .await?;
+            let found = page.last().and_then(|claim| {
+                Some((keys::parse_name_claim_key(&claim.key)?.1, claim.modified))
+            });
             match found {
                 Some(_) if page.len() < MAX_KEYS_PER_LIST => return Ok(found),
                 Some(_) => last = found,
@@ -150,7 +171,10 @@ impl Records {
         id: TaskId,
     ) -> Result<bool, Error> {
         self.blobs
-            .create_json(&keys::name_claim_key(tenant, name, abandoned + 1), &StoredNameClaim { task: Some(id) })
+            .create_json(
+                &keys::name_claim_key(tenant, name, abandoned + 1),
+                &StoredNameClaim { task: Some(id) },
+            )
             .await
     }
 
@@ -177,25 +201,38 @@ impl Records {
             let number = last.map_or(0, |last| last.number) + 1;
             if self
                 .blobs
-                .create_json(&keys::name_claim_key(tenant, name, number), &StoredNameClaim { task: Some(id) })
+                .create_json(
+                    &keys::name_claim_key(tenant, name, number),
+                    &StoredNameClaim { task: Some(id) },
+                )
                 .await?
             {
                 self.restore_first_claim(tenant, name).await?;
                 return Ok(NameClaim::Claimed);
             }
         }
-        Err(Error::Unavailable(format!("the name `{name}` is being claimed by others; try again")))
+        Err(Error::Unavailable(format!(
+            "the name `{name}` is being claimed by others; try again"
+        )))
     }
 
     /// Deletes all claims of a name, whose keys contain it, unless a task other than this purged one has it.
-    pub(crate) async fn erase_name_claims(&self, key: &TaskKey, name: &TaskName) -> Result<(), Error> {
+    pub(crate) async fn erase_name_claims(
+        &self,
+        key: &TaskKey,
+        name: &TaskName,
+    ) -> Result<(), Error> {
         let tenant = &key.tenant;
-        let Some(last) = self.read_last_name_claim(tenant, name).await? else { return Ok(()) };
+        let Some(last) = self.read_last_name_claim(tenant, name).await? else {
+            return Ok(());
+        };
         if last.holder.is_some_and(|holder| holder != key.id) {
             return self.restore_first_claim(tenant, name).await;
         }
         let to_key = |number| keys::name_claim_key(tenant, name, number);
-        self.blobs.delete_all((2..last.number).map(to_key).collect()).await?;
+        self.blobs
+            .delete_all((2..last.number).map(to_key).collect())
+            .await?;
         if last.number > 1 {
             self.blobs.delete(&to_key(last.number)).await?;
         }
@@ -209,7 +246,10 @@ impl Records {
     /// Makes sure that claim 1 exists, after a purge and a later claim may have overlapped. Both sides do this.
     async fn restore_first_claim(&self, tenant: &TenantName, name: &TaskName) -> Result<(), Error> {
         self.blobs
-            .create(&keys::name_claim_key(tenant, name, 1), encode(&StoredNameClaim { task: None }))
+            .create(
+                &keys::name_claim_key(tenant, name, 1),
+                encode(&StoredNameClaim { task: None }),
+            )
             .await
             .map(drop)
     }
@@ -224,18 +264,34 @@ impl Records {
         tenant: &TenantName,
         name: &TaskName,
     ) -> Result<Option<LastNameClaim>, Error> {
-        let Some((number, _)) = self.find_last_claim(tenant, name).await? else { return Ok(None) };
-        let claim = self.blobs.read_json::<StoredNameClaim>(&keys::name_claim_key(tenant, name, number)).await?;
-        Ok(claim.map(|claim| LastNameClaim { number, holder: claim.task }))
+        let Some((number, _)) = self.find_last_claim(tenant, name).await? else {
+            return Ok(None);
+        };
+        let claim = self
+            .blobs
+            .read_json::<StoredNameClaim>(&keys::name_claim_key(tenant, name, number))
+            .await?;
+        Ok(claim.map(|claim| LastNameClaim {
+            number,
+            holder: claim.task,
+        }))
     }
 
     /// Releases a name if the task still has it. Adds a claim without a task instead of deleting the last claim, whose
     /// number could then be used twice.
-    pub(crate) async fn release_name(&self, tenant: &TenantName, name: &TaskName, id: TaskId) -> Result<bool, Error> {
+    pub(crate) async fn release_name(
+        &self,
+        tenant: &TenantName,
+        name: &TaskName,
+        id: TaskId,
+    ) -> Result<bool, Error> {
         match self.read_last_name_claim(tenant, name).await? {
             Some(LastNameClaim { number, holder }) if holder == Some(id) => {
                 self.blobs
-                    .create_json(&keys::name_claim_key(tenant, name, number + 1), &StoredNameClaim { task: None })
+                    .create_json(
+                        &keys::name_claim_key(tenant, name, number + 1),
+                        &StoredNameClaim { task: None },
+                    )
                     .await
             }
             _ => Ok(false),
@@ -255,17 +311,32 @@ impl Records {
         let claim = keys::idempotency_key(tenant, key_hash);
         let now = Timestamp::now();
         // The hash covers the values of Secrets, so it would confirm guesses of them.
-        let wrapped = self.wrapping_keys.wrap_text(&claim, request_hash).unwrap_or_else(|| request_hash.to_owned());
-        let is_same =
-            |stored: &str| self.wrapping_keys.unwrap_text(&claim, stored).as_deref().unwrap_or(stored) == request_hash;
-        let request = IdempotencyRecord { request_hash: wrapped, task: id, revision, created: Some(now) };
+        let wrapped = self
+            .wrapping_keys
+            .wrap_text(&claim, request_hash)
+            .unwrap_or_else(|| request_hash.to_owned());
+        let is_same = |stored: &str| {
+            self.wrapping_keys
+                .unwrap_text(&claim, stored)
+                .as_deref()
+                .unwrap_or(stored)
+                == request_hash
+        };
+        let request = IdempotencyRecord {
+            request_hash: wrapped,
+            task: id,
+            revision,
+            created: Some(now),
+        };
         for _ in 0..MAX_ATTEMPTS {
             if self.blobs.create_json(&claim, &request).await? {
                 return Ok(IdempotencyClaim::New);
             }
             let stored = self.blobs.read_json::<IdempotencyRecord>(&claim).await?;
             let created = stored.as_ref().and_then(|stored| stored.created);
-            if let Some(created) = created.filter(|at| now.duration_since(*at) > IDEMPOTENCY_KEY_LIFETIME) {
+            if let Some(created) =
+                created.filter(|at| now.duration_since(*at) > IDEMPOTENCY_KEY_LIFETIME)
+            {
                 self.replace_expired_key(&claim, created, &request).await?;
                 continue;
             }
@@ -274,12 +345,19 @@ impl Records {
                 Some(stored) if !is_same(&stored.request_hash) => {
                     return Ok(IdempotencyClaim::OtherRequest);
                 }
-                Some(stored) => return Ok(IdempotencyClaim::Same { id: stored.task, revision: stored.revision }),
+                Some(stored) => {
+                    return Ok(IdempotencyClaim::Same {
+                        id: stored.task,
+                        revision: stored.revision,
+                    });
+                }
                 // The sweep deleted the key in the meantime.
                 None => {}
             }
         }
-        Err(Error::Unavailable("the idempotency key was changed concurrently; try again".to_owned()))
+        Err(Error::Unavailable(
+            "the idempotency key was changed concurrently; try again".to_owned(),
+        ))
     }
 
     /// Replaces the record of an expired key, which was created at `created`. If several requests use the key at the
@@ -293,14 +371,22 @@ impl Records {
         // The successor can be created only once. It is copied to the key, because the next request looks there.
         let successor = format!("{claim}-{}", created.as_millisecond());
         self.blobs.create_json(&successor, request).await?;
-        if let Some(first) = self.blobs.read_json::<IdempotencyRecord>(&successor).await? {
+        if let Some(first) = self
+            .blobs
+            .read_json::<IdempotencyRecord>(&successor)
+            .await?
+        {
             self.blobs.put_json(claim, &first).await?;
         }
         Ok(())
     }
 
     /// Returns true if an idempotency key was first used within its lifetime. `claim` is its record.
-    pub(crate) async fn is_idempotency_key_valid(&self, claim: &str, now: Timestamp) -> Result<bool, Error> {
+    pub(crate) async fn is_idempotency_key_valid(
+        &self,
+        claim: &str,
+        now: Timestamp,
+    ) -> Result<bool, Error> {
         let created = match self.blobs.read_json::<IdempotencyRecord>(claim).await {
             Err(Error::Corrupt { .. }) => None,
             stored => stored?.and_then(|stored| stored.created),

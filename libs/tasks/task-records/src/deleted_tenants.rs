@@ -33,18 +33,33 @@ fn kept_key(tenant: &TenantName, task: TaskId) -> String {
 impl Records {
     /// Records that a tenant is deleted, unless that is recorded already.
     pub async fn create_deleted_tenant(&self, name: &TenantName) -> Result<(), Error> {
-        let record =
-            DeletedTenant { name: name.clone(), deleted: Timestamp::now(), is_purging: false, had_contests: false };
-        self.blobs.create_json(&deleted_key(name), &record).await.map(drop)
+        let record = DeletedTenant {
+            name: name.clone(),
+            deleted: Timestamp::now(),
+            is_purging: false,
+            had_contests: false,
+        };
+        self.blobs
+            .create_json(&deleted_key(name), &record)
+            .await
+            .map(drop)
     }
 
     /// Replaces the record of a deleted tenant.
     pub async fn put_deleted_tenant(&self, record: &DeletedTenant) -> Result<(), Error> {
-        TENANT_CHANGES.announce(&*self.blobs, self.blobs.put_json(&deleted_key(&record.name), record)).await
+        TENANT_CHANGES
+            .announce(
+                &*self.blobs,
+                self.blobs.put_json(&deleted_key(&record.name), record),
+            )
+            .await
     }
 
     /// Returns the record of a deleted tenant.
-    pub async fn read_deleted_tenant(&self, name: &TenantName) -> Result<Option<DeletedTenant>, Error> {
+    pub async fn read_deleted_tenant(
+        &self,
+        name: &TenantName,
+    ) -> Result<Option<DeletedTenant>, Error> {
         self.blobs.read_json(&deleted_key(name)).await
     }
 
@@ -60,24 +75,42 @@ impl Records {
 
     /// Records the objects that a deleted task has left in a cluster.
     pub async fn put_kept_objects(&self, kept: &KeptObjects) -> Result<(), Error> {
-        self.blobs.put_json(&kept_key(&kept.tenant, kept.task), kept).await
+        self.blobs
+            .put_json(&kept_key(&kept.tenant, kept.task), kept)
+            .await
     }
 
     /// Returns these records of a tenant.
     pub async fn list_kept_objects(&self, tenant: &TenantName) -> Result<Vec<KeptObjects>, Error> {
-        self.read_all_under(&format!("{}{tenant}/", keys::KEPT_OBJECTS)).await
+        self.read_all_under(&format!("{}{tenant}/", keys::KEPT_OBJECTS))
+            .await
     }
 
     /// Returns the number of days on which a tenant has usage.
     pub async fn count_usage_days(&self, tenant: &TenantName) -> Result<usize, Error> {
         let pages = self.list_with_tenant(keys::USAGE, tenant).await?;
-        Ok(pages.iter().filter_map(|key| key.split('/').nth(1)).collect::<BTreeSet<_>>().len())
+        Ok(pages
+            .iter()
+            .filter_map(|key| key.split('/').nth(1))
+            .collect::<BTreeSet<_>>()
+            .len())
     }
 
     /// Returns the keys under a prefix that have the tenant after a time.
-    async fn list_with_tenant(&self, prefix: &str, tenant: &TenantName) -> Result<Vec<String>, Error> {
-        let keys = self.blobs.list(prefix, None, usize::MAX).await?.into_iter().map(|entry| entry.key);
-        Ok(keys.filter(|key| key.split('/').nth(2) == Some(tenant.as_str())).collect())
+    async fn list_with_tenant(
+        &self,
+        prefix: &str,
+        tenant: &TenantName,
+    ) -> Result<Vec<String>, Error> {
+        let keys = self
+            .blobs
+            .list(prefix, None, usize::MAX)
+            .await?
+            .into_iter()
+            .map(|entry| entry.key);
+        Ok(keys
+            .filter(|key| key.split('/').nth(2) == Some(tenant.as_str()))
+            .collect())
     }
 
     /// Deletes all records of a tenant whose tasks are purged, except the audit log and the record that it is deleted.
@@ -87,18 +120,39 @@ impl Records {
         }
         let revoked = format!("{}{tenant}/", keys::REVOKED_TOKENS);
         let ids = self.blobs.list(&revoked, None, usize::MAX).await?;
-        let notes = ids.iter().map(|entry| format!("{}{}", keys::REVOKED_NOTES, &entry.key[revoked.len()..]));
+        let notes = ids
+            .iter()
+            .map(|entry| format!("{}{}", keys::REVOKED_NOTES, &entry.key[revoked.len()..]));
         self.blobs.delete_all(notes.collect()).await?;
         self.delete_receivers(tenant).await?;
         self.erase_namespace_claims(tenant).await?;
-        self.blobs.delete_all(self.list_with_tenant(keys::EXPIRIES, tenant).await?).await?;
-        self.delete_usage(self.list_with_tenant(keys::USAGE, tenant).await?).await?;
-        self.delete_version_histories(self.list_version_histories(tenant).await?).await?;
-        let of_tasks = [keys::LOGS, keys::SECRETS, keys::TASK_KEYS, keys::FOLLOWS, keys::ANNOUNCED_TASKS];
-        for prefix in of_tasks.into_iter().chain([keys::REVOKED_TOKENS, keys::KEPT_OBJECTS]) {
-            self.blobs.delete_folder(&format!("{prefix}{tenant}/")).await?;
+        self.blobs
+            .delete_all(self.list_with_tenant(keys::EXPIRIES, tenant).await?)
+            .await?;
+        self.delete_usage(self.list_with_tenant(keys::USAGE, tenant).await?)
+            .await?;
+        self.delete_version_histories(self.list_version_histories(tenant).await?)
+            .await?;
+        let of_tasks = [
+            keys::LOGS,
+            keys::SECRETS,
+            keys::TASK_KEYS,
+            keys::FOLLOWS,
+            keys::ANNOUNCED_TASKS,
+        ];
+        for prefix in of_tasks
+            .into_iter()
+            .chain([keys::REVOKED_TOKENS, keys::KEPT_OBJECTS])
+        {
+            self.blobs
+                .delete_folder(&format!("{prefix}{tenant}/"))
+                .await?;
         }
-        for prefix in [keys::tasks_prefix(tenant), keys::names_prefix(tenant), keys::idempotency_prefix(tenant)] {
+        for prefix in [
+            keys::tasks_prefix(tenant),
+            keys::names_prefix(tenant),
+            keys::idempotency_prefix(tenant),
+        ] {
             self.blobs.delete_folder(&prefix).await?;
         }
         Ok(())

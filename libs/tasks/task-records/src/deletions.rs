@@ -22,7 +22,10 @@ fn time_key(time: Timestamp) -> String {
 impl Records {
     /// Adds an entry. Must be called before the records of the task change, so that no crash hides a deletion.
     pub(crate) async fn note_deletion(&self, id: TaskId) -> Result<(), Error> {
-        self.blobs.create_json(&format!("{}-{id}", time_key(Timestamp::now())), &true).await.map(drop)
+        self.blobs
+            .create_json(&format!("{}-{id}", time_key(Timestamp::now())), &true)
+            .await
+            .map(drop)
     }
 
     /// Returns the tasks of all tenants whose deletion may have begun since then. `None` if that is too long ago, or if
@@ -32,11 +35,19 @@ impl Records {
             return Ok(None);
         }
 
-        let entries = self.blobs.list(DELETIONS, Some(&time_key(since)), MAX_LISTED).await?;
+        let entries = self
+            .blobs
+            .list(DELETIONS, Some(&time_key(since)), MAX_LISTED)
+            .await?;
         if entries.len() == MAX_LISTED {
             return Ok(None);
         }
-        Ok(Some(entries.iter().filter_map(|entry| entry.key.split_once('-')?.1.parse().ok()).collect()))
+        Ok(Some(
+            entries
+                .iter()
+                .filter_map(|entry| entry.key.split_once('-')?.1.parse().ok())
+                .collect(),
+        ))
     }
 
     /// Deletes the entries that nobody reads any more.
@@ -44,7 +55,11 @@ impl Records {
         let end = time_key(now - LIFETIME);
         loop {
             let page = self.blobs.list(DELETIONS, None, MAX_KEYS_PER_LIST).await?;
-            let old: Vec<_> = page.into_iter().map(|entry| entry.key).filter(|key| *key < end).collect();
+            let old: Vec<_> = page
+                .into_iter()
+                .map(|entry| entry.key)
+                .filter(|key| *key < end)
+                .collect();
             let is_last = old.len() < MAX_KEYS_PER_LIST;
 
             self.blobs.delete_all(old).await?;

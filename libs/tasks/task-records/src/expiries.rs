@@ -22,14 +22,27 @@ pub struct Expiry {
 
 impl Expiry {
     fn key(&self) -> String {
-        format!("{EXPIRIES}{:012}/{}/{}/{}", self.time.as_second(), self.task.tenant, self.task.id, self.revision)
+        format!(
+            "{EXPIRIES}{:012}/{}/{}/{}",
+            self.time.as_second(),
+            self.task.tenant,
+            self.task.id,
+            self.revision
+        )
     }
 
     fn parse_key(key: &str) -> Option<Self> {
         let mut parts = key.split('/').skip(1);
         let time = Timestamp::from_second(parts.next()?.parse().ok()?).ok()?;
-        let task = TaskKey { tenant: parts.next()?.parse().ok()?, id: parts.next()?.parse().ok()? };
-        Some(Self { time, task, revision: parts.next()?.parse().ok()? })
+        let task = TaskKey {
+            tenant: parts.next()?.parse().ok()?,
+            id: parts.next()?.parse().ok()?,
+        };
+        Some(Self {
+            time,
+            task,
+            revision: parts.next()?.parse().ok()?,
+        })
     }
 }
 
@@ -40,12 +53,21 @@ impl Records {
     }
 
     /// Returns the entries that are due, and the time of the next one.
-    pub async fn list_expiries(&self, now: Timestamp) -> Result<(Vec<Expiry>, Option<Timestamp>), Error> {
+    pub async fn list_expiries(
+        &self,
+        now: Timestamp,
+    ) -> Result<(Vec<Expiry>, Option<Timestamp>), Error> {
         let mut due = Vec::new();
         let mut after = None;
         loop {
-            let page = self.blobs.list(EXPIRIES, after.as_deref(), PAGE_SIZE).await?;
-            for expiry in page.iter().filter_map(|entry| Expiry::parse_key(&entry.key)) {
+            let page = self
+                .blobs
+                .list(EXPIRIES, after.as_deref(), PAGE_SIZE)
+                .await?;
+            for expiry in page
+                .iter()
+                .filter_map(|entry| Expiry::parse_key(&entry.key))
+            {
                 if expiry.time > now {
                     return Ok((due, Some(expiry.time)));
                 }

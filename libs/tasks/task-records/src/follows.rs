@@ -17,15 +17,32 @@ impl Records {
     }
 
     /// Returns the last check of each followed task of a tenant.
-    pub async fn list_follows(&self, tenant: &TenantName) -> Result<Vec<(TaskId, FollowStatus)>, Error> {
-        let listed = self.blobs.list(&format!("{FOLLOWS}{tenant}/"), None, usize::MAX).await?;
-        let ids: Vec<TaskId> = listed.iter().filter_map(|blob| blob.key.rsplit('/').next()?.parse().ok()).collect();
+    pub async fn list_follows(
+        &self,
+        tenant: &TenantName,
+    ) -> Result<Vec<(TaskId, FollowStatus)>, Error> {
+        let listed = self
+            .blobs
+            .list(&format!("{FOLLOWS}{tenant}/"), None, usize::MAX)
+            .await?;
+        let ids: Vec<TaskId> = listed
+            .iter()
+            .filter_map(|blob| blob.key.rsplit('/').next()?.parse().ok())
+            .collect();
 
         let reads = ids.into_iter().map(|id| async move {
-            let status = self.read_follow(&TaskKey { tenant: tenant.clone(), id }).await?;
+            let status = self
+                .read_follow(&TaskKey {
+                    tenant: tenant.clone(),
+                    id,
+                })
+                .await?;
             Ok::<_, Error>(status.map(|status| (id, status)))
         });
-        let found: Vec<_> = stream::iter(reads).buffered(CONCURRENT_READS).try_collect().await?;
+        let found: Vec<_> = stream::iter(reads)
+            .buffered(CONCURRENT_READS)
+            .try_collect()
+            .await?;
         Ok(found.into_iter().flatten().collect())
     }
 

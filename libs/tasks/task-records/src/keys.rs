@@ -73,7 +73,8 @@ pub(crate) fn after_task(tenant: &TenantName, id: TaskId) -> String {
 /// Returns a key after `key` and everything in the same top folder.
 pub(crate) fn after_top_folder(key: &str) -> String {
     // `0` follows `/`.
-    key.split_once('/').map_or_else(|| key.to_owned(), |(folder, _)| format!("{folder}0"))
+    key.split_once('/')
+        .map_or_else(|| key.to_owned(), |(folder, _)| format!("{folder}0"))
 }
 
 /// Returns a key after every record of the tenant.
@@ -112,5 +113,8 @@ pub(crate) fn parse_record_key(key: &str) -> Option<(TaskId, Revision, &str)> {
 /// Parses `<tenant>/names/<name>/<number>`.
 pub(crate) fn parse_name_claim_key(key: &str) -> Option<(TaskName, u32)> {
     let mut segments = key.split('/').skip(2);
-    Some((segments.next()?.parse().ok()?, segments.next()?.parse().ok()?))
+    Some((
+        segments.next()?.parse().ok()?,
+        segments.next()?.parse().ok()?,
+    ))
 }

@@ -62,7 +62,8 @@ pub use secrets::SealedSecrets;
 pub use sweep::{IDEMPOTENCY_KEY_LIFETIME, SweepLimits, SweepReport};
 pub use task_keys::{RewrapReport, WrappingKeys};
 pub use tasks::{
-    ABANDONED_AFTER, DELETION_TIMEOUT, ExistingRecords, LOST_AFTER, ListedTask, find_lost, find_unprocessed,
+    ABANDONED_AFTER, DELETION_TIMEOUT, ExistingRecords, LOST_AFTER, ListedTask, find_lost,
+    find_unprocessed,
 };
 pub use usage::{PodEnd, PodUsage, USAGE_BACKFILL_DAYS, find_day};
 use uuid::Uuid;
@@ -98,7 +99,10 @@ impl Records {
     /// Encrypts the Secrets of new revisions, and decrypts those of stored ones.
     #[must_use]
     pub fn with_wrapping_keys(self, keys: WrappingKeys) -> Self {
-        Self { wrapping_keys: Arc::new(keys), ..self }
+        Self {
+            wrapping_keys: Arc::new(keys),
+            ..self
+        }
     }
 
     /// Returns the underlying store, for records that only one service reads.
@@ -142,7 +146,11 @@ impl Records {
         let new_id = Uuid::now_v7();
         self.blobs.create_json(keys::INSTALLATION, &new_id).await?;
         // If two processes create an id at the same time, the first wins.
-        Ok(self.blobs.read_json(keys::INSTALLATION).await?.unwrap_or(new_id))
+        Ok(self
+            .blobs
+            .read_json(keys::INSTALLATION)
+            .await?
+            .unwrap_or(new_id))
     }
 
     /// Returns the incarnation of the state store (`StateStore::read_incarnation`) in which the states of all tasks

@@ -8,7 +8,11 @@ use crate::{Records, keys, skip_invalid};
 impl Records {
     /// Returns the excerpts of a task. Empty if there are none, or if they are damaged.
     pub async fn read_log_excerpts(&self, key: &TaskKey) -> Result<LogExcerpts, Error> {
-        Ok(skip_invalid(self.blobs.read_json(&keys::log_excerpts_key(key)).await)?.flatten().unwrap_or_default())
+        Ok(
+            skip_invalid(self.blobs.read_json(&keys::log_excerpts_key(key)).await)?
+                .flatten()
+                .unwrap_or_default(),
+        )
     }
 
     /// Adds excerpts of a revision, and drops those of other revisions. Needs the lease of the task.
@@ -20,7 +24,9 @@ impl Records {
     ) -> Result<(), Error> {
         let mut excerpts = self.read_log_excerpts(key).await?;
         excerpts.add(revision, newer);
-        self.blobs.put_json(&keys::log_excerpts_key(key), &excerpts).await
+        self.blobs
+            .put_json(&keys::log_excerpts_key(key), &excerpts)
+            .await
     }
 
     /// Deletes the excerpts of a task.

@@ -48,7 +48,9 @@ pub struct Membership {
 impl Records {
     /// Writes a login, or replaces it.
     pub async fn put_login(&self, login: &Login) -> Result<(), Error> {
-        self.blobs.put_json(&format!("{LOGINS}{}", login.token), login).await
+        self.blobs
+            .put_json(&format!("{LOGINS}{}", login.token), login)
+            .await
     }
 
     /// Returns every login whose record is valid.
@@ -63,7 +65,9 @@ impl Records {
 
     /// Returns the note of a token, also of a revoked one.
     pub async fn read_token_note(&self, id: &str) -> Result<Option<String>, Error> {
-        let Some(kept) = key_of_token(REVOKED_NOTES, id) else { return Ok(None) };
+        let Some(kept) = key_of_token(REVOKED_NOTES, id) else {
+            return Ok(None);
+        };
         let note = match skip_invalid(self.read_token(id).await)?.flatten() {
             Some(token) => Some(token.note),
             None => skip_invalid(self.blobs.read_json(&kept).await)?.flatten(),
@@ -73,10 +77,19 @@ impl Records {
 
     /// Deletes a token, and its login if it has one. Its note stays for the reports of usage.
     pub async fn revoke_token(&self, id: &str) -> Result<(), Error> {
-        let Some(login) = key_of_token(LOGINS, id) else { return Ok(()) };
-        if let Some(token) = skip_invalid(self.read_token(id).await)?.flatten().filter(|token| !token.note.is_empty()) {
-            self.blobs.put_json(&format!("{REVOKED_TOKENS}{}/{id}", token.tenant), &true).await?;
-            self.blobs.put_json(&format!("{REVOKED_NOTES}{id}"), &token.note).await?;
+        let Some(login) = key_of_token(LOGINS, id) else {
+            return Ok(());
+        };
+        if let Some(token) = skip_invalid(self.read_token(id).await)?
+            .flatten()
+            .filter(|token| !token.note.is_empty())
+        {
+            self.blobs
+                .put_json(&format!("{REVOKED_TOKENS}{}/{id}", token.tenant), &true)
+                .await?;
+            self.blobs
+                .put_json(&format!("{REVOKED_NOTES}{id}"), &token.note)
+                .await?;
         }
         // A renewal writes the login, then the token, and then deletes both if the login is gone.
         self.blobs.delete(&login).await?;

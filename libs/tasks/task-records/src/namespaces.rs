@@ -59,11 +59,20 @@ impl Records {
     ) -> Result<NamespaceClaim, Error> {
         for _ in 0..MAX_ATTEMPTS {
             let last = self.read_last_namespace_claim(namespace).await?;
-            if let Some(LastNamespaceClaim { holder: Some(holder), made, .. }) = &last {
+            if let Some(LastNamespaceClaim {
+                holder: Some(holder),
+                made,
+                ..
+            }) = &last
+            {
                 if holder == tenant {
                     return Ok(NamespaceClaim::Kept);
                 }
-                if self.read_tenant(holder).await?.is_some_and(|t| lists_namespace(&t, namespace)) {
+                if self
+                    .read_tenant(holder)
+                    .await?
+                    .is_some_and(|t| lists_namespace(&t, namespace))
+                {
                     return Ok(NamespaceClaim::Taken(holder.clone()));
                 }
                 if now.duration_since(*made) <= CLAIM_TAKEOVER_AGE {
@@ -75,42 +84,77 @@ impl Records {
             // which request made the claim.
             if self
                 .blobs
-                .create(&keys::namespace_claim_key(namespace, number), super::encode(&new_claim(Some(tenant))))
+                .create(
+                    &keys::namespace_claim_key(namespace, number),
+                    super::encode(&new_claim(Some(tenant))),
+                )
                 .await?
             {
                 return Ok(NamespaceClaim::Claimed);
             }
         }
-        Err(Error::Unavailable(format!("the namespace `{namespace}` is being claimed by others; try again")))
+        Err(Error::Unavailable(format!(
+            "the namespace `{namespace}` is being claimed by others; try again"
+        )))
     }
 
     /// Returns the tenant with the last claim of a namespace, even if the tenant's record does not list the namespace.
-    pub async fn find_namespace_holder(&self, namespace: &str) -> Result<Option<TenantName>, Error> {
-        Ok(self.read_last_namespace_claim(namespace).await?.and_then(|last| last.holder))
+    pub async fn find_namespace_holder(
+        &self,
+        namespace: &str,
+    ) -> Result<Option<TenantName>, Error> {
+        Ok(self
+            .read_last_namespace_claim(namespace)
+            .await?
+            .and_then(|last| last.holder))
     }
 
     /// Returns the namespaces whose last claim is that of the tenant, even if the tenant's record does not list them.
     /// Reads the claims of all tenants.
     pub async fn list_claimed_namespaces(&self, tenant: &TenantName) -> Result<Vec<String>, Error> {
         let claims = self.blobs.list(keys::NAMESPACES, None, usize::MAX).await?;
-        let parse_namespace = |key: &str| Some(key.strip_prefix(keys::NAMESPACES)?.split_once('/')?.0.to_owned());
-        let mut namespaces: Vec<String> = claims.iter().filter_map(|claim| parse_namespace(&claim.key)).collect();
+        let parse_namespace = |key: &str| {
+            Some(
+                key.strip_prefix(keys::NAMESPACES)?
+                    .split_once('/')?
+                    .0
+                    .to_owned(),
+            )
+        };
+        let mut namespaces: Vec<String> = claims
+            .iter()
+            .filter_map(|claim| parse_namespace(&claim.key))
+            .collect();
         namespaces.dedup();
         let reads = namespaces.into_iter().map(|namespace| async move {
             let holder = self.find_namespace_holder(&namespace).await?;
             Ok::<_, Error>((holder.as_ref() == Some(tenant)).then_some(namespace))
         });
-        let claimed: Vec<_> = stream::iter(reads).buffered(CONCURRENT_READS).try_collect().await?;
+        let claimed: Vec<_> = stream::iter(reads)
+            .buffered(CONCURRENT_READS)
+            .try_collect()
+            .await?;
         Ok(claimed.into_iter().flatten().collect())
     }
 
     /// Releases a namespace if the tenant still has it. Adds a claim without a tenant instead of deleting the last
     /// claim, whose number could then be used twice.
-    pub async fn release_namespace(&self, namespace: &str, tenant: &TenantName) -> Result<(), Error> {
+    pub async fn release_namespace(
+        &self,
+        namespace: &str,
+        tenant: &TenantName,
+    ) -> Result<(), Error> {
         match self.read_last_namespace_claim(namespace).await? {
-            Some(LastNamespaceClaim { number, holder: Some(holder), .. }) if holder == *tenant => self
+            Some(LastNamespaceClaim {
+                number,
+                holder: Some(holder),
+                ..
+            }) if holder == *tenant => self
                 .blobs
-                .create_json(&keys::namespace_claim_key(namespace, number + 1), &new_claim(None))
+                .create_json(
+                    &keys::namespace_claim_key(namespace, number + 1),
+                    &new_claim(None),
+                )
                 .await
                 .map(drop),
             _ => Ok(()),
@@ -120,39 +164,79 @@ impl Records {
     /// Removes a deleted tenant from all claims, and deletes those of the namespaces that nobody has claimed since.
     pub(crate) async fn erase_namespace_claims(&self, tenant: &TenantName) -> Result<(), Error> {
         let all = self.blobs.list(keys::NAMESPACES, None, usize::MAX).await?;
-        for claims in all.chunk_by(|one, other| one.key.split('/').nth(2) == other.key.split('/').nth(2)) {
+        for claims in
+            all.chunk_by(|one, other| one.key.split('/').nth(2) == other.key.split('/').nth(2))
+        {
             let mut holders = Vec::new();
             for claim in claims {
-                let stored = crate::skip_invalid(self.blobs.read_json::<StoredNamespaceClaim>(&claim.key).await)?;
+                let stored = crate::skip_invalid(
+                    self.blobs
+                        .read_json::<StoredNamespaceClaim>(&claim.key)
+                        .await,
+                )?;
                 holders.push(stored.flatten().and_then(|stored| stored.tenant));
             }
-            let Some(own) = holders.iter().rposition(|holder| holder.as_ref() == Some(tenant)) else { continue };
+            let Some(own) = holders
+                .iter()
+                .rposition(|holder| holder.as_ref() == Some(tenant))
+            else {
+                continue;
+            };
             if holders[own + 1..].iter().all(Option::is_none) {
                 // The tenant's claim goes last, so that a repetition finds the others.
-                let mut others: Vec<String> = claims.iter().map(|claim| claim.key.clone()).collect();
+                let mut others: Vec<String> =
+                    claims.iter().map(|claim| claim.key.clone()).collect();
                 let own = others.remove(own);
                 self.blobs.delete_all(others).await?;
                 self.blobs.delete(&own).await?;
                 continue;
             }
-            for (claim, _) in claims.iter().zip(&holders).filter(|(_, holder)| holder.as_ref() == Some(tenant)) {
+            for (claim, _) in claims
+                .iter()
+                .zip(&holders)
+                .filter(|(_, holder)| holder.as_ref() == Some(tenant))
+            {
                 self.blobs.put_json(&claim.key, &new_claim(None)).await?;
             }
         }
         Ok(())
     }
 
-    async fn read_last_namespace_claim(&self, namespace: &str) -> Result<Option<LastNamespaceClaim>, Error> {
-        let claims = self.blobs.list(&keys::namespace_claims_prefix(namespace), None, usize::MAX).await?;
-        let Some(entry) = claims.last() else { return Ok(None) };
-        let Some(number) = entry.key.rsplit('/').next().and_then(|number| number.parse().ok()) else { return Ok(None) };
-        let claim = self.blobs.read_json::<StoredNamespaceClaim>(&entry.key).await?;
-        Ok(claim.map(|claim| LastNamespaceClaim { number, holder: claim.tenant, made: entry.modified }))
+    async fn read_last_namespace_claim(
+        &self,
+        namespace: &str,
+    ) -> Result<Option<LastNamespaceClaim>, Error> {
+        let claims = self
+            .blobs
+            .list(&keys::namespace_claims_prefix(namespace), None, usize::MAX)
+            .await?;
+        let Some(entry) = claims.last() else {
+            return Ok(None);
+        };
+        let Some(number) = entry
+            .key
+            .rsplit('/')
+            .next()
+            .and_then(|number| number.parse().ok())
+        else {
+            return Ok(None);
+        };
+        let claim = self
+            .blobs
+            .read_json::<StoredNamespaceClaim>(&entry.key)
+            .await?;
+        Ok(claim.map(|claim| LastNamespaceClaim {
+            number,
+            holder: claim.tenant,
+            made: entry.modified,
+        }))
     }
 }
 
 fn new_claim(tenant: Option<&TenantName>) -> StoredNamespaceClaim {
-    StoredNamespaceClaim { tenant: tenant.cloned() }
+    StoredNamespaceClaim {
+        tenant: tenant.cloned(),
+    }
 }
 
 fn lists_namespace(tenant: &Tenant, namespace: &str) -> bool {

@@ -32,12 +32,20 @@ impl Records {
         let entries = self.blobs.list(keys::PURGED, None, usize::MAX).await?;
         Ok(entries
             .iter()
-            .filter_map(|entry| Some((entry.key[keys::PURGED.len()..].parse().ok()?, entry.modified)))
+            .filter_map(|entry| {
+                Some((
+                    entry.key[keys::PURGED.len()..].parse().ok()?,
+                    entry.modified,
+                ))
+            })
             .collect())
     }
 
     /// Deletes the markers of tasks for which no message can be left.
-    pub(crate) async fn unmark_purged(&self, ids: impl Iterator<Item = TaskId>) -> Result<(), Error> {
+    pub(crate) async fn unmark_purged(
+        &self,
+        ids: impl Iterator<Item = TaskId>,
+    ) -> Result<(), Error> {
         self.blobs.delete_all(ids.map(marker_key).collect()).await
     }
 
@@ -46,22 +54,49 @@ impl Records {
         if let Some(name) = name {
             self.erase_name_claims(key, name).await?;
         }
-        let single = [keys::LOGS, keys::SECRETS, keys::FOLLOWS, keys::ANNOUNCED_TASKS];
-        self.blobs.delete_all(single.map(|prefix| format!("{prefix}{}/{}", key.tenant, key.id)).into()).await?;
+        let single = [
+            keys::LOGS,
+            keys::SECRETS,
+            keys::FOLLOWS,
+            keys::ANNOUNCED_TASKS,
+        ];
+        self.blobs
+            .delete_all(
+                single
+                    .map(|prefix| format!("{prefix}{}/{}", key.tenant, key.id))
+                    .into(),
+            )
+            .await?;
         self.delete_task_keys(key).await?;
-        let last = self.list_existing_records(key).await?.into_keys().next_back().unwrap_or_default();
-        self.delete_revisions(key, |revision| revision < last).await?;
+        let last = self
+            .list_existing_records(key)
+            .await?
+            .into_keys()
+            .next_back()
+            .unwrap_or_default();
+        self.delete_revisions(key, |revision| revision < last)
+            .await?;
         self.delete_revisions(key, |_| true).await
     }
 
     /// Deletes the selected revisions of a task. The commands go first, because one without other records would count as
     /// unprocessed.
-    pub async fn delete_revisions(&self, key: &TaskKey, is_selected: impl Fn(Revision) -> bool) -> Result<(), Error> {
+    pub async fn delete_revisions(
+        &self,
+        key: &TaskKey,
+        is_selected: impl Fn(Revision) -> bool,
+    ) -> Result<(), Error> {
         let mut commands = Vec::new();
         let mut others = Vec::new();
-        for entry in self.blobs.list(&keys::task_prefix(key), None, usize::MAX).await? {
+        for entry in self
+            .blobs
+            .list(&keys::task_prefix(key), None, usize::MAX)
+            .await?
+        {
             match keys::parse_record_key(&entry.key) {
-                Some((_, revision, keys::COMMAND)) if is_selected(revision) => commands.push(entry.key),
+                Some((_, revision, keys::COMMAND)) if is_selected(revision) => {
+                    commands.push(entry.key)
+                }
                 Some((_, revision, _)) if is_selected(revision) => others.push(entry.key),
                 _ => {}
             }

@@ -74,14 +74,22 @@ impl Records {
     ) -> Result<(), Error> {
         let key = |prefix| receiver_key(prefix, tenant, &receiver.id).expect("ids are hexadecimal");
         let plain = serde_json::to_string(secret).expect("two texts");
-        let wrapped = self.wrapping_keys.wrap_text(&key(RECEIVER_SECRETS), &plain).unwrap_or(plain);
-        self.blobs.put_json(&key(RECEIVER_SECRETS), &wrapped).await?;
+        let wrapped = self
+            .wrapping_keys
+            .wrap_text(&key(RECEIVER_SECRETS), &plain)
+            .unwrap_or(plain);
+        self.blobs
+            .put_json(&key(RECEIVER_SECRETS), &wrapped)
+            .await?;
         self.blobs.put_json(&key(RECEIVERS), receiver).await
     }
 
     /// Returns true if a tenant has a receiver; for `None`, if any tenant has one.
     pub async fn has_receivers(&self, tenant: Option<&TenantName>) -> Result<bool, Error> {
-        let prefix = tenant.map_or_else(|| RECEIVERS.to_owned(), |tenant| format!("{RECEIVERS}{tenant}/"));
+        let prefix = tenant.map_or_else(
+            || RECEIVERS.to_owned(),
+            |tenant| format!("{RECEIVERS}{tenant}/"),
+        );
         Ok(!self.blobs.list(&prefix, None, 1).await?.is_empty())
     }
 
@@ -91,22 +99,40 @@ impl Records {
     }
 
     /// Returns a receiver, without its last attempt.
-    pub async fn read_receiver(&self, tenant: &TenantName, id: &str) -> Result<Option<Receiver>, Error> {
-        let Some(key) = receiver_key(RECEIVERS, tenant, id) else { return Ok(None) };
+    pub async fn read_receiver(
+        &self,
+        tenant: &TenantName,
+        id: &str,
+    ) -> Result<Option<Receiver>, Error> {
+        let Some(key) = receiver_key(RECEIVERS, tenant, id) else {
+            return Ok(None);
+        };
         self.blobs.read_json(&key).await
     }
 
     /// Returns the secret parts of a receiver; `None` if they are deleted or cannot be unwrapped.
-    pub async fn read_receiver_secret(&self, tenant: &TenantName, id: &str) -> Result<Option<ReceiverSecret>, Error> {
-        let Some(key) = receiver_key(RECEIVER_SECRETS, tenant, id) else { return Ok(None) };
+    pub async fn read_receiver_secret(
+        &self,
+        tenant: &TenantName,
+        id: &str,
+    ) -> Result<Option<ReceiverSecret>, Error> {
+        let Some(key) = receiver_key(RECEIVER_SECRETS, tenant, id) else {
+            return Ok(None);
+        };
         let stored = skip_invalid(self.blobs.read_json::<String>(&key).await)?.flatten();
         let plain = stored.and_then(|stored| self.wrapping_keys.open_text(&key, stored));
         Ok(plain.and_then(|plain| serde_json::from_str(&plain).ok()))
     }
 
     /// Returns the result of the last attempt to send an event to a receiver.
-    pub async fn read_last_attempt(&self, tenant: &TenantName, id: &str) -> Result<Option<DeliveryAttempt>, Error> {
-        let Some(key) = receiver_key(DELIVERY_ATTEMPTS, tenant, id) else { return Ok(None) };
+    pub async fn read_last_attempt(
+        &self,
+        tenant: &TenantName,
+        id: &str,
+    ) -> Result<Option<DeliveryAttempt>, Error> {
+        let Some(key) = receiver_key(DELIVERY_ATTEMPTS, tenant, id) else {
+            return Ok(None);
+        };
         Ok(skip_invalid(self.blobs.read_json(&key).await)?.flatten())
     }
 
@@ -117,14 +143,18 @@ impl Records {
         id: &str,
         attempt: &DeliveryAttempt,
     ) -> Result<(), Error> {
-        let Some(key) = receiver_key(DELIVERY_ATTEMPTS, tenant, id) else { return Ok(()) };
+        let Some(key) = receiver_key(DELIVERY_ATTEMPTS, tenant, id) else {
+            return Ok(());
+        };
         self.blobs.put_json(&key, attempt).await
     }
 
     /// Deletes a receiver. It stays in the list until its secret parts are gone.
     pub async fn delete_receiver(&self, tenant: &TenantName, id: &str) -> Result<(), Error> {
         for prefix in [RECEIVER_SECRETS, DELIVERY_ATTEMPTS, RECEIVERS] {
-            let Some(key) = receiver_key(prefix, tenant, id) else { break };
+            let Some(key) = receiver_key(prefix, tenant, id) else {
+                break;
+            };
             self.blobs.delete(&key).await?;
         }
         Ok(())
@@ -133,7 +163,11 @@ impl Records {
     /// Deletes all receivers of a tenant.
     pub async fn delete_receivers(&self, tenant: &TenantName) -> Result<(), Error> {
         for prefix in [RECEIVERS, RECEIVER_SECRETS, DELIVERY_ATTEMPTS] {
-            for entry in self.blobs.list(&format!("{prefix}{tenant}/"), None, usize::MAX).await? {
+            for entry in self
+                .blobs
+                .list(&format!("{prefix}{tenant}/"), None, usize::MAX)
+                .await?
+            {
                 self.blobs.delete(&entry.key).await?;
             }
         }
@@ -142,26 +176,43 @@ impl Records {
 
     /// Returns the states of a task for which events were published.
     pub async fn read_announced_states(&self, task: &TaskKey) -> Result<AnnouncedStates, Error> {
-        Ok(skip_invalid(self.blobs.read_json(&announced_key(task)).await)?.flatten().unwrap_or_default())
+        Ok(
+            skip_invalid(self.blobs.read_json(&announced_key(task)).await)?
+                .flatten()
+                .unwrap_or_default(),
+        )
     }
 
     /// Replaces these states.
-    pub async fn put_announced_states(&self, task: &TaskKey, states: &AnnouncedStates) -> Result<(), Error> {
+    pub async fn put_announced_states(
+        &self,
+        task: &TaskKey,
+        states: &AnnouncedStates,
+    ) -> Result<(), Error> {
         self.blobs.put_json(&announced_key(task), states).await
     }
 
     /// Returns the last end of a contest's round that needs no further event.
     pub async fn read_announced_end(&self, log_name: &str) -> Result<Option<ContestEnd>, Error> {
-        Ok(skip_invalid(self.blobs.read_json(&format!("{ANNOUNCED_CONTESTS}{log_name}")).await)?.flatten())
+        Ok(skip_invalid(
+            self.blobs
+                .read_json(&format!("{ANNOUNCED_CONTESTS}{log_name}"))
+                .await,
+        )?
+        .flatten())
     }
 
     /// Deletes that end.
     pub async fn delete_announced_end(&self, log_name: &str) -> Result<(), Error> {
-        self.blobs.delete(&format!("{ANNOUNCED_CONTESTS}{log_name}")).await
+        self.blobs
+            .delete(&format!("{ANNOUNCED_CONTESTS}{log_name}"))
+            .await
     }
 
     /// Replaces that end.
     pub async fn put_announced_end(&self, log_name: &str, end: ContestEnd) -> Result<(), Error> {
-        self.blobs.put_json(&format!("{ANNOUNCED_CONTESTS}{log_name}"), &end).await
+        self.blobs
+            .put_json(&format!("{ANNOUNCED_CONTESTS}{log_name}"), &end)
+            .await
     }
 }

@@ -36,12 +36,19 @@ pub struct RecordingBlock {
 
 impl RecordingBlock {
     fn key(self) -> String {
-        format!("{RECORDINGS}{:014}-{}", self.start.as_millisecond(), self.bytes)
+        format!(
+            "{RECORDINGS}{:014}-{}",
+            self.start.as_millisecond(),
+            self.bytes
+        )
     }
 
     fn parse(key: &str) -> Option<Self> {
         let (start, bytes) = key.strip_prefix(RECORDINGS)?.split_once('-')?;
-        Some(Self { start: Timestamp::from_millisecond(start.parse().ok()?).ok()?, bytes: bytes.parse().ok()? })
+        Some(Self {
+            start: Timestamp::from_millisecond(start.parse().ok()?).ok()?,
+            bytes: bytes.parse().ok()?,
+        })
     }
 }
 
@@ -57,7 +64,10 @@ impl Records {
 
     /// Stores the last valid text of each file with scaling rules. A text is used only while its file is invalid or
     /// cannot be read.
-    pub async fn put_valid_scaling_rules(&self, texts: &BTreeMap<String, String>) -> Result<(), Error> {
+    pub async fn put_valid_scaling_rules(
+        &self,
+        texts: &BTreeMap<String, String>,
+    ) -> Result<(), Error> {
         self.blobs.put_json(RULES, texts).await
     }
 
@@ -65,18 +75,26 @@ impl Records {
     pub async fn read_scaling_state<T: DeserializeOwned>(&self) -> Result<Option<(u64, T)>, Error> {
         for _ in 0..MAX_ATTEMPTS {
             let entries = self.blobs.list(STATES, None, usize::MAX).await?;
-            let last = entries.last().and_then(|entry| entry.key.strip_prefix(STATES)?.parse().ok());
+            let last = entries
+                .last()
+                .and_then(|entry| entry.key.strip_prefix(STATES)?.parse().ok());
             let Some(number) = last else { return Ok(None) };
             if let Some(state) = self.blobs.read_json(&state_key(number)).await? {
                 return Ok(Some((number, state)));
             }
         }
-        Err(Error::Unavailable("the autoscaler's state is being replaced; try again".to_owned()))
+        Err(Error::Unavailable(
+            "the autoscaler's state is being replaced; try again".to_owned(),
+        ))
     }
 
     /// Stores the autoscaler's next state, whose number is one above that of the last state. Returns `false` if the
     /// number is already taken.
-    pub async fn create_scaling_state<T: Serialize>(&self, number: u64, state: &T) -> Result<bool, Error> {
+    pub async fn create_scaling_state<T: Serialize>(
+        &self,
+        number: u64,
+        state: &T,
+    ) -> Result<bool, Error> {
         if !self.blobs.create_json(&state_key(number), state).await? {
             return Ok(false);
         }
@@ -92,28 +110,50 @@ impl Records {
         if self.blobs.list(STATES, None, 1).await?.is_empty() {
             return Ok(());
         }
-        TENANT_CHANGES.announce(&*self.blobs, self.blobs.put_json(&format!("{ERASURES}{namespace}"), &true)).await
+        TENANT_CHANGES
+            .announce(
+                &*self.blobs,
+                self.blobs
+                    .put_json(&format!("{ERASURES}{namespace}"), &true),
+            )
+            .await
     }
 
     /// Returns these namespaces, with the times of the requests.
     pub async fn list_scaling_erasures(&self) -> Result<Vec<(String, Timestamp)>, Error> {
         let entries = self.blobs.list(ERASURES, None, usize::MAX).await?;
-        Ok(entries.into_iter().map(|entry| (entry.key[ERASURES.len()..].to_owned(), entry.modified)).collect())
+        Ok(entries
+            .into_iter()
+            .map(|entry| (entry.key[ERASURES.len()..].to_owned(), entry.modified))
+            .collect())
     }
 
     /// Records that the history of a namespace is erased. First deletes the old states that crashes have left.
     pub async fn delete_scaling_erasure(&self, namespace: &str) -> Result<(), Error> {
         let states = self.blobs.list(STATES, None, usize::MAX).await?;
-        let old = states.into_iter().rev().zip(0..).filter(|(_, age)| *age >= KEPT_SCALING_STATES);
-        self.blobs.delete_all(old.map(|(state, _)| state.key).collect()).await?;
+        let old = states
+            .into_iter()
+            .rev()
+            .zip(0..)
+            .filter(|(_, age)| *age >= KEPT_SCALING_STATES);
+        self.blobs
+            .delete_all(old.map(|(state, _)| state.key).collect())
+            .await?;
         self.blobs.delete(&format!("{ERASURES}{namespace}")).await
     }
 
     /// Stores a recording.
-    pub async fn put_recording(&self, start: Timestamp, body: Bytes) -> Result<RecordingBlock, Error> {
+    pub async fn put_recording(
+        &self,
+        start: Timestamp,
+        body: Bytes,
+    ) -> Result<RecordingBlock, Error> {
         // As precise as the key, so that a listed block equals the returned block.
         let start = Timestamp::from_millisecond(start.as_millisecond()).unwrap_or(start);
-        let block = RecordingBlock { start, bytes: u64::try_from(body.len()).unwrap_or(u64::MAX) };
+        let block = RecordingBlock {
+            start,
+            bytes: u64::try_from(body.len()).unwrap_or(u64::MAX),
+        };
         self.blobs.put(&block.key(), body).await?;
         Ok(block)
     }
@@ -121,7 +161,10 @@ impl Records {
     /// Lists all recordings, oldest first. Recordings with the same start are versions; the largest is the newest.
     pub async fn list_recordings(&self) -> Result<Vec<RecordingBlock>, Error> {
         let entries = self.blobs.list(RECORDINGS, None, usize::MAX).await?;
-        let mut blocks: Vec<_> = entries.iter().filter_map(|entry| RecordingBlock::parse(&entry.key)).collect();
+        let mut blocks: Vec<_> = entries
+            .iter()
+            .filter_map(|entry| RecordingBlock::parse(&entry.key))
+            .collect();
         // The store sorts sizes as text, for example 1000 before 999.
         blocks.sort_unstable();
         Ok(blocks)

@@ -36,29 +36,55 @@ impl Records {
         record: &T,
         hidden: &T,
     ) -> Result<bool, Error> {
-        let task_key = if record == hidden { None } else { self.provide_task_key(task).await? };
-        let Some((key, secret)) = task_key else { return self.blobs.create_json(name, record).await };
+        let task_key = if record == hidden {
+            None
+        } else {
+            self.provide_task_key(task).await?
+        };
+        let Some((key, secret)) = task_key else {
+            return self.blobs.create_json(name, record).await;
+        };
         let sealed = SealingKey::derive(&secret, name).seal(encode(record).into());
-        self.blobs.create_json(name, &SealedRecord { sealed, key, hidden }).await
+        self.blobs
+            .create_json(
+                name,
+                &SealedRecord {
+                    sealed,
+                    key,
+                    hidden,
+                },
+            )
+            .await
     }
 
     /// Encodes a copy of a task's record for a message. Encrypts it if [`Self::encrypts_secrets`].
     pub fn seal_copy<T: Serialize>(&self, task: &TaskKey, record: &T) -> String {
         let json = String::from_utf8_lossy(&encode(record)).into_owned();
-        self.wrapping_keys.wrap_text(&keys::task_prefix(task), &json).unwrap_or(json)
+        self.wrapping_keys
+            .wrap_text(&keys::task_prefix(task), &json)
+            .unwrap_or(json)
     }
 
     /// Decodes the result of [`Self::seal_copy`]. `None` if its writer had another setting `secrets_key`.
     pub fn open_copy<T: DeserializeOwned>(&self, task: &TaskKey, copy: &str) -> Option<T> {
         let name = keys::task_prefix(task);
-        let json = if self.encrypts_secrets() { self.wrapping_keys.unwrap_text(&name, copy)? } else { copy.to_owned() };
+        let json = if self.encrypts_secrets() {
+            self.wrapping_keys.unwrap_text(&name, copy)?
+        } else {
+            copy.to_owned()
+        };
         decode(&name, json.as_bytes()).ok()
     }
 
     /// Returns true if a revision has encrypted Secrets, and no entry of `secrets_key` opens them.
     pub async fn lacks_key(&self, task: &TaskKey, revision: Revision) -> Result<bool, Error> {
         let name = keys::record_key(task, revision, keys::RENDERED);
-        let Some(body) = self.blobs.get(&name).await?.filter(|body| body.starts_with(SEALED_START)) else {
+        let Some(body) = self
+            .blobs
+            .get(&name)
+            .await?
+            .filter(|body| body.starts_with(SEALED_START))
+        else {
             return Ok(false);
         };
         let record: SealedRecord<IgnoredAny> = decode(&name, &body)?;
@@ -71,13 +97,21 @@ impl Records {
         task: &TaskKey,
         name: &str,
     ) -> Result<Option<T>, Error> {
-        let Some(body) = self.blobs.get(name).await? else { return Ok(None) };
+        let Some(body) = self.blobs.get(name).await? else {
+            return Ok(None);
+        };
         if !body.starts_with(SEALED_START) {
             return decode(name, &body).map(Some);
         }
-        let SealedRecord { sealed, key, hidden } = decode(name, &body)?;
+        let SealedRecord {
+            sealed,
+            key,
+            hidden,
+        } = decode(name, &body)?;
         let secret = self.read_task_key(task, key).await?;
         let opened = secret.and_then(|secret| SealingKey::derive(&secret, name).unseal(&sealed));
-        opened.map_or(Ok(hidden), |body| decode(name, &body)).map(Some)
+        opened
+            .map_or(Ok(hidden), |body| decode(name, &body))
+            .map(Some)
     }
 }

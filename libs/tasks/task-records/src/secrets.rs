@@ -27,7 +27,10 @@ fn secrets_key(key: &TaskKey) -> String {
 
 fn parse_secrets_key(key: &str) -> Option<TaskKey> {
     let mut parts = key.split('/').skip(1);
-    Some(TaskKey { tenant: parts.next()?.parse().ok()?, id: parts.next()?.parse().ok()? })
+    Some(TaskKey {
+        tenant: parts.next()?.parse().ok()?,
+        id: parts.next()?.parse().ok()?,
+    })
 }
 
 impl Records {
@@ -50,10 +53,17 @@ impl Records {
     pub(crate) async fn sweep_secrets(&self, prefix: &str, now: Timestamp) -> Result<(), Error> {
         let mut after = None;
         loop {
-            let page = self.blobs.list(prefix, after.as_deref(), MAX_KEYS_PER_LIST).await?;
-            let old = page.iter().filter(|entry| now.duration_since(entry.modified) > REQUEST_TIME);
+            let page = self
+                .blobs
+                .list(prefix, after.as_deref(), MAX_KEYS_PER_LIST)
+                .await?;
+            let old = page
+                .iter()
+                .filter(|entry| now.duration_since(entry.modified) > REQUEST_TIME);
             for entry in old {
-                let Some(key) = parse_secrets_key(&entry.key) else { continue };
+                let Some(key) = parse_secrets_key(&entry.key) else {
+                    continue;
+                };
                 if skip_invalid(self.is_gone(&key).await)? == Some(true) {
                     self.blobs.delete(&entry.key).await?;
                 }
@@ -66,7 +76,17 @@ impl Records {
     }
 
     async fn is_gone(&self, key: &TaskKey) -> Result<bool, Error> {
-        let Some(last) = self.list_existing_records(key).await?.into_keys().next_back() else { return Ok(true) };
-        Ok(self.read_command(key, last).await?.is_some_and(|command| command.action == Action::Delete))
+        let Some(last) = self
+            .list_existing_records(key)
+            .await?
+            .into_keys()
+            .next_back()
+        else {
+            return Ok(true);
+        };
+        Ok(self
+            .read_command(key, last)
+            .await?
+            .is_some_and(|command| command.action == Action::Delete))
     }
 }

@@ -71,25 +71,43 @@ impl Records {
     }
 
     /// Like [`Self::sweep`], and reports the tasks that are beyond these limits.
-    pub async fn sweep_with_limits(&self, now: Timestamp, limits: SweepLimits) -> Result<SweepReport, Error> {
+    pub async fn sweep_with_limits(
+        &self,
+        now: Timestamp,
+        limits: SweepLimits,
+    ) -> Result<SweepReport, Error> {
         let mut report = SweepReport::default();
         let mut purged = self.list_purged().await?;
         for tenant in self.list_tenants_with_task_records().await? {
-            let mut sweep = Sweep { records: self, tenant, now, limits, purged: &mut purged, report: &mut report };
+            let mut sweep = Sweep {
+                records: self,
+                tenant,
+                now,
+                limits,
+                purged: &mut purged,
+                report: &mut report,
+            };
             if let Err(error) = sweep.run().await {
                 tracing::warn!(%error, "sweep interrupted; the next one continues");
                 purged.clear();
                 break;
             }
         }
-        let expired = purged.into_iter().filter(|(_, marked)| is_older(now, *marked, PURGE_MARKER_LIFETIME));
+        let expired = purged
+            .into_iter()
+            .filter(|(_, marked)| is_older(now, *marked, PURGE_MARKER_LIFETIME));
         if let Err(error) = self.unmark_purged(expired.map(|(id, _)| id)).await {
             tracing::warn!(%error, "could not delete the markers of purged tasks; the next sweep tries again");
         }
         if let Err(error) = self.sweep_deletions(now).await {
             tracing::warn!(%error, "could not shorten the index of deletions; the next sweep tries again");
         }
-        for prefix in [keys::SECRETS, keys::TASK_KEYS, keys::FOLLOWS, keys::ANNOUNCED_TASKS] {
+        for prefix in [
+            keys::SECRETS,
+            keys::TASK_KEYS,
+            keys::FOLLOWS,
+            keys::ANNOUNCED_TASKS,
+        ] {
             if let Err(error) = self.sweep_secrets(prefix, now).await {
                 tracing::warn!(%error, "could not look for abandoned secrets; the next sweep tries again");
             }
@@ -129,7 +147,10 @@ impl Sweep<'_> {
     }
 
     async fn list_page(&self, prefix: &str, after: Option<&str>) -> Result<Vec<BlobEntry>, Error> {
-        self.records.blobs.list(prefix, after, MAX_KEYS_PER_LIST).await
+        self.records
+            .blobs
+            .list(prefix, after, MAX_KEYS_PER_LIST)
+            .await
     }
 
     /// Checks all tasks. Keys are sorted, so a task is complete when the next one begins.
@@ -140,14 +161,19 @@ impl Sweep<'_> {
         loop {
             let page = self.list_page(&prefix, after.as_deref()).await?;
             for entry in &page {
-                let Some((id, revision, part)) = keys::parse_record_key(&entry.key) else { continue };
+                let Some((id, revision, part)) = keys::parse_record_key(&entry.key) else {
+                    continue;
+                };
                 if open.as_ref().is_none_or(|(o, _)| *o != id)
                     && let Some((id, existing)) = open.replace((id, BTreeMap::new()))
                 {
                     skip_invalid(self.sweep_task(id, &existing).await)?;
                 }
                 if let Some((_, existing)) = &mut open {
-                    existing.entry(revision).or_default().add(part, entry.modified);
+                    existing
+                        .entry(revision)
+                        .or_default()
+                        .add(part, entry.modified);
                 }
             }
             after = next_page_start(page);
@@ -161,17 +187,29 @@ impl Sweep<'_> {
         }
     }
 
-    async fn sweep_task(&mut self, id: TaskId, existing: &BTreeMap<Revision, ExistingRecords>) -> Result<(), Error> {
+    async fn sweep_task(
+        &mut self,
+        id: TaskId,
+        existing: &BTreeMap<Revision, ExistingRecords>,
+    ) -> Result<(), Error> {
         if self.report_limits(id, existing) {
             return Ok(());
         }
-        let abandoned = |c: &ExistingRecords| c.is_unprocessed() && is_older(self.now, c.modified, ABANDONED_AFTER);
-        let Some((last, true)) = existing.last_key_value().map(|(revision, c)| (*revision, abandoned(c))) else {
+        let abandoned = |c: &ExistingRecords| {
+            c.is_unprocessed() && is_older(self.now, c.modified, ABANDONED_AFTER)
+        };
+        let Some((last, true)) = existing
+            .last_key_value()
+            .map(|(revision, c)| (*revision, abandoned(c)))
+        else {
             self.report_lost(id, existing);
             return Ok(());
         };
         let all_abandoned = existing.values().all(abandoned);
-        let key = TaskKey { tenant: self.tenant.clone(), id };
+        let key = TaskKey {
+            tenant: self.tenant.clone(),
+            id,
+        };
         // Check again just before the deletion, because a command may have been added or processed since the page was
         // listed.
         if self.records.list_existing_records(&key).await? != *existing {
@@ -182,7 +220,10 @@ impl Sweep<'_> {
         }
         match self.records.read_command(&key, last).await? {
             Some(command) if command.action != Action::Delete => {
-                self.records.blobs.delete(&keys::record_key(&key, last, keys::COMMAND)).await?;
+                self.records
+                    .blobs
+                    .delete(&keys::record_key(&key, last, keys::COMMAND))
+                    .await?;
                 self.report.commands.push((key, last));
                 Ok(())
             }
@@ -194,16 +235,31 @@ impl Sweep<'_> {
     }
 
     /// Reports a task that is beyond a limit. Returns true if it is to be purged.
-    fn report_limits(&mut self, id: TaskId, existing: &BTreeMap<Revision, ExistingRecords>) -> bool {
-        let key = || TaskKey { tenant: self.tenant.clone(), id };
+    fn report_limits(
+        &mut self,
+        id: TaskId,
+        existing: &BTreeMap<Revision, ExistingRecords>,
+    ) -> bool {
+        let key = || TaskKey {
+            tenant: self.tenant.clone(),
+            id,
+        };
         // Only a deletion has an outcome and no report.
-        let deletion = existing.values().next_back().filter(|last| last.outcome && !last.report);
-        let is_due = deletion.is_some_and(|deletion| Some(deletion.modified) < self.limits.deleted_before);
+        let deletion = existing
+            .values()
+            .next_back()
+            .filter(|last| last.outcome && !last.report);
+        let is_due =
+            deletion.is_some_and(|deletion| Some(deletion.modified) < self.limits.deleted_before);
         if self.purged.remove(&id).is_some() || is_due {
             self.report.purges.push(key());
             return true;
         }
-        if self.limits.revisions.is_some_and(|limit| existing.len() > limit) {
+        if self
+            .limits
+            .revisions
+            .is_some_and(|limit| existing.len() > limit)
+        {
             self.report.long_histories.push(key());
         }
         false
@@ -212,16 +268,33 @@ impl Sweep<'_> {
     fn report_lost(&mut self, id: TaskId, existing: &BTreeMap<Revision, ExistingRecords>) {
         let lost = tasks::find_lost(existing, self.now);
         if !lost.is_empty() {
-            self.report.lost_commands.push((TaskKey { tenant: self.tenant.clone(), id }, lost));
+            self.report.lost_commands.push((
+                TaskKey {
+                    tenant: self.tenant.clone(),
+                    id,
+                },
+                lost,
+            ));
         }
     }
 
     /// Deletes a task, last command first, so that the next sweep can continue after a crash.
-    async fn remove_task(&mut self, key: TaskKey, existing: &BTreeMap<Revision, ExistingRecords>) -> Result<(), Error> {
-        let name = self.records.read_command(&key, 1).await?.map(|command| command.name);
+    async fn remove_task(
+        &mut self,
+        key: TaskKey,
+        existing: &BTreeMap<Revision, ExistingRecords>,
+    ) -> Result<(), Error> {
+        let name = self
+            .records
+            .read_command(&key, 1)
+            .await?
+            .map(|command| command.name);
         self.records.note_deletion(key.id).await?;
         for revision in existing.keys().rev() {
-            self.records.blobs.delete(&keys::record_key(&key, *revision, keys::COMMAND)).await?;
+            self.records
+                .blobs
+                .delete(&keys::record_key(&key, *revision, keys::COMMAND))
+                .await?;
         }
         let id = key.id;
         self.report.tasks.push(key);
@@ -243,9 +316,16 @@ impl Sweep<'_> {
         let now = self.now;
         loop {
             let page = self.list_page(&prefix, after.as_deref()).await?;
-            for entry in page.iter().filter(|e| is_older(now, e.modified, IDEMPOTENCY_KEY_LIFETIME)) {
+            for entry in page
+                .iter()
+                .filter(|e| is_older(now, e.modified, IDEMPOTENCY_KEY_LIFETIME))
+            {
                 // A request may have used the expired key again since the list was read.
-                if !self.records.is_idempotency_key_valid(&entry.key, now).await? {
+                if !self
+                    .records
+                    .is_idempotency_key_valid(&entry.key, now)
+                    .await?
+                {
                     self.records.blobs.delete(&entry.key).await?;
                     self.report.idempotency_keys += 1;
                 }
@@ -263,7 +343,10 @@ impl Sweep<'_> {
         let now = self.now;
         loop {
             let page = self.list_page(&prefix, after.as_deref()).await?;
-            for entry in page.iter().filter(|e| is_older(now, e.modified, ABANDONED_AFTER)) {
+            for entry in page
+                .iter()
+                .filter(|e| is_older(now, e.modified, ABANDONED_AFTER))
+            {
                 if !is_older(self.now, entry.modified, MAX_CHECKED_CLAIM_AGE) {
                     skip_invalid(self.sweep_name(entry).await)?;
                 }
@@ -277,10 +360,23 @@ impl Sweep<'_> {
 
     /// Checks a claim if it is the last one of its name. A newer claim may belong to a task that is about to be stored.
     async fn sweep_name(&mut self, entry: &BlobEntry) -> Result<(), Error> {
-        let Some((name, number)) = keys::parse_name_claim_key(&entry.key) else { return Ok(()) };
-        let last = self.records.read_last_name_claim(&self.tenant, &name).await?;
-        let Some(id) = last.filter(|last| last.number == number).and_then(|last| last.holder) else { return Ok(()) };
-        let key = TaskKey { tenant: self.tenant.clone(), id };
+        let Some((name, number)) = keys::parse_name_claim_key(&entry.key) else {
+            return Ok(());
+        };
+        let last = self
+            .records
+            .read_last_name_claim(&self.tenant, &name)
+            .await?;
+        let Some(id) = last
+            .filter(|last| last.number == number)
+            .and_then(|last| last.holder)
+        else {
+            return Ok(());
+        };
+        let key = TaskKey {
+            tenant: self.tenant.clone(),
+            id,
+        };
         if self.records.list_existing_records(&key).await?.is_empty() {
             self.release_name(&name, id).await?;
         }

@@ -26,7 +26,10 @@ impl WrappingKeys {
     /// # Errors
     /// If an entry is too short.
     pub fn parse(setting: &str) -> Result<Self, String> {
-        let entries = setting.split(',').map(str::trim).filter(|entry| !entry.is_empty());
+        let entries = setting
+            .split(',')
+            .map(str::trim)
+            .filter(|entry| !entry.is_empty());
         let entries: Vec<_> = entries.map(str::to_owned).collect();
         if entries.iter().any(|entry| entry.len() < MIN_SECRET_LENGTH) {
             return Err(format!(
@@ -43,16 +46,24 @@ impl WrappingKeys {
     }
 
     pub(crate) fn unwrap_text(&self, record: &str, wrapped: &str) -> Option<String> {
-        self.0.iter().find_map(|secret| String::from_utf8(SealingKey::derive(secret, record).unseal(wrapped)?).ok())
+        self.0.iter().find_map(|secret| {
+            String::from_utf8(SealingKey::derive(secret, record).unseal(wrapped)?).ok()
+        })
     }
 
     /// Like [`Self::unwrap_text`], but also accepts a JSON object, which was stored without the setting.
     pub(crate) fn open_text(&self, record: &str, stored: String) -> Option<String> {
-        if stored.starts_with('{') { Some(stored) } else { self.unwrap_text(record, &stored) }
+        if stored.starts_with('{') {
+            Some(stored)
+        } else {
+            self.unwrap_text(record, &stored)
+        }
     }
 
     fn is_current(&self, record: &str, wrapped: &str) -> bool {
-        self.0.first().is_some_and(|secret| SealingKey::derive(secret, record).unseal(wrapped).is_some())
+        self.0
+            .first()
+            .is_some_and(|secret| SealingKey::derive(secret, record).unseal(wrapped).is_some())
     }
 }
 
@@ -76,18 +87,27 @@ impl Records {
     }
 
     /// Returns a key of a task; `None` if it is deleted or cannot be unwrapped.
-    pub(crate) async fn read_task_key(&self, task: &TaskKey, number: u32) -> Result<Option<String>, Error> {
+    pub(crate) async fn read_task_key(
+        &self,
+        task: &TaskKey,
+        number: u32,
+    ) -> Result<Option<String>, Error> {
         let record = format!("{}{number}", keys_prefix(task));
         let wrapped = skip_invalid(self.blobs.read_json::<String>(&record).await)?.flatten();
         Ok(wrapped.and_then(|wrapped| self.wrapping_keys.unwrap_text(&record, &wrapped)))
     }
 
     /// Returns the first usable key of a task with its number, or creates it. `None` without the setting.
-    pub(crate) async fn provide_task_key(&self, task: &TaskKey) -> Result<Option<(u32, String)>, Error> {
+    pub(crate) async fn provide_task_key(
+        &self,
+        task: &TaskKey,
+    ) -> Result<Option<(u32, String)>, Error> {
         let fresh = generate_secret();
         for number in 1.. {
             let record = format!("{}{number}", keys_prefix(task));
-            let Some(wrapped) = self.wrapping_keys.wrap_text(&record, &fresh) else { break };
+            let Some(wrapped) = self.wrapping_keys.wrap_text(&record, &fresh) else {
+                break;
+            };
             if self.blobs.create_json(&record, &wrapped).await? {
                 return Ok(Some((number, fresh)));
             }
@@ -100,7 +120,11 @@ impl Records {
 
     /// Deletes the keys of a task, after which nobody can read the Secrets in its records.
     pub async fn delete_task_keys(&self, task: &TaskKey) -> Result<(), Error> {
-        for entry in self.blobs.list(&keys_prefix(task), None, usize::MAX).await? {
+        for entry in self
+            .blobs
+            .list(&keys_prefix(task), None, usize::MAX)
+            .await?
+        {
             self.blobs.delete(&entry.key).await?;
         }
         Ok(())
@@ -115,8 +139,14 @@ impl Records {
         entries.extend(self.blobs.list(RECEIVER_SECRETS, None, usize::MAX).await?);
         for entry in entries {
             let wrapped = skip_invalid(self.blobs.read_json::<String>(&entry.key).await)?.flatten();
-            let Some(wrapped) = wrapped.filter(|wrapped| !keys.is_current(&entry.key, wrapped)) else { continue };
-            match keys.open_text(&entry.key, wrapped).and_then(|key| keys.wrap_text(&entry.key, &key)) {
+            let Some(wrapped) = wrapped.filter(|wrapped| !keys.is_current(&entry.key, wrapped))
+            else {
+                continue;
+            };
+            match keys
+                .open_text(&entry.key, wrapped)
+                .and_then(|key| keys.wrap_text(&entry.key, &key))
+            {
                 Some(rewrapped) => {
                     self.blobs.put_json(&entry.key, &rewrapped).await?;
                     report.rewrapped += 1;

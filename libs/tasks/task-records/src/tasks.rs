@@ -5,7 +5,10 @@ use std::collections::BTreeMap;
 use blobs::{BlobEntry, Error};
 use jiff::{SignedDuration, Timestamp};
 use serde::{Serialize, de::DeserializeOwned};
-use task_model::{Action, Command, Outcome, Rendered, Revision, TaskId, TaskKey, TenantName, record::ValidationReport};
+use task_model::{
+    Action, Command, Outcome, Rendered, Revision, TaskId, TaskKey, TenantName,
+    record::ValidationReport,
+};
 
 use crate::{Records, keys};
 
@@ -103,8 +106,10 @@ impl ExistingRecords {
 /// unprocessed deletion: `republish_commands` stops there.
 pub fn find_unprocessed(existing: &BTreeMap<Revision, ExistingRecords>) -> Vec<Revision> {
     let above = existing.iter().rev().take_while(|(_, c)| !c.supersedes());
-    let mut found: Vec<_> =
-        above.filter(|(_, c)| c.command && c.is_unprocessed()).map(|(revision, _)| *revision).collect();
+    let mut found: Vec<_> = above
+        .filter(|(_, c)| c.command && c.is_unprocessed())
+        .map(|(revision, _)| *revision)
+        .collect();
     found.reverse();
     found
 }
@@ -112,8 +117,16 @@ pub fn find_unprocessed(existing: &BTreeMap<Revision, ExistingRecords>) -> Vec<R
 /// Returns commands without an outcome whose messages are probably lost at `now`, in order: unprocessed ones, and those
 /// that a service stopped working on. Leaves out commands below an accepted revision or a processed deletion.
 pub fn find_lost(existing: &BTreeMap<Revision, ExistingRecords>, now: Timestamp) -> Vec<Revision> {
-    let in_force = existing.iter().rev().find(|(_, c)| c.supersedes()).map_or(0, |(revision, _)| *revision);
-    existing.range(in_force..).filter(|(_, c)| c.is_lost(now)).map(|(revision, _)| *revision).collect()
+    let in_force = existing
+        .iter()
+        .rev()
+        .find(|(_, c)| c.supersedes())
+        .map_or(0, |(revision, _)| *revision);
+    existing
+        .range(in_force..)
+        .filter(|(_, c)| c.is_lost(now))
+        .map(|(revision, _)| *revision)
+        .collect()
 }
 
 fn group_by_revision(entries: &[BlobEntry]) -> BTreeMap<Revision, ExistingRecords> {
@@ -129,7 +142,9 @@ fn group_by_revision(entries: &[BlobEntry]) -> BTreeMap<Revision, ExistingRecord
 fn group_by_task(entries: &[BlobEntry]) -> Vec<ListedTask> {
     let mut last_commands = BTreeMap::<TaskId, (Revision, ExistingRecords)>::new();
     for entry in entries {
-        let Some((id, revision, part)) = keys::parse_record_key(&entry.key) else { continue };
+        let Some((id, revision, part)) = keys::parse_record_key(&entry.key) else {
+            continue;
+        };
         let (last, existing) = last_commands.entry(id).or_default();
         if revision > *last {
             *last = revision;
@@ -143,7 +158,10 @@ fn group_by_task(entries: &[BlobEntry]) -> Vec<ListedTask> {
         .map(|(id, (last, existing))| ListedTask {
             id,
             may_be_deleted: existing.may_be_deletion(last),
-            has_ended_deletion: last > 1 && existing.outcome && !existing.report && !existing.rendered,
+            has_ended_deletion: last > 1
+                && existing.outcome
+                && !existing.report
+                && !existing.rendered,
         })
         .collect()
 }
@@ -155,24 +173,47 @@ impl Records {
     }
 
     /// Like [`Self::create_command`], but stores only `hidden` in plain text if [`Self::encrypts_secrets`].
-    pub async fn create_command_with_secrets(&self, command: &Command, hidden: &Command) -> Result<bool, Error> {
+    pub async fn create_command_with_secrets(
+        &self,
+        command: &Command,
+        hidden: &Command,
+    ) -> Result<bool, Error> {
         self.note_new_command();
         if command.action == Action::Delete {
             self.note_deletion(command.task).await?;
         }
 
         let key = command.key();
-        self.create_sealed(&key, &keys::record_key(&key, command.revision, keys::COMMAND), command, hidden).await
+        self.create_sealed(
+            &key,
+            &keys::record_key(&key, command.revision, keys::COMMAND),
+            command,
+            hidden,
+        )
+        .await
     }
 
     /// Returns a command of a task.
-    pub async fn read_command(&self, key: &TaskKey, revision: Revision) -> Result<Option<Command>, Error> {
-        self.read_sealed(key, &keys::record_key(key, revision, keys::COMMAND)).await
+    pub async fn read_command(
+        &self,
+        key: &TaskKey,
+        revision: Revision,
+    ) -> Result<Option<Command>, Error> {
+        self.read_sealed(key, &keys::record_key(key, revision, keys::COMMAND))
+            .await
     }
 
     /// Returns the existing records of a task by command, with one list call.
-    pub async fn list_existing_records(&self, key: &TaskKey) -> Result<BTreeMap<Revision, ExistingRecords>, Error> {
-        Ok(group_by_revision(&self.blobs.list(&keys::task_prefix(key), None, usize::MAX).await?))
+    pub async fn list_existing_records(
+        &self,
+        key: &TaskKey,
+    ) -> Result<BTreeMap<Revision, ExistingRecords>, Error> {
+        Ok(group_by_revision(
+            &self
+                .blobs
+                .list(&keys::task_prefix(key), None, usize::MAX)
+                .await?,
+        ))
     }
 
     /// Like [`Self::list_existing_records`], but leaves out the commands below `first`.
@@ -182,17 +223,30 @@ impl Records {
         first: Revision,
     ) -> Result<BTreeMap<Revision, ExistingRecords>, Error> {
         let after = (first > 1).then(|| keys::record_key(key, first - 1, "z"));
-        Ok(group_by_revision(&self.blobs.list(&keys::task_prefix(key), after.as_deref(), usize::MAX).await?))
+        Ok(group_by_revision(
+            &self
+                .blobs
+                .list(&keys::task_prefix(key), after.as_deref(), usize::MAX)
+                .await?,
+        ))
     }
 
     /// Deletes objects that were stored at the same time as a report which rejects their revision.
     pub async fn discard_rendered(&self, key: &TaskKey, revision: Revision) -> Result<(), Error> {
-        self.blobs.delete(&keys::record_key(key, revision, keys::RENDERED)).await
+        self.blobs
+            .delete(&keys::record_key(key, revision, keys::RENDERED))
+            .await
     }
 
     /// Stores the rendered objects of a revision. Returns `false` if the revision was already rendered.
-    pub async fn put_rendered(&self, key: &TaskKey, revision: Revision, rendered: &Rendered) -> Result<bool, Error> {
-        self.put_rendered_with_secrets(key, revision, rendered, rendered).await
+    pub async fn put_rendered(
+        &self,
+        key: &TaskKey,
+        revision: Revision,
+        rendered: &Rendered,
+    ) -> Result<bool, Error> {
+        self.put_rendered_with_secrets(key, revision, rendered, rendered)
+            .await
     }
 
     /// Like [`Self::put_rendered`], but stores only `hidden` in plain text if [`Self::encrypts_secrets`].
@@ -203,12 +257,23 @@ impl Records {
         rendered: &Rendered,
         hidden: &Rendered,
     ) -> Result<bool, Error> {
-        self.create_sealed(key, &keys::record_key(key, revision, keys::RENDERED), rendered, hidden).await
+        self.create_sealed(
+            key,
+            &keys::record_key(key, revision, keys::RENDERED),
+            rendered,
+            hidden,
+        )
+        .await
     }
 
     /// Returns the rendered objects of a revision.
-    pub async fn read_rendered(&self, key: &TaskKey, revision: Revision) -> Result<Option<Rendered>, Error> {
-        self.read_sealed(key, &keys::record_key(key, revision, keys::RENDERED)).await
+    pub async fn read_rendered(
+        &self,
+        key: &TaskKey,
+        revision: Revision,
+    ) -> Result<Option<Rendered>, Error> {
+        self.read_sealed(key, &keys::record_key(key, revision, keys::RENDERED))
+            .await
     }
 
     /// Stores the result of validation. Returns `false` if there already is a result.
@@ -218,29 +283,50 @@ impl Records {
         revision: Revision,
         report: &ValidationReport,
     ) -> Result<bool, Error> {
-        self.blobs.create_json(&keys::record_key(key, revision, keys::REPORT), report).await
+        self.blobs
+            .create_json(&keys::record_key(key, revision, keys::REPORT), report)
+            .await
     }
 
     /// Returns the result of validation.
-    pub async fn read_report(&self, key: &TaskKey, revision: Revision) -> Result<Option<ValidationReport>, Error> {
-        self.blobs.read_json(&keys::record_key(key, revision, keys::REPORT)).await
+    pub async fn read_report(
+        &self,
+        key: &TaskKey,
+        revision: Revision,
+    ) -> Result<Option<ValidationReport>, Error> {
+        self.blobs
+            .read_json(&keys::record_key(key, revision, keys::REPORT))
+            .await
     }
 
     /// Stores the outcome of a command. Returns the valid outcome, which is the first outcome written.
-    pub async fn put_outcome(&self, key: &TaskKey, revision: Revision, outcome: &Outcome) -> Result<Outcome, Error> {
+    pub async fn put_outcome(
+        &self,
+        key: &TaskKey,
+        revision: Revision,
+        outcome: &Outcome,
+    ) -> Result<Outcome, Error> {
         let record = keys::record_key(key, revision, keys::OUTCOME);
         if self.blobs.create_json(&record, outcome).await? {
             return Ok(outcome.clone());
         }
         let first = self.blobs.read_json(&record).await?;
         first.ok_or_else(|| {
-            Error::Unavailable("the store refused the outcome but has no earlier one; try again".to_owned())
+            Error::Unavailable(
+                "the store refused the outcome but has no earlier one; try again".to_owned(),
+            )
         })
     }
 
     /// Returns the outcome of a command.
-    pub async fn read_outcome(&self, key: &TaskKey, revision: Revision) -> Result<Option<Outcome>, Error> {
-        self.blobs.read_json(&keys::record_key(key, revision, keys::OUTCOME)).await
+    pub async fn read_outcome(
+        &self,
+        key: &TaskKey,
+        revision: Revision,
+    ) -> Result<Option<Outcome>, Error> {
+        self.blobs
+            .read_json(&keys::record_key(key, revision, keys::OUTCOME))
+            .await
     }
 
     /// Stores a note about a command, or replaces it. Consumers use notes for data that they need while they process
@@ -252,7 +338,9 @@ impl Records {
         name: &str,
         note: &T,
     ) -> Result<(), Error> {
-        self.blobs.put_json(&keys::record_key(key, revision, name), note).await
+        self.blobs
+            .put_json(&keys::record_key(key, revision, name), note)
+            .await
     }
 
     /// Returns a note of [`Records::put_note`].
@@ -262,7 +350,9 @@ impl Records {
         revision: Revision,
         name: &str,
     ) -> Result<Option<T>, Error> {
-        self.blobs.read_json(&keys::record_key(key, revision, name)).await
+        self.blobs
+            .read_json(&keys::record_key(key, revision, name))
+            .await
     }
 
     /// Returns ids of a tenant's tasks after `after`, oldest first.
@@ -272,7 +362,12 @@ impl Records {
         after: Option<TaskId>,
         limit: usize,
     ) -> Result<Vec<TaskId>, Error> {
-        Ok(self.list_task_entries(tenant, after, limit).await?.into_iter().map(|task| task.id).collect())
+        Ok(self
+            .list_task_entries(tenant, after, limit)
+            .await?
+            .into_iter()
+            .map(|task| task.id)
+            .collect())
     }
 
     /// Like [`Self::list_tasks`], and also returns which tasks may be deleted.
@@ -285,7 +380,14 @@ impl Records {
         let mut tasks = Vec::<ListedTask>::new();
         let mut from = after.map(|id| keys::after_task(tenant, id));
         while tasks.len() < limit {
-            let page = self.blobs.list(&keys::tasks_prefix(tenant), from.as_deref(), MAX_KEYS_PER_LIST).await?;
+            let page = self
+                .blobs
+                .list(
+                    &keys::tasks_prefix(tenant),
+                    from.as_deref(),
+                    MAX_KEYS_PER_LIST,
+                )
+                .await?;
             tasks.extend(group_by_task(&page));
             if page.len() < MAX_KEYS_PER_LIST {
                 break;

@@ -72,8 +72,16 @@ pub struct PodUsage {
 
 impl Records {
     /// Writes a page, or replaces it. Its name must be unique to this process.
-    pub async fn put_usage(&self, day: Date, tenant: &TenantName, page: &str, pods: &[&PodUsage]) -> Result<(), Error> {
-        self.blobs.put_json(&format!("{USAGE}{day}/{tenant}/{page}"), &pods).await
+    pub async fn put_usage(
+        &self,
+        day: Date,
+        tenant: &TenantName,
+        page: &str,
+        pods: &[&PodUsage],
+    ) -> Result<(), Error> {
+        self.blobs
+            .put_json(&format!("{USAGE}{day}/{tenant}/{page}"), &pods)
+            .await
     }
 
     /// Records until when pods were running on a day, by their uids. `writer` must be unique to this process.
@@ -83,7 +91,9 @@ impl Records {
         writer: &str,
         pods: &HashMap<&str, Timestamp>,
     ) -> Result<(), Error> {
-        self.blobs.put_json(&format!("{RUNNING_PODS}{day}/{writer}"), pods).await
+        self.blobs
+            .put_json(&format!("{RUNNING_PODS}{day}/{writer}"), pods)
+            .await
     }
 
     /// Deletes the usage of all days before this one.
@@ -96,7 +106,11 @@ impl Records {
         let end = format!("{prefix}{day}/");
         loop {
             let oldest = self.blobs.list(prefix, None, MAX_KEYS_PER_LIST).await?;
-            let old: Vec<String> = oldest.into_iter().map(|blob| blob.key).filter(|key| *key < end).collect();
+            let old: Vec<String> = oldest
+                .into_iter()
+                .map(|blob| blob.key)
+                .filter(|key| *key < end)
+                .collect();
             if old.is_empty() {
                 return Ok(());
             }
@@ -115,12 +129,19 @@ impl Records {
     }
 
     /// Returns each pod of a day once: those of one tenant, or of all.
-    pub async fn read_usage(&self, day: Date, tenant: Option<&TenantName>) -> Result<Vec<PodUsage>, Error> {
-        let prefix = format!("{USAGE}{day}/{}", tenant.map(|name| format!("{name}/")).unwrap_or_default());
+    pub async fn read_usage(
+        &self,
+        day: Date,
+        tenant: Option<&TenantName>,
+    ) -> Result<Vec<PodUsage>, Error> {
+        let prefix = format!(
+            "{USAGE}{day}/{}",
+            tenant.map(|name| format!("{name}/")).unwrap_or_default()
+        );
         let listed = self.blobs.list(&prefix, None, usize::MAX).await?;
-        let reads = listed
-            .into_iter()
-            .map(|blob| async move { skip_invalid(self.blobs.read_json::<Vec<PodUsage>>(&blob.key).await) });
+        let reads = listed.into_iter().map(|blob| async move {
+            skip_invalid(self.blobs.read_json::<Vec<PodUsage>>(&blob.key).await)
+        });
         let mut pages = stream::iter(reads).buffered(CONCURRENT_READS);
         let mut by_uid: HashMap<String, PodUsage> = HashMap::new();
         while let Some(page) = pages.try_next().await? {
@@ -138,8 +159,14 @@ impl Records {
         Ok(by_uid.into_values().collect())
     }
 
-    async fn extend_running_pods(&self, day: Date, by_uid: &mut HashMap<String, PodUsage>) -> Result<(), Error> {
-        let seen: Vec<HashMap<String, Timestamp>> = self.read_all_under(&format!("{RUNNING_PODS}{day}/")).await?;
+    async fn extend_running_pods(
+        &self,
+        day: Date,
+        by_uid: &mut HashMap<String, PodUsage>,
+    ) -> Result<(), Error> {
+        let seen: Vec<HashMap<String, Timestamp>> = self
+            .read_all_under(&format!("{RUNNING_PODS}{day}/"))
+            .await?;
         for (uid, until) in seen.into_iter().flatten() {
             if let Some(pod) = by_uid.get_mut(&uid)
                 && pod.end == PodEnd::Open

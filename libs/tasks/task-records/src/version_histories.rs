@@ -11,7 +11,10 @@ pub const VERSION_HISTORIES: &str = "_versions/";
 impl Records {
     /// Returns the keys of a tenant's histories.
     pub async fn list_version_histories(&self, tenant: &TenantName) -> Result<Vec<String>, Error> {
-        let entries = self.blobs.list(&format!("{VERSION_HISTORIES}{tenant}/"), None, usize::MAX).await?;
+        let entries = self
+            .blobs
+            .list(&format!("{VERSION_HISTORIES}{tenant}/"), None, usize::MAX)
+            .await?;
         Ok(entries.into_iter().map(|entry| entry.key).collect())
     }
 
@@ -20,6 +23,8 @@ impl Records {
         if keys.is_empty() {
             return Ok(());
         }
-        VERSION_CHANGES.announce(&*self.blobs, self.blobs.delete_all(keys)).await
+        VERSION_CHANGES
+            .announce(&*self.blobs, self.blobs.delete_all(keys))
+            .await
     }
 }

@@ -62,22 +62,36 @@ impl EmbeddedStateStore {
         // Nearly all reads are for JSON, so the JSON cache gets seven eighths. A small task takes some 1,000 bytes.
         let json_cache = StatusCache::new(cache / 8 * 7);
         let status_cache = StatusCache::new(cache / 8);
-        let shared = CachedStatuses { database, json_cache, status_cache, waiters: Waiters::default() };
-        Ok(Self { shared: Arc::new(shared), leases: Leases::default(), has_separate_records: false })
+        let shared = CachedStatuses {
+            database,
+            json_cache,
+            status_cache,
+            waiters: Waiters::default(),
+        };
+        Ok(Self {
+            shared: Arc::new(shared),
+            leases: Leases::default(),
+            has_separate_records: false,
+        })
     }
 
     /// Tells the store that the records of the tasks are not in the same database. An older backup then lacks states of
     /// tasks that have records, so the incarnation changes when a backup is restored.
     #[must_use]
     pub fn with_separate_records(self) -> Self {
-        Self { has_separate_records: true, ..self }
+        Self {
+            has_separate_records: true,
+            ..self
+        }
     }
 
     /// Writes, then removes the changed tasks from the cache. Runs in a separate Tokio task: if the caller stopped
     /// waiting in between, the cache would otherwise keep the old state.
     async fn write_and_invalidate<T, F>(&self, write: F) -> Result<T, Error>
     where
-        F: FnOnce(&rusqlite::Transaction<'_>) -> rusqlite::Result<(T, Vec<TaskKey>)> + Send + 'static,
+        F: FnOnce(&rusqlite::Transaction<'_>) -> rusqlite::Result<(T, Vec<TaskKey>)>
+            + Send
+            + 'static,
         T: Send + 'static,
     {
         let shared = Arc::clone(&self.shared);
@@ -127,7 +141,9 @@ impl CachedStatuses {
             return Ok(Some(whole));
         }
 
-        let last = self.database.read(|db| table::find_last_revision(db, key.id))?;
+        let last = self
+            .database
+            .read(|db| table::find_last_revision(db, key.id))?;
         if last > RECENT_REVISIONS
             && let Some(recent) = self.compute_status(key, last - RECENT_REVISIONS + 1)?
             && is_conclusive(&recent)
@@ -138,8 +154,13 @@ impl CachedStatuses {
     }
 
     fn compute_status(&self, key: &TaskKey, first: Revision) -> Result<Option<TaskStatus>, Error> {
-        let on_damage = || self.database.note_unreadable_record("the state of a task, which lists omit".to_owned());
-        Ok(self.database.read(|db| table::read_status(db, key, first, on_damage))?)
+        let on_damage = || {
+            self.database
+                .note_unreadable_record("the state of a task, which lists omit".to_owned())
+        };
+        Ok(self
+            .database
+            .read(|db| table::read_status(db, key, first, on_damage))?)
     }
 
     fn read_json(&self, key: &TaskKey) -> Result<Option<StatusJson>, Error> {
@@ -157,7 +178,9 @@ impl CachedStatuses {
             return Ok(Some(value));
         }
         let ticket = cache.start_read(key);
-        let Some(status) = self.compute_status(key, 0)? else { return Ok(None) };
+        let Some(status) = self.compute_status(key, 0)? else {
+            return Ok(None);
+        };
         let value = make(status);
         cache.insert_if_unchanged(key, &value, ticket);
         Ok(Some(value))
@@ -168,7 +191,11 @@ impl CachedStatuses {
 impl StateStore for EmbeddedStateStore {
     async fn add_facts(&self, facts: &[Fact]) -> Result<Vec<bool>, Error> {
         let rows: Vec<FactRow> = facts.iter().map(FactRow::encode).collect();
-        measure("add", self.write_and_invalidate(move |tx| table::add_facts(tx, rows))).await
+        measure(
+            "add",
+            self.write_and_invalidate(move |tx| table::add_facts(tx, rows)),
+        )
+        .await
     }
 
     async fn read_status(&self, key: &TaskKey) -> Result<Option<Arc<TaskStatus>>, Error> {
@@ -197,17 +224,34 @@ impl StateStore for EmbeddedStateStore {
         measure("changed", self.wait_until_changed(key, version, wait)).await
     }
 
-    async fn find_by_name(&self, tenant: &TenantName, name: &TaskName) -> Result<Option<TaskId>, Error> {
-        let read = || Ok(self.shared.database.read(|db| table::find_by_name(db, tenant, name))?);
+    async fn find_by_name(
+        &self,
+        tenant: &TenantName,
+        name: &TaskName,
+    ) -> Result<Option<TaskId>, Error> {
+        let read = || {
+            Ok(self
+                .shared
+                .database
+                .read(|db| table::find_by_name(db, tenant, name))?)
+        };
         measure("by_name", async { read() }).await
     }
 
-    async fn find_by_suffix(&self, tenant: &TenantName, suffix: &str) -> Result<Vec<TaskId>, Error> {
+    async fn find_by_suffix(
+        &self,
+        tenant: &TenantName,
+        suffix: &str,
+    ) -> Result<Vec<TaskId>, Error> {
         if !id_suffix::is_suffix(suffix) {
             return Ok(vec![]);
         }
-        let read =
-            || Ok(self.shared.database.read(|db| table::find_by_suffix(db, tenant, &id_suffix::reverse(suffix)))?);
+        let read = || {
+            Ok(self
+                .shared
+                .database
+                .read(|db| table::find_by_suffix(db, tenant, &id_suffix::reverse(suffix)))?)
+        };
         measure("by_suffix", async { read() }).await
     }
 
@@ -218,20 +262,33 @@ impl StateStore for EmbeddedStateStore {
         before: Option<TaskId>,
         limit: usize,
     ) -> Result<TaskStatusPage, Error> {
-        let index = TenantIndex { shared: &self.shared, tenant };
+        let index = TenantIndex {
+            shared: &self.shared,
+            tenant,
+        };
         measure("list", list::read_page(&index, state, before, limit)).await
     }
 
     async fn remove_task(&self, key: &TaskKey) -> Result<(), Error> {
         let key = key.clone();
-        measure("forget", self.write_and_invalidate(move |tx| table::delete_task(tx, &key).map(|()| ((), vec![key]))))
-            .await
+        measure(
+            "forget",
+            self.write_and_invalidate(move |tx| {
+                table::delete_task(tx, &key).map(|()| ((), vec![key]))
+            }),
+        )
+        .await
     }
 
     async fn purge_task(&self, key: &TaskKey, _name: Option<&TaskName>) -> Result<(), Error> {
         let key = key.clone();
-        measure("forget", self.write_and_invalidate(move |tx| table::purge_task(tx, &key).map(|()| ((), vec![key]))))
-            .await
+        measure(
+            "forget",
+            self.write_and_invalidate(move |tx| {
+                table::purge_task(tx, &key).map(|()| ((), vec![key]))
+            }),
+        )
+        .await
     }
 
     async fn remove_revisions(&self, key: &TaskKey, revisions: &[Revision]) -> Result<(), Error> {
@@ -243,7 +300,12 @@ impl StateStore for EmbeddedStateStore {
         measure("forget", self.write_and_invalidate(remove)).await
     }
 
-    async fn acquire_lease(&self, key: &TaskKey, holder: &str, ttl: Duration) -> Result<Option<Lease>, Error> {
+    async fn acquire_lease(
+        &self,
+        key: &TaskKey,
+        holder: &str,
+        ttl: Duration,
+    ) -> Result<Option<Lease>, Error> {
         Ok(self.leases.acquire(key, holder, ttl))
     }
 
@@ -260,14 +322,22 @@ impl StateStore for EmbeddedStateStore {
         if !self.has_separate_records {
             return Ok(String::new());
         }
-        let path = self.shared.database.read(|db| Ok(db.path().map(str::to_owned)))?;
+        let path = self
+            .shared
+            .database
+            .read(|db| Ok(db.path().map(str::to_owned)))?;
         // `rusqlite` returns no path if it is not UTF-8.
-        let Some(path) = path else { return Ok(String::new()) };
+        let Some(path) = path else {
+            return Ok(String::new());
+        };
         identify_file(&path).map_err(|error| Error(format!("{path}: {error}")))
     }
 
     async fn check_ready(&self) -> Result<(), Error> {
-        Ok(self.shared.database.read(|db| db.query_row("SELECT 1", [], |_| Ok(())))?)
+        Ok(self
+            .shared
+            .database
+            .read(|db| db.query_row("SELECT 1", [], |_| Ok(())))?)
     }
 }
 
@@ -275,7 +345,11 @@ impl StateStore for EmbeddedStateStore {
 fn identify_file(path: &str) -> io::Result<String> {
     let file = fs::metadata(path)?;
     // Some file systems do not store this time.
-    let created = file.created().ok().and_then(|time| time.duration_since(UNIX_EPOCH).ok()).unwrap_or_default();
+    let created = file
+        .created()
+        .ok()
+        .and_then(|time| time.duration_since(UNIX_EPOCH).ok())
+        .unwrap_or_default();
     Ok(format!("{} {}", file.ino(), created.as_nanos()))
 }
 
@@ -286,15 +360,26 @@ struct TenantIndex<'a> {
 
 impl TaskIndex for TenantIndex<'_> {
     async fn list_ids(&self, before: Option<TaskId>, limit: usize) -> Result<Vec<TaskId>, Error> {
-        Ok(self.shared.database.read(|db| table::list_ids(db, self.tenant, before, limit))?)
+        Ok(self
+            .shared
+            .database
+            .read(|db| table::list_ids(db, self.tenant, before, limit))?)
     }
 
     /// On a thread that may block, because reading a page of uncached tasks takes milliseconds.
     async fn read_statuses(&self, ids: &[TaskId]) -> Result<Vec<Option<Arc<TaskStatus>>>, Error> {
         let shared = Arc::clone(self.shared);
         let tenant = self.tenant.clone();
-        let keys: Vec<_> = ids.iter().map(|id| TaskKey { tenant: tenant.clone(), id: *id }).collect();
-        let read = tokio::task::spawn_blocking(move || keys.iter().map(|key| shared.read_status(key)).collect());
+        let keys: Vec<_> = ids
+            .iter()
+            .map(|id| TaskKey {
+                tenant: tenant.clone(),
+                id: *id,
+            })
+            .collect();
+        let read = tokio::task::spawn_blocking(move || {
+            keys.iter().map(|key| shared.read_status(key)).collect()
+        });
         read.await.map_err(|e| Error(e.to_string()))?
     }
 }

@@ -9,7 +9,9 @@ pub(crate) fn reverse_id(id: TaskId) -> String {
 
 /// Returns the id for [`reverse_id`] digits.
 pub(crate) fn restore_id(digits: &str) -> Option<TaskId> {
-    u128::from_str_radix(&reverse(digits), 16).ok().map(|number| id_from_bytes(number.to_be_bytes()))
+    u128::from_str_radix(&reverse(digits), 16)
+        .ok()
+        .map(|number| id_from_bytes(number.to_be_bytes()))
 }
 
 /// Returns the id for 16 bytes, most significant first.

@@ -63,7 +63,10 @@ pub trait StateStore: Send + Sync + 'static {
 
     /// Returns the same status as [`StateStore::read_status`], in JSON.
     async fn read_status_json(&self, key: &TaskKey) -> Result<Option<StatusJson>, Error> {
-        Ok(self.read_status(key).await?.map(|status| StatusJson::encode(&status)))
+        Ok(self
+            .read_status(key)
+            .await?
+            .map(|status| StatusJson::encode(&status)))
     }
 
     /// Waits up to `wait` for the task's version to differ from `version`, then returns the status. A missing task has
@@ -76,10 +79,15 @@ pub trait StateStore: Send + Sync + 'static {
     ) -> Result<Option<Arc<TaskStatus>>, Error>;
 
     /// Returns the newest task with a name.
-    async fn find_by_name(&self, tenant: &TenantName, name: &TaskName) -> Result<Option<TaskId>, Error>;
+    async fn find_by_name(
+        &self,
+        tenant: &TenantName,
+        name: &TaskName,
+    ) -> Result<Option<TaskId>, Error>;
 
     /// Returns up to two tasks whose id ends with `suffix`: 4 to 32 lower-case hexadecimal digits without hyphens.
-    async fn find_by_suffix(&self, tenant: &TenantName, suffix: &str) -> Result<Vec<TaskId>, Error>;
+    async fn find_by_suffix(&self, tenant: &TenantName, suffix: &str)
+    -> Result<Vec<TaskId>, Error>;
 
     /// Lists a tenant's tasks, newest first, older than `before`, and optionally only tasks in `state`.
     async fn list_tasks(
@@ -101,7 +109,12 @@ pub trait StateStore: Send + Sync + 'static {
 
     /// Acquires the lease of a task for `ttl`. Returns `None` if the lease is taken, even by a holder with the same
     /// name.
-    async fn acquire_lease(&self, key: &TaskKey, holder: &str, ttl: Duration) -> Result<Option<Lease>, Error>;
+    async fn acquire_lease(
+        &self,
+        key: &TaskKey,
+        holder: &str,
+        ttl: Duration,
+    ) -> Result<Option<Lease>, Error>;
 
     /// Extends a lease to `ttl` from now. Returns `false` if the lease was lost.
     async fn renew_lease(&self, lease: &Lease, ttl: Duration) -> Result<bool, Error>;

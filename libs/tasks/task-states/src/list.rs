@@ -27,7 +27,11 @@ pub(crate) async fn read_page(
     let mut tasks = Vec::new();
     let mut next = before;
     let mut examined = 0;
-    let batch = if state.is_some() { FILTERED_BATCH_SIZE.max(limit) } else { limit };
+    let batch = if state.is_some() {
+        FILTERED_BATCH_SIZE.max(limit)
+    } else {
+        limit
+    };
     while examined < MAX_EXAMINED_TASKS.max(limit) {
         // The additional id reveals whether there is another page.
         let ids = index.list_ids(next, batch + 1).await?;

@@ -7,5 +7,8 @@ pub(crate) const RECENT_REVISIONS: Revision = 16;
 
 /// Returns true if facts about earlier revisions would change neither the live revision nor the objects of a status.
 pub(crate) fn is_conclusive(recent: &TaskStatus) -> bool {
-    recent.revisions.iter().any(|revision| matches!(revision.state, State::Done | State::RolledBack))
+    recent
+        .revisions
+        .iter()
+        .any(|revision| matches!(revision.state, State::Done | State::RolledBack))
 }

@@ -43,7 +43,8 @@ const OPERATION_TIMEOUT: Duration = Duration::from_secs(5);
 /// Pauses between checks of a task that a caller waits for, because another replica may change it. Short at first, as
 /// most changes follow closely; then long, so that thousands of waiting readers do not load Redis. Subscriptions would
 /// not be better: they can be lost unnoticed, and a check reads only a single field.
-const POLL_BACKOFF: Backoff = Backoff::new(Duration::from_millis(10), Duration::from_millis(500)).with_growth(1.5);
+const POLL_BACKOFF: Backoff =
+    Backoff::new(Duration::from_millis(10), Duration::from_millis(500)).with_growth(1.5);
 
 /// Task states in Redis.
 pub struct RedisStateStore {
@@ -62,7 +63,11 @@ impl RedisStateStore {
     }
 
     fn new(client: Client) -> Self {
-        Self { client, changes: ChangeNotifiers::default(), down: AtomicBool::new(false) }
+        Self {
+            client,
+            changes: ChangeNotifiers::default(),
+            down: AtomicBool::new(false),
+        }
     }
 
     /// Applies the time limit, measures the operation, and logs the start and end of an outage.
@@ -72,8 +77,17 @@ impl RedisStateStore {
         work: impl Future<Output = Result<T, Error>> + Send + 'a,
     ) -> BoxFuture<'a, Result<T, Error>> {
         Box::pin(async move {
-            let late = |_| Error(format!("no answer within {} s", OPERATION_TIMEOUT.as_secs()));
-            let within = async { tokio::time::timeout(OPERATION_TIMEOUT, work).await.map_err(late)? };
+            let late = |_| {
+                Error(format!(
+                    "no answer within {} s",
+                    OPERATION_TIMEOUT.as_secs()
+                ))
+            };
+            let within = async {
+                tokio::time::timeout(OPERATION_TIMEOUT, work)
+                    .await
+                    .map_err(late)?
+            };
             let result = measure(operation, within).await;
             self.log_outage(operation, result.as_ref().err());
             result
@@ -82,7 +96,9 @@ impl RedisStateStore {
 
     fn log_outage(&self, operation: &str, error: Option<&Error>) {
         match error {
-            None if self.down.swap(false, Ordering::Relaxed) => tracing::info!("redis answers again"),
+            None if self.down.swap(false, Ordering::Relaxed) => {
+                tracing::info!("redis answers again")
+            }
             Some(error) if !self.down.swap(true, Ordering::Relaxed) => {
                 tracing::warn!(%error, operation, "redis does not answer, or refuses; trying again");
             }
@@ -91,15 +107,22 @@ impl RedisStateStore {
     }
 
     async fn add_with_indexes(&self, facts: &[Fact]) -> Result<Vec<bool>, Error> {
-        let first_facts: Vec<&Fact> = facts.iter().filter(|fact| fact.body.begins_command()).collect();
+        let first_facts: Vec<&Fact> = facts
+            .iter()
+            .filter(|fact| fact.body.begins_command())
+            .collect();
         index::add_tasks(&self.client, &first_facts).await?;
         let added = task::add_facts(&self.client, facts).await;
         self.changes.wake(facts.iter().map(|fact| fact.task));
         let (are_new, lone) = added?;
 
-        let (ignored, unlisted): (Vec<_>, Vec<_>) = lone.into_iter().partition(|lone| lone.is_purged);
+        let (ignored, unlisted): (Vec<_>, Vec<_>) =
+            lone.into_iter().partition(|lone| lone.is_purged);
         for task::LoneFact { fact, .. } in ignored {
-            let key = TaskKey { tenant: fact.tenant.clone(), id: fact.task };
+            let key = TaskKey {
+                tenant: fact.tenant.clone(),
+                id: fact.task,
+            };
             index::remove_task(&self.client, &key, Some(&fact.name)).await?;
         }
         // These facts overtook the first one of their task, or Redis has lost that one.
@@ -110,21 +133,37 @@ impl RedisStateStore {
     }
 
     async fn remove_with_indexes(&self, key: &TaskKey) -> Result<(), Error> {
-        let name = task::read_status(&self.client, key).await?.map(|status| status.name.clone());
+        let name = task::read_status(&self.client, key)
+            .await?
+            .map(|status| status.name.clone());
         task::delete_facts(&self.client, key).await?;
         index::remove_task(&self.client, key, name.as_ref()).await
     }
 
-    async fn purge_with_indexes(&self, key: &TaskKey, name: Option<&TaskName>) -> Result<(), Error> {
+    async fn purge_with_indexes(
+        &self,
+        key: &TaskKey,
+        name: Option<&TaskName>,
+    ) -> Result<(), Error> {
         let status = task::read_status(&self.client, key).await?;
         task::mark_purged(&self.client, key.id).await?;
-        index::remove_task(&self.client, key, name.or(status.as_ref().map(|status| &status.name))).await
+        index::remove_task(
+            &self.client,
+            key,
+            name.or(status.as_ref().map(|status| &status.name)),
+        )
+        .await
     }
 
     async fn ping_all(&self) -> Result<(), Error> {
         let masters = self.client.list_masters().await?;
         let ping = cmd("PING");
-        try_join_all(masters.iter().map(|master| self.client.run_on::<()>(master, &ping))).await?;
+        try_join_all(
+            masters
+                .iter()
+                .map(|master| self.client.run_on::<()>(master, &ping)),
+        )
+        .await?;
         Ok(())
     }
 }
@@ -132,15 +171,18 @@ impl RedisStateStore {
 #[async_trait]
 impl StateStore for RedisStateStore {
     async fn add_facts(&self, facts: &[Fact]) -> Result<Vec<bool>, Error> {
-        self.run_operation("add", self.add_with_indexes(facts)).await
+        self.run_operation("add", self.add_with_indexes(facts))
+            .await
     }
 
     async fn read_status(&self, key: &TaskKey) -> Result<Option<Arc<TaskStatus>>, Error> {
-        self.run_operation("get", task::read_status(&self.client, key)).await
+        self.run_operation("get", task::read_status(&self.client, key))
+            .await
     }
 
     async fn read_recent_status(&self, key: &TaskKey) -> Result<Option<Arc<TaskStatus>>, Error> {
-        self.run_operation("get", task::read_recent_status(&self.client, key)).await
+        self.run_operation("get", task::read_recent_status(&self.client, key))
+            .await
     }
 
     /// Checks when this process adds a fact to the task, and also after 10 ms, then less often, down to twice per
@@ -158,29 +200,51 @@ impl StateStore for RedisStateStore {
             let mut changed = pin!(change.notified());
             // Registers before the check, so that no later change is missed.
             changed.as_mut().enable();
-            let now = self.run_operation("version", task::read_version(&self.client, key)).await?;
+            let now = self
+                .run_operation("version", task::read_version(&self.client, key))
+                .await?;
             if now != version || Instant::now() >= deadline {
                 return self.read_status(key).await;
             }
             let pause = backoff.next_pause();
             // Continues with whichever comes first.
-            let notified = tokio::time::timeout_at(deadline.min(Instant::now() + pause), changed).await.is_ok();
+            let notified = tokio::time::timeout_at(deadline.min(Instant::now() + pause), changed)
+                .await
+                .is_ok();
             // After a notification, the version has nearly always changed, so it is not read separately.
-            if notified && let Some(status) = self.read_status(key).await?.filter(|status| status.version != version) {
+            if notified
+                && let Some(status) = self
+                    .read_status(key)
+                    .await?
+                    .filter(|status| status.version != version)
+            {
                 return Ok(Some(status));
             }
         }
     }
 
-    async fn find_by_name(&self, tenant: &TenantName, name: &TaskName) -> Result<Option<TaskId>, Error> {
-        self.run_operation("by_name", index::find_by_name(&self.client, tenant, name)).await
+    async fn find_by_name(
+        &self,
+        tenant: &TenantName,
+        name: &TaskName,
+    ) -> Result<Option<TaskId>, Error> {
+        self.run_operation("by_name", index::find_by_name(&self.client, tenant, name))
+            .await
     }
 
-    async fn find_by_suffix(&self, tenant: &TenantName, suffix: &str) -> Result<Vec<TaskId>, Error> {
+    async fn find_by_suffix(
+        &self,
+        tenant: &TenantName,
+        suffix: &str,
+    ) -> Result<Vec<TaskId>, Error> {
         if !id_suffix::is_suffix(suffix) {
             return Ok(vec![]);
         }
-        self.run_operation("by_suffix", index::find_by_suffix(&self.client, tenant, suffix)).await
+        self.run_operation(
+            "by_suffix",
+            index::find_by_suffix(&self.client, tenant, suffix),
+        )
+        .await
     }
 
     async fn list_tasks(
@@ -190,36 +254,55 @@ impl StateStore for RedisStateStore {
         before: Option<TaskId>,
         limit: usize,
     ) -> Result<TaskStatusPage, Error> {
-        let index = TenantIndex { client: &self.client, tenant };
-        self.run_operation("list", list::read_page(&index, state, before, limit)).await
+        let index = TenantIndex {
+            client: &self.client,
+            tenant,
+        };
+        self.run_operation("list", list::read_page(&index, state, before, limit))
+            .await
     }
 
     async fn remove_task(&self, key: &TaskKey) -> Result<(), Error> {
-        self.run_operation("forget", self.remove_with_indexes(key)).await
+        self.run_operation("forget", self.remove_with_indexes(key))
+            .await
     }
 
     async fn purge_task(&self, key: &TaskKey, name: Option<&TaskName>) -> Result<(), Error> {
-        self.run_operation("forget", self.purge_with_indexes(key, name)).await
+        self.run_operation("forget", self.purge_with_indexes(key, name))
+            .await
     }
 
     async fn remove_revisions(&self, key: &TaskKey, revisions: &[Revision]) -> Result<(), Error> {
-        self.run_operation("forget", task::delete_revisions(&self.client, key.id, revisions)).await
+        self.run_operation(
+            "forget",
+            task::delete_revisions(&self.client, key.id, revisions),
+        )
+        .await
     }
 
-    async fn acquire_lease(&self, key: &TaskKey, holder: &str, ttl: Duration) -> Result<Option<Lease>, Error> {
-        self.run_operation("acquire", lease::acquire(&self.client, key, holder, ttl)).await
+    async fn acquire_lease(
+        &self,
+        key: &TaskKey,
+        holder: &str,
+        ttl: Duration,
+    ) -> Result<Option<Lease>, Error> {
+        self.run_operation("acquire", lease::acquire(&self.client, key, holder, ttl))
+            .await
     }
 
     async fn renew_lease(&self, lease: &Lease, ttl: Duration) -> Result<bool, Error> {
-        self.run_operation("renew", lease::renew(&self.client, lease, ttl)).await
+        self.run_operation("renew", lease::renew(&self.client, lease, ttl))
+            .await
     }
 
     async fn release_lease(&self, lease: &Lease) -> Result<bool, Error> {
-        self.run_operation("release", lease::release(&self.client, lease)).await
+        self.run_operation("release", lease::release(&self.client, lease))
+            .await
     }
 
     async fn read_incarnation(&self) -> Result<String, Error> {
-        self.run_operation("incarnation", state_base::read_incarnation(&self.client)).await
+        self.run_operation("incarnation", state_base::read_incarnation(&self.client))
+            .await
     }
 
     async fn find_write_refusal(&self) -> Option<String> {
@@ -243,7 +326,10 @@ impl TaskIndex for TenantIndex<'_> {
 
     async fn read_statuses(&self, ids: &[TaskId]) -> Result<Vec<Option<Arc<TaskStatus>>>, Error> {
         let read = |id: &TaskId| {
-            let key = TaskKey { tenant: self.tenant.clone(), id: *id };
+            let key = TaskKey {
+                tenant: self.tenant.clone(),
+                id: *id,
+            };
             async move { task::read_status(self.client, &key).await }
         };
         try_join_all(ids.iter().map(read)).await

@@ -47,6 +47,9 @@ impl ServiceLease {
             Self::Usage(cluster) => 1_000 + cluster as u128,
         };
         let tenant = "marea-sweep".parse().expect("`marea-sweep` is a label");
-        TaskKey { tenant, id: Uuid::from_u128(number).into() }
+        TaskKey {
+            tenant,
+            id: Uuid::from_u128(number).into(),
+        }
     }
 }

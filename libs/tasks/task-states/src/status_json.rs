@@ -22,10 +22,22 @@ pub struct StatusJson {
 impl StatusJson {
     /// Converts a status to JSON.
     pub fn encode(status: &TaskStatus) -> Self {
-        let json = serde_json::to_vec(status).expect("a status has string keys and finite numbers only");
+        let json =
+            serde_json::to_vec(status).expect("a status has string keys and finite numbers only");
         // Drops unused capacity, because the value may stay in memory for long.
         let json = Bytes::from(json.into_boxed_slice());
-        let TaskStatus { version, state, updated, .. } = *status;
-        Self { json, version, state, updated, may_have_logs: status.may_have_logs() }
+        let TaskStatus {
+            version,
+            state,
+            updated,
+            ..
+        } = *status;
+        Self {
+            json,
+            version,
+            state,
+            updated,
+            may_have_logs: status.may_have_logs(),
+        }
     }
 }

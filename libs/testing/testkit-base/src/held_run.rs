@@ -20,8 +20,12 @@ pub struct Started(pub Child, BufReader<std::process::ChildStdout>);
 impl Started {
     /// Starts it with pipes.
     pub fn new(mut command: Command) -> Self {
-        let mut child =
-            command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::null()).spawn().expect("started");
+        let mut child = command
+            .stdin(Stdio::piped())
+            .stdout(Stdio::piped())
+            .stderr(Stdio::null())
+            .spawn()
+            .expect("started");
         let output = BufReader::new(child.stdout.take().expect("a pipe"));
         Self(child, output)
     }
@@ -52,11 +56,19 @@ impl Drop for Started {
 /// Starts the run `held`, and returns when its second piece waits.
 pub async fn start_held(user: &User, options: &str) -> Started {
     user.write("hold", "");
-    let run =
-        Started::new(user.prepare(&format!("run held --range 1..3 --time-limit 2m {options}"), &["--shell", HOLDS]));
+    let run = Started::new(user.prepare(
+        &format!("run held --range 1..3 --time-limit 2m {options}"),
+        &["--shell", HOLDS],
+    ));
     let read_log = || {
-        ready(Some(user.run("logs held --local --piece 2").out).filter(|log| log.contains("waiting")).ok_or("no log"))
+        ready(
+            Some(user.run("logs held --local --piece 2").out)
+                .filter(|log| log.contains("waiting"))
+                .ok_or("no log"),
+        )
     };
-    until("the second piece waits", TIMEOUT, read_log).await.expect("in time");
+    until("the second piece waits", TIMEOUT, read_log)
+        .await
+        .expect("in time");
     run
 }

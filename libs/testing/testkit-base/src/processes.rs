@@ -17,7 +17,10 @@ fn read_state(pid: impl Display) -> Option<char> {
     if cfg!(target_os = "linux") {
         return read_stat(Path::new(&format!("/proc/{pid}"))).map(|(state, _)| state);
     }
-    run_ps(&["-o", "stat=", "-p", &pid.to_string()]).trim().chars().next()
+    run_ps(&["-o", "stat=", "-p", &pid.to_string()])
+        .trim()
+        .chars()
+        .next()
 }
 
 /// Returns true for a process that has not ended, also if it is paused.
@@ -30,9 +33,13 @@ pub fn is_paused(pid: impl Display) -> bool {
     match read_state(&pid) {
         Some('T' | 't') => true,
         // After `vfork`, a shell waits in this state for its child, which may be paused before it starts its program.
-        Some('D') => fs::read_to_string(format!("/proc/{pid}/task/{pid}/children")).is_ok_and(|children| {
-            children.split_whitespace().any(|child| matches!(read_state(child), Some('T' | 't')))
-        }),
+        Some('D') => {
+            fs::read_to_string(format!("/proc/{pid}/task/{pid}/children")).is_ok_and(|children| {
+                children
+                    .split_whitespace()
+                    .any(|child| matches!(read_state(child), Some('T' | 't')))
+            })
+        }
         _ => false,
     }
 }
@@ -42,13 +49,21 @@ pub fn is_group_running(group: u32) -> bool {
     let is_running = |state: char| !"TtZX".contains(state);
     if !cfg!(target_os = "linux") {
         let listed = run_ps(&["-A", "-o", "pgid=", "-o", "stat="]);
-        let mut processes = listed.lines().filter_map(|line| line.trim().split_once(' '));
-        return processes
-            .any(|(its_group, state)| its_group.parse() == Ok(group) && state.trim().starts_with(is_running));
+        let mut processes = listed
+            .lines()
+            .filter_map(|line| line.trim().split_once(' '));
+        return processes.any(|(its_group, state)| {
+            its_group.parse() == Ok(group) && state.trim().starts_with(is_running)
+        });
     }
     list_processes()
         .filter(|process| read_stat(process).is_some_and(|(_, its_group)| its_group == group))
-        .flat_map(|process| fs::read_dir(process.join("task")).into_iter().flatten().flatten())
+        .flat_map(|process| {
+            fs::read_dir(process.join("task"))
+                .into_iter()
+                .flatten()
+                .flatten()
+        })
         .any(|thread| read_stat(&thread.path()).is_some_and(|(state, _)| is_running(state)))
 }
 
@@ -58,7 +73,8 @@ pub fn is_group_running(group: u32) -> bool {
 /// Without `/proc`.
 pub fn has_process_in(folder: &Path) -> bool {
     let folder = folder.canonicalize().expect("the folder exists");
-    list_processes().any(|process| fs::read_link(process.join("cwd")).is_ok_and(|own| own == folder))
+    list_processes()
+        .any(|process| fs::read_link(process.join("cwd")).is_ok_and(|own| own == folder))
 }
 
 /// Returns a figure of a process' memory in KiB: `VmRSS` for the resident memory, or `VmHWM` for its peak.
@@ -66,22 +82,41 @@ pub fn has_process_in(folder: &Path) -> bool {
 /// # Panics
 /// Without `/proc`, or if the process has ended.
 pub fn read_memory(pid: u32, figure: &str) -> u64 {
-    let status = fs::read_to_string(format!("/proc/{pid}/status")).expect("the process runs on Linux");
-    let line = status.lines().find_map(|line| line.strip_prefix(figure)?.strip_prefix(':'));
-    line.and_then(|line| line.trim().trim_end_matches(" kB").parse().ok()).expect("the status has this figure")
+    let status =
+        fs::read_to_string(format!("/proc/{pid}/status")).expect("the process runs on Linux");
+    let line = status
+        .lines()
+        .find_map(|line| line.strip_prefix(figure)?.strip_prefix(':'));
+    line.and_then(|line| line.trim().trim_end_matches(" kB").parse().ok())
+        .expect("the status has this figure")
 }
 
 fn run_ps(arguments: &[&str]) -> String {
-    let output = Command::new("ps").args(arguments).output().expect("systems without /proc have ps");
-    assert!(output.stderr.is_empty(), "ps: {}", String::from_utf8_lossy(&output.stderr));
+    let output = Command::new("ps")
+        .args(arguments)
+        .output()
+        .expect("systems without /proc have ps");
+    assert!(
+        output.stderr.is_empty(),
+        "ps: {}",
+        String::from_utf8_lossy(&output.stderr)
+    );
     String::from_utf8_lossy(&output.stdout).into_owned()
 }
 
 /// Returns the folder of each process in `/proc`.
 fn list_processes() -> impl Iterator<Item = std::path::PathBuf> {
-    let entries = fs::read_dir("/proc").expect("the tests run on Linux").flatten();
+    let entries = fs::read_dir("/proc")
+        .expect("the tests run on Linux")
+        .flatten();
     entries
-        .filter(|entry| entry.file_name().as_encoded_bytes().iter().all(u8::is_ascii_digit))
+        .filter(|entry| {
+            entry
+                .file_name()
+                .as_encoded_bytes()
+                .iter()
+                .all(u8::is_ascii_digit)
+        })
         .map(|entry| entry.path())
 }
 

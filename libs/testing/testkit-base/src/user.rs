@@ -33,7 +33,12 @@ impl User {
         for name in ["work", "state", "tmp"] {
             fs::create_dir(root.path().join(name)).expect("created");
         }
-        Self { program, root, server: NO_SERVER.to_owned(), variables: vec![] }
+        Self {
+            program,
+            root,
+            server: NO_SERVER.to_owned(),
+            variables: vec![],
+        }
     }
 
     /// Returns a path in the working folder.
@@ -63,8 +68,15 @@ impl User {
     /// Returns the sorted names in a folder.
     pub fn list(&self, folder: &str) -> Vec<String> {
         let entries = fs::read_dir(self.locate(folder)).expect("a folder");
-        let mut names: Vec<String> =
-            entries.map(|entry| entry.expect("read").file_name().to_string_lossy().into_owned()).collect();
+        let mut names: Vec<String> = entries
+            .map(|entry| {
+                entry
+                    .expect("read")
+                    .file_name()
+                    .to_string_lossy()
+                    .into_owned()
+            })
+            .collect();
         names.sort();
         names
     }
@@ -80,8 +92,12 @@ impl User {
     }
 
     fn enter_folders(&self, command: &mut Command) {
-        command.env("XDG_STATE_HOME", self.root.path().join("state")).env("TMPDIR", self.root.path().join("tmp"));
-        command.current_dir(self.locate(".")).envs(self.variables.clone());
+        command
+            .env("XDG_STATE_HOME", self.root.path().join("state"))
+            .env("TMPDIR", self.root.path().join("tmp"));
+        command
+            .current_dir(self.locate("."))
+            .envs(self.variables.clone());
     }
 
     /// Runs the program with the words of `line`.
@@ -99,15 +115,22 @@ impl User {
         let folder = tempfile::tempdir_in(self.root.path()).expect("a folder");
         std::os::unix::fs::symlink(self.program, folder.path().join("marea")).expect("linked");
         let mut shell = prepare_program("sh", &self.server);
-        shell.arg("-ec").arg(format!("PATH=$0:$PATH\n{text}")).arg(folder.path());
+        shell
+            .arg("-ec")
+            .arg(format!("PATH=$0:$PATH\n{text}"))
+            .arg(folder.path());
         self.enter_folders(&mut shell);
         shell.output().expect("started").into()
     }
 
     /// Returns the rows of a run's table.
     pub fn read_table(&self, name: &str) -> Vec<serde_json::Value> {
-        let rows = self.run(&format!("result {name} --local --table jsonl")).out;
-        rows.lines().map(|row| serde_json::from_str(row).expect("JSON")).collect()
+        let rows = self
+            .run(&format!("result {name} --local --table jsonl"))
+            .out;
+        rows.lines()
+            .map(|row| serde_json::from_str(row).expect("JSON"))
+            .collect()
     }
 
     /// Runs the program with the words of `line`, and a text for `--shell`.
@@ -121,7 +144,11 @@ impl User {
 pub fn assert_reports(ran: &Ran, code: i32, texts: &[&str]) {
     assert_eq!(ran.code, code, "{}\n{}", ran.out, ran.err);
     for text in texts {
-        assert!(ran.err.contains(text), "`{text}` is missing in:\n{}", ran.err);
+        assert!(
+            ran.err.contains(text),
+            "`{text}` is missing in:\n{}",
+            ran.err
+        );
     }
 }
 
@@ -132,7 +159,10 @@ pub fn prepare_program(program: &str, server: &str) -> Command {
         command.env_remove(name);
     }
     // Cargo adds a dozen folders, in each of which every process of a piece would look for its libraries.
-    command.env_remove("LD_LIBRARY_PATH").env("MAREA_SERVER", server).stdin(Stdio::null());
+    command
+        .env_remove("LD_LIBRARY_PATH")
+        .env("MAREA_SERVER", server)
+        .stdin(Stdio::null());
     command
 }
 
@@ -149,7 +179,11 @@ pub struct Ran {
 impl From<Output> for Ran {
     fn from(output: Output) -> Self {
         let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned();
-        Self { code: output.status.code().unwrap_or(-1), out: text(&output.stdout), err: text(&output.stderr) }
+        Self {
+            code: output.status.code().unwrap_or(-1),
+            out: text(&output.stdout),
+            err: text(&output.stderr),
+        }
     }
 }
 

@@ -20,7 +20,11 @@ pub const TIMED_OUT: &str = "TIMED OUT: ";
 /// # Errors
 /// If that takes longer than `within`. The message names the condition and the last error. It is marked as a time-out
 /// only if the probe succeeds within another minute: a count that stays wrong must fail the run.
-pub async fn until<T, E, F>(condition: &str, within: Duration, mut probe: impl FnMut() -> F) -> Result<T, String>
+pub async fn until<T, E, F>(
+    condition: &str,
+    within: Duration,
+    mut probe: impl FnMut() -> F,
+) -> Result<T, String>
 where
     E: Display,
     F: Future<Output = Result<T, E>>,
@@ -30,11 +34,19 @@ where
         Err(failure) => failure,
     };
     let is_late = repeat_probe(condition, OVERTIME, &mut probe).await.is_ok();
-    Err(if is_late { format!("{TIMED_OUT}{failure}") } else { failure })
+    Err(if is_late {
+        format!("{TIMED_OUT}{failure}")
+    } else {
+        failure
+    })
 }
 
 /// Like [`until`], but ends at the deadline and never marks its error as a time-out.
-pub async fn repeat_probe<T, E, F>(condition: &str, within: Duration, mut probe: impl FnMut() -> F) -> Result<T, String>
+pub async fn repeat_probe<T, E, F>(
+    condition: &str,
+    within: Duration,
+    mut probe: impl FnMut() -> F,
+) -> Result<T, String>
 where
     E: Display,
     F: Future<Output = Result<T, E>>,
@@ -58,9 +70,15 @@ where
 ///
 /// # Panics
 /// If it takes longer. That is marked as a time-out only if the work ends within another minute.
-pub async fn await_within<T>(work: &str, limit: Duration, future: impl IntoFuture<Output = T>) -> T {
+pub async fn await_within<T>(
+    work: &str,
+    limit: Duration,
+    future: impl IntoFuture<Output = T>,
+) -> T {
     let began = Instant::now();
-    let Ok(result) = timeout(limit + OVERTIME, future).await else { panic!("{work}: not within {limit:?}") };
+    let Ok(result) = timeout(limit + OVERTIME, future).await else {
+        panic!("{work}: not within {limit:?}")
+    };
     assert_in_time(work, began.elapsed(), limit);
     result
 }
@@ -71,7 +89,10 @@ pub async fn await_within<T>(work: &str, limit: Duration, future: impl IntoFutur
 /// With the mark of a time-out, unless `measured` is less than `limit`.
 #[track_caller]
 pub fn assert_in_time(work: &str, measured: Duration, limit: Duration) {
-    assert!(measured < limit, "{TIMED_OUT}{work}: not within {limit:?}, but after {measured:.1?}");
+    assert!(
+        measured < limit,
+        "{TIMED_OUT}{work}: not within {limit:?}, but after {measured:.1?}"
+    );
 }
 
 #[cfg(test)]
@@ -81,26 +102,50 @@ mod tests {
     /// Waits 10 s for a count that is right after `delay` seconds.
     async fn await_count(delay: u64) -> Result<(), String> {
         let right_at = Instant::now() + Duration::from_secs(delay);
-        let probe = || async move { if Instant::now() >= right_at { Ok(()) } else { Err("9 of 10") } };
+        let probe = || async move {
+            if Instant::now() >= right_at {
+                Ok(())
+            } else {
+                Err("9 of 10")
+            }
+        };
         until("all ballots", Duration::from_secs(10), probe).await
     }
 
     #[tokio::test(start_paused = true)]
     async fn a_late_count_is_a_time_out_and_a_wrong_one_is_not() {
         assert_eq!(await_count(9).await, Ok(()));
-        assert_eq!(await_count(11).await.unwrap_err(), "TIMED OUT: all ballots: not within 10s; 9 of 10");
-        assert_eq!(await_count(1_000).await.unwrap_err(), "all ballots: not within 10s; 9 of 10");
+        assert_eq!(
+            await_count(11).await.unwrap_err(),
+            "TIMED OUT: all ballots: not within 10s; 9 of 10"
+        );
+        assert_eq!(
+            await_count(1_000).await.unwrap_err(),
+            "all ballots: not within 10s; 9 of 10"
+        );
     }
 
     #[tokio::test(start_paused = true)]
     async fn late_work_is_a_time_out_and_work_that_hangs_is_not() {
         let await_stop = async |seconds| {
-            let stop = await_within("the stop", Duration::from_secs(10), sleep(Duration::from_secs(seconds)));
-            tokio::spawn(stop).await.map_err(|error| *error.into_panic().downcast::<String>().unwrap())
+            let stop = await_within(
+                "the stop",
+                Duration::from_secs(10),
+                sleep(Duration::from_secs(seconds)),
+            );
+            tokio::spawn(stop)
+                .await
+                .map_err(|error| *error.into_panic().downcast::<String>().unwrap())
         };
 
         assert_eq!(await_stop(9).await, Ok(()));
-        assert_eq!(await_stop(11).await.unwrap_err(), "TIMED OUT: the stop: not within 10s, but after 11.0s");
-        assert_eq!(await_stop(1_000).await.unwrap_err(), "the stop: not within 10s");
+        assert_eq!(
+            await_stop(11).await.unwrap_err(),
+            "TIMED OUT: the stop: not within 10s, but after 11.0s"
+        );
+        assert_eq!(
+            await_stop(1_000).await.unwrap_err(),
+            "the stop: not within 10s"
+        );
     }
 }

@@ -38,7 +38,11 @@ impl Store {
         let blobs: Arc<dyn Blobs> = match kind {
             Kind::Embedded => {
                 let database = Database::open(folder.path()).expect("the database opens");
-                Arc::new(EmbeddedBlobs::open(database).await.expect("the table is created"))
+                Arc::new(
+                    EmbeddedBlobs::open(database)
+                        .await
+                        .expect("the table is created"),
+                )
             }
             Kind::Folder => {
                 let path = folder.path().join("records");
@@ -48,11 +52,17 @@ impl Store {
             Kind::S3 => {
                 let server = S3::shared().await?;
                 // Keys in the bucket begin with this prefix, which lists must not return.
-                let url = format!("{}/a/prefix", server.create_bucket(&uuid::Uuid::now_v7().to_string()));
+                let url = format!(
+                    "{}/a/prefix",
+                    server.create_bucket(&uuid::Uuid::now_v7().to_string())
+                );
                 Arc::new(ObjectBlobs::open(&url, &options(server)).expect("the options are valid"))
             }
         };
-        Some(Self { blobs, _folder: Some(folder) })
+        Some(Self {
+            blobs,
+            _folder: Some(folder),
+        })
     }
 }
 
@@ -66,7 +76,10 @@ pub fn options(server: &S3) -> Options {
         ("aws_allow_http", "true"),
     ];
     let settings: BTreeMap<_, _> = settings.map(|(k, v)| (k.to_owned(), v.to_owned())).into();
-    Options { settings, ..Options::default() }
+    Options {
+        settings,
+        ..Options::default()
+    }
 }
 
 /// Turns each function into one test per kind of store, which passes an empty store to the function.

@@ -22,7 +22,11 @@ impl RecordedBlobs {
 
     /// Refuses all writes after this number.
     pub fn with_write_limit(inner: Arc<dyn Blobs>, writes: usize) -> Arc<Self> {
-        Arc::new(Self { inner, requests: Mutex::default(), writes_left: Mutex::new(writes) })
+        Arc::new(Self {
+            inner,
+            requests: Mutex::default(),
+            writes_left: Mutex::new(writes),
+        })
     }
 
     /// Returns the requests since the last call, such as `get KEY`, `list PREFIX` and `write KEY`.
@@ -33,7 +37,9 @@ impl RecordedBlobs {
     fn record_write(&self, key: &str) -> Result<(), Error> {
         self.requests.lock().push(format!("write {key}"));
         let mut left = self.writes_left.lock();
-        *left = left.checked_sub(1).ok_or_else(|| Error::Unavailable("the test refuses writes".to_owned()))?;
+        *left = left
+            .checked_sub(1)
+            .ok_or_else(|| Error::Unavailable("the test refuses writes".to_owned()))?;
         Ok(())
     }
 }
@@ -55,7 +61,12 @@ impl Blobs for RecordedBlobs {
         self.inner.get(key).await
     }
 
-    async fn list(&self, prefix: &str, after: Option<&str>, limit: usize) -> Result<Vec<BlobEntry>, Error> {
+    async fn list(
+        &self,
+        prefix: &str,
+        after: Option<&str>,
+        limit: usize,
+    ) -> Result<Vec<BlobEntry>, Error> {
         self.requests.lock().push(format!("list {prefix}"));
         self.inner.list(prefix, after, limit).await
     }

@@ -7,7 +7,8 @@ use std::sync::{
 
 use async_trait::async_trait;
 use messaging::{
-    BrokerError, Bus, DeadLetter, DeadLetterError, Handler, Message, PublishError, QueueDepth, Route,
+    BrokerError, Bus, DeadLetter, DeadLetterError, Handler, Message, PublishError, QueueDepth,
+    Route,
     topology::{CLUSTER_APPLIER, QueueSet},
 };
 use parking_lot::Mutex;
@@ -32,7 +33,13 @@ impl RecordingBus {
     /// Creates a bus on top of another one.
     pub fn new(inner: Arc<dyn Bus>) -> Arc<Self> {
         let (published, refused_checks, silent, newest_consumer) = Default::default();
-        Arc::new(Self { inner, published, refused_checks, silent, newest_consumer })
+        Arc::new(Self {
+            inner,
+            published,
+            refused_checks,
+            silent,
+            newest_consumer,
+        })
     }
 }
 
@@ -43,14 +50,23 @@ impl Bus for RecordingBus {
             std::future::pending::<()>().await;
         }
         let is_check = message.kind == "dev.marea.task.check.v1";
-        if is_check && self.refused_checks.fetch_update(Relaxed, Relaxed, |left| left.checked_sub(1)).is_ok() {
+        if is_check
+            && self
+                .refused_checks
+                .fetch_update(Relaxed, Relaxed, |left| left.checked_sub(1))
+                .is_ok()
+        {
             return Err(PublishError::Unknown);
         }
         self.published.lock().push(message.clone());
         self.inner.publish(route, message).await
     }
 
-    async fn declare_queues(&self, group: &'static QueueSet, queues: usize) -> Result<(), BrokerError> {
+    async fn declare_queues(
+        &self,
+        group: &'static QueueSet,
+        queues: usize,
+    ) -> Result<(), BrokerError> {
         self.inner.declare_queues(group, queues).await
     }
 
@@ -62,7 +78,12 @@ impl Bus for RecordingBus {
         self.inner.limit_unconfirmed(wanted)
     }
 
-    async fn consume(&self, queue: &'static QueueSet, handler: Arc<dyn Handler>, shutdown: CancellationToken) {
+    async fn consume(
+        &self,
+        queue: &'static QueueSet,
+        handler: Arc<dyn Handler>,
+        shutdown: CancellationToken,
+    ) {
         let consumer = shutdown.child_token();
         if queue.name == CLUSTER_APPLIER.name {
             *self.newest_consumer.lock() = consumer.clone();
@@ -78,7 +99,10 @@ impl Bus for RecordingBus {
         self.inner.count_waiting(queue).await
     }
 
-    async fn group_depths(&self, group: &'static QueueSet) -> Result<Option<Vec<QueueDepth>>, BrokerError> {
+    async fn group_depths(
+        &self,
+        group: &'static QueueSet,
+    ) -> Result<Option<Vec<QueueDepth>>, BrokerError> {
         self.inner.group_depths(group).await
     }
 

@@ -25,12 +25,25 @@ pub fn generate(folder: &str, interface: &str) -> Generated {
     let files = files.expect("the .proto file is valid");
     let descriptors = files.encode_to_vec();
     // Imported files precede the file that imports them.
-    let package = files.file.last().expect("the set contains the compiled file").package().to_owned();
+    let package = files
+        .file
+        .last()
+        .expect("the set contains the compiled file")
+        .package()
+        .to_owned();
 
     let folder = Folder::new("grpc");
-    let generator = tonic_prost_build::configure().build_transport(false).out_dir(folder.path());
-    generator.compile_fds(files).expect("a folder of our own is writable");
-    let code = fs::read_to_string(folder.path().join(format!("{package}.rs"))).expect("one file per package");
+    let generator = tonic_prost_build::configure()
+        .build_transport(false)
+        .out_dir(folder.path());
+    generator
+        .compile_fds(files)
+        .expect("a folder of our own is writable");
+    let code = fs::read_to_string(folder.path().join(format!("{package}.rs")))
+        .expect("one file per package");
     let command = format!("BLESS=1 cargo test --package {name} generated_code");
-    Generated { code: format!("// Generated from proto/{file}. To renew it: {command}\n{code}"), descriptors }
+    Generated {
+        code: format!("// Generated from proto/{file}. To renew it: {command}\n{code}"),
+        descriptors,
+    }
 }

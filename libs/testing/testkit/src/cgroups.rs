@@ -25,31 +25,54 @@ fn list_hierarchies() -> Vec<PathBuf> {
     if Path::new(ROOT).join("cgroup.controllers").exists() {
         return vec![ROOT.into()];
     }
-    let entries = fs::read_dir(ROOT).into_iter().flatten().flatten().map(|entry| entry.path());
-    entries.filter(|path| !path.is_symlink() && path.join("cgroup.procs").exists()).collect()
+    let entries = fs::read_dir(ROOT)
+        .into_iter()
+        .flatten()
+        .flatten()
+        .map(|entry| entry.path());
+    entries
+        .filter(|path| !path.is_symlink() && path.join("cgroup.procs").exists())
+        .collect()
 }
 
 impl Cgroups {
     /// Creates the cgroups, and removes those that killed tests have left.
     pub fn create() -> Self {
         static COUNT: AtomicU32 = AtomicU32::new(0);
-        let name = format!("{PREFIX}{}-{}", std::process::id(), COUNT.fetch_add(1, Ordering::Relaxed));
+        let name = format!(
+            "{PREFIX}{}-{}",
+            std::process::id(),
+            COUNT.fetch_add(1, Ordering::Relaxed)
+        );
         for hierarchy in list_hierarchies() {
             let entries = fs::read_dir(&hierarchy).into_iter().flatten().flatten();
-            entries.map(|entry| entry.path()).filter(|path| is_abandoned(path)).for_each(|path| _ = remove_tree(&path));
+            entries
+                .map(|entry| entry.path())
+                .filter(|path| is_abandoned(path))
+                .for_each(|path| _ = remove_tree(&path));
             fs::create_dir_all(hierarchy.join(&name)).expect("root may create cgroups");
             // With v1, a new cpuset has neither cores nor memory.
-            for file in ["cpuset.cpus", "cpuset.mems"].into_iter().filter(|_| hierarchy.ends_with("cpuset")) {
+            for file in ["cpuset.cpus", "cpuset.mems"]
+                .into_iter()
+                .filter(|_| hierarchy.ends_with("cpuset"))
+            {
                 let all = fs::read(hierarchy.join(file)).expect("a cpuset has this file");
-                fs::write(hierarchy.join(&name).join(file), all).expect("root may change its cgroup");
+                fs::write(hierarchy.join(&name).join(file), all)
+                    .expect("root may change its cgroup");
             }
         }
         // With v2, the kubelet would otherwise end with a message about its cgroup root.
-        if let Ok(controllers) = fs::read_to_string(Path::new(ROOT).join(&name).join("cgroup.controllers")) {
+        if let Ok(controllers) =
+            fs::read_to_string(Path::new(ROOT).join(&name).join("cgroup.controllers"))
+        {
             let has_all = ["cpu", "cpuset", "memory", "pids"]
                 .iter()
                 .all(|name| controllers.split_whitespace().any(|own| own == *name));
-            assert!(has_all, "{ROOT} passes on only `{}`; run .github/scripts/nest-cgroups", controllers.trim());
+            assert!(
+                has_all,
+                "{ROOT} passes on only `{}`; run .github/scripts/nest-cgroups",
+                controllers.trim()
+            );
         }
         Self { name }
     }
@@ -60,19 +83,30 @@ impl Cgroups {
 
     /// Returns the path of a controller's file, if the kernel has it.
     pub fn find_file(&self, name: &str) -> Option<PathBuf> {
-        list_hierarchies().iter().map(|hierarchy| hierarchy.join(&self.name).join(name)).find(|path| path.exists())
+        list_hierarchies()
+            .iter()
+            .map(|hierarchy| hierarchy.join(&self.name).join(name))
+            .find(|path| path.exists())
     }
 }
 
 fn is_abandoned(cgroup: &Path) -> bool {
-    let owner = cgroup.file_name().and_then(|name| name.to_str()?.strip_prefix(PREFIX)?.split('-').next());
+    let owner = cgroup
+        .file_name()
+        .and_then(|name| name.to_str()?.strip_prefix(PREFIX)?.split('-').next());
     owner.is_some_and(|pid| !Path::new("/proc").join(pid).exists())
 }
 
 /// Returns false if a cgroup still has processes.
 fn remove_tree(cgroup: &Path) -> bool {
-    let children = fs::read_dir(cgroup).into_iter().flatten().flatten().map(|entry| entry.path());
-    children.filter(|child| child.is_dir()).for_each(|child| _ = remove_tree(&child));
+    let children = fs::read_dir(cgroup)
+        .into_iter()
+        .flatten()
+        .flatten()
+        .map(|entry| entry.path());
+    children
+        .filter(|child| child.is_dir())
+        .for_each(|child| _ = remove_tree(&child));
     fs::remove_dir(cgroup).is_ok() || !cgroup.exists()
 }
 

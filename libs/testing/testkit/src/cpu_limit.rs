@@ -24,7 +24,9 @@ impl CpuLimit {
 
     /// Limits a process to this many cores, at least 0.01.
     pub fn apply(process: &Process, cores: f64) -> io::Result<Self> {
-        let pid = process.pid().ok_or_else(|| io::Error::other("the process was killed"))?;
+        let pid = process
+            .pid()
+            .ok_or_else(|| io::Error::other("the process was killed"))?;
         let cgroups = Cgroups::create();
 
         // Those of cgroups v2 and v1.
@@ -32,7 +34,11 @@ impl CpuLimit {
             if let Some(quota_file) = cgroups.find_file(name) {
                 fs::write(&quota_file, format!("{:.0}", cores * PERIOD_MICROSECONDS))?;
                 fs::write(quota_file.with_file_name("cgroup.procs"), pid.to_string())?;
-                return Ok(Self { quota_file, unlimited, _cgroups: cgroups });
+                return Ok(Self {
+                    quota_file,
+                    unlimited,
+                    _cgroups: cgroups,
+                });
             }
         }
         Err(io::Error::other("the kernel cannot limit CPU time"))

@@ -33,13 +33,22 @@ impl Folder {
     }
 
     fn create_in(parent: &Path, purpose: &str) -> Self {
-        let created = tempfile::Builder::new().prefix(&format!("marea-test-{purpose}-")).tempdir_in(parent);
-        let created = created.expect("the folder of temporary files is writable (set TMPDIR and TESTKIT_DATA)");
+        let created = tempfile::Builder::new()
+            .prefix(&format!("marea-test-{purpose}-"))
+            .tempdir_in(parent);
+        let created = created
+            .expect("the folder of temporary files is writable (set TMPDIR and TESTKIT_DATA)");
         if std::env::var_os("TESTKIT_KEEP").is_some() {
-            return Self { path: created.keep(), removed_on_drop: None };
+            return Self {
+                path: created.keep(),
+                removed_on_drop: None,
+            };
         }
         reaper::remove_at_end(created.path());
-        Self { path: created.path().to_owned(), removed_on_drop: Some(created) }
+        Self {
+            path: created.path().to_owned(),
+            removed_on_drop: Some(created),
+        }
     }
 
     /// Returns the path.

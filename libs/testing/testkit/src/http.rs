@@ -10,13 +10,18 @@ use serde_json::Value;
 /// # Panics
 /// Never, because a client needs no files of the system.
 pub fn http() -> reqwest::Client {
-    client_builder().build().expect("a plain client needs nothing from its surroundings")
+    client_builder()
+        .build()
+        .expect("a plain client needs nothing from its surroundings")
 }
 
 /// Returns the settings of [`http`], for a client that needs further ones.
 pub(crate) fn client_builder() -> reqwest::ClientBuilder {
     tls::install_tls();
-    reqwest::Client::builder().no_proxy().tls_certs_only([]).timeout(Duration::from_secs(60))
+    reqwest::Client::builder()
+        .no_proxy()
+        .tls_certs_only([])
+        .timeout(Duration::from_secs(60))
 }
 
 /// Sends a request, and returns its answer as JSON; `null` if it is empty. A status other than 2xx is an error.

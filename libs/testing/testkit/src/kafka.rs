@@ -41,15 +41,35 @@ impl Kafka {
         let (port, tls_port) = (free_port(), free_port());
         let settings = write_settings(&folder, &tls, port, tls_port);
 
-        let user = format!("SCRAM-SHA-512=[name={},password={}]", Self::USER, Self::PASSWORD);
+        let user = format!(
+            "SCRAM-SHA-512=[name={},password={}]",
+            Self::USER,
+            Self::PASSWORD
+        );
         let mut format = Command::new(&starter);
-        format.args(["kafka.tools.StorageTool", "format", "--cluster-id", "bWFyZWEtdGVzdC1rYWZrYQ"]);
-        run_command(format.args(["--add-scram", &user, "--config"]).arg(&settings));
+        format.args([
+            "kafka.tools.StorageTool",
+            "format",
+            "--cluster-id",
+            "bWFyZWEtdGVzdC1rYWZrYQ",
+        ]);
+        run_command(
+            format
+                .args(["--add-scram", &user, "--config"])
+                .arg(&settings),
+        );
 
         let mut command = Command::new(&starter);
         command.arg("kafka.Kafka").arg(&settings);
         let process = Process::start("kafka", command, &folder.path().join("log"));
-        let kafka = Self { starter, port, tls_port, tls, process, _folder: folder };
+        let kafka = Self {
+            starter,
+            port,
+            tls_port,
+            tls,
+            process,
+            _folder: folder,
+        };
         kafka.await_ready().await;
         Some(kafka)
     }
@@ -72,7 +92,9 @@ impl Kafka {
     /// Returns the command of a class in `org.apache.kafka.tools`, such as `TopicCommand`, for this broker.
     pub fn tool(&self, class: &str) -> Command {
         let mut command = Command::new(&self.starter);
-        command.arg(format!("org.apache.kafka.tools.{class}")).args(["--bootstrap-server", &self.address()]);
+        command
+            .arg(format!("org.apache.kafka.tools.{class}"))
+            .args(["--bootstrap-server", &self.address()]);
         command
     }
 
@@ -88,14 +110,20 @@ impl Kafka {
     }
 
     async fn await_ready(&self) {
-        self.process.await_ready(START_TIMEOUT, || TcpStream::connect(self.address())).await;
+        self.process
+            .await_ready(START_TIMEOUT, || TcpStream::connect(self.address()))
+            .await;
     }
 }
 
 fn write_settings(folder: &Folder, tls: &TlsFiles, port: u16, tls_port: u16) -> PathBuf {
     let read = |file| std::fs::read_to_string(file).expect("it was just written");
-    let keystore = folder.write("keystore.pem", &(read(&tls.server_key) + &read(&tls.server_certificate)));
-    let (keystore, data, controller_port) = (keystore.display(), folder.path().join("data"), free_port());
+    let keystore = folder.write(
+        "keystore.pem",
+        &(read(&tls.server_key) + &read(&tls.server_certificate)),
+    );
+    let (keystore, data, controller_port) =
+        (keystore.display(), folder.path().join("data"), free_port());
 
     let settings = format!(
         "process.roles=broker,controller

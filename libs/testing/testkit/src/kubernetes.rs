@@ -56,12 +56,20 @@ impl Default for KubernetesOptions {
 impl KubernetesOptions {
     /// Runs the controllers, and no simulated node.
     pub fn for_real_node() -> Self {
-        Self { nodes: 0, has_real_node: true, ..Self::default() }
+        Self {
+            nodes: 0,
+            has_real_node: true,
+            ..Self::default()
+        }
     }
 
     /// Runs only etcd and the API server.
     pub fn api_server_only() -> Self {
-        Self { controllers: false, nodes: 0, ..Self::default() }
+        Self {
+            controllers: false,
+            nodes: 0,
+            ..Self::default()
+        }
     }
 }
 
@@ -86,13 +94,25 @@ impl Kubernetes {
         let folder = own.path().to_owned();
         let pki = Pki::create(&folder);
         let (server, plane) = ControlPlane::start(programs, &folder, &pki, options).await;
-        let mut cluster = Self { server, folder, pki, plane: None, _own: Some(own) };
+        let mut cluster = Self {
+            server,
+            folder,
+            pki,
+            plane: None,
+            _own: Some(own),
+        };
         let admin = cluster.kubeconfig();
         plane.await_api_server(&cluster.client().await).await;
         cluster.plane = Some(plane.with_controllers(&admin, options));
-        initial_objects::create_nodes(&cluster.client().await, options.nodes, cluster.kubelet_port()).await;
+        initial_objects::create_nodes(
+            &cluster.client().await,
+            options.nodes,
+            cluster.kubelet_port(),
+        )
+        .await;
         // Written last: a folder with this file holds a complete cluster.
-        std::fs::write(cluster.folder.join("server"), &cluster.server).expect("a folder of our own is writable");
+        std::fs::write(cluster.folder.join("server"), &cluster.server)
+            .expect("a folder of our own is writable");
         Some(cluster)
     }
 
@@ -172,7 +192,9 @@ impl Kubernetes {
     /// # Panics
     /// If it does not respond in time.
     pub async fn await_ready(&self) {
-        self.own_plane().await_api_server(&self.client().await).await;
+        self.own_plane()
+            .await_api_server(&self.client().await)
+            .await;
     }
 
     fn own_plane(&self) -> &ControlPlane {
@@ -182,14 +204,22 @@ impl Kubernetes {
 }
 
 async fn shared_once() -> Option<Kubernetes> {
-    let Some([folder]) = shared::read_list(shared::KUBERNETES).and_then(|list| <[String; 1]>::try_from(list).ok())
+    let Some([folder]) =
+        shared::read_list(shared::KUBERNETES).and_then(|list| <[String; 1]>::try_from(list).ok())
     else {
         return Kubernetes::start(KubernetesOptions::default()).await;
     };
     let folder = PathBuf::from(folder);
     let server = std::fs::read_to_string(folder.join("server"));
-    let server = server.unwrap_or_else(|e| panic!("{} names no running cluster: {e}", shared::KUBERNETES));
-    Some(Kubernetes { server, pki: Pki::open(&folder), folder, plane: None, _own: None })
+    let server =
+        server.unwrap_or_else(|e| panic!("{} names no running cluster: {e}", shared::KUBERNETES));
+    Some(Kubernetes {
+        server,
+        pki: Pki::open(&folder),
+        folder,
+        plane: None,
+        _own: None,
+    })
 }
 
 async fn create_client(kubeconfig: &Path) -> Client {

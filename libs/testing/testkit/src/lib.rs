@@ -49,8 +49,8 @@ pub use kubernetes::{Kubernetes, KubernetesOptions};
 pub use mongo::{Mongo, MongoReplicaSet, ShardedMongo};
 pub use moto::Moto;
 pub use node::{
-    BUSYBOX_IMAGE, ContainerProcess, FullCluster, InstallationOptions, LOOPBACK_ADDRESS, Node, NodeInstallation,
-    PYTHON_IMAGE, Registry, SecondNode, in_own_network,
+    BUSYBOX_IMAGE, ContainerProcess, FullCluster, InstallationOptions, LOOPBACK_ADDRESS, Node,
+    NodeInstallation, PYTHON_IMAGE, Registry, SecondNode, in_own_network,
 };
 pub use opensearch::OpenSearch;
 pub use otlp::{Otlp, Span};
@@ -58,8 +58,8 @@ pub use pod_runner::{PodProcess, PodRunner};
 pub use ports::free_port;
 pub use process::Process;
 pub use programs::{
-    SERVERS, assert_level_has_servers, cache_folder, find_programs, find_programs_of, is_ci, kubernetes_version,
-    report_skipped, report_unsuitable,
+    SERVERS, assert_level_has_servers, cache_folder, find_programs, find_programs_of, is_ci,
+    kubernetes_version, report_skipped, report_unsuitable,
 };
 pub use rabbitmq::{BrokerOperator, QueueDepth, RabbitMq, TlsListener};
 pub use redis::{RedisCluster, RedisServer, SlotMove};

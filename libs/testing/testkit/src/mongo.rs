@@ -36,7 +36,11 @@ impl Mongo {
         let folder = Folder::for_server("mongo");
         let node = Node::start_mongod(&mongod, free_port(), folder.path(), SET_NAME, &[]);
         node.form_own_set(SET_NAME).await;
-        Some(Self { port: node.port(), node: Some(node), folder: Some(folder) })
+        Some(Self {
+            port: node.port(),
+            node: Some(node),
+            folder: Some(folder),
+        })
     }
 
     /// Starts a server like [`Mongo::start`] that requires a login. Its only user is `marea` in the database `admin`,
@@ -56,13 +60,29 @@ impl Mongo {
     pub async fn start_with_tls(password: &str, host: &str) -> Option<(Self, PathBuf)> {
         let folder = Folder::for_server("mongo");
         let pki = Pki::create(folder.path());
-        pki.sign_certificate("mongo", "/CN=mongo", &format!("subjectAltName=DNS:{host},IP:127.0.0.1"));
-        let pair = ["mongo.crt", "mongo.key"].map(|name| fs::read_to_string(pki.file(name)).expect("openssl wrote it"));
+        pki.sign_certificate(
+            "mongo",
+            "/CN=mongo",
+            &format!("subjectAltName=DNS:{host},IP:127.0.0.1"),
+        );
+        let pair = ["mongo.crt", "mongo.key"]
+            .map(|name| fs::read_to_string(pki.file(name)).expect("openssl wrote it"));
 
-        let certificate = format!("--tlsCertificateKeyFile={}", folder.write("mongo.pem", &pair.concat()).display());
+        let certificate = format!(
+            "--tlsCertificateKeyFile={}",
+            folder.write("mongo.pem", &pair.concat()).display()
+        );
         let authority = format!("--tlsCAFile={}", pki.file("ca.crt").display());
-        let options = ["--tlsMode=allowTLS", "--tlsAllowConnectionsWithoutCertificates", &certificate, &authority];
-        Some((Self::start_with_login(folder, password, &options).await?, pki.file("ca.crt")))
+        let options = [
+            "--tlsMode=allowTLS",
+            "--tlsAllowConnectionsWithoutCertificates",
+            &certificate,
+            &authority,
+        ];
+        Some((
+            Self::start_with_login(folder, password, &options).await?,
+            pki.file("ca.crt"),
+        ))
     }
 
     async fn start_with_login(folder: Folder, password: &str, options: &[&str]) -> Option<Self> {
@@ -70,11 +90,23 @@ impl Mongo {
         let key = folder.write("key", "KeyOfTheMembers");
         fs::set_permissions(&key, fs::Permissions::from_mode(0o600)).expect("the file is our own");
         let option = format!("--keyFile={}", key.display());
-        let node =
-            Node::start_mongod(&mongod, free_port(), folder.path(), SET_NAME, &[&[option.as_str()], options].concat());
+        let node = Node::start_mongod(
+            &mongod,
+            free_port(),
+            folder.path(),
+            SET_NAME,
+            &[&[option.as_str()], options].concat(),
+        );
         node.form_own_set(SET_NAME).await;
-        node.run_until_done(doc! { "createUser": "marea", "pwd": password, "roles": ["root", "__system"] }).await;
-        Some(Self { port: node.port(), node: Some(node), folder: Some(folder) })
+        node.run_until_done(
+            doc! { "createUser": "marea", "pwd": password, "roles": ["root", "__system"] },
+        )
+        .await;
+        Some(Self {
+            port: node.port(),
+            node: Some(node),
+            folder: Some(folder),
+        })
     }
 
     /// Returns the server that all tests of a binary, or of the whole run, share. Use your own database.
@@ -85,7 +117,10 @@ impl Mongo {
 
     /// Returns the URL of a database.
     pub fn url(&self, database: &str) -> String {
-        format!("mongodb://127.0.0.1:{}/{database}?replicaSet={SET_NAME}", self.port)
+        format!(
+            "mongodb://127.0.0.1:{}/{database}?replicaSet={SET_NAME}",
+            self.port
+        )
     }
 
     /// Returns the port on 127.0.0.1.
@@ -124,10 +159,16 @@ impl Mongo {
     /// # Panics
     /// If the server refuses.
     pub async fn drop_database(&self, database: &str) {
-        let client = Box::pin(mongodb::Client::with_uri_str(self.url(database))).await.expect("the URL is our own");
+        let client = Box::pin(mongodb::Client::with_uri_str(self.url(database)))
+            .await
+            .expect("the URL is our own");
         let database = client.database(database);
         // Fails while an index is being built.
-        until("the database is dropped", START_TIMEOUT, || database.drop().into_future()).await.expect("it answers");
+        until("the database is dropped", START_TIMEOUT, || {
+            database.drop().into_future()
+        })
+        .await
+        .expect("it answers");
     }
 
     /// Copies the server's files, as a snapshot of its disk does.
@@ -146,9 +187,13 @@ impl Mongo {
     pub async fn restore_snapshot(&self, snapshot: &Folder) {
         self.kill();
         let data = self.locate_data();
-        for entry in fs::read_dir(&data).expect("the folder is our own").flatten() {
+        for entry in fs::read_dir(&data)
+            .expect("the folder is our own")
+            .flatten()
+        {
             if entry.path() != self.node().process.log() {
-                let removed = fs::remove_file(entry.path()).or_else(|_| fs::remove_dir_all(entry.path()));
+                let removed =
+                    fs::remove_file(entry.path()).or_else(|_| fs::remove_dir_all(entry.path()));
                 removed.expect("the folder is our own");
             }
         }
@@ -157,25 +202,42 @@ impl Mongo {
     }
 
     fn locate_data(&self) -> std::path::PathBuf {
-        self.folder.as_ref().expect("a server of our own has a folder").path().join(self.port.to_string())
+        self.folder
+            .as_ref()
+            .expect("a server of our own has a folder")
+            .path()
+            .join(self.port.to_string())
     }
 
     fn node(&self) -> &Node {
-        self.node.as_ref().expect("a server from the environment is for sharing; use Mongo::start to pause it")
+        self.node
+            .as_ref()
+            .expect("a server from the environment is for sharing; use Mongo::start to pause it")
     }
 }
 
 /// Copies all files of a folder that the other one lacks.
 fn copy_files(from: &Path, to: &Path) {
     let entries = fs::read_dir(from).expect("the folder is our own").flatten();
-    let files = entries.filter(|entry| !to.join(entry.file_name()).exists()).map(|entry| entry.path());
+    let files = entries
+        .filter(|entry| !to.join(entry.file_name()).exists())
+        .map(|entry| entry.path());
     let copied = Command::new("cp").arg("-R").args(files).arg(to).status();
-    assert!(copied.as_ref().is_ok_and(std::process::ExitStatus::success), "{copied:?}");
+    assert!(
+        copied.as_ref().is_ok_and(std::process::ExitStatus::success),
+        "{copied:?}"
+    );
 }
 
 async fn shared_once() -> Option<Mongo> {
-    let Some(ports) = shared::read_list(shared::MONGO) else { return Mongo::start().await };
+    let Some(ports) = shared::read_list(shared::MONGO) else {
+        return Mongo::start().await;
+    };
     let port = ports.first().and_then(|port| port.parse().ok());
     let port = port.unwrap_or_else(|| panic!("{} is not a port", shared::MONGO));
-    Some(Mongo { port, node: None, folder: None })
+    Some(Mongo {
+        port,
+        node: None,
+        folder: None,
+    })
 }

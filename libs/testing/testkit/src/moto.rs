@@ -64,20 +64,42 @@ impl Moto {
         let hosts = folder.write("hosts", &format!("127.0.0.1 localhost {s3} {iam} {sts}\n"));
 
         let pki = Pki::create(folder.path());
-        pki.sign_certificate("moto", "/CN=moto", &format!("subjectAltName=DNS:{s3},DNS:{iam},DNS:{sts}"));
+        pki.sign_certificate(
+            "moto",
+            "/CN=moto",
+            &format!("subjectAltName=DNS:{s3},DNS:{iam},DNS:{sts}"),
+        );
         let authority = pki.file("ca.crt");
 
         let mut command = Command::new(python);
-        command.args(["-c", SERVER]).args([pki.file("moto.crt"), pki.file("moto.key")]).current_dir(folder.path());
-        command.env("MOTO_ENABLE_RECORDING", "true").env("MOTO_RECORDER_FILEPATH", RECORDING);
+        command
+            .args(["-c", SERVER])
+            .args([pki.file("moto.crt"), pki.file("moto.key")])
+            .current_dir(folder.path());
+        command
+            .env("MOTO_ENABLE_RECORDING", "true")
+            .env("MOTO_RECORDER_FILEPATH", RECORDING);
         let process = Process::start("moto", command, &folder.path().join("log"));
         let address = SocketAddr::from(([127, 0, 0, 1], 443));
-        process.await_ready(START_TIMEOUT, || TcpStream::connect(address)).await;
+        process
+            .await_ready(START_TIMEOUT, || TcpStream::connect(address))
+            .await;
 
         let pem = std::fs::read(&authority).expect("openssl wrote it");
-        let client = client_builder().tls_certs_only([Certificate::from_pem(&pem).expect("a certificate")]);
-        let http = client.resolve(s3, address).resolve(iam, address).build().expect("a client with one authority");
-        Some(Self { hosts, authority, http, _process: process, folder })
+        let client =
+            client_builder().tls_certs_only([Certificate::from_pem(&pem).expect("a certificate")]);
+        let http = client
+            .resolve(s3, address)
+            .resolve(iam, address)
+            .build()
+            .expect("a client with one authority");
+        Some(Self {
+            hosts,
+            authority,
+            http,
+            _process: process,
+            folder,
+        })
     }
 
     /// Returns the headers and the body of the first request whose body has this text.
@@ -86,8 +108,10 @@ impl Moto {
 
         recording.lines().find_map(|line| {
             let mut request: Value = serde_json::from_str(line).ok()?;
-            let body = String::from_utf8(BASE64_STANDARD.decode(request["body"].as_str()?).ok()?).ok()?;
-            body.contains(text).then(|| (request["headers"].take(), body))
+            let body =
+                String::from_utf8(BASE64_STANDARD.decode(request["body"].as_str()?).ok()?).ok()?;
+            body.contains(text)
+                .then(|| (request["headers"].take(), body))
         })
     }
 }

@@ -60,7 +60,9 @@ impl ContainerProcess {
     /// Returns the name of its pod. `None` for the programs of the node, and for a process that has ended.
     pub fn read_pod_name(pid: u32) -> Option<String> {
         let variables = fs::read(format!("/proc/{pid}/environ")).ok()?;
-        let name = variables.split(|byte| *byte == 0).find_map(|variable| variable.strip_prefix(b"HOSTNAME="))?;
+        let name = variables
+            .split(|byte| *byte == 0)
+            .find_map(|variable| variable.strip_prefix(b"HOSTNAME="))?;
         String::from_utf8(name.to_vec()).ok()
     }
 }
@@ -72,15 +74,29 @@ fn programs_folder() -> PathBuf {
 
 /// Runs a command to its end.
 pub(crate) fn run_command(command: &mut Command) -> String {
-    let output = command.output().unwrap_or_else(|e| panic!("cannot start {command:?}: {e}"));
-    assert!(output.status.success(), "{command:?} failed: {}", String::from_utf8_lossy(&output.stderr));
+    let output = command
+        .output()
+        .unwrap_or_else(|e| panic!("cannot start {command:?}: {e}"));
+    assert!(
+        output.status.success(),
+        "{command:?} failed: {}",
+        String::from_utf8_lossy(&output.stderr)
+    );
     String::from_utf8_lossy(&output.stdout).into_owned()
 }
 
 /// Panics if containerd cannot keep its own overlays in this folder. The node would get ready, but start no pod.
 fn assert_no_overlay(folder: &Path) {
-    let kind = run_command(Command::new("stat").args(["--file-system", "--format=%T"]).arg(folder));
-    assert!(kind.trim() != "overlayfs", "{} is on overlayfs; set TMPDIR to a folder on a volume", folder.display());
+    let kind = run_command(
+        Command::new("stat")
+            .args(["--file-system", "--format=%T"])
+            .arg(folder),
+    );
+    assert!(
+        kind.trim() != "overlayfs",
+        "{} is on overlayfs; set TMPDIR to a folder on a volume",
+        folder.display()
+    );
 }
 
 impl Node {
@@ -94,7 +110,11 @@ impl Node {
     }
 
     /// Starts a node in the test's network, or in the namespace at the path `network`.
-    async fn start_with(cluster: &Kubernetes, settings: &NodeSettings, network: Option<&str>) -> Option<Self> {
+    async fn start_with(
+        cluster: &Kubernetes,
+        settings: &NodeSettings,
+        network: Option<&str>,
+    ) -> Option<Self> {
         assert_own_network();
         if !programs_folder().join("whole").exists() {
             programs::report_skipped(
@@ -105,15 +125,37 @@ impl Node {
         let folder = Folder::new("node");
         assert_no_overlay(folder.path());
         let cgroups = Cgroups::create();
-        let kubeconfig = fs::read_to_string(cluster.kubeconfig()).expect("the cluster has written it");
+        let kubeconfig =
+            fs::read_to_string(cluster.kubeconfig()).expect("the cluster has written it");
         let kubeconfig = folder.write("kubeconfig", &kubeconfig.replace("127.0.0.1", NODE_ADDRESS));
         settings::write_settings(&folder, cgroups.name(), &kubeconfig, settings);
-        let mut command = Command::new(if network.is_some() { "nsenter" } else { "unshare" });
-        command.args(network.into_iter().flat_map(|path| [format!("--net={path}"), "unshare".to_owned()]));
-        command.args(["--mount", "--pid", "--uts", "--ipc", "--fork", "--mount-proc", "--kill-child"]);
-        command.arg(workspace().join("libs/testing/testkit/servers/node.sh")).arg(settings.address).arg(kubeconfig);
+        let mut command = Command::new(if network.is_some() {
+            "nsenter"
+        } else {
+            "unshare"
+        });
+        command.args(
+            network
+                .into_iter()
+                .flat_map(|path| [format!("--net={path}"), "unshare".to_owned()]),
+        );
+        command.args([
+            "--mount",
+            "--pid",
+            "--uts",
+            "--ipc",
+            "--fork",
+            "--mount-proc",
+            "--kill-child",
+        ]);
+        command
+            .arg(workspace().join("libs/testing/testkit/servers/node.sh"))
+            .arg(settings.address)
+            .arg(kubeconfig);
         command.args([settings.name, settings.disk]);
-        command.current_dir(folder.path()).env("PATH", list_program_folders());
+        command
+            .current_dir(folder.path())
+            .env("PATH", list_program_folders());
         let process = Process::start("node", command, &folder.path().join("kubelet.log"));
         let client = cluster.client().await;
         let is_ready = || async {
@@ -121,14 +163,30 @@ impl Node {
                 .get("default")
                 .await
                 .map_err(|e| e.to_string())?;
-            let node = Api::<NodeObject>::all(client.clone()).get(settings.name).await.map_err(|e| e.to_string())?;
+            let node = Api::<NodeObject>::all(client.clone())
+                .get(settings.name)
+                .await
+                .map_err(|e| e.to_string())?;
             let taints = node.spec.and_then(|spec| spec.taints).unwrap_or_default();
-            let conditions = node.status.and_then(|status| status.conditions).unwrap_or_default();
-            let is_ready = conditions.iter().any(|condition| condition.type_ == "Ready" && condition.status == "True");
-            if is_ready && taints.is_empty() { Ok(()) } else { Err(format!("{conditions:?} {taints:?}")) }
+            let conditions = node
+                .status
+                .and_then(|status| status.conditions)
+                .unwrap_or_default();
+            let is_ready = conditions
+                .iter()
+                .any(|condition| condition.type_ == "Ready" && condition.status == "True");
+            if is_ready && taints.is_empty() {
+                Ok(())
+            } else {
+                Err(format!("{conditions:?} {taints:?}"))
+            }
         };
         process.await_ready(START_TIMEOUT, is_ready).await;
-        let node = Self { process, _cgroups: cgroups, folder };
+        let node = Self {
+            process,
+            _cgroups: cgroups,
+            folder,
+        };
         node.load_busybox();
         Some(node)
     }
@@ -137,7 +195,9 @@ impl Node {
     fn find_first_process(&self) -> u32 {
         let unshare = self.process.pid().expect("the node runs");
         let first = list_processes().find(|process| process.parent == unshare);
-        first.unwrap_or_else(|| panic!("the node has ended\n{}", self.process.tail())).pid
+        first
+            .unwrap_or_else(|| panic!("the node has ended\n{}", self.process.tail()))
+            .pid
     }
 
     /// Returns the processes of this node, including those in its containers, whose command contains a text.
@@ -158,13 +218,21 @@ impl Node {
     fn enter(&self) -> Command {
         let mut command = Command::new("nsenter");
         command.env("PATH", list_program_folders());
-        command.args(["--mount", "--pid", "--target", &self.find_first_process().to_string()]);
+        command.args([
+            "--mount",
+            "--pid",
+            "--target",
+            &self.find_first_process().to_string(),
+        ]);
         command
     }
 
     /// Kills a process from [`Node::find_processes`], as the kernel does for lack of memory.
     pub fn kill_process(&self, pid: u32) {
-        let pid = i32::try_from(pid).ok().and_then(rustix::process::Pid::from_raw).expect("a positive i32");
+        let pid = i32::try_from(pid)
+            .ok()
+            .and_then(rustix::process::Pid::from_raw)
+            .expect("a positive i32");
         // An error means that it has just ended.
         let _ = rustix::process::kill_process(pid, rustix::process::Signal::KILL);
     }
@@ -182,18 +250,35 @@ impl Node {
 
 fn list_program_folders() -> std::ffi::OsString {
     let own = ["conda/bin", "debian/usr/bin"].map(|folder| programs_folder().join(folder));
-    std::env::join_paths(own.into_iter().chain(["/usr/sbin", "/usr/bin", "/sbin", "/bin"].map(PathBuf::from)))
-        .expect("no colons")
+    std::env::join_paths(
+        own.into_iter()
+            .chain(["/usr/sbin", "/usr/bin", "/sbin", "/bin"].map(PathBuf::from)),
+    )
+    .expect("no colons")
 }
 
 fn list_processes() -> impl Iterator<Item = ContainerProcess> {
-    fs::read_dir("/proc").into_iter().flatten().flatten().filter_map(|entry| read_process(&entry.path()))
+    fs::read_dir("/proc")
+        .into_iter()
+        .flatten()
+        .flatten()
+        .filter_map(|entry| read_process(&entry.path()))
 }
 
 fn read_process(folder: &Path) -> Option<ContainerProcess> {
     let pid = folder.file_name()?.to_str()?.parse().ok()?;
     let status = fs::read_to_string(folder.join("status")).ok()?;
-    let parent = status.lines().find_map(|line| line.strip_prefix("PPid:"))?.trim().parse().ok()?;
-    let command = String::from_utf8_lossy(&fs::read(folder.join("cmdline")).ok()?).replace('\0', " ");
-    Some(ContainerProcess { pid, parent, command })
+    let parent = status
+        .lines()
+        .find_map(|line| line.strip_prefix("PPid:"))?
+        .trim()
+        .parse()
+        .ok()?;
+    let command =
+        String::from_utf8_lossy(&fs::read(folder.join("cmdline")).ok()?).replace('\0', " ");
+    Some(ContainerProcess {
+        pid,
+        parent,
+        command,
+    })
 }

@@ -31,17 +31,31 @@ impl OpenSearch {
         let folder = Folder::new("opensearch");
         let port = free_port();
         let mut command = Command::new(program);
-        command.arg(folder.path()).args(["-Ediscovery.type=single-node", "-Enetwork.host=127.0.0.1"]);
-        command.args([format!("-Ehttp.port={port}"), format!("-Etransport.port={}", free_port())]);
+        command
+            .arg(folder.path())
+            .args(["-Ediscovery.type=single-node", "-Enetwork.host=127.0.0.1"]);
+        command.args([
+            format!("-Ehttp.port={port}"),
+            format!("-Etransport.port={}", free_port()),
+        ]);
         // Otherwise, the server refuses new indices on a disk that is 90 % full.
         command.arg("-Ecluster.routing.allocation.disk.threshold_enabled=false");
         // Java's optimizing compiler costs more time than it saves in a test.
-        command.env("OPENSEARCH_JAVA_OPTS", "-Xms256m -Xmx256m -XX:TieredStopAtLevel=1");
+        command.env(
+            "OPENSEARCH_JAVA_OPTS",
+            "-Xms256m -Xmx256m -XX:TieredStopAtLevel=1",
+        );
         let process = Process::start("opensearch", command, &folder.path().join("log"));
         let url = format!("http://127.0.0.1:{port}");
         let health = format!("{url}/_cluster/health?wait_for_status=green");
-        process.await_ready(START_TIMEOUT, || fetch_json(http().get(&health))).await;
-        Some(Self { url, process, _folder: folder })
+        process
+            .await_ready(START_TIMEOUT, || fetch_json(http().get(&health)))
+            .await;
+        Some(Self {
+            url,
+            process,
+            _folder: folder,
+        })
     }
 
     /// Returns the URL, without a slash at its end.
@@ -58,6 +72,8 @@ impl OpenSearch {
         if let Some(body) = body {
             request = request.json(&body);
         }
-        fetch_json(request).await.unwrap_or_else(|error| panic!("{path}: {error}\n{}", self.process.tail()))
+        fetch_json(request)
+            .await
+            .unwrap_or_else(|error| panic!("{path}: {error}\n{}", self.process.tail()))
     }
 }

@@ -50,14 +50,26 @@ impl Otlp {
     /// # Panics
     /// If no port is free.
     pub async fn start() -> Self {
-        let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).await.expect("loopback has a free port");
-        let address = listener.local_addr().expect("a bound socket has an address");
+        let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0))
+            .await
+            .expect("loopback has a free port");
+        let address = listener
+            .local_addr()
+            .expect("a bound socket has an address");
         let spans = Spans::default();
-        let router = Router::new().route("/v1/traces", post(receive_spans)).with_state(spans.clone());
+        let router = Router::new()
+            .route("/v1/traces", post(receive_spans))
+            .with_state(spans.clone());
         let server = tokio::spawn(async move {
-            axum::serve(listener, router).await.expect("serving ends only with its task");
+            axum::serve(listener, router)
+                .await
+                .expect("serving ends only with its task");
         });
-        Self { url: format!("http://{address}"), spans, server }
+        Self {
+            url: format!("http://{address}"),
+            spans,
+            server,
+        }
     }
 
     /// Returns the endpoint for `OTEL_EXPORTER_OTLP_ENDPOINT`, without `/v1/traces`.
@@ -67,7 +79,10 @@ impl Otlp {
 
     /// Returns every span received so far.
     pub fn spans(&self) -> Vec<Span> {
-        self.spans.lock().unwrap_or_else(PoisonError::into_inner).clone()
+        self.spans
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner)
+            .clone()
     }
 }
 
@@ -80,8 +95,14 @@ impl Drop for Otlp {
 async fn receive_spans(State(spans): State<Spans>, body: Bytes) -> StatusCode {
     match ExportTraceServiceRequest::decode(body) {
         Ok(request) => {
-            let arrived = request.resource_spans.into_iter().flat_map(spans_of_resource);
-            spans.lock().unwrap_or_else(PoisonError::into_inner).extend(arrived);
+            let arrived = request
+                .resource_spans
+                .into_iter()
+                .flat_map(spans_of_resource);
+            spans
+                .lock()
+                .unwrap_or_else(PoisonError::into_inner)
+                .extend(arrived);
             // An empty body is an empty ExportTraceServiceResponse.
             StatusCode::OK
         }
@@ -90,9 +111,17 @@ async fn receive_spans(State(spans): State<Spans>, body: Bytes) -> StatusCode {
 }
 
 fn spans_of_resource(resource: ResourceSpans) -> Vec<Span> {
-    let attributes = attribute_texts(resource.resource.map(|resource| resource.attributes).unwrap_or_default());
+    let attributes = attribute_texts(
+        resource
+            .resource
+            .map(|resource| resource.attributes)
+            .unwrap_or_default(),
+    );
     let service = attributes.get("service.name").cloned().unwrap_or_default();
-    let spans = resource.scope_spans.into_iter().flat_map(|scope| scope.spans);
+    let spans = resource
+        .scope_spans
+        .into_iter()
+        .flat_map(|scope| scope.spans);
     let received = spans.map(|span| Span {
         trace: format_hex(&span.trace_id),
         id: format_hex(&span.span_id),
@@ -105,7 +134,10 @@ fn spans_of_resource(resource: ResourceSpans) -> Vec<Span> {
 }
 
 fn attribute_texts(pairs: Vec<KeyValue>) -> BTreeMap<String, String> {
-    pairs.into_iter().map(|pair| (pair.key, value_text(pair.value))).collect()
+    pairs
+        .into_iter()
+        .map(|pair| (pair.key, value_text(pair.value)))
+        .collect()
 }
 
 fn value_text(value: Option<AnyValue>) -> String {

@@ -30,7 +30,11 @@ pub struct PodRunner {
 
 impl PodRunner {
     /// Starts to run the pods of a namespace. `programs` contains the program of each image.
-    pub async fn start(cluster: &Kubernetes, namespace: &str, programs: &[(&str, PathBuf)]) -> Self {
+    pub async fn start(
+        cluster: &Kubernetes,
+        namespace: &str,
+        programs: &[(&str, PathBuf)],
+    ) -> Self {
         let kubelet = Arc::new(Kubelet::new(cluster.client().await, namespace));
         for (image, program) in programs {
             kubelet.add_image(image, program);
@@ -52,12 +56,19 @@ impl PodRunner {
 
     /// Returns the names of the pods whose process runs.
     pub fn running(&self) -> Vec<String> {
-        self.pods().into_iter().filter(|pod| !pod.process.has_ended()).map(|pod| pod.name).collect()
+        self.pods()
+            .into_iter()
+            .filter(|pod| !pod.process.has_ended())
+            .map(|pod| pod.name)
+            .collect()
     }
 
     /// Returns the variables of a pod whose name begins with `prefix`; `None` if there is none.
     pub fn variables(&self, prefix: &str) -> Option<BTreeMap<String, String>> {
-        let pod = self.pods().into_iter().find(|pod| pod.name.starts_with(prefix))?;
+        let pod = self
+            .pods()
+            .into_iter()
+            .find(|pod| pod.name.starts_with(prefix))?;
         Some(BTreeMap::clone(&pod.variables))
     }
 
@@ -88,7 +99,11 @@ impl PodRunner {
 
     /// Returns the last lines of the logs of all current pods, to show when a test fails.
     pub fn tails(&self) -> String {
-        self.pods().iter().map(|pod| pod.process.tail()).collect::<Vec<_>>().join("\n")
+        self.pods()
+            .iter()
+            .map(|pod| pod.process.tail())
+            .collect::<Vec<_>>()
+            .join("\n")
     }
 }
 

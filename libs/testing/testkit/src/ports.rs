@@ -24,7 +24,12 @@ static PORTS: Mutex<BTreeMap<Option<PathBuf>, ReservedPorts>> = Mutex::new(BTree
 /// If no port in the range is free.
 pub fn free_port() -> u16 {
     let network = std::fs::read_link("/proc/thread-self/ns/net").ok();
-    PORTS.lock().unwrap_or_else(PoisonError::into_inner).entry(network).or_default().take_port()
+    PORTS
+        .lock()
+        .unwrap_or_else(PoisonError::into_inner)
+        .entry(network)
+        .or_default()
+        .take_port()
 }
 
 #[derive(Default)]
@@ -67,7 +72,9 @@ mod tests {
     #[test]
     fn two_processes_never_get_the_same_port_although_no_server_has_bound_it() {
         let mut processes = [ReservedPorts::default(), ReservedPorts::default()];
-        let ports: BTreeSet<u16> = (0..2_000).map(|turn| processes[turn % 2].take_port()).collect();
+        let ports: BTreeSet<u16> = (0..2_000)
+            .map(|turn| processes[turn % 2].take_port())
+            .collect();
         assert_eq!(ports.len(), 2_000);
     }
 }

@@ -40,9 +40,20 @@ impl Process {
         let file = File::options().create(true).append(true).open(log);
         let file = file.unwrap_or_else(|e| panic!("cannot write {}: {e}", log.display()));
         let both = file.try_clone().expect("a file that is open can be shared");
-        command.stdin(Stdio::null()).stdout(both).stderr(file).process_group(0);
-        let state = Mutex::new(State { command, child: None });
-        let process = Self { name: name.into(), log: log.to_owned(), state };
+        command
+            .stdin(Stdio::null())
+            .stdout(both)
+            .stderr(file)
+            .process_group(0);
+        let state = Mutex::new(State {
+            command,
+            child: None,
+        });
+        let process = Self {
+            name: name.into(),
+            log: log.to_owned(),
+            state,
+        };
         process.restart();
         process
     }
@@ -52,7 +63,8 @@ impl Process {
         self.kill();
         let mut state = self.lock();
         let child = state.command.spawn();
-        let child = child.unwrap_or_else(|e| panic!("cannot start {} ({:?}): {e}", self.name, state.command));
+        let child = child
+            .unwrap_or_else(|e| panic!("cannot start {} ({:?}): {e}", self.name, state.command));
         reaper::kill_at_end(child.id());
         state.child = Some(child);
     }
@@ -64,7 +76,9 @@ impl Process {
 
     /// Kills the whole group by SIGKILL, even if paused, and waits for its end. Does nothing if it has ended.
     pub fn kill(&self) {
-        let Some(mut child) = self.lock().child.take() else { return };
+        let Some(mut child) = self.lock().child.take() else {
+            return;
+        };
         signal_group(child.id(), Signal::KILL);
         // Cannot fail or hang: the status of a child that has ended is kept.
         let _ = child.wait();
@@ -81,12 +95,19 @@ impl Process {
     ///
     /// # Panics
     /// If the group still runs after 10 s.
-    #[expect(clippy::disallowed_methods, reason = "a pause takes a moment, and callers are not asynchronous")]
+    #[expect(
+        clippy::disallowed_methods,
+        reason = "a pause takes a moment, and callers are not asynchronous"
+    )]
     pub fn pause(&self) {
         self.signal(Signal::STOP);
         let started = Instant::now();
         while self.pid().is_some_and(crate::processes::is_group_running) {
-            assert!(started.elapsed() < STOP_TIMEOUT, "{} does not stop at SIGSTOP", self.name);
+            assert!(
+                started.elapsed() < STOP_TIMEOUT,
+                "{} does not stop at SIGSTOP",
+                self.name
+            );
             std::thread::sleep(Duration::from_millis(1));
         }
     }
@@ -122,14 +143,21 @@ impl Process {
             async move {
                 match (exit_code, probing.await) {
                     (_, Ok(answer)) => Ok(Ok(answer)),
-                    (Some(code), Err(e)) => Ok(Err(format!("{} ended ({code:?}) before it was ready: {e}", self.name))),
+                    (Some(code), Err(e)) => Ok(Err(format!(
+                        "{} ended ({code:?}) before it was ready: {e}",
+                        self.name
+                    ))),
                     (None, Err(e)) => Err(e),
                 }
             }
         });
         // A process that still starts has returned no wrong result.
-        let answer = answer.await.map_err(|failure| format!("{TIMED_OUT}{failure}"));
-        answer.and_then(|answer| answer).unwrap_or_else(|e| panic!("{e}\n{}", self.tail()))
+        let answer = answer
+            .await
+            .map_err(|failure| format!("{TIMED_OUT}{failure}"));
+        answer
+            .and_then(|answer| answer)
+            .unwrap_or_else(|e| panic!("{e}\n{}", self.tail()))
     }
 
     /// Returns true if the process has ended or was killed.
@@ -148,7 +176,11 @@ impl Process {
         let text = String::from_utf8_lossy(&bytes);
         let lines: Vec<&str> = text.lines().collect();
         let last = &lines[lines.len().saturating_sub(MAX_SHOWN_LINES)..];
-        format!("--- last output of {} ---\n{}\n---", self.name, last.join("\n"))
+        format!(
+            "--- last output of {} ---\n{}\n---",
+            self.name,
+            last.join("\n")
+        )
     }
 
     /// Returns the exit code if the process has ended; `Some(None)` if a signal ended it.
@@ -177,7 +209,10 @@ impl Drop for Process {
 }
 
 fn signal_group(group: u32, signal: Signal) {
-    let group = i32::try_from(group).ok().and_then(Pid::from_raw).expect("a child's id is a positive i32");
+    let group = i32::try_from(group)
+        .ok()
+        .and_then(Pid::from_raw)
+        .expect("a child's id is a positive i32");
     // An error means that the group has just ended.
     let _ = kill_process_group(group, signal);
 }

@@ -40,7 +40,10 @@ pub struct RabbitMq {
 impl RabbitMq {
     /// Returns the folder with the data and the logs of a broker that this test has started.
     pub fn folder(&self) -> &std::path::Path {
-        self.folder.as_ref().expect("a shared broker has no folder here").path()
+        self.folder
+            .as_ref()
+            .expect("a shared broker has no folder here")
+            .path()
     }
 
     /// Starts a broker for one test. Returns `None`, and reports a skipped test, if RabbitMQ is not installed.
@@ -54,13 +57,21 @@ impl RabbitMq {
     /// Starts nodes with additional lines for `rabbitmq.conf`.
     async fn start_nodes(nodes: usize, folder: Folder, settings: &str) -> Option<Self> {
         let is_newer = programs::uses_newer_servers();
-        let names = if is_newer { ["rabbitmq-server-newer", "epmd-newer"] } else { ["rabbitmq-server", "epmd"] };
+        let names = if is_newer {
+            ["rabbitmq-server-newer", "epmd-newer"]
+        } else {
+            ["rabbitmq-server", "epmd"]
+        };
         let [server, epmd] = programs::find_programs(names)?;
         let epmd_port = free_port();
         let epmd = start_epmd(&epmd, epmd_port, &folder).await;
         let cluster = Cluster::new(server, folder.path(), epmd_port, nodes, settings);
         let nodes: Vec<Node> = (0..nodes).map(|number| cluster.start(number)).collect();
-        let broker = Self { nodes, _epmd: Some(epmd), folder: Some(folder) };
+        let broker = Self {
+            nodes,
+            _epmd: Some(epmd),
+            folder: Some(folder),
+        };
         for node in 0..broker.nodes.len() {
             broker.await_ready(node).await;
         }
@@ -100,7 +111,10 @@ impl RabbitMq {
 
     /// Returns the URLs of the management API of all nodes.
     pub fn managements(&self) -> Vec<String> {
-        self.nodes.iter().map(|node| node.management.clone()).collect()
+        self.nodes
+            .iter()
+            .map(|node| node.management.clone())
+            .collect()
     }
 
     /// Returns the number of nodes.
@@ -114,7 +128,10 @@ impl RabbitMq {
     /// If the broker refuses.
     pub async fn create_vhost(&self, name: &str) -> String {
         let first = &self.nodes[0];
-        let created = until("a fresh vhost", START_TIMEOUT, || management::create_vhost(&first.management, name)).await;
+        let created = until("a fresh vhost", START_TIMEOUT, || {
+            management::create_vhost(&first.management, name)
+        })
+        .await;
         created.unwrap_or_else(|e| panic!("{e}"));
         self.vhost_url(0, name)
     }
@@ -155,7 +172,8 @@ impl RabbitMq {
     /// # Panics
     /// If the broker comes from the environment, because its log is elsewhere.
     pub fn log(&self, node: usize) -> String {
-        let log = std::fs::read(self.process(node).log()).expect("a node that was started has a log");
+        let log =
+            std::fs::read(self.process(node).log()).expect("a node that was started has a log");
         String::from_utf8_lossy(&log).into_owned()
     }
 
@@ -187,7 +205,11 @@ impl RabbitMq {
     pub async fn await_ready(&self, node: usize) {
         let running = self.running_nodes().len();
         let management = &self.nodes[node].management;
-        self.process(node).await_ready(START_TIMEOUT, || management::check_nodes(management, running)).await;
+        self.process(node)
+            .await_ready(START_TIMEOUT, || {
+                management::check_nodes(management, running)
+            })
+            .await;
     }
 
     /// Waits until all running nodes serve and see each other, and repairs stuck nodes as an operator would. RabbitMQ 3
@@ -232,7 +254,11 @@ impl RabbitMq {
                 }
                 serves.map(|()| true)
             };
-            if !self.process(node).await_ready(START_TIMEOUT, serves_or_is_stuck).await {
+            if !self
+                .process(node)
+                .await_ready(START_TIMEOUT, serves_or_is_stuck)
+                .await
+            {
                 stuck.push(node);
             }
         }
@@ -243,40 +269,74 @@ impl RabbitMq {
     /// `restarted` is the time of the last restart, because the last line may be older. The log also keeps
     /// the `earlier_waits` of earlier starts.
     fn is_stuck(&self, node: usize, restarted: Instant, earlier_waits: usize) -> bool {
-        let changed = self.process(node).log().metadata().and_then(|log| log.modified());
-        let silence = changed.ok().and_then(|changed| changed.elapsed().ok()).unwrap_or_default();
+        let changed = self
+            .process(node)
+            .log()
+            .metadata()
+            .and_then(|log| log.modified());
+        let silence = changed
+            .ok()
+            .and_then(|changed| changed.elapsed().ok())
+            .unwrap_or_default();
         let age = restarted.elapsed();
-        let is_silent = if silence < age { silence > MAX_SILENCE } else { age > MAX_FIRST_SILENCE };
+        let is_silent = if silence < age {
+            silence > MAX_SILENCE
+        } else {
+            age > MAX_FIRST_SILENCE
+        };
         is_silent || self.log(node).matches(STILL_WAITING).count() > earlier_waits
     }
 
     /// Makes a stopped node treat its own tables as the newest at the next start.
     fn force_boot(&self, node: usize) {
-        let folder = self.folder.as_ref().expect("a broker of our own has a folder").path();
+        let folder = self
+            .folder
+            .as_ref()
+            .expect("a broker of our own has a folder")
+            .path();
         let tables = folder.join(format!("r{node}/mnesia/r{node}@localhost"));
         std::fs::write(tables.join("force_load"), "").expect("a folder of our own is writable");
     }
 
     fn running_nodes(&self) -> Vec<usize> {
-        let is_running = |node: &usize| self.nodes[*node].process.as_ref().is_none_or(|p| p.pid().is_some());
+        let is_running = |node: &usize| {
+            self.nodes[*node]
+                .process
+                .as_ref()
+                .is_none_or(|p| p.pid().is_some())
+        };
         (0..self.nodes.len()).filter(is_running).collect()
     }
 
     fn process(&self, node: usize) -> &Process {
         let process = self.nodes[node].process.as_ref();
-        process.expect("a broker from the environment is for sharing; use RabbitMq::start to kill nodes")
+        process.expect(
+            "a broker from the environment is for sharing; use RabbitMq::start to kill nodes",
+        )
     }
 }
 
 /// Returns the broker from the environment, or starts one for this process.
 async fn shared_once(nodes: usize) -> Option<RabbitMq> {
-    let Some((amqp, management)) = shared::read_list(shared::AMQP).zip(shared::read_list(shared::AMQP_MANAGEMENT))
+    let Some((amqp, management)) =
+        shared::read_list(shared::AMQP).zip(shared::read_list(shared::AMQP_MANAGEMENT))
     else {
         return RabbitMq::start(nodes).await;
     };
     let nodes = amqp.into_iter().zip(management);
-    let nodes = nodes.map(|(amqp, management)| Node { amqp, management, metrics: None, process: None }).collect();
-    Some(RabbitMq { nodes, _epmd: None, folder: None })
+    let nodes = nodes
+        .map(|(amqp, management)| Node {
+            amqp,
+            management,
+            metrics: None,
+            process: None,
+        })
+        .collect();
+    Some(RabbitMq {
+        nodes,
+        _epmd: None,
+        folder: None,
+    })
 }
 
 /// Starts a port mapper for this broker only, so that test runs do not affect each other, and no daemon is left behind.
@@ -284,6 +344,10 @@ async fn start_epmd(program: &std::path::Path, port: u16, folder: &Folder) -> Pr
     let mut command = std::process::Command::new(program);
     command.args(["-port", &port.to_string(), "-address", "127.0.0.1"]);
     let process = Process::start("epmd", command, &folder.path().join("epmd.log"));
-    process.await_ready(Duration::from_secs(30), || tokio::net::TcpStream::connect(("127.0.0.1", port))).await;
+    process
+        .await_ready(Duration::from_secs(30), || {
+            tokio::net::TcpStream::connect(("127.0.0.1", port))
+        })
+        .await;
     process
 }

@@ -41,16 +41,29 @@ for folder in $folders; do rm -rf -- "$folder" 2>/dev/null || { sleep 1; rm -rf 
 /// Never waited for, because it outlives this process.
 static REAPER: LazyLock<Mutex<Child>> = LazyLock::new(|| {
     let mut shell = Command::new("/bin/sh");
-    shell.args(["-c", SCRIPT]).stdin(Stdio::piped()).stdout(Stdio::null()).stderr(Stdio::null());
+    shell
+        .args(["-c", SCRIPT])
+        .stdin(Stdio::piped())
+        .stdout(Stdio::null())
+        .stderr(Stdio::null());
     // In its own group, so that a signal to the test's group (Ctrl-C, a runner's time-out) does not kill the shell
     // first.
-    Mutex::new(shell.process_group(0).spawn().expect("every Unix has /bin/sh"))
+    Mutex::new(
+        shell
+            .process_group(0)
+            .spawn()
+            .expect("every Unix has /bin/sh"),
+    )
 });
 
 fn send_line(line: &str) {
     let mut shell = REAPER.lock().unwrap_or_else(PoisonError::into_inner);
-    let pipe = shell.stdin.as_mut().expect("its standard input was asked to be a pipe");
-    pipe.write_all(line.as_bytes()).expect("the reaper lives as long as this process");
+    let pipe = shell
+        .stdin
+        .as_mut()
+        .expect("its standard input was asked to be a pipe");
+    pipe.write_all(line.as_bytes())
+        .expect("the reaper lives as long as this process");
 }
 
 /// Kills the process group when this process dies.

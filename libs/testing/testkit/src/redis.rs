@@ -51,10 +51,20 @@ impl RedisCluster {
     async fn run(server: &Path, client: &Path) -> Self {
         let folder = Folder::for_server("redis");
         let ports: Vec<u16> = (0..NODE_COUNT).map(|_| free_port()).collect();
-        let processes = ports.iter().map(|port| start_node(server, *port, folder.path())).collect();
-        let cluster = Self { ports, processes, slot_moves: Mutex::default(), _folder: Some(folder) };
+        let processes = ports
+            .iter()
+            .map(|port| start_node(server, *port, folder.path()))
+            .collect();
+        let cluster = Self {
+            ports,
+            processes,
+            slot_moves: Mutex::default(),
+            _folder: Some(folder),
+        };
         for node in 0..NODE_COUNT {
-            cluster.processes[node].await_ready(START_TIMEOUT, || cluster.ask(node, &["PING"])).await;
+            cluster.processes[node]
+                .await_ready(START_TIMEOUT, || cluster.ask(node, &["PING"]))
+                .await;
         }
         cluster.create_cluster(client).await;
         cluster
@@ -73,13 +83,23 @@ impl RedisCluster {
 
     /// Returns the URLs of all nodes.
     pub fn urls(&self) -> Vec<String> {
-        self.ports.iter().map(|port| format!("redis://127.0.0.1:{port}")).collect()
+        self.ports
+            .iter()
+            .map(|port| format!("redis://127.0.0.1:{port}"))
+            .collect()
     }
 
     /// Returns one URL that names all nodes.
     pub fn url(&self) -> String {
-        let others: Vec<String> = self.ports[1..].iter().map(|port| format!("node=127.0.0.1:{port}")).collect();
-        format!("redis-cluster://127.0.0.1:{}?{}", self.ports[0], others.join("&"))
+        let others: Vec<String> = self.ports[1..]
+            .iter()
+            .map(|port| format!("node=127.0.0.1:{port}"))
+            .collect();
+        format!(
+            "redis-cluster://127.0.0.1:{}?{}",
+            self.ports[0],
+            others.join("&")
+        )
     }
 
     /// Returns the node that is currently the key's master, as seen by a running node.
@@ -91,8 +111,13 @@ impl RedisCluster {
         let slot: u16 = slot.parse().map_err(|_| format!("not a slot: {slot}"))?;
         let view = self.ask_any_node(&["CLUSTER", "NODES"]).await?;
         let line = view.lines().find(|line| is_master_of(line, slot));
-        let port = line.and_then(port_of).ok_or_else(|| format!("slot {slot} has no master in\n{view}"))?;
-        self.ports.iter().position(|p| *p == port).ok_or_else(|| format!("port {port} is not a node of this cluster"))
+        let port = line
+            .and_then(port_of)
+            .ok_or_else(|| format!("slot {slot} has no master in\n{view}"))?;
+        self.ports
+            .iter()
+            .position(|p| *p == port)
+            .ok_or_else(|| format!("port {port} is not a node of this cluster"))
     }
 
     /// Returns the current replica of a master.
@@ -101,11 +126,24 @@ impl RedisCluster {
     /// If no node responds, or the master has no replica.
     pub async fn replica_of(&self, master: usize) -> Result<usize, String> {
         let view = self.ask_any_node(&["CLUSTER", "NODES"]).await?;
-        let ids: BTreeMap<&str, u16> = view.lines().filter_map(|l| Some((l.split(' ').next()?, port_of(l)?))).collect();
-        let id = ids.iter().find(|(_, port)| **port == self.ports[master]).map(|(id, _)| *id);
-        let line = view.lines().find(|line| line.split(' ').nth(3) == id && line.contains("slave"));
-        let port = line.and_then(port_of).ok_or_else(|| format!("node {master} has no replica in\n{view}"))?;
-        self.ports.iter().position(|p| *p == port).ok_or_else(|| format!("port {port} is not a node of this cluster"))
+        let ids: BTreeMap<&str, u16> = view
+            .lines()
+            .filter_map(|l| Some((l.split(' ').next()?, port_of(l)?)))
+            .collect();
+        let id = ids
+            .iter()
+            .find(|(_, port)| **port == self.ports[master])
+            .map(|(id, _)| *id);
+        let line = view
+            .lines()
+            .find(|line| line.split(' ').nth(3) == id && line.contains("slave"));
+        let port = line
+            .and_then(port_of)
+            .ok_or_else(|| format!("node {master} has no replica in\n{view}"))?;
+        self.ports
+            .iter()
+            .position(|p| *p == port)
+            .ok_or_else(|| format!("port {port} is not a node of this cluster"))
     }
 
     /// Waits until the replica of a master has confirmed all writes that the master had at the time of the call.
@@ -113,12 +151,20 @@ impl RedisCluster {
     /// # Panics
     /// If that takes too long.
     pub async fn await_replica(&self, master: usize) {
-        let info = self.ask(master, &["INFO", "replication"]).await.unwrap_or_else(|e| panic!("{e}"));
-        let written = find_number(&info, "master_repl_offset:").unwrap_or_else(|| panic!("no offset in\n{info}"));
+        let info = self
+            .ask(master, &["INFO", "replication"])
+            .await
+            .unwrap_or_else(|e| panic!("{e}"));
+        let written = find_number(&info, "master_repl_offset:")
+            .unwrap_or_else(|| panic!("no offset in\n{info}"));
         let confirmed = until("a replica with all writes", START_TIMEOUT, || async {
             let info = self.ask(master, &["INFO", "replication"]).await?;
             let offset = find_number(&info, "state=online,offset=");
-            if offset.is_some_and(|offset| offset >= written) { Ok(()) } else { Err(info) }
+            if offset.is_some_and(|offset| offset >= written) {
+                Ok(())
+            } else {
+                Err(info)
+            }
         });
         confirmed.await.unwrap_or_else(|e| panic!("{e}"));
     }
@@ -142,7 +188,9 @@ impl RedisCluster {
     pub async fn restart(&self, node: usize) {
         let process = self.process(node);
         process.restart();
-        process.await_ready(START_TIMEOUT, || self.ask(node, &["PING"])).await;
+        process
+            .await_ready(START_TIMEOUT, || self.ask(node, &["PING"]))
+            .await;
     }
 
     /// Waits until every slot is served.
@@ -179,38 +227,66 @@ impl RedisCluster {
     }
 
     fn is_running(&self, node: usize) -> bool {
-        self.processes.get(node).is_none_or(|process| process.pid().is_some())
+        self.processes
+            .get(node)
+            .is_none_or(|process| process.pid().is_some())
     }
 
     async fn create_cluster(&self, client: &Path) {
         let addresses = self.ports.iter().map(|port| format!("127.0.0.1:{port}"));
         let mut create = Command::new(client);
-        create.args(["--cluster", "create"]).args(addresses).args(["--cluster-replicas", "1", "--cluster-yes"]);
-        let output = create.output().expect("redis-cli was found and is executable");
-        assert!(output.status.success(), "no cluster was created: {}", String::from_utf8_lossy(&output.stdout));
+        create.args(["--cluster", "create"]).args(addresses).args([
+            "--cluster-replicas",
+            "1",
+            "--cluster-yes",
+        ]);
+        let output = create
+            .output()
+            .expect("redis-cli was found and is executable");
+        assert!(
+            output.status.success(),
+            "no cluster was created: {}",
+            String::from_utf8_lossy(&output.stdout)
+        );
         self.await_ok().await;
         // `redis-cli` makes the first three nodes masters; their replicas attach a little later.
         for master in 0..NODE_COUNT / 2 {
             let replica = until("a replica in sync", START_TIMEOUT, || async {
                 let info = self.ask(master, &["INFO", "replication"]).await?;
-                if info.contains("state=online") { Ok(()) } else { Err(info) }
+                if info.contains("state=online") {
+                    Ok(())
+                } else {
+                    Err(info)
+                }
             });
-            replica.await.unwrap_or_else(|e| panic!("{e}\n{}", self.process(master).tail()));
+            replica
+                .await
+                .unwrap_or_else(|e| panic!("{e}\n{}", self.process(master).tail()));
         }
     }
 
     fn process(&self, node: usize) -> &Process {
         let process = self.processes.get(node);
-        process.expect("a cluster from the environment is for sharing; use RedisCluster::start to kill nodes")
+        process.expect(
+            "a cluster from the environment is for sharing; use RedisCluster::start to kill nodes",
+        )
     }
 }
 
 async fn shared_once() -> Option<RedisCluster> {
-    let Some(urls) = shared::read_list(shared::REDIS) else { return RedisCluster::start().await };
+    let Some(urls) = shared::read_list(shared::REDIS) else {
+        return RedisCluster::start().await;
+    };
     let port = |url: &String| url.rsplit(':').next().and_then(|port| port.parse().ok());
     let ports: Option<Vec<u16>> = urls.iter().map(port).collect();
-    let ports = ports.unwrap_or_else(|| panic!("{} is not a list of redis://host:port", shared::REDIS));
-    Some(RedisCluster { ports, processes: Vec::new(), slot_moves: Mutex::default(), _folder: None })
+    let ports =
+        ports.unwrap_or_else(|| panic!("{} is not a list of redis://host:port", shared::REDIS));
+    Some(RedisCluster {
+        ports,
+        processes: Vec::new(),
+        slot_moves: Mutex::default(),
+        _folder: None,
+    })
 }
 
 fn start_node(server: &Path, port: u16, folder: &Path) -> Process {
@@ -220,25 +296,52 @@ fn start_node(server: &Path, port: u16, folder: &Path) -> Process {
     let bus = free_port().to_string();
     let timeout = NODE_TIMEOUT.as_millis().to_string();
     let mut command = Command::new(server);
-    command.current_dir(&folder).args(["--bind", "127.0.0.1", "--port", &port_text, "--cluster-port", &bus]);
-    command.args(["--cluster-enabled", "yes", "--cluster-config-file", "nodes.conf"]);
-    command.args(["--cluster-node-timeout", &timeout, "--maxmemory-policy", "noeviction"]);
+    command.current_dir(&folder).args([
+        "--bind",
+        "127.0.0.1",
+        "--port",
+        &port_text,
+        "--cluster-port",
+        &bus,
+    ]);
+    command.args([
+        "--cluster-enabled",
+        "yes",
+        "--cluster-config-file",
+        "nodes.conf",
+    ]);
+    command.args([
+        "--cluster-node-timeout",
+        &timeout,
+        "--maxmemory-policy",
+        "noeviction",
+    ]);
     command.args(["--save", "", "--appendonly", "no"]);
     Process::start(format!("redis {port}"), command, &folder.join("log"))
 }
 
 fn check_slots(info: &str) -> Result<(), String> {
     let wanted = ["cluster_state:ok", "cluster_slots_ok:16384"];
-    if wanted.iter().all(|w| info.contains(w)) { Ok(()) } else { Err(info.lines().take(3).collect()) }
+    if wanted.iter().all(|w| info.contains(w)) {
+        Ok(())
+    } else {
+        Err(info.lines().take(3).collect())
+    }
 }
 
 /// Checks a line of `CLUSTER NODES`: id, address, flags, master, ping, pong, epoch, link, slots…
 fn is_master_of(line: &str, slot: u16) -> bool {
     let fields: Vec<&str> = line.split(' ').collect();
-    let flags: Vec<&str> = fields.get(2).map(|flags| flags.split(',').collect()).unwrap_or_default();
+    let flags: Vec<&str> = fields
+        .get(2)
+        .map(|flags| flags.split(',').collect())
+        .unwrap_or_default();
     flags.contains(&"master")
         && !flags.contains(&"fail")
-        && fields.iter().skip(8).any(|range| contains_slot(range, slot))
+        && fields
+            .iter()
+            .skip(8)
+            .any(|range| contains_slot(range, slot))
 }
 
 fn contains_slot(range: &str, slot: u16) -> bool {
@@ -249,9 +352,19 @@ fn contains_slot(range: &str, slot: u16) -> bool {
 /// Returns the number after the first occurrence of a name.
 fn find_number(info: &str, name: &str) -> Option<u64> {
     let (_, rest) = info.split_once(name)?;
-    rest.split(|c: char| !c.is_ascii_digit()).next()?.parse().ok()
+    rest.split(|c: char| !c.is_ascii_digit())
+        .next()?
+        .parse()
+        .ok()
 }
 
 fn port_of(line: &str) -> Option<u16> {
-    line.split(' ').nth(1)?.split('@').next()?.rsplit(':').next()?.parse().ok()
+    line.split(' ')
+        .nth(1)?
+        .split('@')
+        .next()?
+        .rsplit(':')
+        .next()?
+        .parse()
+        .ok()
 }

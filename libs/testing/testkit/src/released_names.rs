@@ -49,34 +49,68 @@ fn parse_breaks<'a>(text: &'a str, list: &str) -> Vec<Break<'a>> {
     let mut breaks = vec![];
     for line in text.lines().filter(|line| !line.starts_with('#')) {
         let columns: Vec<_> = line.split('|').map(str::trim).collect();
-        let [its_list, old, new, announcement] = columns[..] else { panic!("expected four columns: {line}") };
-        assert!(!announcement.is_empty(), "expected words of the changelog: {line}");
+        let [its_list, old, new, announcement] = columns[..] else {
+            panic!("expected four columns: {line}")
+        };
+        assert!(
+            !announcement.is_empty(),
+            "expected words of the changelog: {line}"
+        );
         if its_list == list {
-            breaks.push(Break { old, new, announcement });
+            breaks.push(Break {
+                old,
+                new,
+                announcement,
+            });
         }
     }
     breaks
 }
 
-fn find_problems(released: &str, names: &BTreeSet<String>, breaks: &[Break<'_>], changelog: &str) -> Vec<String> {
+fn find_problems(
+    released: &str,
+    names: &BTreeSet<String>,
+    breaks: &[Break<'_>],
+    changelog: &str,
+) -> Vec<String> {
     let mut problems = vec![];
-    let gone: Vec<_> = released.lines().filter(|name| !names.contains(*name)).collect();
+    let gone: Vec<_> = released
+        .lines()
+        .filter(|name| !names.contains(*name))
+        .collect();
 
     for name in &gone {
-        match breaks.iter().find_map(|one| Some((one.new, one.strip_from(name)?))) {
+        match breaks
+            .iter()
+            .find_map(|one| Some((one.new, one.strip_from(name)?)))
+        {
             Some(("", _)) => {}
             Some((new, rest)) if names.contains(&format!("{new}{rest}")) => {}
-            _ => problems.push(format!("users rely on `{name}`; keep it, or list it in breaks.txt")),
+            _ => problems.push(format!(
+                "users rely on `{name}`; keep it, or list it in breaks.txt"
+            )),
         }
     }
 
-    let newest = changelog.split("\n## ").nth(1).unwrap_or_default().split_whitespace().collect::<Vec<_>>().join(" ");
+    let newest = changelog
+        .split("\n## ")
+        .nth(1)
+        .unwrap_or_default()
+        .split_whitespace()
+        .collect::<Vec<_>>()
+        .join(" ");
     for one in breaks {
         if !gone.iter().any(|name| one.strip_from(name).is_some()) {
-            problems.push(format!("`{}` is not gone; remove it from breaks.txt", one.old));
+            problems.push(format!(
+                "`{}` is not gone; remove it from breaks.txt",
+                one.old
+            ));
         }
         if !newest.contains(one.announcement) {
-            problems.push(format!("the newest section of the changelog lacks {}", one.announcement));
+            problems.push(format!(
+                "the newest section of the changelog lacks {}",
+                one.announcement
+            ));
         }
     }
     problems

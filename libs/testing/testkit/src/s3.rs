@@ -66,11 +66,19 @@ impl S3 {
         let port = free_port();
         let process = start_gateway(gateway, port, &data, folder.path(), iam.is_some(), size);
         let endpoint = format!("http://127.0.0.1:{port}");
-        process.await_ready(START_TIMEOUT, || http().get(&endpoint).send()).await;
+        process
+            .await_ready(START_TIMEOUT, || http().get(&endpoint).send())
+            .await;
         if let Some(pid) = process.pid().filter(|_| size.is_some()) {
             data = format!("/proc/{pid}/root{}", data.display()).into();
         }
-        Self { endpoint, data, process: Some(process), iam, _folder: Some(folder) }
+        Self {
+            endpoint,
+            data,
+            process: Some(process),
+            iam,
+            _folder: Some(folder),
+        }
     }
 
     /// Returns the server that all tests of a binary, or of the whole run, share. Use your own [`S3::create_bucket`].
@@ -97,9 +105,16 @@ impl S3 {
     /// # Panics
     /// If the server was started without one.
     pub fn users(&self) -> Vec<String> {
-        let content = std::fs::read(self.iam().folder.join(IAM_FILE)).expect("the IAM service has written its file");
-        let content: Value = serde_json::from_slice(&content).expect("the file is replaced as a whole");
-        content["users"].as_object().into_iter().flatten().map(|(name, _)| name.clone()).collect()
+        let content = std::fs::read(self.iam().folder.join(IAM_FILE))
+            .expect("the IAM service has written its file");
+        let content: Value =
+            serde_json::from_slice(&content).expect("the file is replaced as a whole");
+        content["users"]
+            .as_object()
+            .into_iter()
+            .flatten()
+            .map(|(name, _)| name.clone())
+            .collect()
     }
 
     /// Returns the id of the access key.
@@ -143,7 +158,9 @@ impl S3 {
     /// Restarts the server, and waits until it responds.
     pub async fn restart(&self) {
         self.process().restart();
-        self.process().await_ready(START_TIMEOUT, || http().get(&self.endpoint).send()).await;
+        self.process()
+            .await_ready(START_TIMEOUT, || http().get(&self.endpoint).send())
+            .await;
     }
 
     /// Pauses the server by SIGSTOP: connections stay open and silent.
@@ -157,19 +174,27 @@ impl S3 {
     }
 
     fn iam(&self) -> &Iam {
-        self.iam.as_ref().expect("use S3::start_with_iam for a server with users")
+        self.iam
+            .as_ref()
+            .expect("use S3::start_with_iam for a server with users")
     }
 
     fn process(&self) -> &Process {
-        self.process.as_ref().expect("a server from the environment is for sharing; use S3::start to pause it")
+        self.process
+            .as_ref()
+            .expect("a server from the environment is for sharing; use S3::start to pause it")
     }
 }
 
 async fn shared_once() -> Option<S3> {
     match shared::read_list(shared::S3).as_deref() {
-        Some([data, endpoint]) => {
-            Some(S3 { endpoint: endpoint.clone(), data: data.into(), process: None, iam: None, _folder: None })
-        }
+        Some([data, endpoint]) => Some(S3 {
+            endpoint: endpoint.clone(),
+            data: data.into(),
+            process: None,
+            iam: None,
+            _folder: None,
+        }),
         Some(_) => panic!("{} must be <folder>,<endpoint>", shared::S3),
         None => S3::start().await,
     }
@@ -182,24 +207,47 @@ async fn start_iam(gateway: &Path, folder: &Path) -> Iam {
     std::fs::create_dir_all(&users).expect("a folder of our own is writable");
     let mut command = gateway_command(gateway, port);
     // The root path redirects to the website of the program.
-    command.args(["--health", "/healthz", "iam", "--dir"]).arg(&users);
+    command
+        .args(["--health", "/healthz", "iam", "--dir"])
+        .arg(&users);
     command.arg("--private-ports").arg(folder.join(IAM_SOCKET));
     let process = Process::start("versitygw iam", command, &folder.join("iam.log"));
     let url = format!("http://127.0.0.1:{port}");
-    process.await_ready(START_TIMEOUT, || http().get(format!("{url}/healthz")).send()).await;
-    Iam { url, folder: users, _process: process }
+    process
+        .await_ready(START_TIMEOUT, || {
+            http().get(format!("{url}/healthz")).send()
+        })
+        .await;
+    Iam {
+        url,
+        folder: users,
+        _process: process,
+    }
 }
 
-fn start_gateway(gateway: &Path, port: u16, data: &Path, folder: &Path, has_iam: bool, size: Option<&str>) -> Process {
+fn start_gateway(
+    gateway: &Path,
+    port: u16,
+    data: &Path,
+    folder: &Path,
+    has_iam: bool,
+    size: Option<&str>,
+) -> Process {
     let mut command = gateway_command(gateway, port);
     if has_iam {
-        command.arg("--iam-standalone-endpoint").arg(folder.join(IAM_SOCKET));
+        command
+            .arg("--iam-standalone-endpoint")
+            .arg(folder.join(IAM_SOCKET));
     }
     command.arg("posix").arg(data);
     if let Some(size) = size {
         let script = format!(r#"mount -t tmpfs -o size={size} tmpfs "$0" && exec "$@""#);
         let mut within = Command::new("unshare");
-        within.args(["--mount", "sh", "-c", &script]).arg(data).arg(gateway).args(command.get_args());
+        within
+            .args(["--mount", "sh", "-c", &script])
+            .arg(data)
+            .arg(gateway)
+            .args(command.get_args());
         command = within;
     }
     Process::start("versitygw", command, &folder.join("log"))
@@ -207,7 +255,14 @@ fn start_gateway(gateway: &Path, port: u16, data: &Path, folder: &Path, has_iam:
 
 fn gateway_command(gateway: &Path, port: u16) -> Command {
     let mut command = Command::new(gateway);
-    command.args(["--access", "marea-test", "--secret", "marea-test-secret", "--region", "us-east-1"]);
+    command.args([
+        "--access",
+        "marea-test",
+        "--secret",
+        "marea-test-secret",
+        "--region",
+        "us-east-1",
+    ]);
     command.args(["--port", &format!("127.0.0.1:{port}"), "--quiet"]);
     command
 }

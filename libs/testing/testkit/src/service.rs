@@ -46,12 +46,21 @@ impl Service {
         let address = format!("127.0.0.1:{}", free_port());
         let mut command = Command::new(binary(name));
         command.args(arguments);
-        for (variable, _) in std::env::vars_os().filter(|(v, _)| v.to_string_lossy().starts_with("MAREA_")) {
+        for (variable, _) in
+            std::env::vars_os().filter(|(v, _)| v.to_string_lossy().starts_with("MAREA_"))
+        {
             command.env_remove(variable);
         }
-        command.current_dir(folder.path()).env("MAREA_LISTEN", &address).envs(variables.iter().copied());
+        command
+            .current_dir(folder.path())
+            .env("MAREA_LISTEN", &address)
+            .envs(variables.iter().copied());
         let process = Process::start(name, command, &folder.path().join("log"));
-        Self { url: format!("http://{address}"), process, _folder: folder }
+        Self {
+            url: format!("http://{address}"),
+            process,
+            _folder: folder,
+        }
     }
 
     /// Waits until `/readyz` succeeds.
@@ -59,7 +68,9 @@ impl Service {
     /// # Panics
     /// If the service ends, or is not ready in time. The message has the last lines of the log.
     pub async fn await_ready(&self) {
-        self.process.await_ready(START_TIMEOUT, || check_ready(&self.url)).await;
+        self.process
+            .await_ready(START_TIMEOUT, || check_ready(&self.url))
+            .await;
     }
 
     /// Returns the service's URL, without a path.
@@ -74,11 +85,18 @@ impl Service {
 }
 
 async fn check_ready(url: &str) -> Result<(), String> {
-    let response = http().get(format!("{url}/readyz")).timeout(Duration::from_secs(5)).send().await;
+    let response = http()
+        .get(format!("{url}/readyz"))
+        .timeout(Duration::from_secs(5))
+        .send()
+        .await;
     let response = response.map_err(|e| e.to_string())?;
     match response.status().as_u16() {
         200 => Ok(()),
-        status => Err(format!("/readyz returned {status}: {}", response.text().await.unwrap_or_default())),
+        status => Err(format!(
+            "/readyz returned {status}: {}",
+            response.text().await.unwrap_or_default()
+        )),
     }
 }
 
@@ -89,11 +107,19 @@ async fn check_ready(url: &str) -> Result<(), String> {
 pub fn binary(name: &str) -> PathBuf {
     // With `PACKAGE`, any other program may be left from an earlier build.
     let is_own = std::env::var("CARGO_PKG_NAME").is_ok_and(|package| package == name);
-    let is_current =
-        std::env::var("TESTKIT_PROGRAMS").map_or(true, |built| built.split(' ').any(|other| other == name));
-    assert!(is_own || is_current, "add `{name}` to `package.metadata.test-programs` in the Cargo.toml of this test");
+    let is_current = std::env::var("TESTKIT_PROGRAMS")
+        .map_or(true, |built| built.split(' ').any(|other| other == name));
+    assert!(
+        is_own || is_current,
+        "add `{name}` to `package.metadata.test-programs` in the Cargo.toml of this test"
+    );
     let test = std::env::current_exe().expect("a running test knows its file");
     // The test is target/<profile>/deps/it-1234 or target/<profile>/testkit.
-    let built = test.ancestors().skip(1).take(2).map(|folder| folder.join(name)).find(|path| path.is_file());
+    let built = test
+        .ancestors()
+        .skip(1)
+        .take(2)
+        .map(|folder| folder.join(name))
+        .find(|path| path.is_file());
     built.unwrap_or_else(|| panic!("the binary `{name}` is not built (run make build)"))
 }

@@ -21,7 +21,9 @@ pub const KUBERNETES: &str = "TESTKIT_KUBERNETES_FOLDER";
 pub(crate) fn read_list(variable: &str) -> Option<Vec<String>> {
     // Starting a server does this too, and the clients of the tests rely on it.
     tls::install_tls();
-    let value = std::env::var(variable).ok().filter(|value| !value.is_empty())?;
+    let value = std::env::var(variable)
+        .ok()
+        .filter(|value| !value.is_empty())?;
     Some(value.split(',').map(str::to_owned).collect())
 }
 
@@ -43,6 +45,7 @@ pub async fn start_all() -> Vec<(&'static str, String)> {
     variables.extend(redis.map(|cluster| (REDIS, cluster.urls().join(","))));
     variables.extend(s3.map(|s3| (S3, format!("{},{}", s3.data().display(), s3.url()))));
     variables.extend(mongo.map(|mongo| (MONGO, mongo.port().to_string())));
-    variables.extend(kubernetes.map(|cluster| (KUBERNETES, cluster.folder().display().to_string())));
+    variables
+        .extend(kubernetes.map(|cluster| (KUBERNETES, cluster.folder().display().to_string())));
     variables
 }

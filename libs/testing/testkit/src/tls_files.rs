@@ -39,7 +39,11 @@ impl TlsFiles {
 
     /// Returns the parameters of a URL that name the client's certificate and key.
     pub fn client_query(&self) -> String {
-        format!("certfile={}&keyfile={}", self.certificate.display(), self.key.display())
+        format!(
+            "certfile={}&keyfile={}",
+            self.certificate.display(),
+            self.key.display()
+        )
     }
 
     /// Returns the parameters of a URL that name all files.

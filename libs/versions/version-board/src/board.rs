@@ -44,7 +44,9 @@ pub struct ServiceRow {
 }
 
 /// State of a service in an environment.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, ToSchema)]
+#[derive(
+    Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, ToSchema,
+)]
 #[serde(rename_all = "snake_case")]
 pub enum CellState {
     /// Runs as wanted.
@@ -63,8 +65,14 @@ pub enum CellState {
 
 impl CellState {
     /// All states.
-    pub const ALL: [Self; 6] =
-        [Self::Ready, Self::Stopped, Self::Reported, Self::RollingOut, Self::Drifted, Self::Failed];
+    pub const ALL: [Self; 6] = [
+        Self::Ready,
+        Self::Stopped,
+        Self::Reported,
+        Self::RollingOut,
+        Self::Drifted,
+        Self::Failed,
+    ];
 
     /// Returns true if a person must act.
     pub fn is_problem(self) -> bool {
@@ -140,8 +148,13 @@ impl VersionCell {
     /// Returns the text for people. It begins with "not running" if the cell shows a version that is only expected.
     pub fn explain(&self) -> Cow<'_, str> {
         // Without a workload, the cell shows the wanted version.
-        let is_absent =
-            self.state == CellState::RollingOut && self.ready.is_none() && self.wanted.as_ref() == Some(&self.version);
-        if is_absent { format!("not running, {}", self.text).into() } else { self.text.as_str().into() }
+        let is_absent = self.state == CellState::RollingOut
+            && self.ready.is_none()
+            && self.wanted.as_ref() == Some(&self.version);
+        if is_absent {
+            format!("not running, {}", self.text).into()
+        } else {
+            self.text.as_str().into()
+        }
     }
 }

@@ -58,14 +58,22 @@ impl ServiceEvent {
     /// # Errors
     /// All problems, each with the field of the event.
     pub fn check(self, now: Timestamp) -> Result<DeploymentReport, Vec<Problem>> {
-        let Self { context, subject, .. } = &self;
-        let predicate = context.event_type.strip_prefix(TYPE_PREFIX).and_then(|rest| rest.split('.').next());
+        let Self {
+            context, subject, ..
+        } = &self;
+        let predicate = context
+            .event_type
+            .strip_prefix(TYPE_PREFIX)
+            .and_then(|rest| rest.split('.').next());
         let removed = match predicate {
             Some("deployed" | "upgraded" | "rolledback") => false,
             Some("removed") => true,
             _ => {
-                let expected = format!("expected {TYPE_PREFIX}deployed, upgraded, rolledback or removed");
-                return Err(vec![Problem::error("invalid_report", expected).at("context.type")]);
+                let expected =
+                    format!("expected {TYPE_PREFIX}deployed, upgraded, rolledback or removed");
+                return Err(vec![
+                    Problem::error("invalid_report", expected).at("context.type"),
+                ]);
             }
         };
         let artifact = subject.content.artifact_id.as_deref().filter(|_| !removed);
@@ -103,7 +111,8 @@ impl ServiceEvent {
             "repository" => &["repository"],
             _ => &[],
         };
-        keys.iter().find_map(|key| Some((*key, self.custom_data.get(key)?.as_str()?)))
+        keys.iter()
+            .find_map(|key| Some((*key, self.custom_data.get(key)?.as_str()?)))
     }
 
     /// Returns the place in the event from which a field of a report comes.
@@ -132,14 +141,22 @@ fn convert_id(id: &str, type_prefix: &str) -> String {
         return joined;
     }
     // Stored names contain this checksum: FNV-1a with 32 bits, which the crate `fnv` does not offer.
-    let checksum = path.bytes().fold(0x811c_9dc5_u32, |sum, byte| (sum ^ u32::from(byte)).wrapping_mul(0x0100_0193));
+    let checksum = path.bytes().fold(0x811c_9dc5_u32, |sum, byte| {
+        (sum ^ u32::from(byte)).wrapping_mul(0x0100_0193)
+    });
     let end = format!("-{checksum:08x}");
-    format!("{}{end}", last.get(..name::MAX_LENGTH - end.len()).unwrap_or(last))
+    format!(
+        "{}{end}",
+        last.get(..name::MAX_LENGTH - end.len()).unwrap_or(last)
+    )
 }
 
 /// Returns `checkout` of `shop/checkout`.
 fn last_segment(id: &str) -> &str {
-    id.trim_end_matches('/').rsplit('/').next().unwrap_or_default()
+    id.trim_end_matches('/')
+        .rsplit('/')
+        .next()
+        .unwrap_or_default()
 }
 
 /// Parts of a release that `artifactId` names.
@@ -154,8 +171,9 @@ impl Artifact {
     /// Parses a package URL such as `pkg:oci/checkout@sha256%3A0b31…?repository_url=ghcr.io/shop/checkout&tag=1.4.2`.
     /// Other texts are versions.
     fn parse(text: &str) -> Self {
-        let Some((kind, rest)) =
-            text.strip_prefix("pkg:").and_then(|rest| rest.trim_start_matches('/').split_once('/'))
+        let Some((kind, rest)) = text
+            .strip_prefix("pkg:")
+            .and_then(|rest| rest.trim_start_matches('/').split_once('/'))
         else {
             return Self::of_version(text.to_owned());
         };
@@ -165,8 +183,12 @@ impl Artifact {
         let path = decode(path);
         let version = decode(version);
         let qualifier = |name: &str| {
-            let mut pairs = qualifiers.split('&').filter_map(|pair| pair.split_once('='));
-            pairs.find(|(key, _)| *key == name).map(|(_, value)| decode(value))
+            let mut pairs = qualifiers
+                .split('&')
+                .filter_map(|pair| pair.split_once('='));
+            pairs
+                .find(|(key, _)| *key == name)
+                .map(|(_, value)| decode(value))
         };
         if !matches!(kind, "oci" | "docker") {
             return Self::of_version(version);
@@ -184,20 +206,36 @@ impl Artifact {
             version => (Some(version), None),
         };
         let tag = tag.as_deref().filter(|tag| !tag.is_empty());
-        let image = ImageRef { repository: &repository, tag, digest: digest.as_deref() };
-        Self { image: Some(image.to_string()), ..Self::default() }
+        let image = ImageRef {
+            repository: &repository,
+            tag,
+            digest: digest.as_deref(),
+        };
+        Self {
+            image: Some(image.to_string()),
+            ..Self::default()
+        }
     }
 
     fn of_version(version: String) -> Self {
         let is_hexadecimal = version.bytes().all(|b| b.is_ascii_hexdigit());
         match version.len() {
             0 => Self::default(),
-            _ if is_sha256(&version) => Self { image: Some(format!("@sha256:{version}")), ..Self::default() },
+            _ if is_sha256(&version) => Self {
+                image: Some(format!("@sha256:{version}")),
+                ..Self::default()
+            },
             // A number without letters may be a date.
             7..=40 if is_hexadecimal && version.contains(|c: char| c.is_ascii_alphabetic()) => {
-                Self { commit: Some(version), ..Self::default() }
+                Self {
+                    commit: Some(version),
+                    ..Self::default()
+                }
             }
-            _ => Self { version: Some(version), ..Self::default() },
+            _ => Self {
+                version: Some(version),
+                ..Self::default()
+            },
         }
     }
 }

@@ -12,7 +12,10 @@ pub struct BoardClock {
 impl BoardClock {
     /// Creates a clock that shows this time.
     pub fn new(now: Timestamp) -> Self {
-        Self { now, next_change: None }
+        Self {
+            now,
+            next_change: None,
+        }
     }
 
     /// Returns true if a time has passed. Otherwise, the answer changes then: see [`Self::next_change`].

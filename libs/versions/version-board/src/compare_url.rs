@@ -27,9 +27,15 @@ pub fn find_repository(link: &str) -> Option<String> {
     // GitLab's projects may be nested; `-` separates them from their pages.
     let (repository, end) = match path.split_once("/-/") {
         Some((project, _)) => (project, GITLAB_END),
-        None if host == "github.com" => {
-            (path.get(..path.match_indices('/').nth(1).map_or(path.len(), |(end, _)| end))?, "")
-        }
+        None if host == "github.com" => (
+            path.get(
+                ..path
+                    .match_indices('/')
+                    .nth(1)
+                    .map_or(path.len(), |(end, _)| end),
+            )?,
+            "",
+        ),
         None => return None,
     };
     let address = url.join(&format!("/{repository}{end}")).ok()?;
@@ -59,18 +65,30 @@ pub fn create_compare_url(repository: &str, from: &Release, to: &Release) -> Opt
 /// Returns the name of a release in Git. Versions are usually tags.
 fn reference(release: &Release) -> Option<String> {
     let by_tag = || find_tag_reference(release.image_ref().tag?);
-    let name = release.commit.as_deref().or(release.version.as_deref()).or_else(by_tag)?;
+    let name = release
+        .commit
+        .as_deref()
+        .or(release.version.as_deref())
+        .or_else(by_tag)?;
     Some(utf8_percent_encode(name, RESERVED).to_string())
 }
 
 /// Returns the commit in the tag of an image, such as `main-9f1c3ab`, or the tag itself if it is a version.
 fn find_tag_reference(tag: &str) -> Option<&str> {
-    let mut parts = tag.split(|c: char| !c.is_ascii_alphanumeric()).map(|part| part.strip_prefix('g').unwrap_or(part));
+    let mut parts = tag
+        .split(|c: char| !c.is_ascii_alphanumeric())
+        .map(|part| part.strip_prefix('g').unwrap_or(part));
     let is_commit = |part: &&str| {
         // Digits alone may be a date, and letters alone a word.
-        let is_mixed = part.bytes().any(|b| b.is_ascii_digit()) && part.bytes().any(|b| b.is_ascii_alphabetic());
-        COMMIT_LENGTHS.contains(&part.len()) && is_mixed && part.bytes().all(|b| b.is_ascii_hexdigit())
+        let is_mixed = part.bytes().any(|b| b.is_ascii_digit())
+            && part.bytes().any(|b| b.is_ascii_alphabetic());
+        COMMIT_LENGTHS.contains(&part.len())
+            && is_mixed
+            && part.bytes().all(|b| b.is_ascii_hexdigit())
     };
-    let is_version = tag.trim_start_matches('v').starts_with(|c: char| c.is_ascii_digit()) && tag.contains('.');
+    let is_version = tag
+        .trim_start_matches('v')
+        .starts_with(|c: char| c.is_ascii_digit())
+        && tag.contains('.');
     parts.rfind(is_commit).or(is_version.then_some(tag))
 }

@@ -53,10 +53,16 @@ impl DeployedRelease {
         for (environment, deployments) in history.deployments() {
             let mut earlier = Vec::<Release>::new();
             all.extend(deployments.into_iter().map(|entry| {
-                let release = entry.release.as_ref().filter(|release| !release.is_unknown());
+                let release = entry
+                    .release
+                    .as_ref()
+                    .filter(|release| !release.is_unknown());
                 let is_repeated = release.is_some_and(|release| has_returned(release, &earlier));
                 earlier.extend(release.cloned());
-                Self { rollback: is_repeated, ..Self::new(environment, entry) }
+                Self {
+                    rollback: is_repeated,
+                    ..Self::new(environment, entry)
+                }
             }));
         }
         all.sort_by_key(|one| std::cmp::Reverse(one.at));
@@ -64,20 +70,39 @@ impl DeployedRelease {
     }
 
     fn new(environment: &Name, entry: HistoryEntry) -> Self {
-        let HistoryEntry { at, release, by, link, source } = entry;
+        let HistoryEntry {
+            at,
+            release,
+            by,
+            link,
+            source,
+        } = entry;
         let version = release.as_ref().map(|release| release.label().to_owned());
         let release = release.unwrap_or_default();
         let environment = environment.clone();
         let commit = release.commit;
         let image = release.image;
-        Self { environment, at, version, commit, image, by, link, source, rollback: false }
+        Self {
+            environment,
+            at,
+            version,
+            commit,
+            image,
+            by,
+            link,
+            source,
+            rollback: false,
+        }
     }
 }
 
 /// Returns true if a release is one of the earlier ones. If its tag had several builds, only the digest shows that.
 fn has_returned(release: &Release, earlier: &[Release]) -> bool {
     let has_digest = |release: &Release| release.image_ref().digest.is_some();
-    let is_other_build = |one: &Release| has_digest(one) && !release.repeats(one) && one.key() == release.key();
+    let is_other_build =
+        |one: &Release| has_digest(one) && !release.repeats(one) && one.key() == release.key();
     let needs_digest = has_digest(release) && earlier.iter().any(is_other_build);
-    earlier.iter().any(|one| release.repeats(one) && (!needs_digest || has_digest(one)))
+    earlier
+        .iter()
+        .any(|one| release.repeats(one) && (!needs_digest || has_digest(one)))
 }

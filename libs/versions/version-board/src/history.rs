@@ -65,7 +65,9 @@ impl HistoryEntry {
     /// report, which has the same time.
     fn is_same(&self, other: &Self) -> bool {
         match (&self.release, &other.release) {
-            (Some(own), Some(others)) => own.repeats(others) || (own == others && self.at == other.at),
+            (Some(own), Some(others)) => {
+                own.repeats(others) || (own == others && self.at == other.at)
+            }
             (own, others) => own.is_none() && others.is_none(),
         }
     }
@@ -142,7 +144,11 @@ impl ServiceHistory {
 
     /// Adds the details of a retry to the report that it repeats, even if another release was reported in between.
     /// Returns `None` if the report is not a retry. Only the link to a pipeline distinguishes a retry from a rollback.
-    pub(crate) fn add_retry(&mut self, environment: &Name, report: &HistoryEntry) -> Option<ReportEffect> {
+    pub(crate) fn add_retry(
+        &mut self,
+        environment: &Name,
+        report: &HistoryEntry,
+    ) -> Option<ReportEffect> {
         let is_repeated = |known: &HistoryEntry| {
             let age = report.at.duration_since(known.at);
             let has_same_link = known.link.is_some() && known.link == report.link;
@@ -162,7 +168,9 @@ impl ServiceHistory {
                 let removal = entries.last().filter(|last| last.release.is_none())?;
                 Some((removal.at, name))
             });
-            let Some((_, oldest)) = abandoned.min() else { return };
+            let Some((_, oldest)) = abandoned.min() else {
+                return;
+            };
             let oldest = oldest.clone();
             self.environments.remove(&oldest);
         }
@@ -170,13 +178,23 @@ impl ServiceHistory {
 
     /// Returns the deployments of each environment, oldest first.
     pub fn deployments(&self) -> impl Iterator<Item = (&Name, Vec<HistoryEntry>)> {
-        self.environments.iter().map(|(environment, entries)| (environment, list_deployments(entries)))
+        self.environments
+            .iter()
+            .map(|(environment, entries)| (environment, list_deployments(entries)))
     }
 
     /// Adds the version and commit of a release that is known only by its image, if another report named them.
     fn complete_release(&self, release: &mut Release) {
-        let known = self.environments.values().flatten().filter_map(|entry| entry.release.as_ref());
-        for other in known.filter(|other| other.is_same(release)).cloned().collect::<Vec<_>>() {
+        let known = self
+            .environments
+            .values()
+            .flatten()
+            .filter_map(|entry| entry.release.as_ref());
+        for other in known
+            .filter(|other| other.is_same(release))
+            .cloned()
+            .collect::<Vec<_>>()
+        {
             release.add_missing_names(&other);
         }
     }

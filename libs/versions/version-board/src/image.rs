@@ -21,11 +21,21 @@ pub struct ImageRef<'a> {
 impl<'a> ImageRef<'a> {
     /// Splits a reference. Accepts any text.
     pub fn parse(text: &'a str) -> Self {
-        let (named, digest) = text.split_once('@').map_or((text, None), |(named, digest)| (named, Some(digest)));
+        let (named, digest) = text
+            .split_once('@')
+            .map_or((text, None), |(named, digest)| (named, Some(digest)));
         // A colon before the last slash belongs to the registry's port.
         match named.rsplit_once(':') {
-            Some((repository, tag)) if !tag.contains('/') => Self { repository, tag: Some(tag), digest },
-            _ => Self { repository: named, tag: None, digest },
+            Some((repository, tag)) if !tag.contains('/') => Self {
+                repository,
+                tag: Some(tag),
+                digest,
+            },
+            _ => Self {
+                repository: named,
+                tag: None,
+                digest,
+            },
         }
     }
 
@@ -37,17 +47,24 @@ impl<'a> ImageRef<'a> {
     /// Returns the tag if it contains a digit. Other tags, such as `latest` and `main`, are assumed to point to a newer
     /// image later.
     pub fn fixed_tag(&self) -> Option<&'a str> {
-        self.tag.filter(|tag| tag.contains(|c: char| c.is_ascii_digit()))
+        self.tag
+            .filter(|tag| tag.contains(|c: char| c.is_ascii_digit()))
     }
 
     /// Returns true if both are the same image with different tags.
     pub(crate) fn has_other_tag(&self, other: &ImageRef<'_>) -> bool {
-        self.tag.zip(other.tag).is_some_and(|(own, others)| !is_same_version(own, others)) && self.has_same_name(other)
+        self.tag
+            .zip(other.tag)
+            .is_some_and(|(own, others)| !is_same_version(own, others))
+            && self.has_same_name(other)
     }
 
     /// Returns true if both are the same image with different digests.
     pub(crate) fn has_other_digest(&self, other: &ImageRef<'_>) -> bool {
-        self.digest.zip(other.digest).is_some_and(|(own, others)| own != others) && self.has_same_name(other)
+        self.digest
+            .zip(other.digest)
+            .is_some_and(|(own, others)| own != others)
+            && self.has_same_name(other)
     }
 
     /// Ignores the registry, because each environment may have its own. An event may name only a digest.

@@ -40,8 +40,17 @@ pub struct Lag {
 /// Names the releases and the environment. Names the days only if there is a whole one.
 impl fmt::Display for Lag {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let days = if self.days == 0 { String::new() } else { format!(" and {}", format_count(self.days, "day")) };
-        write!(f, "{}{days} behind {}", format_count(self.releases, "release"), self.environment)
+        let days = if self.days == 0 {
+            String::new()
+        } else {
+            format!(" and {}", format_count(self.days, "day"))
+        };
+        write!(
+            f,
+            "{}{days} behind {}",
+            format_count(self.releases, "release"),
+            self.environment
+        )
     }
 }
 
@@ -57,25 +66,34 @@ pub fn find_lag(
     clock: &mut BoardClock,
 ) -> Option<Lag> {
     let releases = summary.releases();
-    let is_newer =
-        |one: usize, other: usize| one != other && Rank::new(releases, one).is_newer_than(&Rank::new(releases, other));
-    let (ahead, newest) =
-        left.iter().copied().reduce(|best, next| if is_newer(best.1, next.1) { best } else { next })?;
+    let is_newer = |one: usize, other: usize| {
+        one != other && Rank::new(releases, one).is_newer_than(&Rank::new(releases, other))
+    };
+    let (ahead, newest) = left
+        .iter()
+        .copied()
+        .reduce(|best, next| if is_newer(best.1, next.1) { best } else { next })?;
     if newest == own {
         return None;
     }
     let missing = list_missing(releases, (here, own), (ahead, newest));
-    let since = missing.iter().map(|position| releases[*position].first).min()?;
+    let since = missing
+        .iter()
+        .map(|position| releases[*position].first)
+        .min()?;
     let count = missing.len().min(MAX_RELEASES);
     Some(Lag {
         environment: ahead.clone(),
         releases: u32::try_from(count).unwrap_or(u32::MAX),
         days: clock.count_days(since),
         since,
-        changes: summary
-            .repository
-            .as_deref()
-            .and_then(|repository| create_compare_url(repository, &releases[own].release, &releases[newest].release)),
+        changes: summary.repository.as_deref().and_then(|repository| {
+            create_compare_url(
+                repository,
+                &releases[own].release,
+                &releases[newest].release,
+            )
+        }),
     })
 }
 
@@ -87,22 +105,35 @@ fn list_missing(
 ) -> Vec<usize> {
     let ran_in = |position: usize, name: &Name| releases[position].environments.contains(name);
     // Releases that never ran in the environment ahead are not missing.
-    let candidates = (0..releases.len()).filter(|position| *position == newest || ran_in(*position, ahead));
+    let candidates =
+        (0..releases.len()).filter(|position| *position == newest || ran_in(*position, ahead));
     let lowest = Rank::new(releases, own);
     let highest = Rank::new(releases, newest);
     match lowest.order_by_number(&highest) {
         Some(Ordering::Less) => {
-            let is_between = |rank: &Rank<'_>| rank.is_newer_than(&lowest) && !rank.is_newer_than(&highest);
-            candidates.filter(|position| is_between(&Rank::new(releases, *position))).collect()
+            let is_between =
+                |rank: &Rank<'_>| rank.is_newer_than(&lowest) && !rank.is_newer_than(&highest);
+            candidates
+                .filter(|position| is_between(&Rank::new(releases, *position)))
+                .collect()
         }
         Some(_) => vec![],
         None => {
             // Counts the releases after the last one that both environments had. Usually that is the release that runs
             // here. If this release never ran in the environment ahead, an earlier one is searched.
-            let find_common =
-                || (0..=newest).rev().find(|position| ran_in(*position, ahead) && ran_in(*position, here));
-            let common = if ran_in(own, ahead) { own } else { find_common().unwrap_or(own) };
-            candidates.filter(|position| (common + 1..=newest).contains(position)).collect()
+            let find_common = || {
+                (0..=newest)
+                    .rev()
+                    .find(|position| ran_in(*position, ahead) && ran_in(*position, here))
+            };
+            let common = if ran_in(own, ahead) {
+                own
+            } else {
+                find_common().unwrap_or(own)
+            };
+            candidates
+                .filter(|position| (common + 1..=newest).contains(position))
+                .collect()
         }
     }
 }
@@ -115,7 +146,10 @@ struct Rank<'a> {
 
 impl<'a> Rank<'a> {
     fn new(releases: &'a [KnownRelease], position: usize) -> Self {
-        Self { number: VersionNumber::of_release(&releases[position].release), position }
+        Self {
+            number: VersionNumber::of_release(&releases[position].release),
+            position,
+        }
     }
 
     fn order_by_number(&self, other: &Self) -> Option<Ordering> {
@@ -123,6 +157,8 @@ impl<'a> Rank<'a> {
     }
 
     fn is_newer_than(&self, other: &Self) -> bool {
-        self.order_by_number(other).unwrap_or_else(|| self.position.cmp(&other.position)).is_gt()
+        self.order_by_number(other)
+            .unwrap_or_else(|| self.position.cmp(&other.position))
+            .is_gt()
     }
 }

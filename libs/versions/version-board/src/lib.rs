@@ -33,7 +33,9 @@ pub use matching::{ReportedServices, SERVICE_LABELS};
 pub use name::{InvalidName, Name};
 pub use release::Release;
 pub use report::{DeploymentReport, ReportBody};
-pub use rollout::{ControllerKind, PodCounts, RolloutState, RolloutStatus, RunningTrial, RunningWorkload, Stall};
+pub use rollout::{
+    ControllerKind, PodCounts, RolloutState, RolloutStatus, RunningTrial, RunningWorkload, Stall,
+};
 pub use row::{EnvironmentView, RowInput, build_row, list_unreported};
 pub use summary::{KnownRelease, ServiceSummary, WantedRelease};
 pub use task_model::PodFailure;

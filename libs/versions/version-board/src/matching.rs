@@ -47,31 +47,50 @@ impl<'a> ReportedServices<'a> {
         }
         let mut by_label = HashMap::<_, Vec<_>>::new();
         for workload in workloads {
-            workload.labeled_service.iter().for_each(|label| by_label.entry(label).or_default().push(workload));
+            workload
+                .labeled_service
+                .iter()
+                .for_each(|label| by_label.entry(label).or_default().push(workload));
         }
         for (label, parts) in by_label {
             let is_reported = reported.services.contains(label);
-            let components: HashSet<_> = parts.iter().filter_map(|part| part.component.as_ref()).collect();
+            let components: HashSet<_> = parts
+                .iter()
+                .filter_map(|part| part.component.as_ref())
+                .collect();
             // A reported service keeps all parts unless its image shows which of them it is.
-            let has_row = !is_reported || parts.iter().any(|part| reported.find_by_image(part) == Some(label));
-            reported.charts.extend((components.len() > 1 && has_row).then_some(label));
+            let has_row = !is_reported
+                || parts
+                    .iter()
+                    .any(|part| reported.find_by_image(part) == Some(label));
+            reported
+                .charts
+                .extend((components.len() > 1 && has_row).then_some(label));
             reported.labeled.extend(is_reported.then_some(label));
         }
         reported
     }
 
     fn find_by_image(&self, workload: &RunningWorkload) -> Option<&'a Name> {
-        workload
-            .images
-            .iter()
-            .find_map(|image| self.by_repository.get(ImageRef::parse(image).repository).copied().flatten())
+        workload.images.iter().find_map(|image| {
+            self.by_repository
+                .get(ImageRef::parse(image).repository)
+                .copied()
+                .flatten()
+        })
     }
 
     /// Returns `<label>-<component>` for a part of a chart, unless it runs the image of the service with that label.
     fn name_component(&self, workload: &RunningWorkload) -> Option<Name> {
-        let label = workload.labeled_service.as_ref().filter(|label| self.charts.contains(label))?;
-        let name: Name = format!("{label}-{}", workload.component.as_ref()?).parse().ok()?;
-        (self.services.contains(&name) || self.find_by_image(workload) != Some(label)).then_some(name)
+        let label = workload
+            .labeled_service
+            .as_ref()
+            .filter(|label| self.charts.contains(label))?;
+        let name: Name = format!("{label}-{}", workload.component.as_ref()?)
+            .parse()
+            .ok()?;
+        (self.services.contains(&name) || self.find_by_image(workload) != Some(label))
+            .then_some(name)
     }
 
     /// Returns the service of a workload: a reported one by label, by the application that it is a part of, by image
@@ -90,10 +109,15 @@ impl<'a> ReportedServices<'a> {
         let images = || workload.images.iter().map(|image| ImageRef::parse(image));
         // A pipeline may report a service under another name than its label, so the image finds it. But if another
         // workload's label names the reported service, this one is a different service with the same image.
-        let by_image = self.find_by_image(workload).filter(|name| label.is_none() || !self.labeled.contains(name));
-        let by_last_part = own_name.and_then(|name| self.by_last_part.get(name.as_str()).copied().flatten());
+        let by_image = self
+            .find_by_image(workload)
+            .filter(|name| label.is_none() || !self.labeled.contains(name));
+        let by_last_part =
+            own_name.and_then(|name| self.by_last_part.get(name.as_str()).copied().flatten());
         let found = by_image.or(by_last_part).or(named).or(own_name);
-        found.cloned().or_else(|| images().next()?.name().parse().ok())
+        found
+            .cloned()
+            .or_else(|| images().next()?.name().parse().ok())
     }
 }
 

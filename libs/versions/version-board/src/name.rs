@@ -38,8 +38,13 @@ impl FromStr for Name {
         let is_end = |b: Option<&u8>| b.is_some_and(u8::is_ascii_alphanumeric);
         let bytes = text.as_bytes();
         // The name becomes a part of storage keys, so it must not be `.` or `..`.
-        let valid = is_end(bytes.first()) && is_end(bytes.last()) && bytes.iter().copied().all(is_inner);
-        if valid && bytes.len() <= MAX_LENGTH { Ok(Self(text.to_ascii_lowercase().into())) } else { Err(InvalidName) }
+        let valid =
+            is_end(bytes.first()) && is_end(bytes.last()) && bytes.iter().copied().all(is_inner);
+        if valid && bytes.len() <= MAX_LENGTH {
+            Ok(Self(text.to_ascii_lowercase().into()))
+        } else {
+            Err(InvalidName)
+        }
     }
 }
 

@@ -4,7 +4,9 @@ use serde::{Deserialize, Serialize};
 
 use crate::{
     image::ImageRef,
-    tag::{self, MIN_COMMIT_DIGITS, is_same_commit, is_same_version, may_be_commit, normalize_version},
+    tag::{
+        self, MIN_COMMIT_DIGITS, is_same_commit, is_same_version, may_be_commit, normalize_version,
+    },
     version_number::VersionNumber,
 };
 
@@ -33,7 +35,10 @@ pub struct Release {
 impl Release {
     /// Creates the release that a container with this image runs.
     pub fn of_image(image: &str) -> Self {
-        Self { image: Some(image.to_owned()), ..Self::default() }
+        Self {
+            image: Some(image.to_owned()),
+            ..Self::default()
+        }
     }
 
     /// Returns true if the release has no names. Two unknown releases may be different ones.
@@ -43,7 +48,10 @@ impl Release {
 
     /// Returns the parts of the image; all are empty without one.
     pub fn image_ref(&self) -> ImageRef<'_> {
-        self.image.as_deref().map(ImageRef::parse).unwrap_or_default()
+        self.image
+            .as_deref()
+            .map(ImageRef::parse)
+            .unwrap_or_default()
     }
 
     /// Returns the short text that identifies the release for people: version, tag, commit or digest, else `unknown`.
@@ -51,9 +59,20 @@ impl Release {
         let image = self.image_ref();
         let digest = || image.digest.map(shorten_digest);
         let version = self.version.as_deref();
-        let version = version.map(|version| if is_whole_commit(version) { shorten(version) } else { version });
-        let known = version.or_else(|| image.fixed_tag()).or_else(|| self.commit.as_deref().map(shorten));
-        let known = known.or_else(digest).or(image.tag).unwrap_or(image.repository);
+        let version = version.map(|version| {
+            if is_whole_commit(version) {
+                shorten(version)
+            } else {
+                version
+            }
+        });
+        let known = version
+            .or_else(|| image.fixed_tag())
+            .or_else(|| self.commit.as_deref().map(shorten));
+        let known = known
+            .or_else(digest)
+            .or(image.tag)
+            .unwrap_or(image.repository);
         if known.is_empty() { "unknown" } else { known }
     }
 
@@ -69,7 +88,9 @@ impl Release {
             (Some(own), Some(others), _) if !is_same_commit(own, others) => {
                 format!("{label} (commit {})", shorten(own))
             }
-            _ if image.has_other_tag(&other.image_ref()) => format!("{label} (tag {})", image.tag.unwrap_or_default()),
+            _ if image.has_other_tag(&other.image_ref()) => {
+                format!("{label} (tag {})", image.tag.unwrap_or_default())
+            }
             (_, _, Some(digest)) => format!("{label} (digest {})", shorten_digest(digest)),
             _ => label.to_owned(),
         }
@@ -79,10 +100,22 @@ impl Release {
     /// and builds of one version share a key.
     pub fn key(&self) -> String {
         let image = self.image_ref();
-        let version =
-            self.version.as_deref().or_else(|| image.fixed_tag()).map(|version| normalize_version(version).collect());
-        let commit = || Some(self.commit.as_deref()?.get(..MIN_COMMIT_DIGITS)?.to_ascii_lowercase());
-        version.or_else(commit).unwrap_or_else(|| image.digest.or(image.tag).unwrap_or_default().to_owned())
+        let version = self
+            .version
+            .as_deref()
+            .or_else(|| image.fixed_tag())
+            .map(|version| normalize_version(version).collect());
+        let commit = || {
+            Some(
+                self.commit
+                    .as_deref()?
+                    .get(..MIN_COMMIT_DIGITS)?
+                    .to_ascii_lowercase(),
+            )
+        };
+        version
+            .or_else(commit)
+            .unwrap_or_else(|| image.digest.or(image.tag).unwrap_or_default().to_owned())
     }
 
     /// Returns true if two releases are the same. `None` if they have no comparable field, for example a digest and a
@@ -102,7 +135,11 @@ impl Release {
         if let (Some(own_tag), Some(other_tag)) = (own.tag, others.tag) {
             // A tag such as `latest` may have moved in the meantime.
             let is_same = own_tag == other_tag;
-            return if is_same && own.fixed_tag().is_none() { None } else { Some(is_same) };
+            return if is_same && own.fixed_tag().is_none() {
+                None
+            } else {
+                Some(is_same)
+            };
         }
         let by_tag = |release: &Self, image: ImageRef<'_>| release.compare_tag(image.fixed_tag()?);
         by_tag(self, others).or_else(|| by_tag(other, own))
@@ -132,26 +169,34 @@ impl Release {
             return false;
         }
         // The running image may have its version from the report of an earlier build.
-        let is_other_build =
-            own.has_other_tag(&others) && others.fixed_tag().is_some_and(|tag| self.compare_tag(tag) != Some(true));
+        let is_other_build = own.has_other_tag(&others)
+            && others
+                .fixed_tag()
+                .is_some_and(|tag| self.compare_tag(tag) != Some(true));
         is_other_build || self.compare(running) == Some(false)
     }
 
     /// Returns true if this release has no image, and its version is in the tag of `running` with an unknown addition.
     pub(crate) fn may_lack_image_of(&self, running: &Self) -> bool {
-        let (None, Some(version), Some(tag)) = (&self.image, &self.version, running.image_ref().tag) else {
+        let (None, Some(version), Some(tag)) =
+            (&self.image, &self.version, running.image_ref().tag)
+        else {
             return false;
         };
         let is_number = |c: char| c.is_ascii_digit() || c == '.';
         let parts = tag.split_once(version.as_str());
-        parts.is_some_and(|(before, after)| !before.ends_with(is_number) && !after.starts_with(is_number))
+        parts.is_some_and(|(before, after)| {
+            !before.ends_with(is_number) && !after.starts_with(is_number)
+        })
     }
 
     /// Adds version and commit of an equal release if they are missing here.
     pub fn add_missing_names(&mut self, equal: &Self) {
         // An image that was tagged again, for example from `2.0-rc.1` to `2.0`, has the version of its new tag.
-        let is_tagged_again =
-            || self.image_ref().has_other_tag(&equal.image_ref()) && VersionNumber::of_release(self).is_some();
+        let is_tagged_again = || {
+            self.image_ref().has_other_tag(&equal.image_ref())
+                && VersionNumber::of_release(self).is_some()
+        };
         if self.version.is_none() && equal.version.is_some() && !is_tagged_again() {
             self.version.clone_from(&equal.version);
         }
@@ -164,8 +209,16 @@ impl Release {
         let own = self.image_ref();
         let others = equal.image_ref();
         if equal.image.is_some() && own.has_same_name(&others) {
-            let repository = if own.repository.is_empty() { others.repository } else { own.repository };
-            let image = ImageRef { repository, tag: own.tag.or(others.tag), digest: own.digest.or(others.digest) };
+            let repository = if own.repository.is_empty() {
+                others.repository
+            } else {
+                own.repository
+            };
+            let image = ImageRef {
+                repository,
+                tag: own.tag.or(others.tag),
+                digest: own.digest.or(others.digest),
+            };
             self.image = Some(image.to_string());
         }
     }
@@ -181,10 +234,16 @@ impl Release {
     fn compare_tag(&self, tag: &str) -> Option<bool> {
         let version = self.version.as_deref();
         // Some pipelines use the commit as the version.
-        let commits = version.filter(|version| may_be_commit(version)).into_iter().chain(self.commit.as_deref());
-        let by_commit = commits.filter_map(|commit| tag::compare_commit(tag, commit)).max();
-        let by_version =
-            version.filter(|version| !is_whole_commit(version)).map(|version| tag::has_version(tag, version));
+        let commits = version
+            .filter(|version| may_be_commit(version))
+            .into_iter()
+            .chain(self.commit.as_deref());
+        let by_commit = commits
+            .filter_map(|commit| tag::compare_commit(tag, commit))
+            .max();
+        let by_version = version
+            .filter(|version| !is_whole_commit(version))
+            .map(|version| tag::has_version(tag, version));
         // `None` is less than `Some(false)`, which is less than `Some(true)`.
         by_version.max(by_commit)
     }

@@ -93,12 +93,18 @@ impl ReportBody {
     /// # Errors
     /// All problems, each with its field.
     pub fn check(self, now: Timestamp) -> Result<DeploymentReport, Vec<Problem>> {
-        let has_text = |field: &Option<String>| field.as_deref().is_some_and(|text| !text.trim().is_empty());
-        if self.removed || [&self.version, &self.commit, &self.image].into_iter().any(has_text) {
+        let has_text =
+            |field: &Option<String>| field.as_deref().is_some_and(|text| !text.trim().is_empty());
+        if self.removed
+            || [&self.version, &self.commit, &self.image]
+                .into_iter()
+                .any(has_text)
+        {
             return self.check_fields(now);
         }
         let mut problems = self.check_fields(now).err().unwrap_or_default();
-        let expected = "expected a version, a commit or an image, or `removed: true` without any of them";
+        let expected =
+            "expected a version, a commit or an image, or `removed: true` without any of them";
         problems.push(Problem::error("invalid_report", expected).at("version"));
         Err(problems)
     }
@@ -117,19 +123,35 @@ impl ReportBody {
             image: checker.check_image(self.image),
         };
         if checker.problems.is_empty() && self.removed && !release.is_unknown() {
-            checker.add("version", "expected no version, commit or image, because `removed` is true");
+            checker.add(
+                "version",
+                "expected no version, commit or image, because `removed` is true",
+            );
         }
         let by = checker.check_text("by", self.by, MAX_PERSON_LENGTH);
         let link = checker.check_link("link", self.link);
         let repository = checker.check_link("repository", self.repository);
         let at = checker.check_time(self.at, now);
-        let (Some(service), Some(environment), true) = (service, environment, checker.problems.is_empty()) else {
+        let (Some(service), Some(environment), true) =
+            (service, environment, checker.problems.is_empty())
+        else {
             return Err(checker.problems);
         };
         let repository = repository.or_else(|| find_repository(link.as_deref()?));
         let release = (!self.removed).then_some(release);
-        let entry = HistoryEntry { at, release, by, link, source: ReportSource::Pipeline };
-        Ok(DeploymentReport { service, environment, entry, repository })
+        let entry = HistoryEntry {
+            at,
+            release,
+            by,
+            link,
+            source: ReportSource::Pipeline,
+        };
+        Ok(DeploymentReport {
+            service,
+            environment,
+            entry,
+            repository,
+        })
     }
 }
 
@@ -141,30 +163,53 @@ struct FieldChecker {
 
 impl FieldChecker {
     fn add(&mut self, field: &str, message: impl Into<String>) {
-        self.problems.push(Problem::error("invalid_report", message).at(field));
+        self.problems
+            .push(Problem::error("invalid_report", message).at(field));
     }
 
     fn check_name(&mut self, field: &str, text: &str) -> Option<Name> {
-        text.parse::<Name>().map_err(|error| self.add(field, error.to_string())).ok()
+        text.parse::<Name>()
+            .map_err(|error| self.add(field, error.to_string()))
+            .ok()
     }
 
     /// Returns a text without spaces around it, or nothing if it is empty.
-    fn check_text(&mut self, field: &str, text: Option<String>, max_length: usize) -> Option<String> {
+    fn check_text(
+        &mut self,
+        field: &str,
+        text: Option<String>,
+        max_length: usize,
+    ) -> Option<String> {
         let text = text?.trim().to_owned();
         if text.chars().count() > max_length {
             self.add(field, format!("expected up to {max_length} characters"));
         } else if find_disguise(&text).is_some() {
-            self.add(field, "expected a text without control characters and invisible characters");
+            self.add(
+                field,
+                "expected a text without control characters and invisible characters",
+            );
         }
         Some(text).filter(|text| !text.is_empty())
     }
 
     /// Returns a text that has only letters, digits and `others`.
-    fn check_code(&mut self, field: &str, text: Option<String>, max_length: usize, others: &str) -> Option<String> {
+    fn check_code(
+        &mut self,
+        field: &str,
+        text: Option<String>,
+        max_length: usize,
+        others: &str,
+    ) -> Option<String> {
         let text = self.check_text(field, text, max_length)?;
-        if !text.chars().all(|c| c.is_ascii_alphanumeric() || others.contains(c)) {
+        if !text
+            .chars()
+            .all(|c| c.is_ascii_alphanumeric() || others.contains(c))
+        {
             let shown: Vec<_> = others.chars().map(String::from).collect();
-            self.add(field, format!("expected letters, digits and {}", shown.join(" ")));
+            self.add(
+                field,
+                format!("expected letters, digits and {}", shown.join(" ")),
+            );
         }
         Some(text)
     }
@@ -178,7 +223,9 @@ impl FieldChecker {
     }
 
     fn check_commit(&mut self, commit: Option<String>) -> Option<String> {
-        let commit = commit.map(|commit| commit.trim().to_owned()).filter(|commit| !commit.is_empty())?;
+        let commit = commit
+            .map(|commit| commit.trim().to_owned())
+            .filter(|commit| !commit.is_empty())?;
         // SHA-256 has 64 digits.
         if !(7..=64).contains(&commit.len()) || !commit.bytes().all(|b| b.is_ascii_hexdigit()) {
             self.add("commit", "expected 7 to 64 hexadecimal digits");
@@ -189,15 +236,23 @@ impl FieldChecker {
     /// Accepts only web addresses, because a page makes them clickable.
     fn check_link(&mut self, field: &str, link: Option<String>) -> Option<String> {
         let link = self.check_text(field, link, MAX_LINK_LENGTH)?;
-        let url = Url::parse(&link).ok().filter(|url| matches!(url.scheme(), "http" | "https"));
+        let url = Url::parse(&link)
+            .ok()
+            .filter(|url| matches!(url.scheme(), "http" | "https"));
         match url {
             Some(url) if url.username().is_empty() && url.password().is_none() => Some(url.into()),
             Some(_) => {
-                self.add(field, "expected an address without a user name and a password");
+                self.add(
+                    field,
+                    "expected an address without a user name and a password",
+                );
                 None
             }
             None => {
-                self.add(field, "expected an address that begins with `https://` or `http://`");
+                self.add(
+                    field,
+                    "expected an address that begins with `https://` or `http://`",
+                );
                 None
             }
         }
@@ -206,7 +261,10 @@ impl FieldChecker {
     fn check_time(&mut self, at: Option<Timestamp>, now: Timestamp) -> Timestamp {
         let at = at.unwrap_or(now);
         if at.duration_since(now) > MAX_CLOCK_DIFFERENCE {
-            self.add("at", format!("{at} is in the future; the server's time is {now}"));
+            self.add(
+                "at",
+                format!("{at} is in the future; the server's time is {now}"),
+            );
         } else if at.as_second() < EARLIEST_SECOND {
             self.add("at", format!("{at} is too early; check the clock"));
         }

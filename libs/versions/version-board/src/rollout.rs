@@ -25,7 +25,12 @@ pub enum ControllerKind {
 
 impl ControllerKind {
     /// All kinds.
-    pub const ALL: [Self; 4] = [Self::Deployment, Self::StatefulSet, Self::DaemonSet, Self::Rollout];
+    pub const ALL: [Self; 4] = [
+        Self::Deployment,
+        Self::StatefulSet,
+        Self::DaemonSet,
+        Self::Rollout,
+    ];
 
     /// Returns the kind as Kubernetes spells it.
     pub fn as_str(self) -> &'static str {
@@ -166,22 +171,38 @@ impl RunningWorkload {
     ) -> RolloutStatus {
         let pods = &self.pods;
         if self.is_observed && pods.desired == 0 {
-            return RolloutStatus { state: RolloutState::Stopped, text: "scaled to 0".to_owned() };
+            return RolloutStatus {
+                state: RolloutState::Stopped,
+                text: "scaled to 0".to_owned(),
+            };
         }
         if self.is_complete() {
             let text = match pods.old() {
                 0 => String::new(),
                 _ => {
-                    format!("{} of {} updated: OnDelete or a partition holds back the rest", pods.updated, pods.desired)
+                    format!(
+                        "{} of {} updated: OnDelete or a partition holds back the rest",
+                        pods.updated, pods.desired
+                    )
                 }
             };
-            return RolloutStatus { state: RolloutState::Complete, text };
+            return RolloutStatus {
+                state: RolloutState::Complete,
+                text,
+            };
         }
         if let Some(reason) = self.find_failure(problem, deadline, clock) {
             let text = format!("{}: {reason}", self.describe_pods(""));
-            return RolloutStatus { state: RolloutState::Failed, text };
+            return RolloutStatus {
+                state: RolloutState::Failed,
+                text,
+            };
         }
-        let state = if self.is_rolling_out() { RolloutState::Rolling } else { RolloutState::Complete };
+        let state = if self.is_rolling_out() {
+            RolloutState::Rolling
+        } else {
+            RolloutState::Complete
+        };
         let progress = self.describe_pods("rolling out ");
         let text = match problem {
             _ if self.stall == Some(Stall::Paused) => format!("{progress}: paused"),
@@ -202,7 +223,9 @@ impl RunningWorkload {
             return Some(problem.to_string());
         }
         // The problem of a pod says more than the condition of its workload.
-        let explain = |reason: &str| Some(problem.map_or_else(|| reason.to_owned(), |problem| problem.to_string()));
+        let explain = |reason: &str| {
+            Some(problem.map_or_else(|| reason.to_owned(), |problem| problem.to_string()))
+        };
         match self.stall {
             Some(Stall::Quota) => Some("a quota allows no further pods".to_owned()),
             Some(Stall::Refused) => Some("the cluster refuses further pods".to_owned()),
@@ -229,14 +252,23 @@ impl RunningWorkload {
     /// Returns true if pods are missing because the template has changed. Otherwise, more pods are wanted, or a node
     /// was lost.
     fn is_rolling_out(&self) -> bool {
-        let since_change =
-            self.incomplete_since.zip(self.template_changed).map(|(since, changed)| since.duration_since(changed));
-        !self.is_observed || self.pods.are_updating() || since_change.is_none_or(|time| time <= MAX_ROLLOUT_DELAY)
+        let since_change = self
+            .incomplete_since
+            .zip(self.template_changed)
+            .map(|(since, changed)| since.duration_since(changed));
+        !self.is_observed
+            || self.pods.are_updating()
+            || since_change.is_none_or(|time| time <= MAX_ROLLOUT_DELAY)
     }
 
     /// Describes the progress, for example `rolling out 1 of 3`, or `1 of 3 updated` without a `prefix`.
     fn describe_pods(&self, prefix: &str) -> String {
-        let PodCounts { desired, desired_updated, ready, .. } = self.pods;
+        let PodCounts {
+            desired,
+            desired_updated,
+            ready,
+            ..
+        } = self.pods;
         if !self.is_observed {
             return format!("{prefix}0 of {desired}");
         }

@@ -57,17 +57,35 @@ pub fn build_row(input: &RowInput<'_>, clock: &mut BoardClock) -> Option<Service
         let (release, cell) = match input.find_main_workload(view, wanted) {
             Some(main) => input.build_running_cell(view, main, wanted, clock),
             None => {
-                let release = input.summary.complete_release(wanted?.release.as_deref()?.clone());
-                build_reported_cell(wanted?, release, view.is_watched.then_some(input.deadline), clock)
+                let release = input
+                    .summary
+                    .complete_release(wanted?.release.as_deref()?.clone());
+                build_reported_cell(
+                    wanted?,
+                    release,
+                    view.is_watched.then_some(input.deadline),
+                    clock,
+                )
             }
         };
-        Some(ReleaseCell { environment: view.name, release, cell })
+        Some(ReleaseCell {
+            environment: view.name,
+            release,
+            cell,
+        })
     });
     let mut cells: Vec<_> = cells.collect();
     assign_letters(&mut cells);
     assign_lags(input.summary, &mut cells, clock);
-    let cells = cells.into_iter().map(|one| (one.environment.clone(), one.cell)).collect();
-    Some(ServiceRow { name: input.name.clone(), cells }).filter(|row: &ServiceRow| !row.cells.is_empty())
+    let cells = cells
+        .into_iter()
+        .map(|one| (one.environment.clone(), one.cell))
+        .collect();
+    Some(ServiceRow {
+        name: input.name.clone(),
+        cells,
+    })
+    .filter(|row: &ServiceRow| !row.cells.is_empty())
 }
 
 /// Lists deployments that no pipeline reported, for a complete history. Each has succeeded, and is newer than the last
@@ -78,10 +96,19 @@ pub fn list_unreported(input: &RowInput<'_>) -> Vec<(Name, HistoryEntry)> {
         let at = main.images_changed?;
         let release = Release::of_image(image);
         let is_complete = main.pods.desired > 0 && main.is_complete();
-        let is_new = input.summary.last_deployment(view.name).is_none_or(|(last_at, last)| {
-            at > last_at && last.is_none_or(|last| last.compare(&release) == Some(false))
-        });
-        let entry = HistoryEntry { at, release: Some(release), by: None, link: None, source: ReportSource::Cluster };
+        let is_new = input
+            .summary
+            .last_deployment(view.name)
+            .is_none_or(|(last_at, last)| {
+                at > last_at && last.is_none_or(|last| last.compare(&release) == Some(false))
+            });
+        let entry = HistoryEntry {
+            at,
+            release: Some(release),
+            by: None,
+            link: None,
+            source: ReportSource::Cluster,
+        };
         (is_complete && is_new).then(|| (view.name.clone(), entry))
     });
     entries.collect()
@@ -98,25 +125,51 @@ impl RowInput<'_> {
         wanted: Option<&WantedRelease>,
     ) -> Option<(&'a RunningWorkload, &'a str)> {
         let release = wanted.and_then(|wanted| wanted.release.as_deref());
-        let repository =
-            release.map(|release| release.image_ref().repository).filter(|repository| !repository.is_empty());
-        let images = |workload: &'a RunningWorkload| workload.images.iter().map(move |image| (workload, &**image));
-        let all = view.workloads.iter().flat_map(|(workload, _)| images(workload));
-        let reported = all.filter(|(_, image)| Some(ImageRef::parse(image).repository) == repository);
+        let repository = release
+            .map(|release| release.image_ref().repository)
+            .filter(|repository| !repository.is_empty());
+        let images = |workload: &'a RunningWorkload| {
+            workload
+                .images
+                .iter()
+                .map(move |image| (workload, &**image))
+        };
+        let all = view
+            .workloads
+            .iter()
+            .flat_map(|(workload, _)| images(workload));
+        let reported =
+            all.filter(|(_, image)| Some(ImageRef::parse(image).repository) == repository);
         // `false` is less than `true`.
-        reported.min_by_key(|(workload, _)| workload.pods.desired == 0).or_else(|| {
-            let main_images = view.workloads.iter().flat_map(|(workload, _)| {
-                images(workload).take(if workload.is_main_image_known { 1 } else { usize::MAX })
-            });
-            main_images.min_by_key(|(workload, image)| {
-                let running = Release::of_image(image);
-                let runs_other = release.is_none_or(|wanted| wanted.compare(&running) != Some(true));
-                let has_other = |name: &Option<Name>| name.as_ref() != Some(self.name);
-                let is_named_otherwise = (has_other(&workload.own_name), has_other(&workload.labeled_service));
-                let may_be_sidecar = !workload.is_main_image_known && self.summary.find_release(&running).is_none();
-                (workload.pods.desired == 0, runs_other, is_named_otherwise, may_be_sidecar)
+        reported
+            .min_by_key(|(workload, _)| workload.pods.desired == 0)
+            .or_else(|| {
+                let main_images = view.workloads.iter().flat_map(|(workload, _)| {
+                    images(workload).take(if workload.is_main_image_known {
+                        1
+                    } else {
+                        usize::MAX
+                    })
+                });
+                main_images.min_by_key(|(workload, image)| {
+                    let running = Release::of_image(image);
+                    let runs_other =
+                        release.is_none_or(|wanted| wanted.compare(&running) != Some(true));
+                    let has_other = |name: &Option<Name>| name.as_ref() != Some(self.name);
+                    let is_named_otherwise = (
+                        has_other(&workload.own_name),
+                        has_other(&workload.labeled_service),
+                    );
+                    let may_be_sidecar = !workload.is_main_image_known
+                        && self.summary.find_release(&running).is_none();
+                    (
+                        workload.pods.desired == 0,
+                        runs_other,
+                        is_named_otherwise,
+                        may_be_sidecar,
+                    )
+                })
             })
-        })
     }
 
     fn build_running_cell(
@@ -130,10 +183,16 @@ impl RowInput<'_> {
         let mut release = self.summary.complete_release(Release::of_image(image));
         let wanted_release = wanted.and_then(|wanted| wanted.release.as_deref());
         // A service that was reported as removed should not run at all.
-        let is_other = wanted_release.map_or(wanted.is_some(), |wanted| wanted.differs_from(&release));
-        let sum = |count: fn(&RunningWorkload) -> u32| Some(view.workloads.iter().map(|(one, _)| count(one)).sum());
-        let mut cell =
-            VersionCell { ready: sum(|one| one.pods.ready), desired: sum(|one| one.pods.desired), ..new_cell() };
+        let is_other =
+            wanted_release.map_or(wanted.is_some(), |wanted| wanted.differs_from(&release));
+        let sum = |count: fn(&RunningWorkload) -> u32| {
+            Some(view.workloads.iter().map(|(one, _)| count(one)).sum())
+        };
+        let mut cell = VersionCell {
+            ready: sum(|one| one.pods.ready),
+            desired: sum(|one| one.pods.desired),
+            ..new_cell()
+        };
         (cell.state, cell.text) = (to_cell_state(status.state), status.text);
         // Prefers the time in the history: a restart changes the template's time, but deploys no other release.
         let last = self.summary.last_deployment(view.name);
@@ -142,13 +201,17 @@ impl RowInput<'_> {
         match wanted {
             Some(wanted) if is_other => self.set_drift(&mut cell, &release, main, wanted, clock),
             Some(wanted) => {
-                wanted_release.into_iter().for_each(|wanted| release.add_missing_names(wanted));
+                wanted_release
+                    .into_iter()
+                    .for_each(|wanted| release.add_missing_names(wanted));
                 add_details(&mut cell, wanted);
             }
             None => {}
         }
         match self.describe_trial(view, main, image) {
-            Some(trial) if cell.state == CellState::Failed => cell.text = format!("{}; {trial}", cell.text),
+            Some(trial) if cell.state == CellState::Failed => {
+                cell.text = format!("{}; {trial}", cell.text)
+            }
             // A canary may wait for a person, so the deadline of a report does not apply.
             Some(trial) => (cell.state, cell.text) = (CellState::RollingOut, trial),
             None => {}
@@ -160,23 +223,49 @@ impl RowInput<'_> {
     }
 
     /// Returns the version and the step of a trial. Prefers the workload and the image that the cell shows.
-    fn describe_trial(&self, view: &EnvironmentView<'_>, main: &RunningWorkload, image: &str) -> Option<String> {
-        let trial = main.trial.as_ref().or_else(|| view.workloads.iter().find_map(|(one, _)| one.trial.as_ref()))?;
+    fn describe_trial(
+        &self,
+        view: &EnvironmentView<'_>,
+        main: &RunningWorkload,
+        image: &str,
+    ) -> Option<String> {
+        let trial = main.trial.as_ref().or_else(|| {
+            view.workloads
+                .iter()
+                .find_map(|(one, _)| one.trial.as_ref())
+        })?;
         let repository = ImageRef::parse(image).repository;
-        let successor = trial.images.iter().find(|tried| ImageRef::parse(tried).repository == repository);
+        let successor = trial
+            .images
+            .iter()
+            .find(|tried| ImageRef::parse(tried).repository == repository);
         let tried = successor.or(trial.images.first())?;
         let release = self.summary.complete_release(Release::of_image(tried));
         Some(format!("trial of {}: {}", release.label(), trial.step))
     }
 
     /// Returns the worst state of all workloads.
-    fn find_worst_status(&self, view: &EnvironmentView<'_>, clock: &mut BoardClock) -> RolloutStatus {
-        let all = view.workloads.iter().map(|(one, problem)| one.assess_rollout(*problem, self.deadline, clock));
+    fn find_worst_status(
+        &self,
+        view: &EnvironmentView<'_>,
+        clock: &mut BoardClock,
+    ) -> RolloutStatus {
+        let all = view
+            .workloads
+            .iter()
+            .map(|(one, problem)| one.assess_rollout(*problem, self.deadline, clock));
         let worst = all.reduce(|worst, next| {
             // Among equal states, one with an explanation is shown.
-            if (next.state, !next.text.is_empty()) > (worst.state, !worst.text.is_empty()) { next } else { worst }
+            if (next.state, !next.text.is_empty()) > (worst.state, !worst.text.is_empty()) {
+                next
+            } else {
+                worst
+            }
         });
-        worst.unwrap_or(RolloutStatus { state: RolloutState::Complete, text: String::new() })
+        worst.unwrap_or(RolloutStatus {
+            state: RolloutState::Complete,
+            text: String::new(),
+        })
     }
 
     /// Sets state and text of a cell whose service runs another release than the pipeline deployed.
@@ -188,11 +277,22 @@ impl RowInput<'_> {
         wanted: &WantedRelease,
         clock: &mut BoardClock,
     ) {
-        cell.wanted = Some(wanted.release.as_deref().map_or("nothing", Release::label).to_owned());
-        let is_report_newer =
-            main.images_changed.is_none_or(|changed| wanted.at.duration_since(changed) >= TIME_PRECISION);
+        cell.wanted = Some(
+            wanted
+                .release
+                .as_deref()
+                .map_or("nothing", Release::label)
+                .to_owned(),
+        );
+        let is_report_newer = main
+            .images_changed
+            .is_none_or(|changed| wanted.at.duration_since(changed) >= TIME_PRECISION);
         let difference = match wanted.release.as_deref() {
-            Some(wanted) => format!("{} instead of {}", running.label_beside(wanted), wanted.label_beside(running)),
+            Some(wanted) => format!(
+                "{} instead of {}",
+                running.label_beside(wanted),
+                wanted.label_beside(running)
+            ),
             None => format!("{} instead of nothing", running.label()),
         };
         match cell.state {
@@ -201,15 +301,26 @@ impl RowInput<'_> {
             CellState::RollingOut => cell.text = format!("{}: {difference}", cell.text),
             // The cluster may follow a report late, for example through GitOps.
             _ if is_report_newer && !is_overdue(wanted, self.deadline, clock) => {
-                let expected = wanted.release.as_deref().map(|wanted| wanted.label_beside(running));
+                let expected = wanted
+                    .release
+                    .as_deref()
+                    .map(|wanted| wanted.label_beside(running));
                 let expected = expected.unwrap_or_else(|| "the removal".to_owned());
-                (cell.state, cell.text) = (CellState::RollingOut, format!("waiting for {expected}"));
+                (cell.state, cell.text) =
+                    (CellState::RollingOut, format!("waiting for {expected}"));
             }
             _ => {
-                let may_be_same = wanted.release.as_deref().is_some_and(|wanted| wanted.may_lack_image_of(running));
-                let advice =
-                    if may_be_same { "; if they are one release, also report the image (--image)" } else { "" };
-                (cell.state, cell.text) = (CellState::Drifted, format!("runs {difference}{advice}"));
+                let may_be_same = wanted
+                    .release
+                    .as_deref()
+                    .is_some_and(|wanted| wanted.may_lack_image_of(running));
+                let advice = if may_be_same {
+                    "; if they are one release, also report the image (--image)"
+                } else {
+                    ""
+                };
+                (cell.state, cell.text) =
+                    (CellState::Drifted, format!("runs {difference}{advice}"));
             }
         }
     }
@@ -233,7 +344,14 @@ fn build_reported_cell(
     let version = label.to_owned();
     let commit = release.commit.clone();
     let image = release.image.clone();
-    let mut cell = VersionCell { state, text, version, commit, image, ..new_cell() };
+    let mut cell = VersionCell {
+        state,
+        text,
+        version,
+        commit,
+        image,
+        ..new_cell()
+    };
     if deadline.is_some() {
         cell.wanted = Some(cell.version.clone());
     }
@@ -243,7 +361,10 @@ fn build_reported_cell(
 
 /// Returns true if the cluster has had its time to follow a report.
 fn is_overdue(wanted: &WantedRelease, deadline: SignedDuration, clock: &mut BoardClock) -> bool {
-    wanted.at.checked_add(deadline).is_ok_and(|end| clock.has_passed(end))
+    wanted
+        .at
+        .checked_add(deadline)
+        .is_ok_and(|end| clock.has_passed(end))
 }
 
 fn add_details(cell: &mut VersionCell, wanted: &WantedRelease) {
@@ -287,7 +408,10 @@ fn assign_letters(cells: &mut [ReleaseCell<'_>]) {
         let (earlier, rest) = cells.split_at_mut(n);
         let own = &mut rest[0];
         let same = earlier.iter().find(|one| one.release.is_same(&own.release));
-        own.cell.letter = same.map(|one| one.cell.letter).or_else(|| next.next()).unwrap_or('?');
+        own.cell.letter = same
+            .map(|one| one.cell.letter)
+            .or_else(|| next.next())
+            .unwrap_or('?');
     }
 }
 
@@ -297,7 +421,9 @@ fn assign_lags(summary: &ServiceSummary, cells: &mut [ReleaseCell<'_>], clock: &
         // A release that no pipeline reported enters the history only when its rollout has succeeded. Until then, the
         // environment's last known release counts.
         let last = || summary.find_release(summary.last_deployment(one.environment)?.1?);
-        let Some(position) = summary.find_release(&one.release).or_else(last) else { continue };
+        let Some(position) = summary.find_release(&one.release).or_else(last) else {
+            continue;
+        };
         one.cell.behind = find_lag(summary, (one.environment, position), &left, clock);
         left.push((one.environment, position));
     }

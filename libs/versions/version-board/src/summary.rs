@@ -52,7 +52,10 @@ impl KnownRelease {
         if later.release.image_ref().digest.is_some() {
             release.add_missing_image(&later.release);
         }
-        let new = later.environments.into_iter().filter(|name| !self.environments.contains(name));
+        let new = later
+            .environments
+            .into_iter()
+            .filter(|name| !self.environments.contains(name));
         let new: Vec<_> = new.collect();
         self.environments.extend(new);
     }
@@ -86,7 +89,13 @@ impl ServiceSummary {
         for (environment, deployments) in history.deployments() {
             let mut summary = EnvironmentSummary::default();
             for entry in deployments {
-                let HistoryEntry { at, by, link, source, .. } = entry;
+                let HistoryEntry {
+                    at,
+                    by,
+                    link,
+                    source,
+                    ..
+                } = entry;
                 let release = entry.release.map(Arc::new);
                 if let Some(release) = release.as_ref().filter(|release| !release.is_unknown()) {
                     remember_release(&mut known, release, environment, at);
@@ -94,15 +103,23 @@ impl ServiceSummary {
                 summary.was_deployed |= release.is_some();
                 summary.last_deployment = Some((at, release.clone()));
                 if source == ReportSource::Pipeline {
-                    summary.wanted =
-                        Some(WantedRelease { release, at, by: by.map(Into::into), link: link.map(Into::into) });
+                    summary.wanted = Some(WantedRelease {
+                        release,
+                        at,
+                        by: by.map(Into::into),
+                        link: link.map(Into::into),
+                    });
                 }
             }
             environments.insert(environment.clone(), summary);
         }
         let mut releases: Vec<_> = known.into_values().collect();
         releases.sort_by_cached_key(|known| (known.first, identify_build(&known.release)));
-        let mut summary = Self { repository: history.repository.as_deref().map(Into::into), environments, releases };
+        let mut summary = Self {
+            repository: history.repository.as_deref().map(Into::into),
+            environments,
+            releases,
+        };
         summary.drop_old_releases();
         summary.merge_equal_releases();
         summary
@@ -115,7 +132,11 @@ impl ServiceSummary {
 
     /// Returns time and release of the last deployment to an environment. The release is missing after a removal.
     pub fn last_deployment(&self, environment: &Name) -> Option<(Timestamp, Option<&Release>)> {
-        self.environments.get(environment)?.last_deployment.as_ref().map(|(at, release)| (*at, release.as_deref()))
+        self.environments
+            .get(environment)?
+            .last_deployment
+            .as_ref()
+            .map(|(at, release)| (*at, release.as_deref()))
     }
 
     /// Returns the environments that the service was reported or seen in.
@@ -125,12 +146,19 @@ impl ServiceSummary {
 
     /// Counts the environments from which the service was reported as removed, but to which it was never deployed.
     pub fn count_needless_removals(&self) -> usize {
-        self.environments.values().filter(|one| !one.was_deployed).count()
+        self.environments
+            .values()
+            .filter(|one| !one.was_deployed)
+            .count()
     }
 
     /// Returns true if the last report for each environment is a removal.
     pub(crate) fn is_removed(&self) -> bool {
-        let wanted = || self.environments.values().filter_map(|one| one.wanted.as_ref());
+        let wanted = || {
+            self.environments
+                .values()
+                .filter_map(|one| one.wanted.as_ref())
+        };
         wanted().next().is_some() && wanted().all(|wanted| wanted.release.is_none())
     }
 
@@ -142,7 +170,9 @@ impl ServiceSummary {
     /// Returns the position of a release in [`Self::releases`].
     pub fn find_release(&self, release: &Release) -> Option<usize> {
         // Most environments have one of the last releases.
-        self.releases.iter().rposition(|known| known.release.is_same(release))
+        self.releases
+            .iter()
+            .rposition(|known| known.release.is_same(release))
     }
 
     /// Adds the version and commit of an equal release if another report named them.
@@ -155,19 +185,30 @@ impl ServiceSummary {
 
     /// Returns the repositories of the images that pipelines reported.
     pub fn image_repositories(&self) -> impl Iterator<Item = &str> {
-        let wanted = self.environments.values().filter_map(|one| one.wanted.as_ref()?.release.as_deref());
+        let wanted = self
+            .environments
+            .values()
+            .filter_map(|one| one.wanted.as_ref()?.release.as_deref());
         wanted.filter_map(|release| Some(ImageRef::parse(release.image.as_deref()?).repository))
     }
 
     fn drop_old_releases(&mut self) {
-        let last_deployments = self.environments.values().filter_map(|one| one.last_deployment.as_ref());
-        let current: Vec<_> = last_deployments.filter_map(|(_, release)| release.clone()).collect();
+        let last_deployments = self
+            .environments
+            .values()
+            .filter_map(|one| one.last_deployment.as_ref());
+        let current: Vec<_> = last_deployments
+            .filter_map(|(_, release)| release.clone())
+            .collect();
         let mut older = self.releases.len().saturating_sub(MAX_RELEASES);
         let mut follows_current = false;
         self.releases.retain(|known| {
             let is_old = older > 0;
             older = older.saturating_sub(1);
-            let is_current = is_old && current.iter().any(|release| release.is_same(&known.release));
+            let is_current = is_old
+                && current
+                    .iter()
+                    .any(|release| release.is_same(&known.release));
             // Also keeps the release after a current one: its time says since when that environment is behind.
             let is_kept = !is_old || is_current || follows_current;
             follows_current = is_current;
@@ -179,7 +220,10 @@ impl ServiceSummary {
     fn merge_equal_releases(&mut self) {
         let mut merged = Vec::<KnownRelease>::with_capacity(self.releases.len());
         for known in self.releases.drain(..) {
-            match merged.iter_mut().rfind(|earlier| earlier.release.is_same(&known.release)) {
+            match merged
+                .iter_mut()
+                .rfind(|earlier| earlier.release.is_same(&known.release))
+            {
                 Some(earlier) => earlier.merge(known),
                 None => merged.push(known),
             }
@@ -199,7 +243,11 @@ fn remember_release(
     environment: &Name,
     at: Timestamp,
 ) {
-    let new = || KnownRelease { release: release.clone(), first: at, environments: vec![] };
+    let new = || KnownRelease {
+        release: release.clone(),
+        first: at,
+        environments: vec![],
+    };
     let known = known.entry(identify_build(release)).or_insert_with(new);
     known.first = known.first.min(at);
     if !known.environments.contains(environment) {

@@ -27,50 +27,89 @@ pub struct VersionNumber<'a> {
 impl<'a> VersionNumber<'a> {
     /// Reads the version of a release, else the tag of its image. `None` if it has no numbers that give an order.
     pub fn of_release(release: &'a Release) -> Option<Self> {
-        Self::parse(release.version.as_deref().or_else(|| release.image_ref().tag)?)
+        Self::parse(
+            release
+                .version
+                .as_deref()
+                .or_else(|| release.image_ref().tag)?,
+        )
     }
 
     fn parse(text: &'a str) -> Option<Self> {
         let (start, rest) = text.split_at(text.find(|c: char| c.is_ascii_digit())?);
-        let (digits, ending) =
-            rest.split_at(rest.find(|c: char| !c.is_ascii_digit() && c != '.').unwrap_or(rest.len()));
-        let mut numbers = digits.split_terminator('.').map(parse_number).collect::<Option<Vec<_>>>()?;
+        let (digits, ending) = rest.split_at(
+            rest.find(|c: char| !c.is_ascii_digit() && c != '.')
+                .unwrap_or(rest.len()),
+        );
+        let mut numbers = digits
+            .split_terminator('.')
+            .map(parse_number)
+            .collect::<Option<Vec<_>>>()?;
         let start = start.strip_suffix(['v', 'V']).unwrap_or(start);
         let series = (numbers.len() == 1).then(|| start.trim_end_matches(SEPARATORS));
         if let Some(series) = series {
             // Digits that touch a letter may be part of a commit.
             let stands_alone = (start.is_empty() || start.ends_with(SEPARATORS))
                 && (ending.is_empty() || ending.starts_with(SEPARATORS));
-            if !stands_alone || PULL_REQUESTS.iter().any(|word| word.eq_ignore_ascii_case(series)) {
+            if !stands_alone
+                || PULL_REQUESTS
+                    .iter()
+                    .any(|word| word.eq_ignore_ascii_case(series))
+            {
                 return None;
             }
         }
         while numbers.last() == Some(&0) {
             numbers.pop();
         }
-        Some(Self { series, numbers, ending: parse_ending(ending) })
+        Some(Self {
+            series,
+            numbers,
+            ending: parse_ending(ending),
+        })
     }
 
     /// Returns which of two versions is newer. `None` if their numbers do not say.
     pub fn order(&self, other: &Self) -> Option<Ordering> {
-        let by_ending = || self.ending.as_ref().zip(other.ending.as_ref()).map(|(own, others)| own.cmp(others));
-        let order = self.numbers.cmp(&other.numbers).then_with(|| by_ending().unwrap_or(Ordering::Equal));
+        let by_ending = || {
+            self.ending
+                .as_ref()
+                .zip(other.ending.as_ref())
+                .map(|(own, others)| own.cmp(others))
+        };
+        let order = self
+            .numbers
+            .cmp(&other.numbers)
+            .then_with(|| by_ending().unwrap_or(Ordering::Equal));
         (self.series == other.series && order.is_ne()).then_some(order)
     }
 }
 
 fn parse_ending(ending: &str) -> Option<(usize, Vec<u64>)> {
     let ending = ending.trim_start_matches(SEPARATORS);
-    let (word, rest) = ending.split_at(ending.find(|c: char| !c.is_ascii_alphabetic()).unwrap_or(ending.len()));
+    let (word, rest) = ending.split_at(
+        ending
+            .find(|c: char| !c.is_ascii_alphabetic())
+            .unwrap_or(ending.len()),
+    );
     let rank = match word {
         "" => PRE_RELEASES.len(),
-        word => PRE_RELEASES.iter().position(|known| known.eq_ignore_ascii_case(word))?,
+        word => PRE_RELEASES
+            .iter()
+            .position(|known| known.eq_ignore_ascii_case(word))?,
     };
-    let numbers = rest.split(SEPARATORS).filter(|part| !part.is_empty()).map(parse_number);
+    let numbers = rest
+        .split(SEPARATORS)
+        .filter(|part| !part.is_empty())
+        .map(parse_number);
     Some((rank, numbers.collect::<Option<Vec<_>>>()?))
 }
 
 /// Parses a number, unless it may be a commit that happens to have no letter. Dates are as long, and begin with `20`.
 fn parse_number(digits: &str) -> Option<u64> {
-    if may_be_commit(digits) && !digits.starts_with("20") { None } else { digits.parse().ok() }
+    if may_be_commit(digits) && !digits.starts_with("20") {
+        None
+    } else {
+        digits.parse().ok()
+    }
 }

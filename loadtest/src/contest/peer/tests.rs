@@ -24,19 +24,34 @@ const INVALID: [&str; 6] = [
 ];
 
 async fn post(peer: &Peer, vote: &'static str) -> u16 {
-    let request = http().post(format!("{}/votes", peer.url)).header("content-type", "application/json");
-    request.body(vote).send().await.expect("the peer responds").status().as_u16()
+    let request = http()
+        .post(format!("{}/votes", peer.url))
+        .header("content-type", "application/json");
+    request
+        .body(vote)
+        .send()
+        .await
+        .expect("the peer responds")
+        .status()
+        .as_u16()
 }
 
 #[tokio::test]
 #[ignore = "servers"]
 async fn every_peer_refuses_the_same_votes_and_queues_all_others() {
-    let Some(rabbit) = RabbitMq::shared().await else { return };
+    let Some(rabbit) = RabbitMq::shared().await else {
+        return;
+    };
     let amqp = rabbit.create_vhost(VHOST).await;
     let folder = tempfile::tempdir().unwrap();
     let peers = start_peers(&amqp, folder.path()).await.unwrap();
-    for name in [FASTIFY, GO].into_iter().filter(|name| peers.iter().all(|peer| peer.name != *name)) {
-        report_skipped(&format!("cannot install the peer {name} (loadtest/peers/README.md lists its requirements)"));
+    for name in [FASTIFY, GO]
+        .into_iter()
+        .filter(|name| peers.iter().all(|peer| peer.name != *name))
+    {
+        report_skipped(&format!(
+            "cannot install the peer {name} (loadtest/peers/README.md lists its requirements)"
+        ));
     }
     for peer in &peers {
         for vote in VALID {
@@ -50,9 +65,19 @@ async fn every_peer_refuses_the_same_votes_and_queues_all_others() {
     let check_queues = || async {
         let queues = rabbit.depths(0, VHOST).await?;
         let ready: Vec<u64> = queues.iter().map(|queue| queue.ready).collect();
-        if ready == expected { Ok(()) } else { Err(format!("{queues:?}")) }
+        if ready == expected {
+            Ok(())
+        } else {
+            Err(format!("{queues:?}"))
+        }
     };
-    until("every valid vote in its peer's queue", TIMEOUT, check_queues).await.unwrap();
+    until(
+        "every valid vote in its peer's queue",
+        TIMEOUT,
+        check_queues,
+    )
+    .await
+    .unwrap();
     drop(peers);
     rabbit.delete_vhost(VHOST).await;
 }

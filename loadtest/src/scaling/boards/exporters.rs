@@ -15,8 +15,7 @@ const START_TIMEOUT: Duration = Duration::from_secs(60);
 /// Pause between two reads of the processes.
 const CHECK_INTERVAL: Duration = Duration::from_secs(5);
 /// Objects that the dashboards and rules query.
-const RESOURCES: &str =
-    "deployments,statefulsets,horizontalpodautoscalers,pods,resourcequotas,persistentvolumeclaims,nodes";
+const RESOURCES: &str = "deployments,statefulsets,horizontalpodautoscalers,pods,resourcequotas,persistentvolumeclaims,nodes";
 
 /// Running exporters, which end when this value is dropped.
 pub struct Exporters {
@@ -36,29 +35,56 @@ impl Exporters {
     pub async fn start(cluster: &Cluster) -> Result<Self> {
         let folder = Folder::new("exporters");
         let program = testkit::cache_folder().join("bin/kube-state-metrics");
-        ensure!(program.exists(), "no {} (run libs/testing/testkit/servers/install.sh --scaling)", program.display());
+        ensure!(
+            program.exists(),
+            "no {} (run libs/testing/testkit/servers/install.sh --scaling)",
+            program.display()
+        );
         let objects = free_port();
         let own = free_port();
         let nodes = free_port();
         let mut command = Command::new(program);
-        command.arg("--kubeconfig").arg(cluster.stack.kubernetes.kubeconfig()).arg(format!("--resources={RESOURCES}"));
+        command
+            .arg("--kubeconfig")
+            .arg(cluster.stack.kubernetes.kubeconfig())
+            .arg(format!("--resources={RESOURCES}"));
         command.args(["--host=127.0.0.1", "--telemetry-host=127.0.0.1"]);
-        command.arg(format!("--port={objects}")).arg(format!("--telemetry-port={own}"));
-        let state = Process::start("kube-state-metrics", command, &folder.path().join("objects.log"));
+        command
+            .arg(format!("--port={objects}"))
+            .arg(format!("--telemetry-port={own}"));
+        let state = Process::start(
+            "kube-state-metrics",
+            command,
+            &folder.path().join("objects.log"),
+        );
         let mut command = Command::new("prometheus-node-exporter");
         command.arg(format!("--web.listen-address=127.0.0.1:{nodes}"));
-        command.arg("--collector.textfile.directory").arg(folder.path());
+        command
+            .arg("--collector.textfile.directory")
+            .arg(folder.path());
         let node = Process::start("node-exporter", command, &folder.path().join("node.log"));
         for (process, port) in [(&state, objects), (&node, nodes)] {
             let url = format!("http://127.0.0.1:{port}/metrics");
             process
-                .await_ready(START_TIMEOUT, || async { http().get(&url).send().await?.error_for_status().map(drop) })
+                .await_ready(START_TIMEOUT, || async {
+                    http().get(&url).send().await?.error_for_status().map(drop)
+                })
                 .await;
         }
-        cluster.stack.prometheus.add_jobs(&scrape_jobs(objects, nodes)).await?;
-        let writing =
-            tokio::spawn(write_container_metrics(cluster.stack.pods.clone(), folder.path().join("containers.prom")));
-        Ok(Self { writing, _processes: [state, node], _folder: folder })
+        cluster
+            .stack
+            .prometheus
+            .add_jobs(&scrape_jobs(objects, nodes))
+            .await?;
+        let writing = tokio::spawn(write_container_metrics(
+            cluster.stack.pods.clone(),
+            folder.path().join("containers.prom"),
+        ));
+        Ok(Self {
+            writing,
+            _processes: [state, node],
+            _folder: folder,
+        })
     }
 }
 
@@ -67,7 +93,10 @@ fn scrape_jobs(objects: u16, nodes: u16) -> String {
     let mut text = String::new();
     for (job, port) in [("kube-state-metrics", objects), ("node-exporter", nodes)] {
         let _ = write!(text, "  - job_name: {job}\n    honor_labels: true\n");
-        let _ = writeln!(text, "    static_configs: [{{targets: [\"127.0.0.1:{port}\"]}}]");
+        let _ = writeln!(
+            text,
+            "    static_configs: [{{targets: [\"127.0.0.1:{port}\"]}}]"
+        );
     }
     text
 }
@@ -81,8 +110,16 @@ async fn write_container_metrics(pods: Pods, path: PathBuf) {
         );
         for (pod, pid) in pods.pids() {
             let labels = format!("{{namespace=\"marea\",pod=\"{pod}\",container=\"service\"}}");
-            let _ = writeln!(text, "container_cpu_usage_seconds_total{labels} {}", cpu::seconds(pid));
-            let _ = writeln!(text, "container_memory_working_set_bytes{labels} {}", cpu::resident(pid));
+            let _ = writeln!(
+                text,
+                "container_cpu_usage_seconds_total{labels} {}",
+                cpu::seconds(pid)
+            );
+            let _ = writeln!(
+                text,
+                "container_memory_working_set_bytes{labels} {}",
+                cpu::resident(pid)
+            );
         }
         // Replaced by renaming, because the file may be read at any time.
         let new = path.with_extension("new");

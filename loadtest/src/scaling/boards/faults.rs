@@ -21,8 +21,12 @@ const END_TIMEOUT: Duration = Duration::from_secs(420);
 /// Causes all faults. Returns a sentence about each.
 pub async fn cause_faults(cluster: &Cluster) -> Result<Vec<String>> {
     Ok(vec![
-        send_unreadable_message(cluster).await.context("a dead letter")?,
-        stop_consumer(cluster).await.context("a queue without a consumer")?,
+        send_unreadable_message(cluster)
+            .await
+            .context("a dead letter")?,
+        stop_consumer(cluster)
+            .await
+            .context("a queue without a consumer")?,
         silence_broker(cluster).await.context("a silent broker")?,
     ])
 }
@@ -38,20 +42,38 @@ async fn send_unreadable_message(cluster: &Cluster) -> Result<String> {
         Timestamp::now(),
         body.into(),
     );
-    bus.publish(&Route::Ballots { key: "votes.bands".into(), group: &VOTES, index: 0 }, message).await?;
+    bus.publish(
+        &Route::Ballots {
+            key: "votes.bands".into(),
+            group: &VOTES,
+            index: 0,
+        },
+        message,
+    )
+    .await?;
     let fired = wait_until_firing(cluster, "DeadLetters").await?;
     for letter in cluster.admin.dead_letters(100).await? {
         cluster.admin.drop_dead_letter(&letter.id).await?;
     }
-    Ok(format!("{fired}, {}", wait_until_ended(cluster, "DeadLetters").await?))
+    Ok(format!(
+        "{fired}, {}",
+        wait_until_ended(cluster, "DeadLetters").await?
+    ))
 }
 
 /// Scales a service to zero.
 async fn stop_consumer(cluster: &Cluster) -> Result<String> {
-    cluster.kubectl(&["scale", "deployment/yaml-manager", "--replicas=0"]).await?;
+    cluster
+        .kubectl(&["scale", "deployment/yaml-manager", "--replicas=0"])
+        .await?;
     let fired = wait_until_firing(cluster, "NoConsumer").await?;
-    cluster.kubectl(&["scale", "deployment/yaml-manager", "--replicas=1"]).await?;
-    Ok(format!("{fired}, {}", wait_until_ended(cluster, "NoConsumer").await?))
+    cluster
+        .kubectl(&["scale", "deployment/yaml-manager", "--replicas=1"])
+        .await?;
+    Ok(format!(
+        "{fired}, {}",
+        wait_until_ended(cluster, "NoConsumer").await?
+    ))
 }
 
 /// Pauses the broker: ballots get no confirms, and commands are answered with 503.
@@ -81,17 +103,30 @@ async fn wait_until_ended(cluster: &Cluster, alert: &str) -> Result<String> {
     Ok(format!("ended {seconds:.0} s after its cause"))
 }
 
-async fn seconds_until(cluster: &Cluster, alert: &str, firing: bool, within: Duration) -> Result<f64> {
+async fn seconds_until(
+    cluster: &Cluster,
+    alert: &str,
+    firing: bool,
+    within: Duration,
+) -> Result<f64> {
     let began = tokio::time::Instant::now();
     let query = format!("ALERTS{{alertname=\"{alert}\", alertstate=\"firing\"}}");
     let check = || async {
         let now = cluster.stack.prometheus.has_data(&query).await?;
-        anyhow::ensure!(now == firing, "{alert} is {}", if now { "firing" } else { "silent" });
+        anyhow::ensure!(
+            now == firing,
+            "{alert} is {}",
+            if now { "firing" } else { "silent" }
+        );
         Ok(())
     };
-    until(&format!("{alert} to {}", if firing { "fire" } else { "end" }), within, check)
-        .await
-        .map_err(anyhow::Error::msg)?;
+    until(
+        &format!("{alert} to {}", if firing { "fire" } else { "end" }),
+        within,
+        check,
+    )
+    .await
+    .map_err(anyhow::Error::msg)?;
     eprintln!(
         "boards: {alert} {} after {:.0} s",
         if firing { "fires" } else { "has ended" },

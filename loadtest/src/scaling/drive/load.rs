@@ -43,11 +43,26 @@ enum LoadKind {
 
 /// Services whose metric is removed afterwards come late, so that they have not scaled down yet.
 pub static LOADS: [Load; 5] = [
-    Load { services: &["tally"], kind: LoadKind::Votes(400) },
-    Load { services: &["console"], kind: LoadKind::Reads(200) },
-    Load { services: &["yaml-manager", "cluster-applier", "status-worker"], kind: LoadKind::Tasks(800) },
-    Load { services: &["entrypoint"], kind: LoadKind::Reads(400) },
-    Load { services: &["ingest"], kind: LoadKind::Casts(9_000) },
+    Load {
+        services: &["tally"],
+        kind: LoadKind::Votes(400),
+    },
+    Load {
+        services: &["console"],
+        kind: LoadKind::Reads(200),
+    },
+    Load {
+        services: &["yaml-manager", "cluster-applier", "status-worker"],
+        kind: LoadKind::Tasks(800),
+    },
+    Load {
+        services: &["entrypoint"],
+        kind: LoadKind::Reads(400),
+    },
+    Load {
+        services: &["ingest"],
+        kind: LoadKind::Casts(9_000),
+    },
 ];
 
 /// Current load, which ends when this value is dropped.
@@ -81,14 +96,26 @@ impl Load {
 
     /// Starts the load.
     pub async fn start(&self, cluster: &Cluster) -> Result<RunningLoad> {
-        let stopped = if self.is_backlog() { self.services } else { &[] };
-        let paused: Vec<_> = stopped.iter().flat_map(|service| cluster.stack.pods.processes(service)).collect();
+        let stopped = if self.is_backlog() {
+            self.services
+        } else {
+            &[]
+        };
+        let paused: Vec<_> = stopped
+            .iter()
+            .flat_map(|service| cluster.stack.pods.processes(service))
+            .collect();
         paused.iter().for_each(|process| process.pause());
-        let mut running = RunningLoad { paused, sending: None };
+        let mut running = RunningLoad {
+            paused,
+            sending: None,
+        };
         match self.kind {
             LoadKind::Tasks(count) => {
                 let client = cluster.client.clone();
-                running.sending = Some(spawn_load(async move { create_tasks(&client, "backlog", count).await }));
+                running.sending = Some(spawn_load(async move {
+                    create_tasks(&client, "backlog", count).await
+                }));
             }
             LoadKind::Votes(count) => {
                 let front = cluster.stack.front.url.clone();
@@ -96,18 +123,36 @@ impl Load {
             }
             LoadKind::Reads(rate) => {
                 let path = match self.services[0] {
-                    "entrypoint" => format!("/yaml/{}", create_task(&cluster.client, "read", 0).await?),
+                    "entrypoint" => {
+                        format!("/yaml/{}", create_task(&cluster.client, "read", 0).await?)
+                    }
                     _ => "/login".to_owned(),
                 };
-                running.sending =
-                    Some(send_reads(format!("{}{path}", cluster.stack.front.url), cluster.token.clone(), rate));
+                running.sending = Some(send_reads(
+                    format!("{}{path}", cluster.stack.front.url),
+                    cluster.token.clone(),
+                    rate,
+                ));
             }
             LoadKind::Casts(rate) => {
-                let url = cluster.stack.pods.urls(self.services[0]).pop().context("no pod is ready")?;
-                let pace = Pace { rate: rate.into(), connections: CONNECTIONS, seconds: MAX_SECONDS };
-                let refused: Vec<_> =
-                    ballots(1_000).iter().map(|vote| vote.replace("\"rank\":", "\"rank\":1")).collect();
-                running.sending = Some(spawn_load(async move { paced::run(&url, &refused, pace).await.map(drop) }));
+                let url = cluster
+                    .stack
+                    .pods
+                    .urls(self.services[0])
+                    .pop()
+                    .context("no pod is ready")?;
+                let pace = Pace {
+                    rate: rate.into(),
+                    connections: CONNECTIONS,
+                    seconds: MAX_SECONDS,
+                };
+                let refused: Vec<_> = ballots(1_000)
+                    .iter()
+                    .map(|vote| vote.replace("\"rank\":", "\"rank\":1"))
+                    .collect();
+                running.sending = Some(spawn_load(async move {
+                    paced::run(&url, &refused, pace).await.map(drop)
+                }));
             }
         }
         Ok(running)
@@ -136,22 +181,44 @@ fn spawn_load(load: impl Future<Output = Result<()>> + Send + 'static) -> JoinHa
 
 async fn create_tasks(client: &Client, prefix: &str, count: usize) -> Result<()> {
     let posts = stream::iter((0..count).map(|number| create_task(client, prefix, number)));
-    posts.buffer_unordered(CONCURRENT_POSTS).try_for_each(async |_| Ok(())).await
+    posts
+        .buffer_unordered(CONCURRENT_POSTS)
+        .try_for_each(async |_| Ok(()))
+        .await
 }
 
 /// Creates a task with one ConfigMap, and returns its id.
 async fn create_task(client: &Client, prefix: &str, number: usize) -> Result<String> {
-    let content = format!("apiVersion: v1\nkind: ConfigMap\nmetadata:\n  name: {prefix}-{number}\ndata:\n  k: v\n");
-    let files = vec![SourceFile { name: "one.yaml".into(), content }];
-    Ok(client.submit_task(&Upload { files, ..Upload::default() }).await?.id.to_string())
+    let content = format!(
+        "apiVersion: v1\nkind: ConfigMap\nmetadata:\n  name: {prefix}-{number}\ndata:\n  k: v\n"
+    );
+    let files = vec![SourceFile {
+        name: "one.yaml".into(),
+        content,
+    }];
+    Ok(client
+        .submit_task(&Upload {
+            files,
+            ..Upload::default()
+        })
+        .await?
+        .id
+        .to_string())
 }
 
 /// One after the other, because concurrent votes would share a message.
 async fn cast_votes(front: &str, count: usize) -> Result<()> {
     for ballot in ballots(count) {
-        let request = http().post(format!("{front}/votes")).header("content-type", "application/json").body(ballot);
+        let request = http()
+            .post(format!("{front}/votes"))
+            .header("content-type", "application/json")
+            .body(ballot);
         let answer = request.send().await?;
-        ensure!(answer.status().as_u16() == 202, "a vote was answered {}", answer.text().await?);
+        ensure!(
+            answer.status().as_u16() == 202,
+            "a vote was answered {}",
+            answer.text().await?
+        );
     }
     Ok(())
 }

@@ -13,7 +13,10 @@ use crate::{
 impl Controller {
     /// Claims the workload of a rule if the rule sets its replicas, and reads it. Before that, makes sure that an
     /// earlier write without a response can no longer succeed.
-    pub(super) async fn claim_and_read_workload(&self, rule: &NamedRule) -> Result<Workload, ClusterError> {
+    pub(super) async fn claim_and_read_workload(
+        &self,
+        rule: &NamedRule,
+    ) -> Result<Workload, ClusterError> {
         let workloads = &self.dependencies.workloads;
         let target = &rule.definition.workload;
         if self.rules.load().set.claims(rule) {
@@ -37,7 +40,10 @@ impl Controller {
         if !self.leadership.has_open_write(workload) {
             return Ok(());
         }
-        self.dependencies.workloads.invalidate_writes(workload, &Uuid::now_v7().to_string()).await?;
+        self.dependencies
+            .workloads
+            .invalidate_writes(workload, &Uuid::now_v7().to_string())
+            .await?;
         self.leadership.forget_write(workload);
         Ok(())
     }
@@ -46,10 +52,12 @@ impl Controller {
     /// rule that may exist, but could not be read, stays.
     pub(super) async fn remove_outdated_claims(&self, reader: &RuleReader) {
         let rules = self.rules();
-        let is_unread = |name: &str| !rules.set.rules.contains_key(name) && reader.may_have_unread_rule(name);
+        let is_unread =
+            |name: &str| !rules.set.rules.contains_key(name) && reader.may_have_unread_rule(name);
         let unread = self.memories.find_workloads(is_unread);
-        let is_outdated =
-            |workload: &WorkloadRef| !rules.set.claimed.contains_key(workload) && !unread.contains(workload);
+        let is_outdated = |workload: &WorkloadRef| {
+            !rules.set.claimed.contains_key(workload) && !unread.contains(workload)
+        };
         let outdated = self.memories.find_claims(is_outdated);
         if outdated.is_empty() {
             return;

@@ -16,15 +16,26 @@ impl Controller {
     /// Never returns.
     pub(super) async fn erase_regularly(&self) {
         let watch = self.dependencies.context.watch_changes(TENANT_CHANGES);
-        let schedule = Periodic::every("scaling_erasure", SEARCH_INTERVAL).first_after(SEARCH_INTERVAL);
-        schedule.run(&CancellationToken::new(), || self.erase_namespaces(&watch)).await;
+        let schedule =
+            Periodic::every("scaling_erasure", SEARCH_INTERVAL).first_after(SEARCH_INTERVAL);
+        schedule
+            .run(&CancellationToken::new(), || self.erase_namespaces(&watch))
+            .await;
     }
 
     async fn erase_namespaces(&self, watch: &ChangeWatch) -> Result<(), blobs::Error> {
-        let Some(started) = watch.begin_read().await? else { return Ok(()) };
+        let Some(started) = watch.begin_read().await? else {
+            return Ok(());
+        };
 
         let mut result = Ok(());
-        for (namespace, _) in self.dependencies.context.records.list_scaling_erasures().await? {
+        for (namespace, _) in self
+            .dependencies
+            .context
+            .records
+            .list_scaling_erasures()
+            .await?
+        {
             if let Err(error) = self.erase_namespace(&namespace).await {
                 result = Err(error);
             }
@@ -35,16 +46,27 @@ impl Controller {
     async fn erase_namespace(&self, namespace: &str) -> Result<(), blobs::Error> {
         // Its last rules may just have been deleted.
         tokio::time::sleep(RELOAD_INTERVAL + RELOAD_INTERVAL / 2).await;
-        let is_own = |name: &str| name.split_once('/').is_some_and(|(owner, _)| owner == namespace);
+        let is_own = |name: &str| {
+            name.split_once('/')
+                .is_some_and(|(owner, _)| owner == namespace)
+        };
         let rules = self.rules();
         let definitions = rules.set.rules.values().map(|rule| &rule.definition);
-        let used: HashSet<&Query> = definitions.flat_map(|rule| rule.queries()).map(AsRef::as_ref).collect();
+        let used: HashSet<&Query> = definitions
+            .flat_map(|rule| rule.queries())
+            .map(AsRef::as_ref)
+            .collect();
         // A query does not say who has sent it to a shared source.
         let may_be_own = |query: &Query| {
             let source = rules.set.sources.get(&query.source);
             is_own(&query.source)
-                || query.workload.as_ref().is_some_and(|workload| workload.namespace == namespace)
-                || source.is_some_and(|(source, _)| source.shared_with.iter().any(|name| name == namespace))
+                || query
+                    .workload
+                    .as_ref()
+                    .is_some_and(|workload| workload.namespace == namespace)
+                || source.is_some_and(|(source, _)| {
+                    source.shared_with.iter().any(|name| name == namespace)
+                })
         };
         let erase = |recording: &mut Recording| {
             recording.retain_queries(|query| used.contains(query) || !may_be_own(query));
@@ -52,8 +74,14 @@ impl Controller {
         };
         self.dependencies.recorder.edit_recordings(erase).await?;
         if !self.memories.erase_removed(is_own, STORE_TIMEOUT).await {
-            return Err(blobs::Error::Unavailable("the state of the rules was not stored".to_owned()));
+            return Err(blobs::Error::Unavailable(
+                "the state of the rules was not stored".to_owned(),
+            ));
         }
-        self.dependencies.context.records.delete_scaling_erasure(namespace).await
+        self.dependencies
+            .context
+            .records
+            .delete_scaling_erasure(namespace)
+            .await
     }
 }

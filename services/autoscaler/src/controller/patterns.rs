@@ -45,13 +45,24 @@ impl LearnedPatterns {
 impl Controller {
     /// Learns the patterns of new queries from recordings, unless the rules change before that. Until then, their rules
     /// decide by current values.
-    pub(super) async fn learn_patterns(self: Arc<Self>, rules: Arc<LoadedRules>, stop: CancellationToken) {
-        let used = rules.set.rules.values().flat_map(|rule| rule.definition.pattern_queries().cloned()).collect();
+    pub(super) async fn learn_patterns(
+        self: Arc<Self>,
+        rules: Arc<LoadedRules>,
+        stop: CancellationToken,
+    ) {
+        let used = rules
+            .set
+            .rules
+            .values()
+            .flat_map(|rule| rule.definition.pattern_queries().cloned())
+            .collect();
         let new = self.patterns.find_new_queries(&used);
         if new.is_empty() {
             return;
         }
-        let Some(recording) = stop.run_until_cancelled(self.read_recordings(&new)).await else { return };
+        let Some(recording) = stop.run_until_cancelled(self.read_recordings(&new)).await else {
+            return;
+        };
         for query in &new {
             for (at, measurement) in recording.measurements(query) {
                 if let Measurement::Value(value) = measurement {
@@ -66,7 +77,12 @@ impl Controller {
     async fn read_recordings(&self, queries: &HashSet<Arc<Query>>) -> Recording {
         loop {
             let since = Timestamp::now() - LEARNED_PERIOD;
-            match self.dependencies.recorder.read_recording(since, |query| queries.contains(query)).await {
+            match self
+                .dependencies
+                .recorder
+                .read_recording(since, |query| queries.contains(query))
+                .await
+            {
                 Ok(recording) => return recording,
                 Err(RecordingError::Records(error)) => {
                     tracing::warn!(%error, "could not read the recordings to learn patterns; retrying");

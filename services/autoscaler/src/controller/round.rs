@@ -4,7 +4,9 @@ use std::{sync::Arc, time::Instant};
 
 use futures::future::join_all;
 use jiff::{SignedDuration, Timestamp};
-use scaling::{Decision, DecisionInput, Measurements, Mode, RecordedDecision, Rule, RuleMemory, decide};
+use scaling::{
+    Decision, DecisionInput, Measurements, Mode, RecordedDecision, Rule, RuleMemory, decide,
+};
 
 use super::{Controller, LatestRound, LoadedRules, RuleState};
 use crate::{
@@ -68,18 +70,27 @@ pub(super) struct RoundResult {
 
 impl Controller {
     /// Runs a round. `due` is the time at which all rules with this interval are due.
-    pub(super) async fn run_round(&self, rules: &LoadedRules, rule: &NamedRule, state: &RuleState, due: Timestamp) {
+    pub(super) async fn run_round(
+        &self,
+        rules: &LoadedRules,
+        rule: &NamedRule,
+        state: &RuleState,
+        due: Timestamp,
+    ) {
         if let Some(reason) = self.find_refusal(rule) {
             return self.report_problem(rule, state, &reason, true).await;
         }
         let began = Instant::now();
         let measured_at = Timestamp::now();
         let measurements = measure(rules, &rule.definition, due).await;
-        self.dependencies.recorder.add_measurements(due, &measurements);
+        self.dependencies
+            .recorder
+            .add_measurements(due, &measurements);
         self.patterns.learn(&rule.definition, due, &measurements);
         let result = {
             let _lock = state.decision_lock.lock().await;
-            self.decide_and_act(rules, rule, &measurements, measured_at).await
+            self.decide_and_act(rules, rule, &measurements, measured_at)
+                .await
         };
         metrics::histogram!("autoscaler_round_seconds").record(began.elapsed());
         match result {
@@ -87,9 +98,12 @@ impl Controller {
             // The changed rule reports its own rounds.
             Err(RoundError::RuleChanged) => {}
             Err(error) => {
-                let is_lasting =
-                    matches!(error, RoundError::NoWorkload | RoundError::Cluster(ClusterError::Refused { .. }));
-                self.report_problem(rule, state, &error.to_string(), is_lasting).await;
+                let is_lasting = matches!(
+                    error,
+                    RoundError::NoWorkload | RoundError::Cluster(ClusterError::Refused { .. })
+                );
+                self.report_problem(rule, state, &error.to_string(), is_lasting)
+                    .await;
             }
         }
     }
@@ -104,20 +118,37 @@ impl Controller {
     ) -> Result<RoundResult, RoundError> {
         for _ in 0..MAX_ATTEMPTS {
             let read = self.claim_and_read_workload(rule).await;
-            let workload =
-                read.map_err(|error| if error.is_not_found() { RoundError::NoWorkload } else { error.into() })?;
+            let workload = read.map_err(|error| {
+                if error.is_not_found() {
+                    RoundError::NoWorkload
+                } else {
+                    error.into()
+                }
+            })?;
             let now = Timestamp::now();
             check_age(measured_at, now)?;
             let memory = self.read_memory(rule, &workload, now).await?;
             let (decision, memory) = {
                 let patterns = self.patterns.by_query.read();
-                let input = DecisionInput { workload: workload.state, measurements, patterns: &patterns };
+                let input = DecisionInput {
+                    workload: workload.state,
+                    measurements,
+                    patterns: &patterns,
+                };
                 decide(&rule.definition, &input, &memory, now)
             };
             self.memories.set(&rule.name, memory);
-            if let Some(step) = self.take_step(rules, rule, &workload, decision, now).await? {
+            if let Some(step) = self
+                .take_step(rules, rule, &workload, decision, now)
+                .await?
+            {
                 let StepResult { decision, applied } = step;
-                return Ok(RoundResult { decision, applied, uid: workload.uid, at: now });
+                return Ok(RoundResult {
+                    decision,
+                    applied,
+                    uid: workload.uid,
+                    at: now,
+                });
             }
         }
         Err(RoundError::Contended)
@@ -136,7 +167,8 @@ impl Controller {
         if rule.definition.mode == Mode::Active {
             memory.follow_uid(&workload.uid, workload.state.replicas);
             recover_step(&mut memory, workload);
-            self.recover_missed_zero(rule, &mut memory, workload).await?;
+            self.recover_missed_zero(rule, &mut memory, workload)
+                .await?;
         }
         Ok(memory)
     }
@@ -151,10 +183,23 @@ impl Controller {
         memory: &mut RuleMemory,
         workload: &Workload,
     ) -> Result<(), ClusterError> {
-        let Some(at) = workload.set_by_hand_at.filter(|_| workload.state.replicas > 0) else { return Ok(()) };
+        let Some(at) = workload
+            .set_by_hand_at
+            .filter(|_| workload.state.replicas > 0)
+        else {
+            return Ok(());
+        };
         // If the last round has seen zero, `decide` knows whether a person or the rule had set it.
-        let may_have_missed_zero = memory.replicas.is_some_and(|known| known > 0 && known != workload.state.replicas);
-        if may_have_missed_zero && !self.dependencies.workloads.has_older_pod(&rule.definition.workload, at).await? {
+        let may_have_missed_zero = memory
+            .replicas
+            .is_some_and(|known| known > 0 && known != workload.state.replicas);
+        if may_have_missed_zero
+            && !self
+                .dependencies
+                .workloads
+                .has_older_pod(&rule.definition.workload, at)
+                .await?
+        {
             memory.accept_replicas(workload.state.replicas);
         }
         Ok(())
@@ -162,16 +207,28 @@ impl Controller {
 
     /// Records a decision, and reports a step or a metric that has gone missing.
     async fn report_result(&self, rule: &NamedRule, state: &RuleState, result: RoundResult) {
-        let RoundResult { decision, applied, uid, at } = result;
+        let RoundResult {
+            decision,
+            applied,
+            uid,
+            at,
+        } = result;
         let workload = rule.definition.workload.clone();
-        let recorded = RecordedDecision { at, rule: rule.name.clone(), workload, applied, decision };
+        let recorded = RecordedDecision {
+            at,
+            rule: rule.name.clone(),
+            workload,
+            applied,
+            decision,
+        };
         self.dependencies.recorder.add_decision(recorded.clone());
         let before = state.set_decision(recorded.clone());
         let decision = recorded.decision;
         if applied && decision.from != decision.to {
             self.report_step(rule, &uid, &decision).await;
         }
-        self.report_missing_metrics(rule, &uid, &find_new_gaps(&before, &decision)).await;
+        self.report_missing_metrics(rule, &uid, &find_new_gaps(&before, &decision))
+            .await;
     }
 
     async fn report_step(&self, rule: &NamedRule, uid: &str, decision: &Decision) {
@@ -186,7 +243,10 @@ impl Controller {
         let to = decision.to;
         let reason = &decision.reason.text;
         tracing::info!(rule = rule.name, %workload, from, to, reason, "scaled the workload");
-        self.dependencies.workloads.write_event(workload, uid, event, &decision.to_string()).await;
+        self.dependencies
+            .workloads
+            .write_event(workload, uid, event, &decision.to_string())
+            .await;
     }
 
     async fn report_missing_metrics(&self, rule: &NamedRule, uid: &str, explanations: &[String]) {
@@ -194,12 +254,21 @@ impl Controller {
         for text in explanations {
             tracing::warn!(rule = rule.name, %workload, reason = text, "a metric is missing");
             let message = format!("rule `{}`: {text}", rule.name);
-            self.dependencies.workloads.write_event(workload, uid, WorkloadEvent::MetricMissing, &message).await;
+            self.dependencies
+                .workloads
+                .write_event(workload, uid, WorkloadEvent::MetricMissing, &message)
+                .await;
         }
     }
 
     /// Reports why a round had no result, if that is new. `is_lasting` also writes an Event.
-    async fn report_problem(&self, rule: &NamedRule, state: &RuleState, problem: &str, is_lasting: bool) {
+    async fn report_problem(
+        &self,
+        rule: &NamedRule,
+        state: &RuleState,
+        problem: &str,
+        is_lasting: bool,
+    ) {
         if !state.set_problem(problem) {
             return;
         }
@@ -208,8 +277,14 @@ impl Controller {
         if is_lasting {
             let workloads = &self.dependencies.workloads;
             // `kubectl describe` shows only Events with the uid of the workload.
-            let uid = workloads.read(workload).await.map(|found| found.uid).unwrap_or_default();
-            workloads.write_event(workload, &uid, WorkloadEvent::RuleNotApplied, problem).await;
+            let uid = workloads
+                .read(workload)
+                .await
+                .map(|found| found.uid)
+                .unwrap_or_default();
+            workloads
+                .write_event(workload, &uid, WorkloadEvent::RuleNotApplied, problem)
+                .await;
         }
     }
 }
@@ -217,13 +292,18 @@ impl Controller {
 /// Refuses measurements that are too old.
 pub(super) fn check_age(measured_at: Timestamp, now: Timestamp) -> Result<(), RoundError> {
     let age = now.duration_since(measured_at);
-    if age > MAX_MEASUREMENT_AGE { Err(RoundError::OldMeasurements(age)) } else { Ok(()) }
+    if age > MAX_MEASUREMENT_AGE {
+        Err(RoundError::OldMeasurements(age))
+    } else {
+        Ok(())
+    }
 }
 
 /// Asks all queries of a rule at the same time.
 async fn measure(rules: &LoadedRules, rule: &Rule, due: Timestamp) -> Measurements {
-    let measuring =
-        rule.queries().map(|query| async move { (Arc::clone(query), rules.sources.measure(query, due).await) });
+    let measuring = rule
+        .queries()
+        .map(|query| async move { (Arc::clone(query), rules.sources.measure(query, due).await) });
     let mut measurements = Measurements::default();
     for (query, measurement) in join_all(measuring).await {
         measurements.insert(query, measurement);
@@ -234,7 +314,9 @@ async fn measure(rules: &LoadedRules, rule: &Rule, due: Timestamp) -> Measuremen
 /// Adds a step whose response was lost, or that the previous leader took just before it ended. The workload shows the
 /// time of the write.
 fn recover_step(memory: &mut RuleMemory, workload: &Workload) {
-    let (Some(at), replicas) = (workload.scaled_at, workload.state.replicas) else { return };
+    let (Some(at), replicas) = (workload.scaled_at, workload.state.replicas) else {
+        return;
+    };
     match memory.replicas {
         Some(known) if known == replicas => {}
         Some(known) => memory.record_step(known, replicas, at),
@@ -245,9 +327,15 @@ fn recover_step(memory: &mut RuleMemory, workload: &Workload) {
 /// Returns explanations for metrics that have no value now, but had one in the round before.
 fn find_new_gaps(before: &LatestRound, decision: &Decision) -> Vec<String> {
     let was_missing = |name: &str| {
-        let mut metrics = before.decision.iter().flat_map(|recorded| &recorded.decision.metrics);
+        let mut metrics = before
+            .decision
+            .iter()
+            .flat_map(|recorded| &recorded.decision.metrics);
         metrics.any(|proposal| proposal.name == name && proposal.is_missing())
     };
-    let gaps = decision.metrics.iter().filter(|proposal| proposal.is_missing() && !was_missing(&proposal.name));
+    let gaps = decision
+        .metrics
+        .iter()
+        .filter(|proposal| proposal.is_missing() && !was_missing(&proposal.name));
     gaps.map(|proposal| proposal.text.clone()).collect()
 }

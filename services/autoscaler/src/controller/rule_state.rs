@@ -29,7 +29,11 @@ pub struct LatestRound {
 impl RuleState {
     /// Creates the state of a rule that was not run yet.
     pub fn new(rule: &str) -> Self {
-        Self { decision_lock: tokio::sync::Mutex::default(), latest: Mutex::default(), gauges: RuleGauges::new(rule) }
+        Self {
+            decision_lock: tokio::sync::Mutex::default(),
+            latest: Mutex::default(),
+            gauges: RuleGauges::new(rule),
+        }
     }
 
     /// Returns the result of the last round.
@@ -40,7 +44,13 @@ impl RuleState {
     /// Replaces the last decision and returns the previous result.
     pub fn set_decision(&self, decision: RecordedDecision) -> LatestRound {
         self.gauges.set_decision(&decision.decision);
-        std::mem::replace(&mut *self.latest.lock(), LatestRound { decision: Some(decision), problem: None })
+        std::mem::replace(
+            &mut *self.latest.lock(),
+            LatestRound {
+                decision: Some(decision),
+                problem: None,
+            },
+        )
     }
 
     /// Sets the reason why a round had no result. Returns true if it is new.
@@ -84,8 +94,13 @@ impl RuleGauges {
         self.replicas.set(f64::from(decision.to));
         self.min.set(f64::from(decision.limits.min));
         self.max.set(f64::from(decision.limits.max));
-        let missing = decision.metrics.iter().filter(|proposal| proposal.is_missing()).count();
-        self.missing.set(f64::from(u32::try_from(missing).unwrap_or(u32::MAX)));
+        let missing = decision
+            .metrics
+            .iter()
+            .filter(|proposal| proposal.is_missing())
+            .count();
+        self.missing
+            .set(f64::from(u32::try_from(missing).unwrap_or(u32::MAX)));
         for proposal in &decision.metrics {
             if let Measurement::Value(value) = proposal.measurement {
                 self.set_value(&proposal.name, value);
@@ -110,7 +125,9 @@ impl RuleGauges {
 impl Drop for RuleGauges {
     fn drop(&mut self) {
         let values = self.values.get_mut().values();
-        values.chain([&self.replicas, &self.min, &self.max]).for_each(|gauge| gauge.set(f64::NAN));
+        values
+            .chain([&self.replicas, &self.min, &self.max])
+            .for_each(|gauge| gauge.set(f64::NAN));
         self.missing.set(0.0);
         self.problem.set(0.0);
     }

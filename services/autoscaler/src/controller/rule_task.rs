@@ -29,16 +29,24 @@ impl Controller {
         first: Timestamp,
         stop: CancellationToken,
     ) {
-        let Some(rule) = rules.set.rules.get(&name) else { return };
+        let Some(rule) = rules.set.rules.get(&name) else {
+            return;
+        };
         let state = self.state_of(&name);
         let mut due = first;
         while !stop.is_cancelled() {
             let began = Instant::now();
             // Boxed, because the future is large and most rules are idle most of the time.
             Box::pin(self.run_round(&rules, rule, &state, due)).await;
-            let next = next_due_time(Timestamp::now() + TIMER_TOLERANCE, rule.definition.check_every);
-            let reports: Vec<_> =
-                rule.definition.queries().map(|query| Box::pin(rules.sources.wait_for_change(query))).collect();
+            let next = next_due_time(
+                Timestamp::now() + TIMER_TOLERANCE,
+                rule.definition.check_every,
+            );
+            let reports: Vec<_> = rule
+                .definition
+                .queries()
+                .map(|query| Box::pin(rules.sources.wait_for_change(query)))
+                .collect();
             let reported = async {
                 tokio::time::sleep_until(began + MIN_PAUSE).await;
                 // `select_all` panics without futures, and a rule may have only a schedule.
@@ -64,6 +72,8 @@ fn next_due_time(after: Timestamp, interval: Duration) -> Timestamp {
 }
 
 async fn sleep_until(time: Timestamp) {
-    let left = time.duration_since(Timestamp::now()).max(SignedDuration::ZERO);
+    let left = time
+        .duration_since(Timestamp::now())
+        .max(SignedDuration::ZERO);
     tokio::time::sleep(Duration::try_from(left).unwrap_or_default()).await;
 }

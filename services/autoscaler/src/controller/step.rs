@@ -2,7 +2,9 @@
 
 use jiff::{SignedDuration, Timestamp};
 use metric_sources::PodValues;
-use scaling::{BusyPodsRule, Cause, Decision, DeletionCost, Mode, PodState, WorkPerPod, spare_busy_pods};
+use scaling::{
+    BusyPodsRule, Cause, Decision, DeletionCost, Mode, PodState, WorkPerPod, spare_busy_pods,
+};
 
 use super::{
     Controller, LoadedRules,
@@ -28,7 +30,9 @@ impl Controller {
         now: Timestamp,
     ) -> Result<Option<StepResult>, RoundError> {
         let (decision, costs, now) = match &rule.definition.busy {
-            Some(busy) if decision.to < decision.from => self.spare_pods(rules, rule, busy, decision, now).await?,
+            Some(busy) if decision.to < decision.from => {
+                self.spare_pods(rules, rule, busy, decision, now).await?
+            }
             _ => (decision, vec![], now),
         };
         if decision.to == decision.from || rule.definition.mode != Mode::Active {
@@ -40,9 +44,16 @@ impl Controller {
         }
         // First the costs: the Deployment chooses the pods as soon as its number of replicas is lower.
         for cost in &costs {
-            self.dependencies.workloads.set_deletion_cost(&rule.definition.workload.namespace, cost).await?;
+            self.dependencies
+                .workloads
+                .set_deletion_cost(&rule.definition.workload.namespace, cost)
+                .await?;
         }
-        if self.write_replicas(rule, workload, decision.to, now).await? == ScaleOutcome::Outdated {
+        if self
+            .write_replicas(rule, workload, decision.to, now)
+            .await?
+            == ScaleOutcome::Outdated
+        {
             return Ok(None);
         }
         let mut memory = self.memories.get(&rule.name);
@@ -52,14 +63,18 @@ impl Controller {
             memory.record_step(decision.from, decision.to, now);
         }
         self.memories.set(&rule.name, memory);
-        Ok(Some(StepResult { decision, applied: true }))
+        Ok(Some(StepResult {
+            decision,
+            applied: true,
+        }))
     }
 
     /// Returns false if the rule was deleted, or no longer scales its workload, since the round began.
     fn may_still_scale(&self, rule: &NamedRule) -> bool {
         let rules = self.rules();
         let current = rules.set.rules.get(&rule.name);
-        current.is_some_and(|current| current.definition.mode == Mode::Active) && rules.set.claims(rule)
+        current.is_some_and(|current| current.definition.mode == Mode::Active)
+            && rules.set.claims(rule)
     }
 
     /// Asks which pods are working, and reduces the step to those that may go. Also returns the new time of the
@@ -74,7 +89,14 @@ impl Controller {
     ) -> Result<(Decision, Vec<DeletionCost>, Timestamp), RoundError> {
         let spare = |pods: &[PodState], work: &WorkPerPod| {
             let memory = self.memories.get(&rule.name);
-            spare_busy_pods(&rule.definition, decision.clone(), &memory, pods, work, Timestamp::now())
+            spare_busy_pods(
+                &rule.definition,
+                decision.clone(),
+                &memory,
+                pods,
+                work,
+                Timestamp::now(),
+            )
         };
         let (pods, work) = Box::pin(self.read_work(rules, rule, busy)).await?;
         let mut spared = spare(&pods, &work);
@@ -108,10 +130,16 @@ impl Controller {
         let (work, has_work, pods) = tokio::join!(
             rules.sources.measure_pods(&busy.query, &busy.pod_label),
             rules.sources.has_work_in_progress(&busy.query),
-            self.dependencies.workloads.list_pods(&rule.definition.workload)
+            self.dependencies
+                .workloads
+                .list_pods(&rule.definition.workload)
         );
         let pods = pods?;
-        let work = if has_work { work } else { Ok(add_idle_pods(work, &pods)) };
+        let work = if has_work {
+            work
+        } else {
+            Ok(add_idle_pods(work, &pods))
+        };
         Ok((pods, work))
     }
 
@@ -130,7 +158,11 @@ impl Controller {
             write.finish();
             return Err(RoundError::OldDecision(age));
         }
-        let outcome = self.dependencies.workloads.set_replicas(target, replicas, &workload.version).await;
+        let outcome = self
+            .dependencies
+            .workloads
+            .set_replicas(target, replicas, &workload.version)
+            .await;
         // Without a response, the write may still arrive. It stays announced, so that the next round or the next leader
         // prevents it.
         if !matches!(outcome, Err(ClusterError::Unavailable(_))) {
@@ -166,6 +198,9 @@ mod tests {
     #[test]
     fn an_earlier_idle_reading_does_not_make_a_pod_without_a_value_idle() {
         let earlier = PodValues::from([("a".into(), 0.0), ("b".into(), 1.0)]);
-        assert_eq!(add_earlier_work(PodValues::new(), &earlier), PodValues::from([("b".into(), 1.0)]));
+        assert_eq!(
+            add_earlier_work(PodValues::new(), &earlier),
+            PodValues::from([("b".into(), 1.0)])
+        );
     }
 }

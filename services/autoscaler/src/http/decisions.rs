@@ -41,7 +41,12 @@ pub async fn list_decisions(
     let found = autoscaler.find_rule(&caller, &name)?;
     let start = period.start()?;
     let is_own = |one: &RecordedDecision| one.rule == found.name;
-    let mut decisions = autoscaler.0.dependencies.recorder.read_decisions(start, MAX_DECISIONS, is_own).await?;
+    let mut decisions = autoscaler
+        .0
+        .dependencies
+        .recorder
+        .read_decisions(start, MAX_DECISIONS, is_own)
+        .await?;
     if decisions.is_empty() {
         let current = found.controller.state_of(&found.name).latest().decision;
         decisions.extend(current.filter(|one| one.at >= start));

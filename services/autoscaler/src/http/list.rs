@@ -31,15 +31,22 @@ pub async fn list_rules(
     require_scope_or_admin(&caller, Scope::Read)?;
     let controller = autoscaler.controller()?;
     let rules = controller.rules();
-    let visible = rules.set.rules.values().filter(|rule| may_see(&caller, rule));
+    let visible = rules
+        .set
+        .rules
+        .values()
+        .filter(|rule| may_see(&caller, rule));
     // Files of tenants are named `namespace/ConfigMap/entry`. A problem of all ConfigMaps names only the namespace.
     let is_own = |problem: &&Problem| {
         let namespace = problem.file.split('/').next().unwrap_or_default();
         caller.scopes.contains(&Scope::Admin)
-            || (!namespace.is_empty() && caller.tenant.namespaces.iter().any(|own| own == namespace))
+            || (!namespace.is_empty()
+                && caller.tenant.namespaces.iter().any(|own| own == namespace))
     };
     Ok(Json(ScalingOverview {
-        rules: visible.map(|rule| describe_rule(&controller, rule)).collect(),
+        rules: visible
+            .map(|rule| describe_rule(&controller, rule))
+            .collect(),
         problems: rules.set.problems.iter().filter(is_own).cloned().collect(),
     }))
 }

@@ -47,24 +47,43 @@ pub async fn list_measurements(
     let found = autoscaler.find_rule(&caller, &name)?;
     let start = period.start()?;
     let metrics = &found.rule().definition.metrics;
-    let queries: Vec<_> = metrics.iter().filter_map(|metric| Some((metric, &metric.inputs.first()?.query))).collect();
+    let queries: Vec<_> = metrics
+        .iter()
+        .filter_map(|metric| Some((metric, &metric.inputs.first()?.query)))
+        .collect();
     let is_wanted = |query: &scaling::Query| queries.iter().any(|&(_, wanted)| **wanted == *query);
-    let recording = autoscaler.0.dependencies.recorder.read_recording(start, is_wanted).await?;
+    let recording = autoscaler
+        .0
+        .dependencies
+        .recorder
+        .read_recording(start, is_wanted)
+        .await?;
     let width = Timestamp::now().duration_since(start) / MAX_POINTS;
     let series = queries.iter().map(|(metric, query)| {
         let values = recording.measurements(query).filter(|(at, _)| *at >= start);
         let name = metric.name.clone();
         let unit = metric.unit.clone();
-        MeasurementSeries { name, unit, points: reduce_points(values, width) }
+        MeasurementSeries {
+            name,
+            unit,
+            points: reduce_points(values, width),
+        }
     });
     Ok(Json(series.collect()))
 }
 
 /// Keeps the highest value of each part of the period.
-fn reduce_points(values: impl Iterator<Item = (Timestamp, Measurement)>, width: SignedDuration) -> Vec<MeasuredPoint> {
+fn reduce_points(
+    values: impl Iterator<Item = (Timestamp, Measurement)>,
+    width: SignedDuration,
+) -> Vec<MeasuredPoint> {
     let mut points = Vec::<MeasuredPoint>::new();
     for (at, measurement) in values {
-        let value = if let Measurement::Value(value) = measurement { Some(value) } else { None };
+        let value = if let Measurement::Value(value) = measurement {
+            Some(value)
+        } else {
+            None
+        };
         match points.last_mut() {
             Some(last) if at.duration_since(last.at) < width => {
                 last.value = [last.value, value].into_iter().flatten().reduce(f64::max);

@@ -25,6 +25,12 @@ impl Period {
 /// Returns the start of a period of this length that ends now.
 pub fn parse_start(length: Option<&str>) -> Result<Timestamp, HttpError> {
     let length = document::duration::parse_positive(length.unwrap_or("1h"));
-    let start = length.and_then(|length| Timestamp::now().checked_sub(SignedDuration::try_from(length).ok()?).ok());
-    start.ok_or_else(|| HttpError::invalid_parameter("since", "expected a length of time such as 30m, 24h or 7d"))
+    let start = length.and_then(|length| {
+        Timestamp::now()
+            .checked_sub(SignedDuration::try_from(length).ok()?)
+            .ok()
+    });
+    start.ok_or_else(|| {
+        HttpError::invalid_parameter("since", "expected a length of time such as 30m, 24h or 7d")
+    })
 }

@@ -53,18 +53,32 @@ pub async fn pause_rule(
     require_scope_or_admin(&caller, Scope::Write)?;
     let since = Timestamp::now();
     if until.is_some_and(|until| until <= since) {
-        return Err(HttpError::invalid_parameter("until", "expected a time in the future"));
+        return Err(HttpError::invalid_parameter(
+            "until",
+            "expected a time in the future",
+        ));
     }
     let found = autoscaler.find_own_rule(&caller, &name)?;
-    found.change_pause(Some(Pause { since, until, down_only })).await
+    found
+        .change_pause(Some(Pause {
+            since,
+            until,
+            down_only,
+        }))
+        .await
 }
 
 impl FoundRule {
     /// Pauses or resumes the rule, and returns its status.
-    pub(super) async fn change_pause(&self, pause: Option<Pause>) -> Result<Json<RuleStatus>, HttpError> {
+    pub(super) async fn change_pause(
+        &self,
+        pause: Option<Pause>,
+    ) -> Result<Json<RuleStatus>, HttpError> {
         let changed = self.controller.set_pause(self.rule(), pause).await;
         let is_stored = changed.map_err(|error| {
-            let detail = format!("the rule was not resumed, because its workload cannot be read: {error}; try again");
+            let detail = format!(
+                "the rule was not resumed, because its workload cannot be read: {error}; try again"
+            );
             HttpError::unavailable(detail)
         })?;
         if !is_stored {

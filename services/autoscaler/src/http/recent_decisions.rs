@@ -39,5 +39,12 @@ pub async fn list_recent_decisions(
         let rule = rules.set.rules.get(&decision.rule);
         rule.is_some_and(|rule| may_see(&caller, rule))
     };
-    Ok(Json(autoscaler.0.dependencies.recorder.read_decisions(start, MAX_DECISIONS, is_visible).await?))
+    Ok(Json(
+        autoscaler
+            .0
+            .dependencies
+            .recorder
+            .read_decisions(start, MAX_DECISIONS, is_visible)
+            .await?,
+    ))
 }

@@ -42,7 +42,9 @@ pub struct ReplayOptions {
 impl ReplayOptions {
     fn start_up(&self) -> Result<Duration, HttpError> {
         let parsed = document::duration::parse_positive(self.start_up.as_deref().unwrap_or("30s"));
-        parsed.ok_or_else(|| HttpError::invalid_parameter("start_up", "expected a length of time such as 30s or 2m"))
+        parsed.ok_or_else(|| {
+            HttpError::invalid_parameter("start_up", "expected a length of time such as 30s or 2m")
+        })
     }
 }
 
@@ -74,18 +76,40 @@ pub async fn replay_rules(
     let controller = autoscaler.controller()?;
     let body = read_body(request).await?;
     let tenant = (!caller.scopes.contains(&Scope::Admin)).then_some(&*caller.tenant);
-    let set = controller.rules().set.parse_replay_rules(&body, tenant).map_err(|problems| {
-        HttpError::unprocessable("invalid-rules", "the scaling rules have problems").with_problems(problems)
-    })?;
-    let queries: HashSet<Arc<scaling::Query>> =
-        set.rules.values().flat_map(|rule| rule.definition.queries()).cloned().collect();
-    let recording = autoscaler.0.dependencies.recorder.read_recording(since, |query| queries.contains(query)).await?;
-    let replaying = tokio::task::spawn_blocking(move || replay_all(&set, &recording, since, start_up));
-    let reports = replaying.await.map_err(|_| HttpError::unavailable("the replay was interrupted; try again"))?;
+    let set = controller
+        .rules()
+        .set
+        .parse_replay_rules(&body, tenant)
+        .map_err(|problems| {
+            HttpError::unprocessable("invalid-rules", "the scaling rules have problems")
+                .with_problems(problems)
+        })?;
+    let queries: HashSet<Arc<scaling::Query>> = set
+        .rules
+        .values()
+        .flat_map(|rule| rule.definition.queries())
+        .cloned()
+        .collect();
+    let recording = autoscaler
+        .0
+        .dependencies
+        .recorder
+        .read_recording(since, |query| queries.contains(query))
+        .await?;
+    let replaying =
+        tokio::task::spawn_blocking(move || replay_all(&set, &recording, since, start_up));
+    let reports = replaying
+        .await
+        .map_err(|_| HttpError::unavailable("the replay was interrupted; try again"))?;
     Ok(Json(reports))
 }
 
-fn replay_all(set: &RuleSet, recording: &Recording, since: Timestamp, start_up: Duration) -> Vec<ReplayReport> {
+fn replay_all(
+    set: &RuleSet,
+    recording: &Recording,
+    since: Timestamp,
+    start_up: Duration,
+) -> Vec<ReplayReport> {
     let now = Timestamp::now();
     let replay = |rule: &Rule| {
         if rule.metrics.is_empty() {
@@ -93,5 +117,8 @@ fn replay_all(set: &RuleSet, recording: &Recording, since: Timestamp, start_up: 
         }
         scaling::replay(rule, recording, since, start_up)
     };
-    set.rules.values().map(|rule| replay(&rule.definition)).collect()
+    set.rules
+        .values()
+        .map(|rule| replay(&rule.definition))
+        .collect()
 }

@@ -35,5 +35,8 @@ pub async fn resume_rule(
     Query(NoParameters {}): Query<NoParameters>,
 ) -> Result<Json<RuleStatus>, HttpError> {
     require_scope_or_admin(&caller, Scope::Write)?;
-    autoscaler.find_own_rule(&caller, &name)?.change_pause(None).await
+    autoscaler
+        .find_own_rule(&caller, &name)?
+        .change_pause(None)
+        .await
 }

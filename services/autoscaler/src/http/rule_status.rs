@@ -10,7 +10,10 @@ pub fn describe_rule(controller: &Controller, rule: &NamedRule) -> RuleStatus {
     let now = Timestamp::now();
     let latest = controller.state_of(&rule.name).latest();
     let memory = controller.memories().get(&rule.name);
-    let metrics = latest.decision.as_ref().map_or(&[][..], |recorded| recorded.decision.metrics.as_slice());
+    let metrics = latest
+        .decision
+        .as_ref()
+        .map_or(&[][..], |recorded| recorded.decision.metrics.as_slice());
     RuleStatus {
         name: rule.name.clone(),
         workload: rule.definition.workload.clone(),

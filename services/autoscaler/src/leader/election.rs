@@ -47,20 +47,34 @@ impl Candidate {
         }
     }
 
-    async fn try_acquire(&self, name: &LeaseName, seen: &mut Option<SeenLease>) -> Result<Option<Lease>, ClusterError> {
+    async fn try_acquire(
+        &self,
+        name: &LeaseName,
+        seen: &mut Option<SeenLease>,
+    ) -> Result<Option<Lease>, ClusterError> {
         let current = self.workloads.read_lease(name).await?;
         if let Some(lease) = current.as_ref().filter(|lease| is_held(lease)) {
             let version = &lease.metadata.resource_version;
             let since = match seen {
                 Some(known) if known.version == *version => known.since,
-                _ => seen.insert(SeenLease { version: version.clone(), since: Instant::now() }).since,
+                _ => {
+                    seen.insert(SeenLease {
+                        version: version.clone(),
+                        since: Instant::now(),
+                    })
+                    .since
+                }
             };
             if since.elapsed() < duration_of(lease) {
                 self.leader_url.store(read_url(lease).map(Arc::new));
                 return Ok(None);
             }
         }
-        match self.workloads.write_lease(name, &self.prepare_lease(name, current.unwrap_or_default())).await {
+        match self
+            .workloads
+            .write_lease(name, &self.prepare_lease(name, current.unwrap_or_default()))
+            .await
+        {
             Ok(lease) => Ok(Some(lease)),
             // Another candidate was faster.
             Err(error) if error.is_conflict() => Ok(None),
@@ -71,10 +85,20 @@ impl Candidate {
     /// Returns the Lease with this process as its holder. Keeps the open writes of the previous one.
     fn prepare_lease(&self, name: &LeaseName, lease: Lease) -> Lease {
         let now = MicroTime(Timestamp::now());
-        let transitions = lease.spec.as_ref().and_then(|spec| spec.lease_transitions).unwrap_or_default();
-        let mut metadata =
-            ObjectMeta { name: Some(name.name.clone()), namespace: Some(name.namespace.clone()), ..lease.metadata };
-        metadata.annotations.get_or_insert_default().insert(URL_ANNOTATION.to_owned(), self.own_url.clone());
+        let transitions = lease
+            .spec
+            .as_ref()
+            .and_then(|spec| spec.lease_transitions)
+            .unwrap_or_default();
+        let mut metadata = ObjectMeta {
+            name: Some(name.name.clone()),
+            namespace: Some(name.namespace.clone()),
+            ..lease.metadata
+        };
+        metadata
+            .annotations
+            .get_or_insert_default()
+            .insert(URL_ANNOTATION.to_owned(), self.own_url.clone());
         let spec = LeaseSpec {
             holder_identity: Some(self.identity.clone()),
             lease_duration_seconds: i32::try_from(LEASE_DURATION.as_secs()).ok(),
@@ -83,20 +107,36 @@ impl Candidate {
             lease_transitions: Some(transitions.saturating_add(1)),
             ..LeaseSpec::default()
         };
-        Lease { metadata, spec: Some(spec) }
+        Lease {
+            metadata,
+            spec: Some(spec),
+        }
     }
 }
 
 fn is_held(lease: &Lease) -> bool {
-    let holder = lease.spec.as_ref().and_then(|spec| spec.holder_identity.as_deref());
+    let holder = lease
+        .spec
+        .as_ref()
+        .and_then(|spec| spec.holder_identity.as_deref());
     holder.is_some_and(|holder| !holder.is_empty())
 }
 
 fn duration_of(lease: &Lease) -> Duration {
-    let seconds = lease.spec.as_ref().and_then(|spec| spec.lease_duration_seconds);
-    seconds.and_then(|seconds| u64::try_from(seconds).ok()).map_or(LEASE_DURATION, Duration::from_secs)
+    let seconds = lease
+        .spec
+        .as_ref()
+        .and_then(|spec| spec.lease_duration_seconds);
+    seconds
+        .and_then(|seconds| u64::try_from(seconds).ok())
+        .map_or(LEASE_DURATION, Duration::from_secs)
 }
 
 fn read_url(lease: &Lease) -> Option<String> {
-    lease.metadata.annotations.as_ref()?.get(URL_ANNOTATION).cloned()
+    lease
+        .metadata
+        .annotations
+        .as_ref()?
+        .get(URL_ANNOTATION)
+        .cloned()
 }

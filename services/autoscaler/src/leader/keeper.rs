@@ -36,7 +36,14 @@ impl<'a> LeaseKeeper<'a> {
         writes: OpenWrites,
         requests: mpsc::Receiver<StoreRequest>,
     ) -> Self {
-        Self { candidate, name, lease, renewed: Instant::now(), writes, requests }
+        Self {
+            candidate,
+            name,
+            lease,
+            renewed: Instant::now(),
+            writes,
+            requests,
+        }
     }
 
     /// Renews the Lease until it is lost. Writes that are announced at the same time share one renewal.
@@ -90,7 +97,10 @@ impl<'a> LeaseKeeper<'a> {
         if let Some(spec) = &mut lease.spec {
             spec.renew_time = Some(MicroTime(Timestamp::now()));
         }
-        self.candidate.workloads.write_lease(self.name, &lease).await
+        self.candidate
+            .workloads
+            .write_lease(self.name, &lease)
+            .await
     }
 
     /// Releases the Lease, so that another replica takes over at once.

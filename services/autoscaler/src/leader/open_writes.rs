@@ -33,16 +33,30 @@ impl OpenWrite {
 impl OpenWrites {
     /// Reads the workloads that the previous leader left in the Lease.
     pub fn from_lease(lease: &Lease) -> Self {
-        let annotation = lease.metadata.annotations.as_ref().and_then(|annotations| annotations.get(ANNOTATION));
-        let workloads: Vec<WorkloadRef> =
-            annotation.and_then(|text| serde_json::from_str(text).ok()).unwrap_or_default();
-        Self(Arc::new(Mutex::new(workloads.into_iter().map(|workload| (workload, 1)).collect())))
+        let annotation = lease
+            .metadata
+            .annotations
+            .as_ref()
+            .and_then(|annotations| annotations.get(ANNOTATION));
+        let workloads: Vec<WorkloadRef> = annotation
+            .and_then(|text| serde_json::from_str(text).ok())
+            .unwrap_or_default();
+        Self(Arc::new(Mutex::new(
+            workloads
+                .into_iter()
+                .map(|workload| (workload, 1))
+                .collect(),
+        )))
     }
 
     /// Sets the annotation of the Lease.
     pub fn annotate_lease(&self, lease: &mut Lease) {
         let workloads = serde_json::to_string(&self.list()).expect("workloads are text");
-        lease.metadata.annotations.get_or_insert_default().insert(ANNOTATION.to_owned(), workloads);
+        lease
+            .metadata
+            .annotations
+            .get_or_insert_default()
+            .insert(ANNOTATION.to_owned(), workloads);
     }
 
     pub fn list(&self) -> Vec<WorkloadRef> {
@@ -55,12 +69,18 @@ impl OpenWrites {
 
     pub fn add(&self, workload: &WorkloadRef) -> OpenWrite {
         *self.0.lock().entry(workload.clone()).or_default() += 1;
-        OpenWrite { writes: self.clone(), workload: workload.clone() }
+        OpenWrite {
+            writes: self.clone(),
+            workload: workload.clone(),
+        }
     }
 
     pub fn remove(&self, workload: &WorkloadRef) {
         let mut writes = self.0.lock();
-        let left = writes.remove(workload).unwrap_or_default().saturating_sub(1);
+        let left = writes
+            .remove(workload)
+            .unwrap_or_default()
+            .saturating_sub(1);
         if left > 0 {
             writes.insert(workload.clone(), left);
         }

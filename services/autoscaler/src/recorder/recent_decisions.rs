@@ -79,7 +79,11 @@ impl RecentDecisions {
         let all: Vec<_> = self.decisions.decisions().collect();
         let (old, new) = all.split_at(all.len() / 2);
         let mut rules: HashSet<&str> = new.iter().map(|one| one.rule.as_str()).collect();
-        let last = old.iter().rev().filter(|one| rules.insert(one.rule.as_str())).take(all.len() / 4);
+        let last = old
+            .iter()
+            .rev()
+            .filter(|one| rules.insert(one.rule.as_str()))
+            .take(all.len() / 4);
         let first_kept = new.first().map_or(self.removed_before, |one| one.at);
         self.decisions = sort_decisions(last.chain(new).copied());
         self.removed_before = self.removed_before.max(first_kept);
@@ -91,6 +95,8 @@ fn sort_decisions<'d>(decisions: impl Iterator<Item = &'d RecordedDecision>) -> 
     let mut sorted: Vec<_> = decisions.collect();
     sorted.sort_by_key(|one| one.at);
     let mut recording = Recording::default();
-    sorted.into_iter().for_each(|one| recording.add_decision(one.clone()));
+    sorted
+        .into_iter()
+        .for_each(|one| recording.add_decision(one.clone()));
     recording
 }

@@ -17,7 +17,11 @@ pub struct Retention {
 
 impl Retention {
     /// Deletes blocks outside of the limits.
-    pub(super) async fn apply(&self, records: &Records, now: Timestamp) -> Result<(), blobs::Error> {
+    pub(super) async fn apply(
+        &self,
+        records: &Records,
+        now: Timestamp,
+    ) -> Result<(), blobs::Error> {
         for block in self.find_outdated(&records.list_recordings().await?, now) {
             records.delete_recording(block).await?;
         }

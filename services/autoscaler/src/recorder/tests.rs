@@ -6,18 +6,42 @@ use scaling::{Cause, Decision, Reason, ReplicaLimits, WorkloadKind, WorkloadRef}
 
 use super::*;
 
-const RETENTION: Retention = Retention { age: SignedDuration::from_hours(48), bytes: 1 << 30 };
+const RETENTION: Retention = Retention {
+    age: SignedDuration::from_hours(48),
+    bytes: 1 << 30,
+};
 
 async fn records() -> Records {
     let database = Database::open_temporary().expect("a database");
-    Records::new(Arc::new(EmbeddedBlobs::open(database).await.expect("tables")))
+    Records::new(Arc::new(
+        EmbeddedBlobs::open(database).await.expect("tables"),
+    ))
 }
 
 fn decision(rule: &str, at: Timestamp, from: u32, to: u32) -> RecordedDecision {
-    let workload = WorkloadRef { kind: WorkloadKind::Deployment, namespace: "shop".to_owned(), name: rule.to_owned() };
-    let reason = Reason { cause: Cause::Metric, text: String::new() };
-    let decision = Decision { from, to, reason, limits: ReplicaLimits { min: 1, max: 20 }, metrics: vec![] };
-    RecordedDecision { at, rule: rule.to_owned(), workload, applied: true, decision }
+    let workload = WorkloadRef {
+        kind: WorkloadKind::Deployment,
+        namespace: "shop".to_owned(),
+        name: rule.to_owned(),
+    };
+    let reason = Reason {
+        cause: Cause::Metric,
+        text: String::new(),
+    };
+    let decision = Decision {
+        from,
+        to,
+        reason,
+        limits: ReplicaLimits { min: 1, max: 20 },
+        metrics: vec![],
+    };
+    RecordedDecision {
+        at,
+        rule: rule.to_owned(),
+        workload,
+        applied: true,
+        decision,
+    }
 }
 
 fn minutes_ago(minutes: i64) -> Timestamp {
@@ -33,20 +57,35 @@ async fn a_new_leader_reads_what_a_replica_recorded_that_started_later() {
     let leader = Recorder::new(&records, RETENTION);
     leader.add_decision(decision("gateway", minutes_ago(5), 2, 4));
     leader.store_current_block().await.expect("stored");
-    let recording = waiting.read_recording(minutes_ago(60), |_| false).await.expect("recordings");
-    assert_eq!(recording.decisions().map(|one| one.decision.to).collect::<Vec<_>>(), [4]);
+    let recording = waiting
+        .read_recording(minutes_ago(60), |_| false)
+        .await
+        .expect("recordings");
+    assert_eq!(
+        recording
+            .decisions()
+            .map(|one| one.decision.to)
+            .collect::<Vec<_>>(),
+        [4]
+    );
 }
 
 /// Returns the replicas that the decisions of the last half hour chose, newest first.
 async fn recent_replicas(recorder: &Recorder) -> Vec<u32> {
-    let decisions = recorder.read_decisions(minutes_ago(30), 100, |_| true).await.expect("decisions");
+    let decisions = recorder
+        .read_decisions(minutes_ago(30), 100, |_| true)
+        .await
+        .expect("decisions");
     decisions.iter().map(|one| one.decision.to).collect()
 }
 
 #[tokio::test]
 async fn recent_decisions_of_all_replicas_stay_in_memory() {
     let records = records().await;
-    let (previous, leader) = (Recorder::new(&records, RETENTION), Recorder::new(&records, RETENTION));
+    let (previous, leader) = (
+        Recorder::new(&records, RETENTION),
+        Recorder::new(&records, RETENTION),
+    );
     previous.add_decision(decision("gateway", minutes_ago(40), 1, 2));
     previous.add_decision(decision("gateway", minutes_ago(20), 2, 4));
     previous.store_current_block().await.expect("stored");

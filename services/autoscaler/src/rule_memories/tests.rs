@@ -8,12 +8,21 @@ use super::*;
 
 async fn records() -> Records {
     let database = Database::open_temporary().expect("a database");
-    Records::new(Arc::new(EmbeddedBlobs::open(database).await.expect("tables")))
+    Records::new(Arc::new(
+        EmbeddedBlobs::open(database).await.expect("tables"),
+    ))
 }
 
 fn paused() -> RuleMemory {
-    let pause = Pause { since: Timestamp::UNIX_EPOCH, until: None, down_only: false };
-    RuleMemory { pause: Some(pause), ..RuleMemory::default() }
+    let pause = Pause {
+        since: Timestamp::UNIX_EPOCH,
+        until: None,
+        down_only: false,
+    };
+    RuleMemory {
+        pause: Some(pause),
+        ..RuleMemory::default()
+    }
 }
 
 #[tokio::test]
@@ -34,9 +43,20 @@ async fn a_leader_that_wakes_up_does_not_overwrite_the_state_of_its_successor() 
     let second = RuleMemories::take_over(&records, "second").await;
     second.set("gateway", paused());
     assert!(second.store().await.expect("stored"));
-    first.set("gateway", RuleMemory { replicas: Some(2), ..RuleMemory::default() });
+    first.set(
+        "gateway",
+        RuleMemory {
+            replicas: Some(2),
+            ..RuleMemory::default()
+        },
+    );
     assert!(!first.store().await.expect("an answer"));
-    assert_eq!(RuleMemories::take_over(&records, "third").await.get("gateway"), paused());
+    assert_eq!(
+        RuleMemories::take_over(&records, "third")
+            .await
+            .get("gateway"),
+        paused()
+    );
 }
 
 #[tokio::test]
@@ -48,7 +68,12 @@ async fn a_state_whose_response_was_lost_is_continued() {
     memories.state.lock().position -= 1;
     memories.set("gateway", RuleMemory::default());
     assert!(memories.store().await.expect("an answer") && memories.store().await.expect("stored"));
-    assert_eq!(RuleMemories::take_over(&records, "second").await.get("gateway"), RuleMemory::default());
+    assert_eq!(
+        RuleMemories::take_over(&records, "second")
+            .await
+            .get("gateway"),
+        RuleMemory::default()
+    );
 }
 
 #[tokio::test]

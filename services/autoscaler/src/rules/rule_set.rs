@@ -51,11 +51,19 @@ impl RuleSet {
     ///
     /// # Errors
     /// All problems of the rules.
-    pub fn parse_replay_rules(&self, content: &[u8], tenant: Option<&Tenant>) -> Result<Self, Vec<Problem>> {
+    pub fn parse_replay_rules(
+        &self,
+        content: &[u8],
+        tenant: Option<&Tenant>,
+    ) -> Result<Self, Vec<Problem>> {
         let text = document::decode(content).map_err(|problem| vec![problem])?;
-        let own = self.sources.values().filter(|(_, owner)| *owner == SourceOwner::Administrator);
+        let own = self
+            .sources
+            .values()
+            .filter(|(_, owner)| *owner == SourceOwner::Administrator);
         let own = own.map(|(source, _)| source);
-        let scope = tenant.map(|tenant| TenantScope::new(tenant.default_namespace(), tenant.max_replicas, own));
+        let scope = tenant
+            .map(|tenant| TenantScope::new(tenant.default_namespace(), tenant.max_replicas, own));
         let rules = RuleFile::parse_in_scope(&text, &metric_sources::catalog(), scope.as_ref())?;
         let namespace = scope.as_ref().map(|scope| scope.namespace.as_str());
         Ok(Self::merge([(namespace, &RuleText::of_rules(rules))]))
@@ -63,7 +71,9 @@ impl RuleSet {
 
     /// Merges texts in the order of precedence. Each comes with the namespace of its tenant; the administrator's has
     /// none.
-    pub(super) fn merge<'t>(texts: impl IntoIterator<Item = (Option<&'t str>, &'t RuleText)>) -> Self {
+    pub(super) fn merge<'t>(
+        texts: impl IntoIterator<Item = (Option<&'t str>, &'t RuleText)>,
+    ) -> Self {
         let mut set = Self::default();
         for (namespace, text) in texts {
             set.problems.extend(text.problems.iter().cloned());
@@ -71,8 +81,14 @@ impl RuleSet {
                 set.add_rules(namespace, text);
             }
         }
-        for paused in set.rules.values().filter(|rule| rule.definition.mode == Mode::Paused) {
-            set.claimed.entry(paused.definition.workload.clone()).or_insert_with(|| paused.name.clone());
+        for paused in set
+            .rules
+            .values()
+            .filter(|rule| rule.definition.mode == Mode::Paused)
+        {
+            set.claimed
+                .entry(paused.definition.workload.clone())
+                .or_insert_with(|| paused.name.clone());
         }
         set
     }
@@ -85,14 +101,31 @@ impl RuleSet {
     /// Adds the sources of a text. Returns `false`, and adds nothing, if another text of the tenant defines one of them
     /// differently.
     fn add_sources(&mut self, namespace: Option<&str>, text: &RuleText) -> bool {
-        let owner = namespace.map_or(SourceOwner::Administrator, |name| SourceOwner::Tenant { namespace: name.into() });
+        let owner = namespace.map_or(SourceOwner::Administrator, |name| SourceOwner::Tenant {
+            namespace: name.into(),
+        });
         let mut sources = Vec::new();
         for source in text.sources() {
             let name = full_name(namespace, &source.name);
-            let renamed = (SourceDefinition { name: name.clone(), ..source.clone() }, owner.clone());
-            if self.sources.get(&name).is_some_and(|known| *known != renamed) {
-                let message = format!("another file or ConfigMap defines the source `{name}` differently; rename one");
-                self.problems.push(Problem { file: text.name.clone(), ..Problem::error("duplicate", message) });
+            let renamed = (
+                SourceDefinition {
+                    name: name.clone(),
+                    ..source.clone()
+                },
+                owner.clone(),
+            );
+            if self
+                .sources
+                .get(&name)
+                .is_some_and(|known| *known != renamed)
+            {
+                let message = format!(
+                    "another file or ConfigMap defines the source `{name}` differently; rename one"
+                );
+                self.problems.push(Problem {
+                    file: text.name.clone(),
+                    ..Problem::error("duplicate", message)
+                });
                 return false;
             }
             sources.push((name, renamed));
@@ -102,11 +135,18 @@ impl RuleSet {
     }
 
     fn add_rules(&mut self, namespace: Option<&str>, text: &RuleText) {
-        let own: Vec<_> = text.sources().iter().map(|source| source.name.as_str()).collect();
+        let own: Vec<_> = text
+            .sources()
+            .iter()
+            .map(|source| source.name.as_str())
+            .collect();
         for rule in text.rules().iter().flat_map(|file| &file.rules) {
             let name = full_name(namespace, &rule.name);
             if let Some(problem) = self.find_problem(namespace, &name) {
-                let problem = Problem { file: text.name.clone(), ..problem.on(format!("rule/{}", rule.name)) };
+                let problem = Problem {
+                    file: text.name.clone(),
+                    ..problem.on(format!("rule/{}", rule.name))
+                };
                 self.problems.push(problem);
                 continue;
             }
@@ -115,28 +155,50 @@ impl RuleSet {
             let owner = |source: &str| namespace.filter(|_| own.contains(&source));
             rule.rename_sources(|source| full_name(owner(source), source));
             let conflict = claim_workload(&mut self.claimed, &rule, &name);
-            self.rules.insert(name.clone(), NamedRule { name, definition: rule, conflict });
+            self.rules.insert(
+                name.clone(),
+                NamedRule {
+                    name,
+                    definition: rule,
+                    conflict,
+                },
+            );
         }
     }
 
     /// Returns the reason why a rule cannot be added.
     fn find_problem(&self, namespace: Option<&str>, name: &str) -> Option<Problem> {
         if self.rules.contains_key(name) {
-            return Some(Problem::error("duplicate", "another ConfigMap has a rule with this name; rename one"));
+            return Some(Problem::error(
+                "duplicate",
+                "another ConfigMap has a rule with this name; rename one",
+            ));
         }
         let prefix = full_name(Some(namespace?), "");
-        let own = self.rules.range(prefix.clone()..).take_while(|(known, _)| known.starts_with(&prefix));
-        let message = format!("a tenant can have at most {MAX_TENANT_RULES} rules, so this one is not applied");
+        let own = self
+            .rules
+            .range(prefix.clone()..)
+            .take_while(|(known, _)| known.starts_with(&prefix));
+        let message = format!(
+            "a tenant can have at most {MAX_TENANT_RULES} rules, so this one is not applied"
+        );
         (own.count() >= MAX_TENANT_RULES).then(|| Problem::error("too_many", message))
     }
 }
 
 fn full_name(namespace: Option<&str>, name: &str) -> String {
-    namespace.map_or_else(|| name.to_owned(), |namespace| format!("{namespace}/{name}"))
+    namespace.map_or_else(
+        || name.to_owned(),
+        |namespace| format!("{namespace}/{name}"),
+    )
 }
 
 /// Claims the workload of an active rule. Returns the name of the earlier rule that has claimed it already, if any.
-fn claim_workload(claimed: &mut HashMap<WorkloadRef, String>, rule: &Rule, name: &str) -> Option<String> {
+fn claim_workload(
+    claimed: &mut HashMap<WorkloadRef, String>,
+    rule: &Rule,
+    name: &str,
+) -> Option<String> {
     if rule.mode != Mode::Active {
         return None;
     }

@@ -37,17 +37,34 @@ impl RuleText {
     /// Creates a text that was not read yet. `stored` has the valid texts of an earlier leader.
     pub fn new(name: String, stored: &BTreeMap<String, String>) -> Self {
         let valid = stored.get(&name).cloned();
-        Self { name, seen: None, valid, rules: None, problems: vec![] }
+        Self {
+            name,
+            seen: None,
+            valid,
+            rules: None,
+            problems: vec![],
+        }
     }
 
     /// Creates a text from valid rules that are not in force.
     pub fn of_rules(rules: RuleFile) -> Self {
-        Self { rules: Some(rules), ..Self::new(String::new(), &BTreeMap::new()) }
+        Self {
+            rules: Some(rules),
+            ..Self::new(String::new(), &BTreeMap::new())
+        }
     }
 
     /// Parses the content unless it is the same as before. Returns true if it has changed.
-    pub fn update(&mut self, bytes: Result<Vec<u8>, Problem>, scope: Option<&TenantScope>, catalog: &Catalog) -> bool {
-        let content = SeenContent { bytes, scope: scope.cloned() };
+    pub fn update(
+        &mut self,
+        bytes: Result<Vec<u8>, Problem>,
+        scope: Option<&TenantScope>,
+        catalog: &Catalog,
+    ) -> bool {
+        let content = SeenContent {
+            bytes,
+            scope: scope.cloned(),
+        };
         if self.seen.as_ref() == Some(&content) {
             return false;
         }
@@ -101,7 +118,9 @@ impl RuleText {
         let text = self.valid.as_deref().or(current)?;
         let is_current = current == Some(text);
         let parsed = RuleFile::parse_sound_parts(text, catalog, scope);
-        let problems = parsed.as_ref().map_or_else(Vec::clone, |file| file.warnings.clone());
+        let problems = parsed
+            .as_ref()
+            .map_or_else(Vec::clone, |file| file.warnings.clone());
         self.rules = parsed.ok();
         is_current.then_some(problems)
     }
@@ -116,7 +135,13 @@ impl RuleText {
 
     /// Adds the name of this text to problems.
     fn name_problems(&self, problems: Vec<Problem>) -> Vec<Problem> {
-        problems.into_iter().map(|problem| Problem { file: self.name.clone(), ..problem }).collect()
+        problems
+            .into_iter()
+            .map(|problem| Problem {
+                file: self.name.clone(),
+                ..problem
+            })
+            .collect()
     }
 
     /// Returns the rules in force.

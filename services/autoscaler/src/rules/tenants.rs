@@ -60,9 +60,19 @@ impl TenantLimits {
                 known.and_then(|known| known.max_replicas)
             }
         };
-        let max_age = if max_replicas.is_some() { MAX_AGE } else { RETRY_PAUSE };
+        let max_age = if max_replicas.is_some() {
+            MAX_AGE
+        } else {
+            RETRY_PAUSE
+        };
         let expires = read.is_err().then(|| Instant::now() + max_age);
-        self.known.insert(namespace.to_owned(), KnownLimit { expires, max_replicas });
+        self.known.insert(
+            namespace.to_owned(),
+            KnownLimit {
+                expires,
+                max_replicas,
+            },
+        );
         max_replicas.unwrap_or(default)
     }
 
@@ -72,7 +82,12 @@ impl TenantLimits {
         }
         self.last_check = Some(Instant::now());
 
-        if self.changes.get_or_insert_with(|| context.watch_changes(TENANT_CHANGES)).may_have_changed().await {
+        if self
+            .changes
+            .get_or_insert_with(|| context.watch_changes(TENANT_CHANGES))
+            .may_have_changed()
+            .await
+        {
             for known in self.known.values_mut() {
                 known.expires = self.last_check;
             }
@@ -81,7 +96,16 @@ impl TenantLimits {
 }
 
 /// Returns the limit of the tenant that owns a namespace, if there is one.
-async fn read_max_replicas(context: &RecordsContext, namespace: &str) -> Result<Option<u32>, blobs::Error> {
-    let Some(name) = context.records.find_namespace_holder(namespace).await? else { return Ok(None) };
-    Ok(context.access.find_tenant(&name).await?.map(|tenant| tenant.max_replicas))
+async fn read_max_replicas(
+    context: &RecordsContext,
+    namespace: &str,
+) -> Result<Option<u32>, blobs::Error> {
+    let Some(name) = context.records.find_namespace_holder(namespace).await? else {
+        return Ok(None);
+    };
+    Ok(context
+        .access
+        .find_tenant(&name)
+        .await?
+        .map(|tenant| tenant.max_replicas))
 }

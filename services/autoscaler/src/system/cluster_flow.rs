@@ -33,8 +33,7 @@ const PROMETHEUS_TIMEOUT: Duration = Duration::from_secs(4);
 /// Time limit for the API server.
 const CLUSTER_TIMEOUT: Duration = Duration::from_secs(1);
 /// Problem of an installation without the setting.
-const NO_PROMETHEUS: &str =
-    "no Prometheus is configured; set `prometheus_url` (`MAREA_PROMETHEUS_URL`) for the service autoscaler";
+const NO_PROMETHEUS: &str = "no Prometheus is configured; set `prometheus_url` (`MAREA_PROMETHEUS_URL`) for the service autoscaler";
 
 /// A measurement that runs or has ended.
 type SharedFlow = Shared<BoxFuture<'static, Arc<Flow>>>;
@@ -58,10 +57,19 @@ struct Servers {
 impl ClusterFlow {
     /// Creates the source. `url` may be empty.
     pub fn new(url: &Secret, workloads: Workloads, namespace: &str) -> Result<Self, ConnectError> {
-        let prometheus = (!url.is_empty()).then(|| Prometheus::new(url)).transpose()?;
-        let servers =
-            Arc::new(Servers { prometheus, workloads, namespace: namespace.to_owned(), ballots: Mutex::default() });
-        Ok(Self { servers, last: Mutex::default() })
+        let prometheus = (!url.is_empty())
+            .then(|| Prometheus::new(url))
+            .transpose()?;
+        let servers = Arc::new(Servers {
+            prometheus,
+            workloads,
+            namespace: namespace.to_owned(),
+            ballots: Mutex::default(),
+        });
+        Ok(Self {
+            servers,
+            last: Mutex::default(),
+        })
     }
 
     /// Returns the measurement of the current step, and starts it if it is the first.
@@ -74,7 +82,9 @@ impl ClusterFlow {
             return measurement.clone();
         }
         let servers = self.servers.clone();
-        let measurement = async move { Arc::new(servers.measure(end).await) }.boxed().shared();
+        let measurement = async move { Arc::new(servers.measure(end).await) }
+            .boxed()
+            .shared();
         // Continues if the first viewer leaves.
         tokio::spawn(measurement.clone());
         *last = Some((end, measurement.clone()));
@@ -91,7 +101,11 @@ impl FlowSource for ClusterFlow {
     /// Does not wait for a measurement if the previous one is recent, because live standings wait for this answer.
     async fn read_ballots(&self) -> BallotFlow {
         let measurement = self.share_measurement();
-        let recent = self.servers.ballots.lock().filter(|(at, _)| at.elapsed() < 2 * HISTORY_STEP);
+        let recent = self
+            .servers
+            .ballots
+            .lock()
+            .filter(|(at, _)| at.elapsed() < 2 * HISTORY_STEP);
         match recent {
             Some((_, ballots)) => ballots,
             None => measurement.await.ballots,
@@ -109,14 +123,26 @@ impl Servers {
             Some(scaling) => scaling,
             None => self.list_autoscalers().await.unwrap_or_default(),
         };
-        let flow = build_report(&readings, Installation { problem, scaling, ..Installation::default() });
+        let flow = build_report(
+            &readings,
+            Installation {
+                problem,
+                scaling,
+                ..Installation::default()
+            },
+        );
         *self.ballots.lock() = Some((Instant::now(), flow.ballots));
         flow
     }
 
     async fn read_history(&self, end: i64) -> Result<Vec<Reading>, String> {
         let prometheus = self.prometheus.as_ref().ok_or(NO_PROMETHEUS)?;
-        let late = |_| format!("Prometheus did not answer within {} s", PROMETHEUS_TIMEOUT.as_secs());
+        let late = |_| {
+            format!(
+                "Prometheus did not answer within {} s",
+                PROMETHEUS_TIMEOUT.as_secs()
+            )
+        };
         timeout(PROMETHEUS_TIMEOUT, prometheus.read_history(end))
             .await
             .map_err(late)?
@@ -124,8 +150,11 @@ impl Servers {
     }
 
     async fn list_autoscalers(&self) -> Option<BTreeMap<&'static str, ServiceScaling>> {
-        let listing =
-            self.workloads.list_autoscaler_objects(AutoscalerKind::HORIZONTAL_POD_AUTOSCALER, &self.namespace);
-        Some(describe_scaling(&timeout(CLUSTER_TIMEOUT, listing).await.ok()?.ok()?))
+        let listing = self
+            .workloads
+            .list_autoscaler_objects(AutoscalerKind::HORIZONTAL_POD_AUTOSCALER, &self.namespace);
+        Some(describe_scaling(
+            &timeout(CLUSTER_TIMEOUT, listing).await.ok()?.ok()?,
+        ))
     }
 }

@@ -8,16 +8,20 @@ use crate::Autoscaler;
 impl Autoscaler {
     /// Returns the last decisions of the first rules that have a metric. Empty unless this process scales.
     pub fn list_rule_figures(&self, limit: usize, simulated: bool) -> Vec<RuleFlow> {
-        let Some(controller) = self.0.controller.load_full() else { return vec![] };
+        let Some(controller) = self.0.controller.load_full() else {
+            return vec![];
+        };
         let rules = controller.rules();
         let figures = rules.set.rules.values().filter_map(|rule| {
             let metric = rule.definition.metrics.first()?;
             let latest = controller.state_of(&rule.name).latest();
             // A rule with a problem makes no new decisions, so its last one may be old.
             let decision = latest.decision.filter(|_| latest.problem.is_none());
-            let value = decision.as_ref().and_then(|recorded| match recorded.decision.metrics.first()?.measurement {
-                Measurement::Value(value) => Some(value),
-                Measurement::PartialAverage { .. } | Measurement::Missing(_) => None,
+            let value = decision.as_ref().and_then(|recorded| {
+                match recorded.decision.metrics.first()?.measurement {
+                    Measurement::Value(value) => Some(value),
+                    Measurement::PartialAverage { .. } | Measurement::Missing(_) => None,
+                }
             });
             Some(RuleFlow {
                 name: rule.name.clone(),

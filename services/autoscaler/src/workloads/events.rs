@@ -46,7 +46,13 @@ impl WorkloadEvent {
 
 impl Workloads {
     /// Writes an Event. Without the right to do so, or during an outage, it is only logged.
-    pub async fn write_event(&self, workload: &WorkloadRef, uid: &str, event: WorkloadEvent, message: &str) {
+    pub async fn write_event(
+        &self,
+        workload: &WorkloadRef,
+        uid: &str,
+        event: WorkloadEvent,
+        message: &str,
+    ) {
         let api: Api<Event> = Api::namespaced(self.client.clone(), &workload.namespace);
         let event = describe_event(workload, uid, event, message, Timestamp::now());
         if let Err(error) = self.send(api.create(&PostParams::default(), &event)).await {
@@ -55,13 +61,23 @@ impl Workloads {
     }
 }
 
-fn describe_event(workload: &WorkloadRef, uid: &str, event: WorkloadEvent, message: &str, now: Timestamp) -> Event {
+fn describe_event(
+    workload: &WorkloadRef,
+    uid: &str,
+    event: WorkloadEvent,
+    message: &str,
+    now: Timestamp,
+) -> Event {
     let namespace = Some(workload.namespace.clone());
     // Unique, because Events of one workload are seconds apart.
     let name = Some(format!("{}.{:x}", workload.name, now.as_nanosecond()));
     let end = message.floor_char_boundary(MAX_MESSAGE_BYTES);
     Event {
-        metadata: ObjectMeta { name, namespace: namespace.clone(), ..ObjectMeta::default() },
+        metadata: ObjectMeta {
+            name,
+            namespace: namespace.clone(),
+            ..ObjectMeta::default()
+        },
         involved_object: ObjectReference {
             api_version: Some("apps/v1".to_owned()),
             kind: Some(workload.kind.as_str().to_owned()),
@@ -77,7 +93,10 @@ fn describe_event(workload: &WorkloadRef, uid: &str, event: WorkloadEvent, messa
         first_timestamp: Some(Time(now)),
         last_timestamp: Some(Time(now)),
         reporting_component: Some(FIELD_MANAGER.to_owned()),
-        source: Some(EventSource { component: Some(FIELD_MANAGER.to_owned()), host: None }),
+        source: Some(EventSource {
+            component: Some(FIELD_MANAGER.to_owned()),
+            host: None,
+        }),
         ..Event::default()
     }
 }

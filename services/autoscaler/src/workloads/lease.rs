@@ -28,9 +28,16 @@ impl Workloads {
     ///
     /// # Errors
     /// If another process has changed it ([`ClusterError::is_conflict`]), or the API server refuses or does not answer.
-    pub async fn write_lease(&self, name: &LeaseName, lease: &Lease) -> Result<Lease, ClusterError> {
+    pub async fn write_lease(
+        &self,
+        name: &LeaseName,
+        lease: &Lease,
+    ) -> Result<Lease, ClusterError> {
         let api = self.leases(name);
-        let manager = PostParams { field_manager: Some(FIELD_MANAGER.to_owned()), dry_run: false };
+        let manager = PostParams {
+            field_manager: Some(FIELD_MANAGER.to_owned()),
+            dry_run: false,
+        };
         match lease.metadata.resource_version {
             None => with_timeout(api.create(&manager, lease)).await,
             Some(_) => with_timeout(api.replace(&name.name, &manager, lease)).await,

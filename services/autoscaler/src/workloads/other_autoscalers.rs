@@ -18,9 +18,17 @@ impl Workloads {
     pub async fn find_autoscaler_kinds(&self) -> Vec<AutoscalerKind> {
         // Every account may read which APIs exist.
         let keda_kind = AutoscalerKind::SCALED_OBJECT;
-        let keda = self.send(self.client.list_api_group_resources(&keda_kind.api_version())).await;
+        let keda = self
+            .send(
+                self.client
+                    .list_api_group_resources(&keda_kind.api_version()),
+            )
+            .await;
         let has_keda = !keda.is_err_and(|error| error.is_not_found());
-        [AutoscalerKind::HORIZONTAL_POD_AUTOSCALER].into_iter().chain(has_keda.then_some(keda_kind)).collect()
+        [AutoscalerKind::HORIZONTAL_POD_AUTOSCALER]
+            .into_iter()
+            .chain(has_keda.then_some(keda_kind))
+            .collect()
     }
 
     /// Lists the autoscalers of a kind that scale Deployments and StatefulSets of a namespace.
@@ -33,7 +41,10 @@ impl Workloads {
         namespace: &str,
     ) -> Result<OtherAutoscalers, ClusterError> {
         let autoscalers = self.list_autoscaler_objects(kind, namespace).await?;
-        Ok(autoscalers.into_iter().filter_map(|autoscaler| find_target(autoscaler, kind)).collect())
+        Ok(autoscalers
+            .into_iter()
+            .filter_map(|autoscaler| find_target(autoscaler, kind))
+            .collect())
     }
 
     /// Lists all autoscalers of a kind in a namespace.
@@ -45,16 +56,29 @@ impl Workloads {
         kind: AutoscalerKind,
         namespace: &str,
     ) -> Result<Vec<DynamicObject>, ClusterError> {
-        let api: Api<DynamicObject> = Api::namespaced_with(self.client.clone(), namespace, &to_api_resource(kind));
+        let api: Api<DynamicObject> =
+            Api::namespaced_with(self.client.clone(), namespace, &to_api_resource(kind));
         // The API server answers from its cache, which lags by less than a second.
-        Ok(self.send(api.list(&ListParams::default().match_any())).await?.items)
+        Ok(self
+            .send(api.list(&ListParams::default().match_any()))
+            .await?
+            .items)
     }
 }
 
 fn find_target(autoscaler: DynamicObject, kind: AutoscalerKind) -> Option<(WorkloadRef, String)> {
     let (target, name) = read_scaled_workload(&autoscaler.data);
     let is_target = |known: &WorkloadKind| target == known.as_str();
-    let workload_kind = [WorkloadKind::Deployment, WorkloadKind::StatefulSet].into_iter().find(is_target)?;
-    let workload = WorkloadRef { kind: workload_kind, namespace: autoscaler.metadata.namespace?, name };
-    Some((workload, format!("{} `{}`", kind.kind, autoscaler.metadata.name?)))
+    let workload_kind = [WorkloadKind::Deployment, WorkloadKind::StatefulSet]
+        .into_iter()
+        .find(is_target)?;
+    let workload = WorkloadRef {
+        kind: workload_kind,
+        namespace: autoscaler.metadata.namespace?,
+        name,
+    };
+    Some((
+        workload,
+        format!("{} `{}`", kind.kind, autoscaler.metadata.name?),
+    ))
 }

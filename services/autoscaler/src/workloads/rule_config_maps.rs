@@ -33,8 +33,17 @@ impl Workloads {
     /// Lists the ConfigMaps with scaling rules, oldest first. Those of namespaces with an error are missing.
     pub async fn list_rule_config_maps(&self) -> (Vec<RuleConfigMap>, ListErrors) {
         let all = [ALL_NAMESPACES.to_owned()];
-        let namespaces: &[String] = if self.namespaces.is_empty() { &all } else { &self.namespaces };
-        let lists = join_all(namespaces.iter().map(|namespace| self.list_rules_in(namespace))).await;
+        let namespaces: &[String] = if self.namespaces.is_empty() {
+            &all
+        } else {
+            &self.namespaces
+        };
+        let lists = join_all(
+            namespaces
+                .iter()
+                .map(|namespace| self.list_rules_in(namespace)),
+        )
+        .await;
         let mut config_maps = Vec::new();
         let mut errors = ListErrors::new();
         for (namespace, list) in namespaces.iter().zip(lists) {
@@ -54,7 +63,9 @@ impl Workloads {
             ALL_NAMESPACES => Api::all(self.client.clone()),
             name => Api::namespaced(self.client.clone(), name),
         };
-        let list = self.send(api.list(&ListParams::default().labels(SCALING_RULES))).await?;
+        let list = self
+            .send(api.list(&ListParams::default().labels(SCALING_RULES)))
+            .await?;
         Ok(list.items.into_iter().map(read_config_map).collect())
     }
 }
@@ -62,7 +73,10 @@ impl Workloads {
 fn read_config_map(config_map: ConfigMap) -> RuleConfigMap {
     let metadata = config_map.metadata;
     RuleConfigMap {
-        created: metadata.creation_timestamp.map(|time| time.0).unwrap_or_default(),
+        created: metadata
+            .creation_timestamp
+            .map(|time| time.0)
+            .unwrap_or_default(),
         namespace: metadata.namespace.unwrap_or_default(),
         name: metadata.name.unwrap_or_default(),
         files: config_map.data.unwrap_or_default(),

@@ -71,7 +71,9 @@ impl Workloads {
     /// # Errors
     /// If it does not exist, or the API server refuses or does not answer.
     pub async fn read(&self, workload: &WorkloadRef) -> Result<Workload, ClusterError> {
-        self.send(self.api_of(workload).get(&workload.name)).await.map(describe_workload)
+        self.send(self.api_of(workload).get(&workload.name))
+            .await
+            .map(describe_workload)
     }
 
     /// Sets the number of replicas, unless the workload has changed since it had this version.
@@ -91,11 +93,22 @@ impl Workloads {
                 resource_version: Some(version.to_owned()),
                 ..ObjectMeta::default()
             },
-            spec: Some(ScaleSpec { replicas: Some(i32::try_from(replicas).unwrap_or(i32::MAX)) }),
+            spec: Some(ScaleSpec {
+                replicas: Some(i32::try_from(replicas).unwrap_or(i32::MAX)),
+            }),
             status: None,
         };
-        let manager = PostParams { field_manager: Some(FIELD_MANAGER.to_owned()), ..PostParams::default() };
-        match self.send(self.api_of(workload).replace_scale(&workload.name, &manager, &scale)).await {
+        let manager = PostParams {
+            field_manager: Some(FIELD_MANAGER.to_owned()),
+            ..PostParams::default()
+        };
+        match self
+            .send(
+                self.api_of(workload)
+                    .replace_scale(&workload.name, &manager, &scale),
+            )
+            .await
+        {
             Ok(_) => Ok(ScaleOutcome::Scaled),
             Err(error) if error.is_conflict() => Ok(ScaleOutcome::Outdated),
             Err(error) => Err(error),
@@ -107,16 +120,28 @@ impl Workloads {
     ///
     /// # Errors
     /// If the API server refuses or does not answer.
-    pub async fn invalidate_writes(&self, workload: &WorkloadRef, id: &str) -> Result<(), ClusterError> {
-        self.annotate(workload, LEADER_ANNOTATION, Some(id)).await.map(drop)
+    pub async fn invalidate_writes(
+        &self,
+        workload: &WorkloadRef,
+        id: &str,
+    ) -> Result<(), ClusterError> {
+        self.annotate(workload, LEADER_ANNOTATION, Some(id))
+            .await
+            .map(drop)
     }
 
     /// Writes the name of the rule that sets the replicas into an annotation, or removes it. Returns the workload.
     ///
     /// # Errors
     /// If the workload does not exist, or the API server refuses or does not answer.
-    pub async fn set_claim(&self, workload: &WorkloadRef, rule: Option<&str>) -> Result<Workload, ClusterError> {
-        self.annotate(workload, SCALED_BY, rule).await.map(describe_workload)
+    pub async fn set_claim(
+        &self,
+        workload: &WorkloadRef,
+        rule: Option<&str>,
+    ) -> Result<Workload, ClusterError> {
+        self.annotate(workload, SCALED_BY, rule)
+            .await
+            .map(describe_workload)
     }
 
     /// Writes an annotation through `status`, because the right to do so does not include the pod template.
@@ -128,21 +153,47 @@ impl Workloads {
     ) -> Result<AnyWorkload, ClusterError> {
         let patch = Patch::Merge(json!({"metadata": {"annotations": {key: value}}}));
         let manager = PatchParams::apply(FIELD_MANAGER);
-        self.send(self.api_of(workload).patch_subresource("status", &workload.name, &manager, &patch)).await
+        self.send(self.api_of(workload).patch_subresource(
+            "status",
+            &workload.name,
+            &manager,
+            &patch,
+        ))
+        .await
     }
 }
 
 fn describe_workload(object: AnyWorkload) -> Workload {
-    let last_write = find_last_write(object.metadata.managed_fields.as_deref().unwrap_or_default());
-    let ready = object.status.and_then(|status| status.ready_replicas).unwrap_or_default();
+    let last_write = find_last_write(
+        object
+            .metadata
+            .managed_fields
+            .as_deref()
+            .unwrap_or_default(),
+    );
+    let ready = object
+        .status
+        .and_then(|status| status.ready_replicas)
+        .unwrap_or_default();
     // The API server stores 1 if a manifest has no `replicas`.
     let replicas = object.spec.replicas.unwrap_or(1);
     Workload {
-        state: WorkloadState { replicas, ready, writer: last_write.writer },
+        state: WorkloadState {
+            replicas,
+            ready,
+            writer: last_write.writer,
+        },
         version: object.metadata.resource_version.unwrap_or_default(),
         uid: object.metadata.uid.unwrap_or_default(),
-        scaled_at: last_write.is_ours.then(|| last_write.at.unwrap_or_else(Timestamp::now)),
-        set_by_hand_at: last_write.at.filter(|_| last_write.writer == ReplicasWriter::Person),
-        claimed_by: object.metadata.annotations.and_then(|mut annotations| annotations.remove(SCALED_BY)),
+        scaled_at: last_write
+            .is_ours
+            .then(|| last_write.at.unwrap_or_else(Timestamp::now)),
+        set_by_hand_at: last_write
+            .at
+            .filter(|_| last_write.writer == ReplicasWriter::Person),
+        claimed_by: object
+            .metadata
+            .annotations
+            .and_then(|mut annotations| annotations.remove(SCALED_BY)),
     }
 }

@@ -29,7 +29,11 @@ pub(super) struct ReplicasWrite {
 impl ReplicasWrite {
     fn new(writer: ReplicasWriter, entry: &ManagedFieldsEntry) -> Self {
         let is_ours = writer == ReplicasWriter::Autoscaler;
-        Self { writer, is_ours, at: entry.time.as_ref().map(|time| time.0) }
+        Self {
+            writer,
+            is_ours,
+            at: entry.time.as_ref().map(|time| time.0),
+        }
     }
 }
 
@@ -46,8 +50,16 @@ pub(super) fn find_last_write(entries: &[ManagedFieldsEntry]) -> ReplicasWrite {
     // Any other writer of `scale` is an autoscaler. Its number is not kept like that of a person, even if the
     // autoscaler was deleted since.
     let is_scaled = owners().any(uses_scale);
-    let writer = if is_scaled { ReplicasWriter::Autoscaler } else { ReplicasWriter::Manifest };
-    ReplicasWrite { writer, is_ours: false, at: None }
+    let writer = if is_scaled {
+        ReplicasWriter::Autoscaler
+    } else {
+        ReplicasWriter::Manifest
+    };
+    ReplicasWrite {
+        writer,
+        is_ours: false,
+        at: None,
+    }
 }
 
 fn is_person(entry: &ManagedFieldsEntry) -> bool {
@@ -61,9 +73,14 @@ fn uses_scale(entry: &ManagedFieldsEntry) -> bool {
 
 fn is_other_autoscaler(entry: &ManagedFieldsEntry) -> bool {
     let manager = entry.manager.as_deref().unwrap_or_default();
-    OTHER_AUTOSCALERS.iter().any(|other| manager.starts_with(other))
+    OTHER_AUTOSCALERS
+        .iter()
+        .any(|other| manager.starts_with(other))
 }
 
 fn owns_replicas(entry: &ManagedFieldsEntry) -> bool {
-    entry.fields_v1.as_ref().is_some_and(|fields| !fields.0["f:spec"]["f:replicas"].is_null())
+    entry
+        .fields_v1
+        .as_ref()
+        .is_some_and(|fields| !fields.0["f:spec"]["f:replicas"].is_null())
 }

@@ -21,7 +21,11 @@ pub struct Gate {
 impl Gate {
     /// Waits until the process is paused.
     pub async fn await_pause(&self) {
-        self.is_paused.subscribe().wait_for(|is_paused| *is_paused).await.unwrap();
+        self.is_paused
+            .subscribe()
+            .wait_for(|is_paused| *is_paused)
+            .await
+            .unwrap();
     }
 
     /// Resumes the process. Returns the status that its delayed request gets.
@@ -35,10 +39,15 @@ impl Gate {
 /// even if the service has given it up in the meantime.
 pub fn pausing_client(client: &Client) -> (Client, Gate) {
     let (is_paused, (answered, answers)) = (watch::Sender::new(false), mpsc::unbounded_channel());
-    let (client, first, pausing) = (client.clone(), Arc::new(Semaphore::new(1)), is_paused.clone());
+    let (client, first, pausing) = (
+        client.clone(),
+        Arc::new(Semaphore::new(1)),
+        is_paused.clone(),
+    );
     let service = tower::service_fn(move |request: Request<Body>| {
         let (client, answered) = (client.clone(), answered.clone());
-        let is_first = is_new_number(&request) && first.try_acquire().map(|permit| permit.forget()).is_ok();
+        let is_first =
+            is_new_number(&request) && first.try_acquire().map(|permit| permit.forget()).is_ok();
         if is_first {
             pausing.send_replace(true);
         }
@@ -51,7 +60,11 @@ pub fn pausing_client(client: &Client) -> (Client, Gate) {
             }
             response.map_err(BoxError::from)
         });
-        async move { sending.await.unwrap_or_else(|error| Err(BoxError::from(error))) }
+        async move {
+            sending
+                .await
+                .unwrap_or_else(|error| Err(BoxError::from(error)))
+        }
     });
     (Client::new(service, "default"), Gate { is_paused, answers })
 }
@@ -65,7 +78,8 @@ pub fn delaying_client(client: &Client) -> (Client, Gate) {
     let (is_paused, (answered, answers)) = (watch::Sender::new(false), mpsc::unbounded_channel());
     let (client, is_delayed, pausing) = (client.clone(), AtomicBool::new(false), is_paused.clone());
     let service = tower::service_fn(move |request: Request<Body>| {
-        let (client, answered, mut paused) = (client.clone(), answered.clone(), pausing.subscribe());
+        let (client, answered, mut paused) =
+            (client.clone(), answered.clone(), pausing.subscribe());
         let is_first = is_new_number(&request) && !is_delayed.swap(true, SeqCst);
         if is_first {
             pausing.send_replace(true);
@@ -97,7 +111,11 @@ pub fn revocable_client(client: &Client, path_end: &str) -> (Client, Arc<AtomicB
     let is_revoked = Arc::<AtomicBool>::default();
     let flag = is_revoked.clone();
     let service = tower::service_fn(move |request: Request<Body>| {
-        let client = if flag.load(SeqCst) { forbidden.clone() } else { allowed.clone() };
+        let client = if flag.load(SeqCst) {
+            forbidden.clone()
+        } else {
+            allowed.clone()
+        };
         async move { client.send(request).await.map_err(BoxError::from) }
     });
     (Client::new(service, "default"), is_revoked)
@@ -107,11 +125,17 @@ pub fn revocable_client(client: &Client, path_end: &str) -> (Client, Arc<AtomicB
 pub fn answering_client(client: &Client, path_end: &str, status: u16, body: &Value) -> Client {
     let (client, path_end, body) = (client.clone(), path_end.to_owned(), body.to_string());
     let service = tower::service_fn(move |request: Request<Body>| {
-        let answer = request.uri().path().ends_with(&path_end).then(|| body.clone().into_bytes());
+        let answer = request
+            .uri()
+            .path()
+            .ends_with(&path_end)
+            .then(|| body.clone().into_bytes());
         let client = client.clone();
         async move {
             match answer {
-                Some(answer) => Ok(Response::builder().status(status).body(Body::from(answer))?),
+                Some(answer) => Ok(Response::builder()
+                    .status(status)
+                    .body(Body::from(answer))?),
                 None => client.send(request).await.map_err(BoxError::from),
             }
         }
@@ -124,7 +148,8 @@ pub fn interrupted_client(client: &Client, path_end: &'static str) -> Client {
     let (client, is_interrupted) = (client.clone(), AtomicBool::new(false));
     let service = tower::service_fn(move |request: Request<Body>| {
         let client = client.clone();
-        let is_lost = request.uri().path().ends_with(path_end) && !is_interrupted.swap(true, SeqCst);
+        let is_lost =
+            request.uri().path().ends_with(path_end) && !is_interrupted.swap(true, SeqCst);
         async move {
             if is_lost {
                 return Err(BoxError::from("an outage"));

@@ -35,7 +35,9 @@ impl MetricServer {
         let server = Self::default();
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         *server.0.url.lock() = format!("http://{}", listener.local_addr().unwrap());
-        let router = Router::new().route("/{name}", axum::routing::get(answer)).with_state(server.clone());
+        let router = Router::new()
+            .route("/{name}", axum::routing::get(answer))
+            .with_state(server.clone());
         tokio::spawn(async move { axum::serve(listener, router).await });
         server
     }
@@ -75,11 +77,23 @@ impl MetricServer {
     }
 }
 
-async fn answer(State(server): State<MetricServer>, Path(name): Path<String>) -> (StatusCode, Json<Value>) {
+async fn answer(
+    State(server): State<MetricServer>,
+    Path(name): Path<String>,
+) -> (StatusCode, Json<Value>) {
     server.0.requests.fetch_add(1, SeqCst);
-    server.0.is_held.subscribe().wait_for(|is_held| !*is_held).await.unwrap();
+    server
+        .0
+        .is_held
+        .subscribe()
+        .wait_for(|is_held| !*is_held)
+        .await
+        .unwrap();
     match server.0.values.lock().get(&name) {
         Some(value) => (StatusCode::OK, Json(value.clone())),
-        None => (StatusCode::SERVICE_UNAVAILABLE, Json(json!({"error": "the metrics are gone"}))),
+        None => (
+            StatusCode::SERVICE_UNAVAILABLE,
+            Json(json!({"error": "the metrics are gone"})),
+        ),
     }
 }

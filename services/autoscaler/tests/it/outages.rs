@@ -19,12 +19,22 @@ pub async fn a_metrics_outage_at_full_load_changes_nothing(world: World) {
     let replica = world.start().await;
     world.await_rounds().await;
     world.metrics.fail();
-    let is_missing = |rule: &serde_json::Value| rule["last_decision"]["reason"]["cause"] == "missing";
-    let rule = replica.await_json("/scaling/gateway", "a missing metric", is_missing).await;
-    assert!(rule["last_decision"]["metrics"][0]["measurement"]["missing"].is_object(), "{rule}");
+    let is_missing =
+        |rule: &serde_json::Value| rule["last_decision"]["reason"]["cause"] == "missing";
+    let rule = replica
+        .await_json("/scaling/gateway", "a missing metric", is_missing)
+        .await;
+    assert!(
+        rule["last_decision"]["metrics"][0]["measurement"]["missing"].is_object(),
+        "{rule}"
+    );
     let message = world.await_event("MetricMissing").await;
-    let is_located = message.starts_with("rule `gateway`: metric `threshold` (line ") && message.contains("rules[0]");
-    assert!(is_located && message.contains("503 Service Unavailable"), "{message}");
+    let is_located = message.starts_with("rule `gateway`: metric `threshold` (line ")
+        && message.contains("rules[0]");
+    assert!(
+        is_located && message.contains("503 Service Unavailable"),
+        "{message}"
+    );
     world.await_rounds().await;
     assert_eq!(world.replicas().await, 4);
     world.metrics.set_load(400.0);
@@ -40,8 +50,14 @@ pub struct Breakable {
 
 impl Breakable {
     pub async fn open(is_broken: bool) -> Arc<Self> {
-        let store = EmbeddedBlobs::open(Database::open_temporary().unwrap()).await.unwrap();
-        Arc::new(Self { store, is_broken: AtomicBool::new(is_broken), refusals: AtomicUsize::new(0) })
+        let store = EmbeddedBlobs::open(Database::open_temporary().unwrap())
+            .await
+            .unwrap();
+        Arc::new(Self {
+            store,
+            is_broken: AtomicBool::new(is_broken),
+            refusals: AtomicUsize::new(0),
+        })
     }
 
     pub fn set_broken(&self, is_broken: bool) {
@@ -79,7 +95,12 @@ impl Blobs for Breakable {
         self.store.get(key).await
     }
 
-    async fn list(&self, prefix: &str, after: Option<&str>, limit: usize) -> Result<Vec<BlobEntry>, Error> {
+    async fn list(
+        &self,
+        prefix: &str,
+        after: Option<&str>,
+        limit: usize,
+    ) -> Result<Vec<BlobEntry>, Error> {
         self.fail_if_broken()?;
         self.store.list(prefix, after, limit).await
     }
@@ -101,6 +122,13 @@ pub async fn scaling_continues_without_blob_storage(world: World) {
     store.set_broken(true);
     world.metrics.set_load(200.0);
     world.await_replicas(4).await;
-    let has_step = |all: &serde_json::Value| all.as_array().unwrap().iter().any(|one| one["to"] == 4);
-    replica.await_json("/scaling/-/decisions?since=30m", "the step in memory", has_step).await;
+    let has_step =
+        |all: &serde_json::Value| all.as_array().unwrap().iter().any(|one| one["to"] == 4);
+    replica
+        .await_json(
+            "/scaling/-/decisions?since=30m",
+            "the step in memory",
+            has_step,
+        )
+        .await;
 }

@@ -15,7 +15,10 @@ pub const PLANNED_LOAD: SourceFactory = SourceFactory {
     source_type: SourceType {
         name: "planned_load",
         setting_keys: &[Key::required("days", ValueType::Json)],
-        query_keys: &[Key::optional("percent", ValueType::Integer { min: 1, max: 100 })],
+        query_keys: &[Key::optional(
+            "percent",
+            ValueType::Integer { min: 1, max: 100 },
+        )],
         per_workload: false,
         exists_without_pods: true,
         has_pod_values: false,
@@ -34,7 +37,9 @@ fn create(settings: SourceSettings) -> Result<Arc<dyn Source>, SourceError> {
 impl Source for PlannedLoad {
     async fn measure(&self, query: &Query) -> Result<Measurement, SourceError> {
         let today = Timestamp::now().to_zoned(TimeZone::UTC).date();
-        let Some(load) = self.0.get(&today) else { return Ok(Measurement::Missing(MissingReason::Empty)) };
+        let Some(load) = self.0.get(&today) else {
+            return Ok(Measurement::Missing(MissingReason::Empty));
+        };
         let percent: f64 = query.setting("percent").parse().unwrap_or(100.0);
         Ok(Measurement::of(load * percent / 100.0))
     }

@@ -12,26 +12,46 @@ use crate::{
     world::{SOON, World, await_request},
 };
 
-const BUSY: &str = "busy: {source: metrics, path: busy, json_path: $, policy: wait, wait_at_most: 1h}";
+const BUSY: &str =
+    "busy: {source: metrics, path: busy, json_path: $, policy: wait, wait_at_most: 1h}";
 
 /// Returns the names of the pods, once there are that many and all are ready.
 pub async fn await_pods(world: &World, count: usize) -> Vec<String> {
     let pods: Api<Pod> = Api::namespaced(world.client.clone(), &world.namespace);
     let found = until("ready pods", SOON, || async {
-        let list = pods.list(&ListParams::default()).await.map_err(|e| e.to_string())?;
+        let list = pods
+            .list(&ListParams::default())
+            .await
+            .map_err(|e| e.to_string())?;
         let is_ready = |pod: &&Pod| {
-            let conditions = pod.status.iter().flat_map(|status| status.conditions.iter().flatten());
-            conditions.into_iter().any(|one| one.type_ == "Ready" && one.status == "True")
+            let conditions = pod
+                .status
+                .iter()
+                .flat_map(|status| status.conditions.iter().flatten());
+            conditions
+                .into_iter()
+                .any(|one| one.type_ == "Ready" && one.status == "True")
         };
-        let names: Vec<String> =
-            list.items.iter().filter(is_ready).filter_map(|pod| pod.metadata.name.clone()).collect();
-        if names.len() == count && list.items.len() == count { Ok(names) } else { Err(format!("{names:?}")) }
+        let names: Vec<String> = list
+            .items
+            .iter()
+            .filter(is_ready)
+            .filter_map(|pod| pod.metadata.name.clone())
+            .collect();
+        if names.len() == count && list.items.len() == count {
+            Ok(names)
+        } else {
+            Err(format!("{names:?}"))
+        }
     });
     found.await.unwrap()
 }
 
 fn work(pods: &[String], is_busy: impl Fn(&String) -> bool) -> Value {
-    pods.iter().map(|pod| (pod.clone(), json!(u8::from(is_busy(pod))))).collect::<serde_json::Map<_, _>>().into()
+    pods.iter()
+        .map(|pod| (pod.clone(), json!(u8::from(is_busy(pod)))))
+        .collect::<serde_json::Map<_, _>>()
+        .into()
 }
 
 pub async fn a_pod_known_to_be_busy_is_not_removed(world: World) {
@@ -39,7 +59,9 @@ pub async fn a_pod_known_to_be_busy_is_not_removed(world: World) {
     let pods = await_pods(&world, 5).await;
     // The oldest and the newest pod would be the first candidates of different orders.
     let busy = [pods[0].clone(), pods[4].clone()];
-    world.metrics.set("busy", work(&pods, |pod| busy.contains(pod)));
+    world
+        .metrics
+        .set("busy", work(&pods, |pod| busy.contains(pod)));
     world.metrics.set_load(10.0);
     world.write_rules(&world.rule(BUSY));
     let replica = world.start().await;
@@ -50,7 +72,9 @@ pub async fn a_pod_known_to_be_busy_is_not_removed(world: World) {
     expected.sort_unstable();
     assert_eq!(left, expected);
     let is_waiting = |rule: &Value| rule["last_decision"]["reason"]["cause"] == "busy_pods";
-    replica.await_json("/scaling/gateway", "a step that waits", is_waiting).await;
+    replica
+        .await_json("/scaling/gateway", "a step that waits", is_waiting)
+        .await;
 }
 
 pub async fn a_step_down_waits_while_all_pods_are_busy(world: World) {
@@ -61,7 +85,9 @@ pub async fn a_step_down_waits_while_all_pods_are_busy(world: World) {
     world.write_rules(&world.rule(BUSY));
     let replica = world.start().await;
     let is_waiting = |rule: &Value| rule["last_decision"]["reason"]["cause"] == "busy_pods";
-    replica.await_json("/scaling/gateway", "a step that waits", is_waiting).await;
+    replica
+        .await_json("/scaling/gateway", "a step that waits", is_waiting)
+        .await;
     assert_eq!(world.replicas().await, 3);
     world.metrics.set("busy", work(&pods, |_| false));
     world.await_replicas(1).await;
@@ -79,7 +105,10 @@ async fn a_step_down_waits_for_a_slow_source_for_busy_pods() {
     jobs.hold();
     world.metrics.set_load(10.0);
     let busy = "busy: {source: jobs, path: busy, json_path: $, when_empty: 0}";
-    let source = format!("sources: {{jobs: {{type: http, url: '{}', timeout: 60s}}}}", jobs.url());
+    let source = format!(
+        "sources: {{jobs: {{type: http, url: '{}', timeout: 60s}}}}",
+        jobs.url()
+    );
     world.write_rules(&format!("{}\n---\n{source}", world.rule(busy)));
     let _replica = world.start().await;
     await_request(&jobs).await;

@@ -25,7 +25,10 @@ struct Messages {
 async fn start_broker(messages: &Arc<Mutex<Messages>>) -> Mock {
     let messages = messages.clone();
     let answer = move |path: &str| {
-        let Messages { ready, unacknowledged } = *messages.lock();
+        let Messages {
+            ready,
+            unacknowledged,
+        } = *messages.lock();
         match path.split('?').next().unwrap_or_default() {
             "/api/queues/task" => {
                 json!([{"name": "work", "messages_ready": ready, "messages_unacknowledged": unacknowledged}])
@@ -44,7 +47,13 @@ async fn start_broker(messages: &Arc<Mutex<Messages>>) -> Mock {
 async fn write_rule(world: &World, broker: &Mock) {
     let secret = json!({"metadata": {"name": "services"}, "stringData": {"URL": broker.url}});
     let secrets: Api<Secret> = Api::namespaced(world.client.clone(), &world.namespace);
-    secrets.create(&PostParams::default(), &serde_json::from_value(secret).unwrap()).await.unwrap();
+    secrets
+        .create(
+            &PostParams::default(),
+            &serde_json::from_value(secret).unwrap(),
+        )
+        .await
+        .unwrap();
     let rule = format!(
         "
   - name: gateway
@@ -69,16 +78,31 @@ pub async fn workers_follow_their_queue_from_zero_and_back(world: World) {
     write_rule(&world, &broker).await;
     world.deploy(0).await;
     let replica = world.start().await;
-    replica.await_json("/scaling/gateway", "a decision", |rule| rule["last_decision"]["to"] == 0).await;
-    *messages.lock() = Messages { ready: 20, unacknowledged: 0 };
+    replica
+        .await_json("/scaling/gateway", "a decision", |rule| {
+            rule["last_decision"]["to"] == 0
+        })
+        .await;
+    *messages.lock() = Messages {
+        ready: 20,
+        unacknowledged: 0,
+    };
     world.await_replicas(4).await;
     await_pods(&world, 4).await;
     // One of the pods works, and nobody knows which one.
-    *messages.lock() = Messages { ready: 0, unacknowledged: 1 };
+    *messages.lock() = Messages {
+        ready: 0,
+        unacknowledged: 1,
+    };
     let is_waiting = |rule: &Value| rule["last_decision"]["reason"]["cause"] == "busy_pods";
-    replica.await_json("/scaling/gateway", "a step that waits", is_waiting).await;
+    replica
+        .await_json("/scaling/gateway", "a step that waits", is_waiting)
+        .await;
     assert_eq!(world.replicas().await, 4);
-    *messages.lock() = Messages { ready: 0, unacknowledged: 0 };
+    *messages.lock() = Messages {
+        ready: 0,
+        unacknowledged: 0,
+    };
     world.await_replicas(0).await;
 }
 
@@ -93,7 +117,11 @@ async fn a_worker_that_has_just_taken_a_message_of_a_quorum_queue_stays() {
             first_asked.get_or_init(Instant::now);
             return (StatusCode::OK, json!([]));
         }
-        let held = u8::from(first_asked.get().is_some_and(|at| at.elapsed() >= Duration::from_secs(5)));
+        let held = u8::from(
+            first_asked
+                .get()
+                .is_some_and(|at| at.elapsed() >= Duration::from_secs(5)),
+        );
         let queue = json!({"name": "work", "type": "quorum", "messages_ready": 0, "messages_unacknowledged": held});
         (StatusCode::OK, json!([queue]))
     });
@@ -101,8 +129,20 @@ async fn a_worker_that_has_just_taken_a_message_of_a_quorum_queue_stays() {
     world.deploy(2).await;
     await_pods(&world, 2).await;
     let replica = world.start().await;
-    let has_message = |rule: &Value| rule["last_decision"]["metrics"][0]["measurement"]["value"] == 1.0;
-    replica.await_json("/scaling/gateway", "the message", has_message).await;
-    let (_, decisions) = replica.send(Method::GET, "/scaling/gateway/decisions").await;
-    assert!(decisions.as_array().unwrap().iter().all(|decision| decision["to"] == 2), "{decisions}");
+    let has_message =
+        |rule: &Value| rule["last_decision"]["metrics"][0]["measurement"]["value"] == 1.0;
+    replica
+        .await_json("/scaling/gateway", "the message", has_message)
+        .await;
+    let (_, decisions) = replica
+        .send(Method::GET, "/scaling/gateway/decisions")
+        .await;
+    assert!(
+        decisions
+            .as_array()
+            .unwrap()
+            .iter()
+            .all(|decision| decision["to"] == 2),
+        "{decisions}"
+    );
 }

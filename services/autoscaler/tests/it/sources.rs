@@ -30,20 +30,37 @@ fn open_as(rule_file: &str, owner: &SourceOwner, cluster: Option<kube::Client>) 
 }
 
 fn open_with(rule_file: &str, owner: &SourceOwner, connections: &Connections) -> Sources {
-    let file = RuleFile::parse(rule_file, &catalog()).unwrap_or_else(|problems| panic!("{problems:?}"));
-    let definitions = file.sources.into_iter().map(|source| (source, owner.clone()));
+    let file =
+        RuleFile::parse(rule_file, &catalog()).unwrap_or_else(|problems| panic!("{problems:?}"));
+    let definitions = file
+        .sources
+        .into_iter()
+        .map(|source| (source, owner.clone()));
     Sources::new(BUILT_IN, definitions, connections)
 }
 
 fn query(settings: &[(&str, &str)]) -> Query {
-    let settings = settings.iter().map(|(key, value)| ((*key).to_owned(), (*value).to_owned()));
-    Query { source: "source".to_owned(), settings: BTreeMap::from_iter(settings), workload: None }
+    let settings = settings
+        .iter()
+        .map(|(key, value)| ((*key).to_owned(), (*value).to_owned()));
+    Query {
+        source: "source".to_owned(),
+        settings: BTreeMap::from_iter(settings),
+        workload: None,
+    }
 }
 
 /// Returns a query about the Deployment `shop/gateway`.
 fn query_of_workload(settings: &[(&str, &str)]) -> Query {
     let (namespace, name) = ("shop".to_owned(), "gateway".to_owned());
-    Query { workload: Some(WorkloadRef { kind: WorkloadKind::Deployment, namespace, name }), ..query(settings) }
+    Query {
+        workload: Some(WorkloadRef {
+            kind: WorkloadKind::Deployment,
+            namespace,
+            name,
+        }),
+        ..query(settings)
+    }
 }
 
 /// Asks a query for rules that are due now.

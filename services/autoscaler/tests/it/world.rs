@@ -41,8 +41,16 @@ pub struct World {
 
 /// Waits until somebody asks a server for a metric.
 pub async fn await_request(metrics: &MetricServer) {
-    let is_asked = || async { if metrics.requests() > 0 { Ok(()) } else { Err("none") } };
-    until("a request for a metric", SOON, is_asked).await.unwrap();
+    let is_asked = || async {
+        if metrics.requests() > 0 {
+            Ok(())
+        } else {
+            Err("none")
+        }
+    };
+    until("a request for a metric", SOON, is_asked)
+        .await
+        .unwrap();
 }
 
 /// Running replica of the service.
@@ -72,7 +80,11 @@ impl Replica {
     }
 
     pub async fn send(&self, method: Method, path: &str) -> (u16, Value) {
-        let response = testkit::http().request(method, format!("{}{path}", self.url)).send().await.unwrap();
+        let response = testkit::http()
+            .request(method, format!("{}{path}", self.url))
+            .send()
+            .await
+            .unwrap();
         (response.status().as_u16(), response.json().await.unwrap())
     }
 
@@ -80,7 +92,11 @@ impl Replica {
     pub async fn await_json(&self, path: &str, what: &str, fits: impl Fn(&Value) -> bool) -> Value {
         let found = until(what, SOON, || async {
             let (status, body) = self.send(Method::GET, path).await;
-            if status == 200 && fits(&body) { Ok(body) } else { Err(body.to_string()) }
+            if status == 200 && fits(&body) {
+                Ok(body)
+            } else {
+                Err(body.to_string())
+            }
         });
         found.await.unwrap()
     }
@@ -93,9 +109,13 @@ impl World {
         let (driven, token) = (sandbox.clone(), stop.clone());
         tokio::spawn(async move { driven.run(token).await });
         let world = Self::new(sandbox.client(), Some(stop.drop_guard())).await;
-        let namespace = serde_json::from_value(json!({"metadata": {"name": world.namespace}})).unwrap();
+        let namespace =
+            serde_json::from_value(json!({"metadata": {"name": world.namespace}})).unwrap();
         let namespaces: Api<k8s_openapi::api::core::v1::Namespace> = Api::all(world.client.clone());
-        namespaces.create(&PostParams::default(), &namespace).await.unwrap();
+        namespaces
+            .create(&PostParams::default(), &namespace)
+            .await
+            .unwrap();
         world
     }
 
@@ -114,7 +134,16 @@ impl World {
         let (metrics, folder) = (MetricServer::start().await, Folder::new("autoscaler"));
         let scaling_namespaces = vec![namespace.clone()];
         let scaling_lease = Config::default().scaling_lease;
-        Self { client, namespace, metrics, context, scaling_namespaces, scaling_lease, folder, _sandbox: sandbox }
+        Self {
+            client,
+            namespace,
+            metrics,
+            context,
+            scaling_namespaces,
+            scaling_lease,
+            folder,
+            _sandbox: sandbox,
+        }
     }
 
     async fn create_context(database: Database, blobs: Arc<dyn Blobs>) -> CoreContext {
@@ -132,7 +161,10 @@ impl World {
 
     /// Creates the Deployment `gateway`.
     pub async fn deploy(&self, replicas: u32) {
-        self.deployments().create(&PostParams::default(), &self.manifest(replicas)).await.unwrap();
+        self.deployments()
+            .create(&PostParams::default(), &self.manifest(replicas))
+            .await
+            .unwrap();
     }
 
     fn manifest(&self, replicas: u32) -> Deployment {
@@ -152,23 +184,40 @@ impl World {
         manifest["apiVersion"] = json!("apps/v1");
         manifest["kind"] = json!("Deployment");
         let manager = PatchParams::apply("argocd-controller").force();
-        self.deployments().patch("gateway", &manager, &Patch::Apply(manifest)).await.unwrap();
+        self.deployments()
+            .patch("gateway", &manager, &Patch::Apply(manifest))
+            .await
+            .unwrap();
     }
 
     /// Scales the Deployment as `kubectl scale` does.
     pub async fn scale_by_hand(&self, replicas: u32) {
         let patch = Patch::Merge(json!({"spec": {"replicas": replicas}}));
-        self.deployments().patch_scale("gateway", &PatchParams::apply("kubectl"), &patch).await.unwrap();
+        self.deployments()
+            .patch_scale("gateway", &PatchParams::apply("kubectl"), &patch)
+            .await
+            .unwrap();
     }
 
     pub async fn replicas(&self) -> i32 {
-        self.deployments().get("gateway").await.unwrap().spec.unwrap().replicas.unwrap()
+        self.deployments()
+            .get("gateway")
+            .await
+            .unwrap()
+            .spec
+            .unwrap()
+            .replicas
+            .unwrap()
     }
 
     pub async fn await_replicas(&self, expected: i32) {
         let reached = until("the number of replicas", SOON, || async {
             let replicas = self.replicas().await;
-            if replicas == expected { Ok(()) } else { Err(format!("{replicas} instead of {expected}")) }
+            if replicas == expected {
+                Ok(())
+            } else {
+                Err(format!("{replicas} instead of {expected}"))
+            }
         });
         reached.await.unwrap();
     }
@@ -176,12 +225,26 @@ impl World {
     /// Waits for an Event with this reason that `kubectl describe` shows for the workload, and returns its message.
     pub async fn await_event(&self, reason: &str) -> String {
         let events: Api<Event> = Api::namespaced(self.client.clone(), &self.namespace);
-        let uid = self.deployments().get("gateway").await.unwrap().metadata.uid.unwrap();
+        let uid = self
+            .deployments()
+            .get("gateway")
+            .await
+            .unwrap()
+            .metadata
+            .uid
+            .unwrap();
         let is_own = |event: &Event| event.involved_object.uid.as_ref() == Some(&uid);
         let found = until("an Event on the workload", SOON, || async {
-            let list = events.list(&ListParams::default()).await.map_err(|e| e.to_string())?;
-            let own = list.items.into_iter().find(|event| event.reason.as_deref() == Some(reason) && is_own(event));
-            own.and_then(|event| event.message).ok_or_else(|| "none".to_owned())
+            let list = events
+                .list(&ListParams::default())
+                .await
+                .map_err(|e| e.to_string())?;
+            let own = list
+                .items
+                .into_iter()
+                .find(|event| event.reason.as_deref() == Some(reason) && is_own(event));
+            own.and_then(|event| event.message)
+                .ok_or_else(|| "none".to_owned())
         });
         found.await.unwrap()
     }
@@ -191,7 +254,11 @@ impl World {
         let before = self.metrics.requests();
         let asked = until("more rounds", SOON, || async {
             let rounds = self.metrics.requests() - before;
-            if rounds >= 4 { Ok(()) } else { Err(format!("{rounds} so far")) }
+            if rounds >= 4 {
+                Ok(())
+            } else {
+                Err(format!("{rounds} so far"))
+            }
         });
         asked.await.unwrap();
     }
@@ -218,9 +285,11 @@ impl World {
     /// test can hold its answers for a minute.
     pub fn write_rules(&self, rules: &str) {
         let (url, tenant) = (self.metrics.url(), &self.namespace);
-        let sources =
-            format!("sources: {{metrics: {{type: http, url: '{url}', timeout: 60s, share_with: [{tenant}]}}}}");
-        self.folder.write("rules.yaml", &format!("{sources}\nrules: {rules}\n"));
+        let sources = format!(
+            "sources: {{metrics: {{type: http, url: '{url}', timeout: 60s, share_with: [{tenant}]}}}}"
+        );
+        self.folder
+            .write("rules.yaml", &format!("{sources}\nrules: {rules}\n"));
     }
 
     pub fn config(&self) -> Config {
@@ -240,10 +309,22 @@ impl World {
     /// Starts a replica that reaches the cluster through another client.
     pub async fn start_with(&self, client: Client) -> Replica {
         // Requests are still forwarded to a killed leader, so no other test may get its port.
-        let listener = TcpListener::bind(("127.0.0.1", testkit::free_port())).await.unwrap();
+        let listener = TcpListener::bind(("127.0.0.1", testkit::free_port()))
+            .await
+            .unwrap();
         let url = format!("http://{}", listener.local_addr().unwrap());
-        let config = Config { own_url: url.clone(), ..self.config() };
-        let autoscaler = Autoscaler::new(&self.context, client, &self.namespace, &config, "", &Secret::default());
+        let config = Config {
+            own_url: url.clone(),
+            ..self.config()
+        };
+        let autoscaler = Autoscaler::new(
+            &self.context,
+            client,
+            &self.namespace,
+            &config,
+            "",
+            &Secret::default(),
+        );
         let stop = CancellationToken::new();
         let router = bootstrap::app(&self.context, autoscaler::routes(&autoscaler));
         tokio::spawn(bootstrap::serve(listener, router, None, stop.clone()));

@@ -20,9 +20,17 @@ fn a_reset_deletes_only_the_database_even_if_it_is_damaged() {
     mark(dir.path()).expect("written");
     fs::write(dir.path().join("notes"), "x").expect("written");
     reset(dir.path()).expect("ours");
-    let left = fs::read_dir(dir.path()).expect("there").map(|e| e.expect("read").file_name());
-    assert_eq!(left.collect::<BTreeSet<_>>(), BTreeSet::from([MARKER_FILE, LOCK_FILE, "notes"].map(OsString::from)));
-    assert!(!is_foreign(dir.path()).expect("readable"), "the start continues after the reset");
+    let left = fs::read_dir(dir.path())
+        .expect("there")
+        .map(|e| e.expect("read").file_name());
+    assert_eq!(
+        left.collect::<BTreeSet<_>>(),
+        BTreeSet::from([MARKER_FILE, LOCK_FILE, "notes"].map(OsString::from))
+    );
+    assert!(
+        !is_foreign(dir.path()).expect("readable"),
+        "the start continues after the reset"
+    );
 }
 
 #[test]
@@ -44,12 +52,18 @@ fn the_gitignore_of_a_project_is_neither_replaced_nor_deleted() {
     let dir = tempfile::tempdir().expect("a folder");
     let gitignore = dir.path().join(".gitignore");
     fs::write(&gitignore, "target\n").expect("written");
-    assert!(!is_foreign(dir.path()).expect("readable"), "the folder is empty otherwise");
+    assert!(
+        !is_foreign(dir.path()).expect("readable"),
+        "the folder is empty otherwise"
+    );
     let source = dir.path().join("main.rs");
     fs::write(&source, "").expect("written");
     assert!(is_foreign(dir.path()).expect("readable"));
     fs::remove_file(source).expect("deleted");
     mark(dir.path()).expect("nothing to do");
     reset(dir.path()).expect("there is no data");
-    assert_eq!(fs::read_to_string(&gitignore).expect("still there"), "target\n");
+    assert_eq!(
+        fs::read_to_string(&gitignore).expect("still there"),
+        "target\n"
+    );
 }

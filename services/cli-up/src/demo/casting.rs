@@ -46,7 +46,9 @@ async fn cast_ballots(client: &Client, definition: &Definition, per_request: usi
     let mut is_logged = false;
     while ticks.tick().await < end {
         let request: Value = ballots.by_ref().take(per_request).collect();
-        if let Err(error) = client.cast(&definition.name, request.to_string().into_bytes()).await
+        if let Err(error) = client
+            .cast(&definition.name, request.to_string().into_bytes())
+            .await
             && !std::mem::replace(&mut is_logged, true)
         {
             tracing::warn!(target: "marea", %error, "the demo could not cast ballots; further failures are not logged");
@@ -55,10 +57,17 @@ async fn cast_ballots(client: &Client, definition: &Definition, per_request: usi
 }
 
 /// Returns an endless sequence of valid ballots, each with its own id.
-fn generate_ballots(definition: &Definition, run: Uuid) -> impl Iterator<Item = Map<String, Value>> {
-    Generator::new(definition, SEED, 0).zip(0_u64..).filter_map(move |(line, number)| {
-        let GeneratedLine::Ballot(mut ballot) = line else { return None };
-        ballot.insert("id".to_owned(), format!("{run}.{number}").into());
-        Some(ballot)
-    })
+fn generate_ballots(
+    definition: &Definition,
+    run: Uuid,
+) -> impl Iterator<Item = Map<String, Value>> {
+    Generator::new(definition, SEED, 0)
+        .zip(0_u64..)
+        .filter_map(move |(line, number)| {
+            let GeneratedLine::Ballot(mut ballot) = line else {
+                return None;
+            };
+            ballot.insert("id".to_owned(), format!("{run}.{number}").into());
+            Some(ballot)
+        })
 }

@@ -25,13 +25,37 @@ pub async fn run(state: Option<&Path>) -> Result<String, Failure> {
     let program = std::env::current_exe().map_err(Failure::failed)?;
     let join = format!("{} fractal {{out}}", RawText::from(&*program).quote());
     let mut command = Command::new(&program);
-    command.args(["run", NAME, "--again", "--range", &format!("00..{}", TILES - 1), "--join", &join, "--"]);
-    command.arg(&program).args(["fractal", "{out}", "{}"]).envs(state.map(|folder| ("XDG_STATE_HOME", folder)));
-    let ran = command.stdin(Stdio::null()).kill_on_drop(true).output().await.map_err(Failure::failed)?;
+    command.args([
+        "run",
+        NAME,
+        "--again",
+        "--range",
+        &format!("00..{}", TILES - 1),
+        "--join",
+        &join,
+        "--",
+    ]);
+    command
+        .arg(&program)
+        .args(["fractal", "{out}", "{}"])
+        .envs(state.map(|folder| ("XDG_STATE_HOME", folder)));
+    let ran = command
+        .stdin(Stdio::null())
+        .kill_on_drop(true)
+        .output()
+        .await
+        .map_err(Failure::failed)?;
     let said = String::from_utf8_lossy(&ran.stderr);
-    match said.lines().rfind(|line| line.contains(" done, ")).filter(|_| ran.status.success()) {
+    match said
+        .lines()
+        .rfind(|line| line.contains(" done, "))
+        .filter(|_| ran.status.success())
+    {
         Some(summary) => Ok(summary.to_owned()),
-        None => Err(Failure::failed(format!("the fractal was not rendered: {}", said.trim_end()))),
+        None => Err(Failure::failed(format!(
+            "the fractal was not rendered: {}",
+            said.trim_end()
+        ))),
     }
 }
 
@@ -49,8 +73,13 @@ pub fn render(options: &FractalOptions) -> CommandResult {
     let mut picture = Picture::new();
     for tile in (0..TILES).map(|number| Tile::of(number, TILES)) {
         let mut pixels = vec![0; tile.count_bytes()];
-        io::stdin().read_exact(&mut pixels).map_err(|error| Failure::failed(format!("cannot read a tile: {error}")))?;
+        io::stdin()
+            .read_exact(&mut pixels)
+            .map_err(|error| Failure::failed(format!("cannot read a tile: {error}")))?;
         picture.paste(&tile, &pixels);
     }
-    Ok(fs::write(options.folder.join("fractal.png"), picture.encode().map_err(Failure::failed)?)?)
+    Ok(fs::write(
+        options.folder.join("fractal.png"),
+        picture.encode().map_err(Failure::failed)?,
+    )?)
 }

@@ -50,12 +50,20 @@ pub struct Board {
 
 impl Board {
     fn new(contest: &'static str, tally: &'static str, row: fn(&RankingRow) -> String) -> Self {
-        Self { contest, tally, row, counted: VecDeque::new() }
+        Self {
+            contest,
+            tally,
+            row,
+            counted: VecDeque::new(),
+        }
     }
 
     async fn read_line(&mut self, client: &Client, columns: usize) -> Option<String> {
         // A failed request is repeated at the next update; `/readyz` has the reason.
-        let standings = client.standings(self.contest, &[("tally", self.tally), ("top", "3")]).await.ok()?;
+        let standings = client
+            .standings(self.contest, &[("tally", self.tally), ("top", "3")])
+            .await
+            .ok()?;
         Some(self.format_line(&standings, Instant::now(), columns))
     }
 
@@ -64,9 +72,15 @@ impl Board {
         let counted = standings.totals.counted;
         self.counted.push_back((now, counted));
         let sums = format!("{counted} {}, {}/s", standings.kind, self.rate(now));
-        let sums_at = columns.saturating_sub(TOTALS_WIDTH).clamp(*TOTALS_COLUMNS.start(), *TOTALS_COLUMNS.end());
+        let sums_at = columns
+            .saturating_sub(TOTALS_WIDTH)
+            .clamp(*TOTALS_COLUMNS.start(), *TOTALS_COLUMNS.end());
         let sums_at = sums_at.min(columns.saturating_sub(sums.len() + 1));
-        let rows = standings.tallies.get(self.tally).map(|ranking| ranking.rows.as_slice()).unwrap_or_default();
+        let rows = standings
+            .tallies
+            .get(self.tally)
+            .map(|ranking| ranking.rows.as_slice())
+            .unwrap_or_default();
         let mut text = format!("{:<9} ", self.contest);
         for row in rows.iter().filter(|row| !row.is_only_listed) {
             let row = escape_controls(&(self.row)(row));
@@ -80,11 +94,18 @@ impl Board {
 
     fn rate(&mut self, now: Instant) -> u64 {
         while self.counted.len() > 2
-            && self.counted.get(1).is_some_and(|(at, _)| now.duration_since(*at) >= RATE_PERIOD)
+            && self
+                .counted
+                .get(1)
+                .is_some_and(|(at, _)| now.duration_since(*at) >= RATE_PERIOD)
         {
             self.counted.pop_front();
         }
-        let (Some((then, before)), Some((_, counted))) = (self.counted.front(), self.counted.back()) else { return 0 };
+        let (Some((then, before)), Some((_, counted))) =
+            (self.counted.front(), self.counted.back())
+        else {
+            return 0;
+        };
         let more = counted.saturating_sub(*before);
         let millis = now.duration_since(*then).as_millis().max(1);
         u64::try_from((u128::from(more) * 1_000 + millis / 2) / millis).unwrap_or(u64::MAX)
@@ -92,9 +113,19 @@ impl Board {
 }
 
 fn boards() -> [Board; 2] {
-    let ranked = |row: &RankingRow| format!("{} {} {}", row.format_place(), row.key.join(", "), row.format_value());
+    let ranked = |row: &RankingRow| {
+        format!(
+            "{} {} {}",
+            row.format_place(),
+            row.key.join(", "),
+            row.format_value()
+        )
+    };
     let medals = |row: &RankingRow| format!("{} {} medals", row.key.join(", "), row.format_value());
-    [Board::new("bands", "bands", ranked), Board::new("olympics", "faculties", medals)]
+    [
+        Board::new("bands", "bands", ranked),
+        Board::new("olympics", "faculties", medals),
+    ]
 }
 
 /// Shows the standings above the lines `below`, until it is dropped.
@@ -105,10 +136,18 @@ pub async fn show(client: &Client, below: &[String], ui: &mut Ui) -> CommandResu
     read_lines(&mut boards, client).await;
     tokio::time::sleep(REFRESH_INTERVAL).await;
     let mut shown = read_lines(&mut boards, client).await;
-    shown.iter().chain(below).try_for_each(|line| ui.print_line(line))?;
+    shown
+        .iter()
+        .chain(below)
+        .try_for_each(|line| ui.print_line(line))?;
     let mut logged = count_logged_lines();
     loop {
-        tokio::time::sleep(if terminal { REFRESH_INTERVAL } else { PRINT_INTERVAL }).await;
+        tokio::time::sleep(if terminal {
+            REFRESH_INTERVAL
+        } else {
+            PRINT_INTERVAL
+        })
+        .await;
         let lines = read_lines(&mut boards, client).await;
         if lines == shown {
             continue;
@@ -122,7 +161,10 @@ pub async fn show(client: &Client, below: &[String], ui: &mut Ui) -> CommandResu
             let was = std::mem::replace(&mut logged, count_logged_lines());
             match logged == was {
                 true => ui.print_text(&redraw(&lines, below, terminal_width()))?,
-                false => lines.iter().chain(below).try_for_each(|line| ui.print_line(line))?,
+                false => lines
+                    .iter()
+                    .chain(below)
+                    .try_for_each(|line| ui.print_line(line))?,
             }
             shown = lines;
         }
@@ -131,7 +173,11 @@ pub async fn show(client: &Client, below: &[String], ui: &mut Ui) -> CommandResu
 
 /// Returns the number of lines logged to the terminal.
 fn count_logged_lines() -> u64 {
-    if io::stderr().is_terminal() { telemetry::count_logged_lines() } else { 0 }
+    if io::stderr().is_terminal() {
+        telemetry::count_logged_lines()
+    } else {
+        0
+    }
 }
 
 async fn read_lines(boards: &mut [Board], client: &Client) -> Vec<String> {
@@ -142,27 +188,46 @@ async fn read_lines(boards: &mut [Board], client: &Client) -> Vec<String> {
     }
     // The autoscaler reads the rule some seconds after the task was applied.
     let rule = client.scaling_rule(RULE).await.ok();
-    lines.push(shorten_text(&describe_scaling(rule.as_ref(), client.is_simulated()), columns));
+    lines.push(shorten_text(
+        &describe_scaling(rule.as_ref(), client.is_simulated()),
+        columns,
+    ));
     lines
 }
 
 /// Returns the latest decision on the sample task's worker.
 fn describe_scaling(rule: Option<&RuleStatus>, is_simulated: bool) -> String {
-    let decision = rule.and_then(|rule| rule.last_decision.as_ref()).map(|recorded| recorded.decision.to_string());
-    let text = decision.map_or_else(|| "no decision yet".to_owned(), |decision| escape_controls(&decision));
-    format!("{:<9} {}worker {text}", "scaling", if is_simulated { "simulated " } else { "" })
+    let decision = rule
+        .and_then(|rule| rule.last_decision.as_ref())
+        .map(|recorded| recorded.decision.to_string());
+    let text = decision.map_or_else(
+        || "no decision yet".to_owned(),
+        |decision| escape_controls(&decision),
+    );
+    format!(
+        "{:<9} {}worker {text}",
+        "scaling",
+        if is_simulated { "simulated " } else { "" }
+    )
 }
 
 /// Returns the width of the terminal, or a default.
 fn terminal_width() -> usize {
-    terminal_size_of(io::stdout()).map_or(DEFAULT_WIDTH, |(Width(columns), _)| usize::from(columns)).max(2)
+    terminal_size_of(io::stdout())
+        .map_or(DEFAULT_WIDTH, |(Width(columns), _)| usize::from(columns))
+        .max(2)
 }
 
 /// Shortens a line to the width of the terminal.
 fn cut_line(line: &str, columns: usize) -> &str {
-    let ends = line.char_indices().map(|(start, character)| start + character.len_utf8());
+    let ends = line
+        .char_indices()
+        .map(|(start, character)| start + character.len_utf8());
     // Some characters change the width of the one before them, so the widths of single characters are not added up.
-    let end = ends.take_while(|end| line[..*end].width() < columns).last().unwrap_or_default();
+    let end = ends
+        .take_while(|end| line[..*end].width() < columns)
+        .last()
+        .unwrap_or_default();
     &line[..end]
 }
 
@@ -178,8 +243,14 @@ fn shorten_text(text: &str, columns: usize) -> String {
 
 /// Moves the cursor up to the standings, overwrites them, and moves it back below the lines that follow.
 fn redraw(lines: &[String], below: &[String], columns: usize) -> String {
-    let down: usize = below.iter().map(|text| text.width().max(1).div_ceil(columns)).sum();
+    let down: usize = below
+        .iter()
+        .map(|text| text.width().max(1).div_ceil(columns))
+        .sum();
     let up = down + lines.len();
-    let lines: String = lines.iter().map(|line| format!("{}\x1b[K\n", cut_line(line, columns))).collect();
+    let lines: String = lines
+        .iter()
+        .map(|line| format!("{}\x1b[K\n", cut_line(line, columns)))
+        .collect();
     format!("\x1b[{up}A\r{lines}\x1b[{down}B\r")
 }

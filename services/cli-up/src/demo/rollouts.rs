@@ -79,7 +79,10 @@ pub async fn run(client: &Client, settings: &versions::Config) {
 /// the user deploys.
 fn list_environments(settings: &versions::Config) -> Vec<Name> {
     let defaults = versions::Config::default().environments;
-    let own = settings.environments.iter().filter(|name| defaults.contains(name));
+    let own = settings
+        .environments
+        .iter()
+        .filter(|name| defaults.contains(name));
     own.filter_map(|name| name.parse().ok()).collect()
 }
 
@@ -95,8 +98,15 @@ async fn deploy_next(client: &Client, environments: &[Name]) -> Result<bool, Err
         client.record_version(&report).await?;
     }
     let content = MANIFEST.replace("VERSION", &format_version(version));
-    let files = vec![SourceFile { name: "checkout.yaml".to_owned(), content }];
-    let upload = Upload { files, name: NAME.parse().ok(), ..Upload::default() };
+    let files = vec![SourceFile {
+        name: "checkout.yaml".to_owned(),
+        content,
+    }];
+    let upload = Upload {
+        files,
+        name: NAME.parse().ok(),
+        ..Upload::default()
+    };
     let accepted = match known {
         Some(task) => client.replace_task(&task.id.to_string(), &upload).await?,
         None => client.submit_task(&upload).await?,
@@ -104,7 +114,10 @@ async fn deploy_next(client: &Client, environments: &[Name]) -> Result<bool, Err
     let id = accepted.id.to_string();
     let mut status = client.get_status(&id).await?;
     while find_end(&status, accepted.revision).is_none() {
-        let (answer, ()) = tokio::join!(client.wait_for_status(&id, status.version, POLL_TIME), sleep(MIN_PAUSE));
+        let (answer, ()) = tokio::join!(
+            client.wait_for_status(&id, status.version, POLL_TIME),
+            sleep(MIN_PAUSE)
+        );
         status = answer?;
     }
     Ok(true)
@@ -112,26 +125,40 @@ async fn deploy_next(client: &Client, environments: &[Name]) -> Result<bool, Err
 
 /// Returns true if the task is deleted or being deleted.
 fn is_deleted(task: &TaskStatus) -> bool {
-    task.revisions.first().is_some_and(|newest| newest.command == CommandKind::Delete)
+    task.revisions
+        .first()
+        .is_some_and(|newest| newest.command == CommandKind::Delete)
 }
 
 /// Returns the reports about a new version: the first environment gets it, and each further one an older version. A new
 /// demo also reports earlier deployments.
-fn list_reports(environments: &[Name], newest: Revision, is_new: bool, now: Timestamp) -> Vec<ReportBody> {
+fn list_reports(
+    environments: &[Name],
+    newest: Revision,
+    is_new: bool,
+    now: Timestamp,
+) -> Vec<ReportBody> {
     let mut reports = vec![];
     let oldest = if is_new { EARLIER_VERSIONS } else { 0 };
     for age in 0..=oldest {
         let at = now - SignedDuration::from_hours(HOURS_PER_VERSION * i64::from(age));
-        let versions = (0..).map(|place| newest.saturating_sub(age + place * LAG)).take_while(|version| *version > 0);
-        reports.extend(environments.iter().zip(versions).map(|(environment, version)| ReportBody {
-            service: NAME.to_owned(),
-            environment: environment.to_string(),
-            version: Some(format_version(version)),
-            by: Some("marea up --demo".to_owned()),
-            at: Some(at),
-            repository: Some(REPOSITORY.to_owned()),
-            ..ReportBody::default()
-        }));
+        let versions = (0..)
+            .map(|place| newest.saturating_sub(age + place * LAG))
+            .take_while(|version| *version > 0);
+        reports.extend(
+            environments
+                .iter()
+                .zip(versions)
+                .map(|(environment, version)| ReportBody {
+                    service: NAME.to_owned(),
+                    environment: environment.to_string(),
+                    version: Some(format_version(version)),
+                    by: Some("marea up --demo".to_owned()),
+                    at: Some(at),
+                    repository: Some(REPOSITORY.to_owned()),
+                    ..ReportBody::default()
+                }),
+        );
     }
     reports
 }

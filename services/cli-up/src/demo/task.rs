@@ -20,11 +20,18 @@ const TIMEOUT: Duration = Duration::from_secs(600);
 /// Names and contents of the sample's files, embedded by the build script.
 const FILES: &[(&str, &str)] = &include!(concat!(env!("OUT_DIR"), "/sample.rs"));
 /// Scaling rule for the sample's worker.
-const SCALING: (&str, &str) = ("scaling.yaml", include_str!("../../../../docs/samples/scaling.yaml"));
+const SCALING: (&str, &str) = (
+    "scaling.yaml",
+    include_str!("../../../../docs/samples/scaling.yaml"),
+);
 
 /// Sends the sample task, and reports each step.
 pub async fn run(client: &Client, ui: &mut Ui) -> CommandResult {
-    let upload = Upload { files: files(), name: NAME.parse().ok(), ..Upload::default() };
+    let upload = Upload {
+        files: files(),
+        name: NAME.parse().ok(),
+        ..Upload::default()
+    };
     let objects = find_known_objects(&upload.files, &Tenant::local());
     let known = find_task(client, NAME).await?;
     let accepted = match known.filter(|task| task.state != State::RolledBack) {
@@ -35,12 +42,20 @@ pub async fn run(client: &Client, ui: &mut Ui) -> CommandResult {
     let end = id.get(id.len().saturating_sub(4)..).unwrap_or_default();
     let program = ui.program.clone();
     let hint = match banner::is_checkout() {
-        true => format!("same as: {program} apply --name {NAME} -f {} -f {} --wait", banner::SAMPLE, banner::SCALING),
+        true => format!(
+            "same as: {program} apply --name {NAME} -f {} -f {} --wait",
+            banner::SAMPLE,
+            banner::SCALING
+        ),
         false => format!("show its manifests: {program} get {NAME}"),
     };
     ui.print_line(format_args!("Task {NAME} (…{end}); {hint}"))?;
     // From the second start on, the scaling rule has set another number of replicas than the sample's manifest.
-    let what = Wait { objects, expected_warning: "replicas_left", ..Wait::new(&accepted, TIMEOUT) };
+    let what = Wait {
+        objects,
+        expected_warning: "replicas_left",
+        ..Wait::new(&accepted, TIMEOUT)
+    };
     wait::run(client, &what, ui).await
 }
 
@@ -57,6 +72,9 @@ fn files() -> Vec<SourceFile> {
     FILES
         .iter()
         .chain([&SCALING])
-        .map(|(name, text)| SourceFile { name: (*name).to_owned(), content: (*text).to_owned() })
+        .map(|(name, text)| SourceFile {
+            name: (*name).to_owned(),
+            content: (*text).to_owned(),
+        })
         .collect()
 }

@@ -28,7 +28,13 @@ impl<T: Clone + Send + 'static> Probe<T> {
         timeout: Duration,
         send_request: impl Fn() -> BoxFuture<'static, T> + Send + Sync + 'static,
     ) -> Self {
-        Self { send_request: Box::new(send_request), max_age, timeout, pending: None, last: None }
+        Self {
+            send_request: Box::new(send_request),
+            max_age,
+            timeout,
+            pending: None,
+            last: None,
+        }
     }
 
     /// Asks, and returns the latest answer; `None` if that is too old. A slow request continues for a later call.
@@ -36,7 +42,11 @@ impl<T: Clone + Send + 'static> Probe<T> {
         if let Some(finished) = self.pending.take_if(|request| request.is_finished()) {
             self.last = finished.await.ok();
         }
-        let timeout = if self.find_recent().is_some() { REFRESH_TIMEOUT } else { self.timeout };
+        let timeout = if self.find_recent().is_some() {
+            REFRESH_TIMEOUT
+        } else {
+            self.timeout
+        };
         let request = self.pending.get_or_insert_with(|| {
             let answer = (self.send_request)();
             tokio::spawn(async move {
@@ -52,6 +62,9 @@ impl<T: Clone + Send + 'static> Probe<T> {
     }
 
     fn find_recent(&self) -> Option<&T> {
-        self.last.as_ref().filter(|(at, _)| at.elapsed() <= self.max_age).map(|(_, answer)| answer)
+        self.last
+            .as_ref()
+            .filter(|(at, _)| at.elapsed() <= self.max_age)
+            .map(|(_, answer)| answer)
     }
 }

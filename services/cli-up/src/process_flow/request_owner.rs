@@ -21,7 +21,16 @@ const OWNERS: [(&str, &[&str]); 6] = [
         ],
     ),
     ("status-worker", &["status"]),
-    ("ingest", &["votes", "scores", "contest-files", "vote", "marea.ingest.v1.Ingest"]),
+    (
+        "ingest",
+        &[
+            "votes",
+            "scores",
+            "contest-files",
+            "vote",
+            "marea.ingest.v1.Ingest",
+        ],
+    ),
     ("tally", &["voted", "screen"]),
     ("autoscaler", &["scaling"]),
     ("versions", &["versions"]),
@@ -39,7 +48,12 @@ pub fn find_owner(method: &str, route: &str) -> Option<&'static str> {
             _ => Some("tally"),
         },
         "system" if ["/system/flow", "/system/ballots"].contains(&route) => Some("autoscaler"),
-        _ => Some(OWNERS.iter().find(|(_, segments)| segments.contains(&first)).map_or("console", |(name, _)| name)),
+        _ => Some(
+            OWNERS
+                .iter()
+                .find(|(_, segments)| segments.contains(&first))
+                .map_or("console", |(name, _)| name),
+        ),
     }
 }
 

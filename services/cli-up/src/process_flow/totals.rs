@@ -6,7 +6,9 @@ use std::collections::BTreeMap;
 use messaging::topology::{find_queue, pipeline_queues};
 use system_report::{
     Measure, Reading,
-    parts::{BALLOTS, CONSUMERS, STORES, WAITING_OPERATION, WAITING_ROUTE, find_consumer, list_services},
+    parts::{
+        BALLOTS, CONSUMERS, STORES, WAITING_OPERATION, WAITING_ROUTE, find_consumer, list_services,
+    },
 };
 
 use super::request_owner::find_owner;
@@ -44,13 +46,23 @@ impl<'a> Series<'a> {
     fn parse(line: &'a str) -> Option<Self> {
         let (series, value) = line.rsplit_once(' ').filter(|_| !line.starts_with('#'))?;
         let (name, labels) = series.split_once('{').unwrap_or((series, ""));
-        Some(Self { name, labels, value: value.parse().ok()? })
+        Some(Self {
+            name,
+            labels,
+            value: value.parse().ok()?,
+        })
     }
 
     /// Returns the value of a label. Those that matter here contain no quotes.
     fn label(&self, name: &str) -> &'a str {
-        let mut pairs = self.labels.trim_end_matches("\"}").split("\",").filter_map(|pair| pair.split_once("=\""));
-        pairs.find(|(key, _)| *key == name).map_or("", |(_, value)| value)
+        let mut pairs = self
+            .labels
+            .trim_end_matches("\"}")
+            .split("\",")
+            .filter_map(|pair| pair.split_once("=\""));
+        pairs
+            .find(|(key, _)| *key == name)
+            .map_or("", |(_, value)| value)
     }
 }
 
@@ -59,11 +71,20 @@ impl Totals {
     pub fn parse(text: &str) -> Self {
         let mut totals = Self::default();
         // Most counters appear only with their first event.
-        let services = list_services().flat_map(|name| [(Measure::Requests, name), (Measure::Errors, name)]);
+        let services =
+            list_services().flat_map(|name| [(Measure::Requests, name), (Measure::Errors, name)]);
         let queues = pipeline_queues().map(|queue| (Measure::Handled, queue.name));
         let stores = STORES.iter().map(|store| (Measure::Calls, store.name));
-        let ballots = [Measure::Accepted, Measure::Counted, Measure::Batches, Measure::BatchedBallots];
-        let all = services.chain(queues).chain(stores).chain(ballots.map(|measure| (measure, BALLOTS)));
+        let ballots = [
+            Measure::Accepted,
+            Measure::Counted,
+            Measure::Batches,
+            Measure::BatchedBallots,
+        ];
+        let all = services
+            .chain(queues)
+            .chain(stores)
+            .chain(ballots.map(|measure| (measure, BALLOTS)));
         totals.counts.extend(all.map(|key| (key, 0.0)));
         for series in text.lines().filter_map(Series::parse) {
             match series.name.strip_suffix("_bucket") {
@@ -77,15 +98,21 @@ impl Totals {
     /// Returns `None` for a series that the report does not use.
     fn add_count(&mut self, series: &Series<'_>) -> Option<()> {
         match series.name {
-            "ingest_ballots_total" if series.label("outcome") != "not_accepted" => self.queued_ballots += series.value,
+            "ingest_ballots_total" if series.label("outcome") != "not_accepted" => {
+                self.queued_ballots += series.value
+            }
             "tally_lost_ballots" if series.value > 0.0 => {
-                self.lost_ballots.insert(series.label("contest").to_owned(), series.value);
+                self.lost_ballots
+                    .insert(series.label("contest").to_owned(), series.value);
             }
             "tally_finished_ballots_total" => self.finished_ballots += series.value,
-            "tally_ballots_total" if series.label("outcome") == "counted" => self.ledger_ballots += series.value,
+            "tally_ballots_total" if series.label("outcome") == "counted" => {
+                self.ledger_ballots += series.value
+            }
             _ => {}
         }
-        let mut add = |measure, part| *self.counts.entry((measure, part)).or_default() += series.value;
+        let mut add =
+            |measure, part| *self.counts.entry((measure, part)).or_default() += series.value;
         match (series.name, series.label("outcome")) {
             ("http_requests_total", _) => {
                 let service = find_owner(series.label("method"), series.label("path"))?;
@@ -116,13 +143,16 @@ impl Totals {
     fn add_bucket(&mut self, histogram: &str, series: &Series<'_>) -> Option<()> {
         let part = match histogram {
             "http_request_duration_seconds" => {
-                let route = Some(series.label("path")).filter(|route| !route.ends_with(WAITING_ROUTE))?;
+                let route =
+                    Some(series.label("path")).filter(|route| !route.ends_with(WAITING_ROUTE))?;
                 find_owner(series.label("method"), route)
                     .filter(|name| *name != "ingest" && !CONSUMERS.contains(name))?
             }
             "ingest_confirm_seconds" => "ingest",
             "messaging_handle_seconds" => find_consumer(series.label("queue"))?,
-            other => find_store(other).filter(|_| series.label("operation") != WAITING_OPERATION)?,
+            other => {
+                find_store(other).filter(|_| series.label("operation") != WAITING_OPERATION)?
+            }
         };
         let bound: f64 = series.label("le").parse().ok()?;
         let buckets = self.durations.entry(part).or_default();
@@ -135,13 +165,17 @@ impl Totals {
 
     /// Adds the rates since the start of the reading's window, and the totals of the ballots.
     pub fn add_rates(&self, before: &Self, reading: &mut Reading) {
-        self.lost_ballots.iter().for_each(|(contest, lost)| reading.set(Measure::Lost, contest, *lost));
+        self.lost_ballots
+            .iter()
+            .for_each(|(contest, lost)| reading.set(Measure::Lost, contest, *lost));
         for (&(measure, part), count) in &self.counts {
             let increase = count - before.counts.get(&(measure, part)).unwrap_or(&0.0);
             reading.set(measure, part, increase / reading.window.as_secs_f64());
             match measure {
                 Measure::Accepted => reading.set(Measure::AcceptedTotal, part, *count),
-                Measure::Counted => reading.set(Measure::CountedTotal, part, count.min(self.ledger_ballots)),
+                Measure::Counted => {
+                    reading.set(Measure::CountedTotal, part, count.min(self.ledger_ballots))
+                }
                 _ => {}
             }
         }
@@ -150,23 +184,43 @@ impl Totals {
     /// Adds the 99th percentiles of the durations since `before`.
     pub fn add_percentiles(&self, before: &Self, reading: &mut Reading) {
         for (part, buckets) in &self.durations {
-            let earlier = before.durations.get(part).into_iter().flatten().map(|(_, count)| *count);
+            let earlier = before
+                .durations
+                .get(part)
+                .into_iter()
+                .flatten()
+                .map(|(_, count)| *count);
             let recent = buckets.iter().zip(earlier.chain(std::iter::repeat(0.0)));
-            let recent: Buckets = recent.map(|((bound, count), earlier)| (*bound, count - earlier)).collect();
+            let recent: Buckets = recent
+                .map(|((bound, count), earlier)| (*bound, count - earlier))
+                .collect();
             reading.set(Measure::P99, part, find_p99(&recent).unwrap_or(f64::NAN));
         }
     }
 }
 
 fn find_store(histogram: &str) -> Option<&'static str> {
-    STORES.iter().find(|store| store.histogram == histogram).map(|store| store.name)
+    STORES
+        .iter()
+        .find(|store| store.histogram == histogram)
+        .map(|store| store.name)
 }
 
 /// Interpolates within a bucket, like `histogram_quantile`. `None` without observations.
 fn find_p99(buckets: &[(f64, f64)]) -> Option<f64> {
-    let rank = 0.99 * buckets.last().map(|(_, all)| *all).filter(|all| *all > 0.0)?;
+    let rank = 0.99
+        * buckets
+            .last()
+            .map(|(_, all)| *all)
+            .filter(|all| *all > 0.0)?;
     let position = buckets.iter().position(|(_, count)| *count >= rank)?;
-    let (low, below) = position.checked_sub(1).map_or((0.0, 0.0), |previous| buckets[previous]);
+    let (low, below) = position
+        .checked_sub(1)
+        .map_or((0.0, 0.0), |previous| buckets[previous]);
     let (high, count) = buckets[position];
-    Some(if high.is_finite() { low + (high - low) * (rank - below) / (count - below) } else { low })
+    Some(if high.is_finite() {
+        low + (high - low) * (rank - below) / (count - below)
+    } else {
+        low
+    })
 }

@@ -1,6 +1,8 @@
 //! Explains the health of a task, and reads its logs.
 
-use apply_engine::{CheckRun, HealthyObjects, LogOptions, SendDeadline, Session, StepError, Task, Trial};
+use apply_engine::{
+    CheckRun, HealthyObjects, LogOptions, SendDeadline, Session, StepError, Task, Trial,
+};
 use axum::{
     Json,
     body::Body,
@@ -15,7 +17,9 @@ use bootstrap::{
 use futures::StreamExt as _;
 use serde::Deserialize;
 use task_history::History;
-use task_model::{Rendered, Revision, TaskId, TaskKey, TenantName, api::Explanation, trial::TRIAL_NOTE};
+use task_model::{
+    Rendered, Revision, TaskId, TaskKey, TenantName, api::Explanation, trial::TRIAL_NOTE,
+};
 use utoipa::{IntoParams, ToSchema};
 
 use super::{
@@ -89,9 +93,22 @@ pub(super) async fn explain_health(
     State(api): Shared,
     http::Json(reference): http::Json<TaskReference>,
 ) -> Result<Json<Explanation>, HttpError> {
-    let (session, rendered) = api.open_session(TaskKey { tenant: reference.tenant, id: reference.task }).await?;
-    let healthy = if reference.healthy { HealthyObjects::Include } else { HealthyObjects::Omit };
-    session.explain_health(&rendered, healthy).await.map(Json).map_err(convert_error)
+    let (session, rendered) = api
+        .open_session(TaskKey {
+            tenant: reference.tenant,
+            id: reference.task,
+        })
+        .await?;
+    let healthy = if reference.healthy {
+        HealthyObjects::Include
+    } else {
+        HealthyObjects::Omit
+    };
+    session
+        .explain_health(&rendered, healthy)
+        .await
+        .map(Json)
+        .map_err(convert_error)
 }
 
 /// Logs of a task's pods
@@ -115,22 +132,52 @@ pub(super) async fn read_logs(
     http::Query(query): http::Query<LogQuery>,
     idle_suspensions: IdleSuspensions,
 ) -> Result<Response, HttpError> {
-    let (session, rendered) = api.open_session(TaskKey { tenant: query.tenant, id: query.task }).await?;
-    let LogQuery { object, container, follow, tail, .. } = query;
-    let lines =
-        session.logs(&rendered, &LogOptions { object, container, follow, tail }).await.map_err(convert_log_error)?;
+    let (session, rendered) = api
+        .open_session(TaskKey {
+            tenant: query.tenant,
+            id: query.task,
+        })
+        .await?;
+    let LogQuery {
+        object,
+        container,
+        follow,
+        tail,
+        ..
+    } = query;
+    let lines = session
+        .logs(
+            &rendered,
+            &LogOptions {
+                object,
+                container,
+                follow,
+                tail,
+            },
+        )
+        .await
+        .map_err(convert_log_error)?;
 
     let body = Body::from_stream(lines.map(Ok::<_, std::convert::Infallible>));
     let body = interrupt_on_stop(body, api.context.stopping.clone());
-    let body = if follow { idle_suspensions.suspend_limit_during(body) } else { body };
+    let body = if follow {
+        idle_suspensions.suspend_limit_during(body)
+    } else {
+        body
+    };
     Ok(([(header::CONTENT_TYPE, "text/plain; charset=utf-8")], body).into_response())
 }
 
 /// Converts an error of a request for logs. Missing objects and pods get their own responses, because they are not
 /// refusals of the cluster.
 fn convert_log_error(error: StepError) -> HttpError {
-    let StepError::Failed(problems) = &error else { return convert_error(error) };
-    let response = match problems.first().map(|p| (p.code.as_str(), p.message.clone())) {
+    let StepError::Failed(problems) = &error else {
+        return convert_error(error);
+    };
+    let response = match problems
+        .first()
+        .map(|p| (p.code.as_str(), p.message.clone()))
+    {
         Some(("no_such_object", message)) => HttpError::not_found(message),
         Some(("no_pods", message)) => HttpError::unprocessable("no-pods", message),
         _ => return convert_error(error),
@@ -142,26 +189,55 @@ impl InternalApi {
     /// Returns the objects that the task is meant to have now, and a session to read them.
     async fn open_session(&self, key: TaskKey) -> Result<(Session, Rendered), HttpError> {
         let history = History::read(&self.context.records, &key).await?;
-        let command = history.command_in_force().await?.ok_or_else(never_applied)?;
+        let command = history
+            .command_in_force()
+            .await?
+            .ok_or_else(never_applied)?;
         let outcome = history.outcome(command.revision).await?;
         let live = outcome.as_ref().and_then(live_revision_number);
-        let mut rendered = history.newest_rendered(live.unwrap_or(Revision::MAX)).await?.ok_or_else(never_applied)?;
+        let mut rendered = history
+            .newest_rendered(live.unwrap_or(Revision::MAX))
+            .await?
+            .ok_or_else(never_applied)?;
 
         if outcome.is_none()
-            && let Some(trial) = self.context.records.read_note::<Trial>(&key, command.revision, TRIAL_NOTE).await?
+            && let Some(trial) = self
+                .context
+                .records
+                .read_note::<Trial>(&key, command.revision, TRIAL_NOTE)
+                .await?
         {
             rendered = trial.add_temporary_objects(rendered, CheckRun::new(&command));
         }
 
-        let engine = self.clusters.find_engine(&command, &history).await?.ok_or_else(never_applied)?;
-        let task = Task { key: key.clone(), name: command.name };
-        let session = engine.session(task, rendered.run_as.as_deref(), SendDeadline::unlimited(), RETRY_TIME);
+        let engine = self
+            .clusters
+            .find_engine(&command, &history)
+            .await?
+            .ok_or_else(never_applied)?;
+        let task = Task {
+            key: key.clone(),
+            name: command.name,
+        };
+        let session = engine.session(
+            task,
+            rendered.run_as.as_deref(),
+            SendDeadline::unlimited(),
+            RETRY_TIME,
+        );
         let session = if outcome.is_some() {
             session.with_stable_time_of_at_most(command.options.stable_for())
         } else {
             session.with_stable_time(command.options.stable_for())
         };
-        Ok((if live.is_some() { session.finding_edits() } else { session }, rendered))
+        Ok((
+            if live.is_some() {
+                session.finding_edits()
+            } else {
+                session
+            },
+            rendered,
+        ))
     }
 }
 

@@ -29,9 +29,20 @@ pub(super) async fn look_up_kinds(
     State(api): Shared,
     http::Json(tenant): http::Json<Tenant>,
 ) -> Result<Json<KindDefinitions>, HttpError> {
-    match api.clusters.default_engine().look_up_extra_kinds(&tenant, RETRY_TIME).await {
-        Ok(kinds) => Ok(Json(KindDefinitions { kinds, problems: vec![] })),
-        Err(StepError::Failed(problems)) => Ok(Json(KindDefinitions { kinds: vec![], problems })),
+    match api
+        .clusters
+        .default_engine()
+        .look_up_extra_kinds(&tenant, RETRY_TIME)
+        .await
+    {
+        Ok(kinds) => Ok(Json(KindDefinitions {
+            kinds,
+            problems: vec![],
+        })),
+        Err(StepError::Failed(problems)) => Ok(Json(KindDefinitions {
+            kinds: vec![],
+            problems,
+        })),
         Err(error) => Err(convert_error(error)),
     }
 }

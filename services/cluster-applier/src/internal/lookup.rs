@@ -16,20 +16,43 @@ pub(super) async fn read_capabilities(
     State(api): Shared,
     http::Json(chart): http::Json<ChartContext>,
 ) -> Result<Json<Capabilities>, HttpError> {
-    find_engine(&api, &chart)?.read_capabilities(RETRY_TIME).await.map(Json).map_err(convert_error)
+    find_engine(&api, &chart)?
+        .read_capabilities(RETRY_TIME)
+        .await
+        .map(Json)
+        .map_err(convert_error)
 }
 
 pub(super) async fn look_up(
     State(api): Shared,
-    http::Json(InternalLookup { chart, request, may_read_secrets }): http::Json<InternalLookup>,
+    http::Json(InternalLookup {
+        chart,
+        request,
+        may_read_secrets,
+    }): http::Json<InternalLookup>,
 ) -> Result<Json<LookupAnswer>, HttpError> {
-    let key = TaskKey { tenant: chart.tenant.name.clone(), id: chart.task.unwrap_or_else(TaskId::new) };
+    let key = TaskKey {
+        tenant: chart.tenant.name.clone(),
+        id: chart.task.unwrap_or_else(TaskId::new),
+    };
     let run_as = manifests::impersonated_user(&chart.tenant);
 
     let session = find_engine(&api, &chart)?
-        .session(Task { key, name: chart.name.clone() }, run_as.as_deref(), SendDeadline::unlimited(), RETRY_TIME)
+        .session(
+            Task {
+                key,
+                name: chart.name.clone(),
+            },
+            run_as.as_deref(),
+            SendDeadline::unlimited(),
+            RETRY_TIME,
+        )
         .with_owner_lookup(create_owner_lookup(&api.context.records));
-    session.look_up(&chart.tenant, &request, may_read_secrets).await.map(Json).map_err(convert_error)
+    session
+        .look_up(&chart.tenant, &request, may_read_secrets)
+        .await
+        .map(Json)
+        .map_err(convert_error)
 }
 
 fn find_engine<'a>(api: &'a InternalApi, chart: &ChartContext) -> Result<&'a Engine, HttpError> {

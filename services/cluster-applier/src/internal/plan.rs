@@ -22,7 +22,9 @@ use super::{
     InternalApi, RETRY_TIME, Shared, convert_error,
     error_responses::{ClusterRefusal, Rejected, Unavailable},
 };
-use crate::{inventory::read_inventory, owner_lookup::create_owner_lookup, unpruned::read_unpruned};
+use crate::{
+    inventory::read_inventory, owner_lookup::create_owner_lookup, unpruned::read_unpruned,
+};
 
 /// Request for a plan.
 #[derive(Deserialize, ToSchema)]
@@ -76,25 +78,41 @@ pub(super) struct PlanResponse {
         Rejected,
     ),
 )]
-pub(super) async fn plan_revision(State(api): Shared, http_request: Request) -> Result<Json<PlanResponse>, HttpError> {
+pub(super) async fn plan_revision(
+    State(api): Shared,
+    http_request: Request,
+) -> Result<Json<PlanResponse>, HttpError> {
     let body = read_body(http_request).await?;
     // Errors of serde_json may repeat a Secret's value, so only the position is reported.
     let request = serde_json::from_slice(&body).map_err(|e| {
         HttpError::bad_request(
             "invalid-json",
-            format!("the body is not a valid request for a plan (line {}, column {})", e.line(), e.column()),
+            format!(
+                "the body is not a valid request for a plan (line {}, column {})",
+                e.line(),
+                e.column()
+            ),
         )
     })?;
     api.create_plan(request).await.map(Json)
 }
 
 fn refuse(problems: Vec<Problem>) -> PlanResponse {
-    PlanResponse { plan: DryRunResult { problems, ..DryRunResult::default() }, ..PlanResponse::default() }
+    PlanResponse {
+        plan: DryRunResult {
+            problems,
+            ..DryRunResult::default()
+        },
+        ..PlanResponse::default()
+    }
 }
 
 impl InternalApi {
     async fn create_plan(&self, request: PlanRequest) -> Result<PlanResponse, HttpError> {
-        let key = TaskKey { tenant: request.tenant.name.clone(), id: request.task.unwrap_or_else(TaskId::new) };
+        let key = TaskKey {
+            tenant: request.tenant.name.clone(),
+            id: request.task.unwrap_or_else(TaskId::new),
+        };
         let history = History::read(&self.context.records, &key).await?;
         let next = history.last_revision().unwrap_or(0) + 1;
         if request.deletes {
@@ -103,19 +121,33 @@ impl InternalApi {
 
         let has_live_revision = history.live_below(next).await?.is_some();
         let is_installed = request.options.upgrade || has_live_revision;
-        let mut rendering = self.render_revision(&request, &key, &history, is_installed).await?;
-        let Some(first) = &rendering.rendered else { return Ok(refuse(rendering.problems)) };
-        let session = self.open_planning_session(&request, &key, &history, next, first).await?;
+        let mut rendering = self
+            .render_revision(&request, &key, &history, is_installed)
+            .await?;
+        let Some(first) = &rendering.rendered else {
+            return Ok(refuse(rendering.problems));
+        };
+        let session = self
+            .open_planning_session(&request, &key, &history, next, first)
+            .await?;
 
         let upgrade = !is_installed
             && request.options.take_over
             && request.revision.is_none()
-            && session.takes_over_workload(first).await.map_err(convert_error)?;
+            && session
+                .takes_over_workload(first)
+                .await
+                .map_err(convert_error)?;
         if upgrade {
             rendering = self.render_revision(&request, &key, &history, true).await?;
         }
         let Rendering { problems, rendered } = rendering;
-        let Some(rendered) = rendered else { return Ok(PlanResponse { upgrade, ..refuse(problems) }) };
+        let Some(rendered) = rendered else {
+            return Ok(PlanResponse {
+                upgrade,
+                ..refuse(problems)
+            });
+        };
 
         let earlier = read_unpruned(&history, next).await?;
         // The plan contains the generation of the credentials, because a new one restarts pods, but not the credentials
@@ -127,9 +159,13 @@ impl InternalApi {
         } else {
             history.credentials_generation(next).await?
         };
-        let session =
-            session.with_credentials(BTreeMap::new(), generation).following(history.read_live_below(next).await?);
-        let mut plan = session.plan(&rendered, &earlier, &request.options).await.map_err(convert_error)?;
+        let session = session
+            .with_credentials(BTreeMap::new(), generation)
+            .following(history.read_live_below(next).await?);
+        let mut plan = session
+            .plan(&rendered, &earlier, &request.options)
+            .await
+            .map_err(convert_error)?;
 
         let is_tested = request.revision.is_none() || request.options.continues_revision();
         let mut trial = None;
@@ -142,9 +178,16 @@ impl InternalApi {
         }
 
         let summary = summarize_plan(&rendered, &plan, trial.as_ref(), is_tested);
-        plan.summary = Some(PlanSummary { upgrade: is_installed || upgrade, ..summary });
+        plan.summary = Some(PlanSummary {
+            upgrade: is_installed || upgrade,
+            ..summary
+        });
         plan.problems.splice(0..0, problems);
-        Ok(PlanResponse { plan, rendered: manifests::redact_rendered(rendered), upgrade })
+        Ok(PlanResponse {
+            plan,
+            rendered: manifests::redact_rendered(rendered),
+            upgrade,
+        })
     }
 
     async fn plan_deletion(
@@ -154,11 +197,21 @@ impl InternalApi {
         history: &History<'_>,
         next: Revision,
     ) -> Result<PlanResponse, HttpError> {
-        let Some(newest) = history.newest_rendered(next).await? else { return Ok(PlanResponse::default()) };
-        let session = self.open_planning_session(request, key, history, next, &newest).await?;
+        let Some(newest) = history.newest_rendered(next).await? else {
+            return Ok(PlanResponse::default());
+        };
+        let session = self
+            .open_planning_session(request, key, history, next, &newest)
+            .await?;
         let inventory = read_inventory(history, &history.written_below(next).await?).await?;
-        let plan = session.plan_deletion(&inventory).await.map_err(convert_error)?;
-        Ok(PlanResponse { plan, ..PlanResponse::default() })
+        let plan = session
+            .plan_deletion(&inventory)
+            .await
+            .map_err(convert_error)?;
+        Ok(PlanResponse {
+            plan,
+            ..PlanResponse::default()
+        })
     }
 
     /// Opens a session with the account of `rendered`.
@@ -171,20 +224,38 @@ impl InternalApi {
         rendered: &Rendered,
     ) -> Result<Session, HttpError> {
         let engine = if request.revision.is_some() || request.deletes {
-            self.clusters.find_revert_engine(&request.options.target, next, history).await?
+            self.clusters
+                .find_revert_engine(&request.options.target, next, history)
+                .await?
         } else {
             self.clusters.get_engine(&request.options.target)
         };
 
-        let engine = engine.ok_or_else(|| HttpError::invalid_parameter("target", "the target does not exist"))?;
-        let task = Task { key: key.clone(), name: request.name.clone().unwrap_or_else(|| TaskName::generated(key.id)) };
-        let mut rules = WriteRules::new(&request.options, Timestamp::now(), request.revision.is_some());
+        let engine = engine
+            .ok_or_else(|| HttpError::invalid_parameter("target", "the target does not exist"))?;
+        let task = Task {
+            key: key.clone(),
+            name: request
+                .name
+                .clone()
+                .unwrap_or_else(|| TaskName::generated(key.id)),
+        };
+        let mut rules = WriteRules::new(
+            &request.options,
+            Timestamp::now(),
+            request.revision.is_some(),
+        );
         if let Some(to) = request.revision {
             rules.unproven_since = history.find_unproven_time(to).await?;
         }
 
         Ok(engine
-            .session(task, rendered.run_as.as_deref(), SendDeadline::unlimited(), RETRY_TIME)
+            .session(
+                task,
+                rendered.run_as.as_deref(),
+                SendDeadline::unlimited(),
+                RETRY_TIME,
+            )
             .with_rules(rules)
             .with_owner_lookup(create_owner_lookup(&self.context.records)))
     }
@@ -197,24 +268,53 @@ impl InternalApi {
         history: &History<'_>,
         is_installed: bool,
     ) -> Result<Rendering, HttpError> {
-        let Rendering { mut problems, rendered } = match request.revision {
+        let Rendering {
+            mut problems,
+            rendered,
+        } = match request.revision {
             Some(n) => {
                 let found = history.rendered(n).await?;
-                let found = found.ok_or_else(|| HttpError::not_found(format!("revision {n} was not rendered")))?;
+                let found = found.ok_or_else(|| {
+                    HttpError::not_found(format!("revision {n} was not rendered"))
+                })?;
                 let problems = manifests::check_rendered(&found, &request.tenant);
-                Rendering { rendered: problems.is_empty().then_some(found), problems }
+                Rendering {
+                    rendered: problems.is_empty().then_some(found),
+                    problems,
+                }
             }
             None => {
-                let occasion = if is_installed { Occasion::Upgrade } else { Occasion::Install };
-                let earlier = history.read_placed_below(Revision::MAX, &request.options).await?;
-                let placement = Placement { namespace: request.options.namespace.clone(), earlier };
-                manifests::render_placed(&request.files, &request.tenant, key.id, occasion, &placement)
+                let occasion = if is_installed {
+                    Occasion::Upgrade
+                } else {
+                    Occasion::Install
+                };
+                let earlier = history
+                    .read_placed_below(Revision::MAX, &request.options)
+                    .await?;
+                let placement = Placement {
+                    namespace: request.options.namespace.clone(),
+                    earlier,
+                };
+                manifests::render_placed(
+                    &request.files,
+                    &request.tenant,
+                    key.id,
+                    occasion,
+                    &placement,
+                )
             }
         };
 
-        let missing = rendered.as_ref().map(|rendered| self.context.platform.check_needs(rendered)).unwrap_or_default();
+        let missing = rendered
+            .as_ref()
+            .map(|rendered| self.context.platform.check_needs(rendered))
+            .unwrap_or_default();
         let is_accepted = missing.is_empty();
         problems.extend(missing);
-        Ok(Rendering { problems, rendered: if is_accepted { rendered } else { None } })
+        Ok(Rendering {
+            problems,
+            rendered: if is_accepted { rendered } else { None },
+        })
     }
 }

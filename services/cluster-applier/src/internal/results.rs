@@ -42,32 +42,63 @@ pub(super) async fn read_result(
     let key = TaskKey { tenant, id };
     // The folder with the result is named after the task's id alone, so the records must show that the tenant owns the
     // task.
-    if History::read(&api.context.records, &key).await?.last_revision().is_none() {
+    if History::read(&api.context.records, &key)
+        .await?
+        .last_revision()
+        .is_none()
+    {
         return Err(HttpError::not_found("the task does not exist"));
     }
 
-    if let Some(result) = api.servers.open_result(id).await.map_err(storage_unavailable)? {
+    if let Some(result) = api
+        .servers
+        .open_result(id)
+        .await
+        .map_err(storage_unavailable)?
+    {
         return Ok(to_response(result));
     }
     if let Some(run) = api.servers.open_run(id)
-        && run.read_status().await.map_err(storage_unavailable)?.is_some_and(|status| status.phase == Phase::Done)
+        && run
+            .read_status()
+            .await
+            .map_err(storage_unavailable)?
+            .is_some_and(|status| status.phase == Phase::Done)
     {
         return stream_output(Some(run)).await;
     }
 
     let unwritten = "the task has no result: its programs have not written a file named `result…` to its storage";
-    Err(HttpError::new(StatusCode::NOT_FOUND, "no-result", api.servers.explain_simulation().unwrap_or(unwritten)))
+    Err(HttpError::new(
+        StatusCode::NOT_FOUND,
+        "no-result",
+        api.servers.explain_simulation().unwrap_or(unwritten),
+    ))
 }
 
 fn to_response(result: TaskResult) -> Response {
-    let TaskResult { name, bytes, content_type, content } = result;
+    let TaskResult {
+        name,
+        bytes,
+        content_type,
+        content,
+    } = result;
     let binary = HeaderValue::from_static("application/octet-stream");
-    let name = name.replace(|c: char| !c.is_ascii_alphanumeric() && !matches!(c, '.' | '-' | '_'), "_");
+    let name = name.replace(
+        |c: char| !c.is_ascii_alphanumeric() && !matches!(c, '.' | '-' | '_'),
+        "_",
+    );
     let disposition = HeaderValue::from_str(&format!("inline; filename=\"{name}\""));
 
     let headers = [
-        (header::CONTENT_TYPE, HeaderValue::from_str(&content_type).unwrap_or(binary)),
-        (header::CONTENT_DISPOSITION, disposition.unwrap_or(HeaderValue::from_static("inline"))),
+        (
+            header::CONTENT_TYPE,
+            HeaderValue::from_str(&content_type).unwrap_or(binary),
+        ),
+        (
+            header::CONTENT_DISPOSITION,
+            disposition.unwrap_or(HeaderValue::from_static("inline")),
+        ),
     ];
     let length = bytes.map(|bytes| [(header::CONTENT_LENGTH, HeaderValue::from(bytes))]);
     (headers, length, Body::from_stream(content)).into_response()

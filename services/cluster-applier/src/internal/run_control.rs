@@ -27,12 +27,22 @@ pub(super) async fn read_limits(
     Path(tenant): Path<TenantName>,
     Query(LimitsQuery { target }): Query<LimitsQuery>,
 ) -> Result<Json<PodLimits>, HttpError> {
-    let tenant = api.context.access.find_tenant(&tenant).await.map_err(storage_unavailable)?;
+    let tenant = api
+        .context
+        .access
+        .find_tenant(&tenant)
+        .await
+        .map_err(storage_unavailable)?;
     let found = tenant.zip(api.clusters.get_engine(&target));
-    let (tenant, engine) = found.ok_or_else(|| HttpError::not_found("the tenant or the target does not exist"))?;
+    let (tenant, engine) =
+        found.ok_or_else(|| HttpError::not_found("the tenant or the target does not exist"))?;
 
     let run_as = manifests::impersonated_user(&tenant);
-    engine.read_pod_limits(tenant.default_namespace(), run_as.as_deref()).await.map(Json).map_err(convert_error)
+    engine
+        .read_pod_limits(tenant.default_namespace(), run_as.as_deref())
+        .await
+        .map(Json)
+        .map_err(convert_error)
 }
 
 /// Encrypts and stores the secrets of a task.
@@ -46,7 +56,10 @@ pub(super) async fn store_secrets(
     let SecretValues(values) = serde_json::from_slice(&body)
         .map_err(|_| HttpError::bad_request("invalid-json", "expected a JSON object with texts"))?;
 
-    let secrets = SealedSecrets { names: values.into_keys().collect(), sealed: api.servers.seal(&key, body.into()) };
+    let secrets = SealedSecrets {
+        names: values.into_keys().collect(),
+        sealed: api.servers.seal(&key, body.into()),
+    };
     Ok(api.context.records.put_secrets(&key, &secrets).await?)
 }
 
@@ -55,6 +68,9 @@ pub(super) async fn request_stop(
     State(api): Shared,
     Path((id, start)): Path<(TaskId, Start)>,
 ) -> Result<(), HttpError> {
-    let store = api.servers.open_run(id).ok_or_else(|| HttpError::not_found("the computation has no storage"))?;
+    let store = api
+        .servers
+        .open_run(id)
+        .ok_or_else(|| HttpError::not_found("the computation has no storage"))?;
     store.request_stop(start).await.map_err(storage_unavailable)
 }

@@ -85,33 +85,54 @@ pub(super) async fn read_run(
         (RunPart::Output, ..) => stream_output(store).await,
         (RunPart::Table, ..) => {
             let format = query.format.unwrap_or(TableFormat::Csv);
-            Ok(stream(format.media_type(), open_data(store).await?, move |data, out| {
-                results::write_table(data, format, out)
-            }))
+            Ok(stream(
+                format.media_type(),
+                open_data(store).await?,
+                move |data, out| results::write_table(data, format, out),
+            ))
         }
         (RunPart::Pieces, ..) => {
-            let order = TableOrder { sort: query.sort, descending: query.descending };
-            Ok(Json(search(open_data(store).await?, move |data| results::read_sorted_table(data, &order)).await?.1)
-                .into_response())
+            let order = TableOrder {
+                sort: query.sort,
+                descending: query.descending,
+            };
+            Ok(Json(
+                search(open_data(store).await?, move |data| {
+                    results::read_sorted_table(data, &order)
+                })
+                .await?
+                .1,
+            )
+            .into_response())
         }
         (RunPart::Tail, wanted, _) => {
             let (_, tail) = search(open_data(store).await?, move |data| {
-                results::read_tail(data, &results::find_piece(data, &wanted.unwrap_or_default())?)
+                results::read_tail(
+                    data,
+                    &results::find_piece(data, &wanted.unwrap_or_default())?,
+                )
             })
             .await?;
             Ok(Json(tail).into_response())
         }
         (RunPart::Records, ..) => stream_records(store).await,
         (RunPart::Files, _, Some(path)) => stream_file(store, path).await,
-        (RunPart::Files, ..) => {
-            Ok(stream("application/x-tar", open_data(store).await?, |data, out| results::write_archive(data, out)))
-        }
-        (RunPart::Log, None, _) => {
-            Ok(stream(TEXT, open_data(store).await?, |data, out| results::write_run_log(data, out)))
-        }
+        (RunPart::Files, ..) => Ok(stream(
+            "application/x-tar",
+            open_data(store).await?,
+            |data, out| results::write_archive(data, out),
+        )),
+        (RunPart::Log, None, _) => Ok(stream(TEXT, open_data(store).await?, |data, out| {
+            results::write_run_log(data, out)
+        })),
         (RunPart::Log, Some(wanted), _) => {
-            let (data, piece) = search(open_data(store).await?, move |data| results::find_piece(data, &wanted)).await?;
-            Ok(stream(TEXT, data, move |data, out| results::write_piece_log(data, &piece, out)))
+            let (data, piece) = search(open_data(store).await?, move |data| {
+                results::find_piece(data, &wanted)
+            })
+            .await?;
+            Ok(stream(TEXT, data, move |data, out| {
+                results::write_piece_log(data, &piece, out)
+            }))
         }
     }
 }
@@ -123,18 +144,31 @@ async fn read_status(store: Option<&RunStore>) -> Result<Option<RunStatus>, Http
 
 async fn open_data(store: Option<RunStore>) -> Result<OpenRun, HttpError> {
     let store = store.ok_or_else(pieces_not_listed)?;
-    let state = store.read_state().await.map_err(storage_unavailable)?.ok_or_else(pieces_not_listed)?;
+    let state = store
+        .read_state()
+        .await
+        .map_err(storage_unavailable)?
+        .ok_or_else(pieces_not_listed)?;
     let place = READERS.acquire().await.map_err(storage_unavailable)?;
-    Ok(OpenRun { data: store.open_data(Some(state)), _place: place })
+    Ok(OpenRun {
+        data: store.open_data(Some(state)),
+        _place: place,
+    })
 }
 
 fn pieces_not_listed() -> HttpError {
-    HttpError::new(StatusCode::NOT_FOUND, "no-result", "the computation has not listed its pieces yet")
+    HttpError::new(
+        StatusCode::NOT_FOUND,
+        "no-result",
+        "the computation has not listed its pieces yet",
+    )
 }
 
 /// Streams the standard output of the result.
 pub(super) async fn stream_output(store: Option<RunStore>) -> Result<Response, HttpError> {
-    Ok(stream(TEXT, open_data(store).await?, |data, out| results::write_output(data, out)))
+    Ok(stream(TEXT, open_data(store).await?, |data, out| {
+        results::write_output(data, out)
+    }))
 }
 
 async fn stream_records(store: Option<RunStore>) -> Result<Response, HttpError> {
@@ -142,7 +176,10 @@ async fn stream_records(store: Option<RunStore>) -> Result<Response, HttpError> 
 
     let state = run.data.state().cloned();
     let store = store.expect("it was opened above");
-    let journal = store.copy_records(state.as_ref()).await.map_err(storage_unavailable)?;
+    let journal = store
+        .copy_records(state.as_ref())
+        .await
+        .map_err(storage_unavailable)?;
     let history = state.map(|state| state.history).unwrap_or_default();
 
     Ok(stream("application/octet-stream", run, move |_, out| {
@@ -152,8 +189,13 @@ async fn stream_records(store: Option<RunStore>) -> Result<Response, HttpError> 
 
 async fn stream_file(store: Option<RunStore>, path: String) -> Result<Response, HttpError> {
     let status = read_status(store.as_ref()).await?.unwrap_or_default();
-    let (data, place) = search(open_data(store).await?, move |data| results::find_file(data, &status, &path)).await?;
-    let response = stream("application/octet-stream", data, move |data, out| results::copy_extent(data, place, out));
+    let (data, place) = search(open_data(store).await?, move |data| {
+        results::find_file(data, &status, &path)
+    })
+    .await?;
+    let response = stream("application/octet-stream", data, move |data, out| {
+        results::copy_extent(data, place, out)
+    });
     Ok(([(header::CONTENT_LENGTH, place.bytes)], response).into_response())
 }
 

@@ -46,14 +46,20 @@ pub(super) async fn announce_upload(
 ) -> Result<Json<UploadState>, HttpError> {
     let uploads = api.open_uploads(&tenant)?;
     let upload = serde_json::from_slice::<FileUpload>(&read_body(request).await?);
-    let upload =
-        upload.map_err(|error| HttpError::bad_request("invalid-json", format!("the body is not valid: {error}")))?;
+    let upload = upload.map_err(|error| {
+        HttpError::bad_request("invalid-json", format!("the body is not valid: {error}"))
+    })?;
     if let Some(fault) = upload.find_fault() {
         return Err(HttpError::bad_request("invalid-json", fault));
     }
 
     // Outputs are not subtracted here, so that a tenant at its limit can still run a command again.
-    Ok(Json(uploads.announce(&upload, api.read_storage_limit(&tenant).await?).await.map_err(convert_error)?))
+    Ok(Json(
+        uploads
+            .announce(&upload, api.read_storage_limit(&tenant).await?)
+            .await
+            .map_err(convert_error)?,
+    ))
 }
 
 /// Returns the state of an upload, and the space that the tenant has left for the outputs of a task.
@@ -65,16 +71,32 @@ pub(super) async fn read_upload_state(
     let uploads = api.open_uploads(&tenant)?;
     let upload = read_list(&uploads, &id).await?;
     let limit = api.read_storage_limit(&tenant).await?;
-    let state = uploads.measure(&id, &upload, limit).await.map_err(convert_error)?;
+    let state = uploads
+        .measure(&id, &upload, limit)
+        .await
+        .map_err(convert_error)?;
 
     let tasks = uploads.list_tasks().await.map_err(storage_unavailable)?;
-    let others = tasks.iter().filter_map(|task| task.parse().ok()).filter(|task| Some(*task) != query.task);
-    let runs: Vec<_> = others.filter_map(|task| api.servers.open_run(task)).collect();
-    let statuses = stream::iter(runs).map(|run| async move { run.read_status().await }).buffer_unordered(MAX_REQUESTS);
-    let outputs =
-        statuses.try_fold(0u64, async |sum, status| Ok(sum.saturating_add(status.map_or(0, |s| s.stored_bytes))));
-    let free_bytes = state.free_bytes.saturating_sub(outputs.await.map_err(storage_unavailable)?);
-    Ok(Json(UploadState { free_bytes, ..state }))
+    let others = tasks
+        .iter()
+        .filter_map(|task| task.parse().ok())
+        .filter(|task| Some(*task) != query.task);
+    let runs: Vec<_> = others
+        .filter_map(|task| api.servers.open_run(task))
+        .collect();
+    let statuses = stream::iter(runs)
+        .map(|run| async move { run.read_status().await })
+        .buffer_unordered(MAX_REQUESTS);
+    let outputs = statuses.try_fold(0u64, async |sum, status| {
+        Ok(sum.saturating_add(status.map_or(0, |s| s.stored_bytes)))
+    });
+    let free_bytes = state
+        .free_bytes
+        .saturating_sub(outputs.await.map_err(storage_unavailable)?);
+    Ok(Json(UploadState {
+        free_bytes,
+        ..state
+    }))
 }
 
 /// Deletes all uploads of a tenant.
@@ -82,7 +104,10 @@ pub(super) async fn delete_uploads(
     State(api): Shared,
     Path(tenant): Path<TenantName>,
 ) -> Result<StatusCode, HttpError> {
-    api.known_uploads.0.lock().retain(|(owner, ..)| *owner != tenant);
+    api.known_uploads
+        .0
+        .lock()
+        .retain(|(owner, ..)| *owner != tenant);
     if let Some(uploads) = api.servers.open_uploads(&tenant) {
         uploads.delete_all().await.map_err(storage_unavailable)?;
     }
@@ -97,7 +122,9 @@ pub(super) async fn store_part(
 ) -> Result<StatusCode, HttpError> {
     let uploads = api.open_uploads(&tenant)?;
     let sizes = api.known_uploads.find_parts(&uploads, tenant, id).await?;
-    let bytes = *sizes.get(&name).ok_or_else(|| HttpError::not_found("the upload has no such part"))?;
+    let bytes = *sizes
+        .get(&name)
+        .ok_or_else(|| HttpError::not_found("the upload has no such part"))?;
     let content = read_body(request).await?;
 
     if content.len() as u64 != bytes || digest_bytes(&content) != name {
@@ -105,22 +132,46 @@ pub(super) async fn store_part(
         return Err(HttpError::bad_request("wrong-digest", detail));
     }
 
-    uploads.write_part(&name, content).await.map_err(storage_unavailable)?;
+    uploads
+        .write_part(&name, content)
+        .await
+        .map_err(storage_unavailable)?;
     Ok(StatusCode::NO_CONTENT)
 }
 
 async fn read_list(uploads: &UploadStore, id: &str) -> Result<FileUpload, HttpError> {
-    if is_digest(id) { uploads.read_list(id).await } else { Err(UploadError::Missing) }.map_err(convert_error)
+    if is_digest(id) {
+        uploads.read_list(id).await
+    } else {
+        Err(UploadError::Missing)
+    }
+    .map_err(convert_error)
 }
 
 impl KnownUploads {
-    async fn find_parts(&self, uploads: &UploadStore, tenant: TenantName, id: String) -> Result<PartSizes, HttpError> {
-        if let Some((.., sizes)) = self.0.lock().iter().find(|known| (&known.0, &known.1) == (&tenant, &id)) {
+    async fn find_parts(
+        &self,
+        uploads: &UploadStore,
+        tenant: TenantName,
+        id: String,
+    ) -> Result<PartSizes, HttpError> {
+        if let Some((.., sizes)) = self
+            .0
+            .lock()
+            .iter()
+            .find(|known| (&known.0, &known.1) == (&tenant, &id))
+        {
             return Ok(Arc::clone(sizes));
         }
 
         let upload = read_list(uploads, &id).await?;
-        let sizes = Arc::new(upload.list_parts().into_iter().map(|(name, bytes)| (name.to_owned(), bytes)).collect());
+        let sizes = Arc::new(
+            upload
+                .list_parts()
+                .into_iter()
+                .map(|(name, bytes)| (name.to_owned(), bytes))
+                .collect(),
+        );
 
         let mut known = self.0.lock();
         if known.len() == MAX_KNOWN_UPLOADS {
@@ -138,21 +189,34 @@ impl InternalApi {
                 "the cluster is simulated, so no container can run; leave out the image (--image) to run the command \
                  on this computer, or start Marea on a real cluster with `marea up --kube-context NAME`"
             }
-            None => "this installation has no object storage for tasks; ask an administrator to set MAREA_TASK_STORAGE",
+            None => {
+                "this installation has no object storage for tasks; ask an administrator to set MAREA_TASK_STORAGE"
+            }
         };
-        self.servers.open_uploads(tenant).ok_or_else(|| HttpError::unprocessable("not-possible", detail))
+        self.servers
+            .open_uploads(tenant)
+            .ok_or_else(|| HttpError::unprocessable("not-possible", detail))
     }
 
     async fn read_storage_limit(&self, tenant: &TenantName) -> Result<u64, HttpError> {
-        let tenant = self.context.access.find_tenant(tenant).await.map_err(storage_unavailable)?;
-        Ok(tenant.ok_or_else(|| HttpError::not_found("the tenant does not exist"))?.max_storage_bytes)
+        let tenant = self
+            .context
+            .access
+            .find_tenant(tenant)
+            .await
+            .map_err(storage_unavailable)?;
+        Ok(tenant
+            .ok_or_else(|| HttpError::not_found("the tenant does not exist"))?
+            .max_storage_bytes)
     }
 }
 
 fn convert_error(error: UploadError) -> HttpError {
     match error {
         UploadError::Missing => HttpError::not_found(error.to_string()),
-        UploadError::OverLimit(detail) => HttpError::new(StatusCode::FORBIDDEN, "quota-exceeded", detail),
+        UploadError::OverLimit(detail) => {
+            HttpError::new(StatusCode::FORBIDDEN, "quota-exceeded", detail)
+        }
         UploadError::Sweeping => HttpError::unavailable(error.to_string()),
         UploadError::Storage(error) => storage_unavailable(error),
     }

@@ -12,8 +12,13 @@ use super::read_inventory;
 #[tokio::test]
 async fn an_inventory_of_many_revisions_contains_each_object_once_and_without_its_data() {
     let database = Database::open_temporary().expect("a database in memory");
-    let records = Records::new(Arc::new(EmbeddedBlobs::open(database).await.expect("tables")));
-    let key = TaskKey { tenant: "local".parse().expect("a label"), id: TaskId::new() };
+    let records = Records::new(Arc::new(
+        EmbeddedBlobs::open(database).await.expect("tables"),
+    ));
+    let key = TaskKey {
+        tenant: "local".parse().expect("a label"),
+        id: TaskId::new(),
+    };
     for revision in 1..=40 {
         let template = if revision <= 20 { "old" } else { "new" };
         let manifests = [
@@ -24,13 +29,32 @@ async fn an_inventory_of_many_revisions_contains_each_object_once_and_without_it
                 "spec": {"replicas": revision, "volumeClaimTemplates": [
                     {"metadata": {"name": template}, "spec": {"accessModes": ["ReadWriteOnce"]}}]}}),
         ];
-        let object = |manifest| RenderedObject { manifest, file: "a.yaml".to_owned(), document: 0, line: 1 };
-        let rendered = Rendered { objects: manifests.map(object).into(), ..Rendered::default() };
-        assert!(records.put_rendered(&key, revision, &rendered).await.expect("stored"));
+        let object = |manifest| RenderedObject {
+            manifest,
+            file: "a.yaml".to_owned(),
+            document: 0,
+            line: 1,
+        };
+        let rendered = Rendered {
+            objects: manifests.map(object).into(),
+            ..Rendered::default()
+        };
+        assert!(
+            records
+                .put_rendered(&key, revision, &rendered)
+                .await
+                .expect("stored")
+        );
     }
     let history = History::read(&records, &key).await.expect("listed");
-    let inventory = read_inventory(&history, &history.accepted_below(41)).await.expect("read");
-    let manifests: Vec<_> = inventory.objects.into_iter().map(|object| object.manifest).collect();
+    let inventory = read_inventory(&history, &history.accepted_below(41))
+        .await
+        .expect("read");
+    let manifests: Vec<_> = inventory
+        .objects
+        .into_iter()
+        .map(|object| object.manifest)
+        .collect();
     let settings = json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {
         "namespace": "a", "name": "settings", "annotations": {annotations::ON_DELETE: "keep"}}});
     // The task may have claims of both templates.

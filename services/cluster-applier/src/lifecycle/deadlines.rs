@@ -53,12 +53,17 @@ impl ReadyDeadline {
 
     /// Does the same for unready objects. Those that have become ready just in time may also stay up for long enough.
     pub(super) fn has_passed_for(&mut self, observation: &Observation, at: &Situation) -> bool {
-        let extra = if observation.is_settling { at.stable_time + SETTLING_MARGIN } else { SignedDuration::ZERO };
+        let extra = if observation.is_settling {
+            at.stable_time + SETTLING_MARGIN
+        } else {
+            SignedDuration::ZERO
+        };
         self.has_passed_by(extra, at)
     }
 
     fn has_passed_by(&mut self, extra: SignedDuration, at: &Situation) -> bool {
-        at.now.duration_since(*self.0.get_or_insert(at.now)) >= at.command.options.ready_deadline() + extra
+        at.now.duration_since(*self.0.get_or_insert(at.now))
+            >= at.command.options.ready_deadline() + extra
     }
 }
 

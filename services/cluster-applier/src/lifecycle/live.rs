@@ -8,7 +8,9 @@ mod tests;
 use apply_engine::{Observation, RemainingCopies};
 use jiff::{SignedDuration, Timestamp};
 use manifests::annotations::COMPUTATION;
-use task_model::{Command, OnFailure, Outcome, Rendered, Revision, record::Ending, status::has_missed_deadline};
+use task_model::{
+    Command, OnFailure, Outcome, Rendered, Revision, record::Ending, status::has_missed_deadline,
+};
 
 use super::{has_rollout, list_outdated};
 
@@ -91,7 +93,11 @@ pub(crate) enum LiveEvent {
 impl LiveSearch {
     /// Returns the number of the revision whose objects [`LiveSearch::new`] needs.
     pub(crate) fn select_revision(command: &Command, outcome: &Outcome) -> Option<Revision> {
-        if is_late(outcome) { Some(command.revision) } else { live_revision_number(outcome) }
+        if is_late(outcome) {
+            Some(command.revision)
+        } else {
+            live_revision_number(outcome)
+        }
     }
 
     /// Returns the result for a command that has ended.
@@ -101,14 +107,21 @@ impl LiveSearch {
             return Self::Nothing;
         }
 
-        Self::Live(Box::new(LiveRevision { command, rendered, ended: outcome.time, is_late }))
+        Self::Live(Box::new(LiveRevision {
+            command,
+            rendered,
+            ended: outcome.time,
+            is_late,
+        }))
     }
 
     pub(crate) fn plan_last_check(self, now: Timestamp) -> LastCheck {
         match self {
             Self::Nothing => LastCheck::CleanUp,
             Self::Live(live) if live.is_late => LastCheck::Skip,
-            Self::Live(live) if now.duration_since(live.ended) >= MIN_TIME_BEFORE_LAST_CHECK => LastCheck::Run(live),
+            Self::Live(live) if now.duration_since(live.ended) >= MIN_TIME_BEFORE_LAST_CHECK => {
+                LastCheck::Run(live)
+            }
             Self::Live(_) | Self::InProgress => LastCheck::Postpone,
         }
     }
@@ -117,11 +130,20 @@ impl LiveSearch {
 impl LiveRevision {
     /// Returns the phase in which a check begins.
     pub(crate) fn begin_check(&self) -> LivePhase {
-        if self.is_late { LivePhase::Watching } else { LivePhase::Checking }
+        if self.is_late {
+            LivePhase::Watching
+        } else {
+            LivePhase::Checking
+        }
     }
 
     /// Returns the next phase of a check.
-    pub(crate) fn advance(&self, phase: LivePhase, event: LiveEvent, occasion: Occasion) -> LivePhase {
+    pub(crate) fn advance(
+        &self,
+        phase: LivePhase,
+        event: LiveEvent,
+        occasion: Occasion,
+    ) -> LivePhase {
         use {LiveEvent::*, LivePhase::*};
 
         match (phase, event) {
@@ -146,7 +168,11 @@ impl LiveRevision {
 /// Returns the number of the live revision if the command applied it or reverted to it. Returns `None` after a failure
 /// without a complete revert, because the failed revision may have changed objects of the live revision.
 pub(crate) fn live_revision_number(outcome: &Outcome) -> Option<Revision> {
-    if matches!(outcome.ending, Ending::Applied | Ending::Reverted) { outcome.live } else { None }
+    if matches!(outcome.ending, Ending::Applied | Ending::Reverted) {
+        outcome.live
+    } else {
+        None
+    }
 }
 
 fn is_late(outcome: &Outcome) -> bool {
@@ -157,8 +183,10 @@ fn is_late(outcome: &Outcome) -> bool {
 /// was stopped.
 fn may_be_undone(command: &Command, rendered: &Rendered, outcome: &Outcome) -> bool {
     let reverts = has_rollout(rendered) || command.options.on_failure == OnFailure::Revert;
-    let is_computation =
-        rendered.objects.iter().any(|object| object.manifest["metadata"]["annotations"][COMPUTATION].is_string());
+    let is_computation = rendered
+        .objects
+        .iter()
+        .any(|object| object.manifest["metadata"]["annotations"][COMPUTATION].is_string());
 
     (reverts && outcome.live.is_some()) || is_computation
 }
@@ -169,7 +197,11 @@ fn may_be_undone(command: &Command, rendered: &Rendered, outcome: &Outcome) -> b
 /// An object is due only if its dependencies are ready and its spec-hash annotation is not that of the revision. Every
 /// apply sets this annotation. So an existing object that is due after the end of a command was overwritten, too.
 fn has_stale_write(observation: &Observation) -> bool {
-    let existing = observation.objects.iter().filter(|status| status.reason != apply_engine::MISSING);
+    let existing = observation
+        .objects
+        .iter()
+        .filter(|status| status.reason != apply_engine::MISSING);
 
-    list_outdated(observation).any(|outdated| existing.clone().any(|status| status.object == *outdated))
+    list_outdated(observation)
+        .any(|outdated| existing.clone().any(|status| status.object == *outdated))
 }

@@ -26,24 +26,46 @@ pub(crate) fn proves_progress(status: &TaskStatus, now: Timestamp) -> bool {
 }
 
 /// Returns the health of a live revision, and its objects in the form in which a status contains them.
-pub(crate) fn judge_health(observation: &Observation, status: Option<&TaskStatus>) -> (Health, Vec<ObjectStatus>) {
+pub(crate) fn judge_health(
+    observation: &Observation,
+    status: Option<&TaskStatus>,
+) -> (Health, Vec<ObjectStatus>) {
     let shown = match status {
         Some(status) if status.state.is_final() => status.objects.as_slice(),
         _ => &[],
     };
 
-    let objects = limit_objects(observation.objects.iter().map(|object| convert_status(object, shown)).collect());
-    let health = objects.iter().map(|object| object.health).max().unwrap_or(Health::Healthy);
+    let objects = limit_objects(
+        observation
+            .objects
+            .iter()
+            .map(|object| convert_status(object, shown))
+            .collect(),
+    );
+    let health = objects
+        .iter()
+        .map(|object| object.health)
+        .max()
+        .unwrap_or(Health::Healthy);
     (health, objects)
 }
 
 /// Returns the health of a revision that has missed its deadline, unless the status shows it already. The revision is
 /// degraded until all objects that it has written are healthy.
-pub(crate) fn judge_late_health(observation: &Observation, status: Option<&TaskStatus>) -> Option<Health> {
+pub(crate) fn judge_late_health(
+    observation: &Observation,
+    status: Option<&TaskStatus>,
+) -> Option<Health> {
     let has_recovered = observation.objects.iter().all(|object| {
-        object.health == Health::Healthy || object.reason == WAITING || observation.due.contains(&object.object)
+        object.health == Health::Healthy
+            || object.reason == WAITING
+            || observation.due.contains(&object.object)
     });
-    let health = if has_recovered { observation.health() } else { Health::Degraded };
+    let health = if has_recovered {
+        observation.health()
+    } else {
+        Health::Degraded
+    };
 
     let shown = status.map_or(Health::Degraded, |status| status.health);
     (health != shown).then_some(health)
@@ -56,7 +78,9 @@ pub(crate) fn plan_next_check(observation: &Observation, has_published: bool) ->
         return NextCheck::Soon;
     }
 
-    observation.check_at.map_or(NextCheck::OnChange, NextCheck::At)
+    observation
+        .check_at
+        .map_or(NextCheck::OnChange, NextCheck::At)
 }
 
 /// Converts the health of an object for a report after DONE. Every object was healthy before. If one is progressing
@@ -66,8 +90,14 @@ fn convert_status(status: &ObjectStatus, shown: &[ObjectStatus]) -> ObjectStatus
     if status.health != Health::Progressing {
         return status.clone();
     }
-    if !matches!(status.reason.as_str(), "" | "Running" | "Terminating" | apply_engine::STARTING) {
-        return ObjectStatus { health: Health::Degraded, ..status.clone() };
+    if !matches!(
+        status.reason.as_str(),
+        "" | "Running" | "Terminating" | apply_engine::STARTING
+    ) {
+        return ObjectStatus {
+            health: Health::Degraded,
+            ..status.clone()
+        };
     }
 
     match shown.iter().find(|earlier| earlier.object == status.object) {

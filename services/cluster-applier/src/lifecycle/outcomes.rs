@@ -3,7 +3,8 @@
 use apply_engine::{Observation, PRUNE_HELD, Pruned};
 use task_history::create_outcome_at;
 use task_model::{
-    ObjectRef, ObjectStatus, Outcome, Problem, Revision, problem::limit_problems, record::Ending, status::REVERTED,
+    ObjectRef, ObjectStatus, Outcome, Problem, Revision, problem::limit_problems, record::Ending,
+    status::REVERTED,
 };
 
 use super::{Failure, Situation};
@@ -21,9 +22,18 @@ pub(super) fn build_applied(pruned: Pruned, observation: Observation, at: &Situa
     }
 }
 
-pub(super) fn build_reverted(revert: Revert, pruned: Pruned, observation: Observation, at: &Situation) -> Outcome {
+pub(super) fn build_reverted(
+    revert: Revert,
+    pruned: Pruned,
+    observation: Observation,
+    at: &Situation,
+) -> Outcome {
     // `PRUNE_HELD` makes `read_unpruned` also search the revisions before this one.
-    let held = pruned.warnings.iter().filter(|warning| warning.code == PRUNE_HELD).cloned();
+    let held = pruned
+        .warnings
+        .iter()
+        .filter(|warning| warning.code == PRUNE_HELD)
+        .cloned();
     let reverted = Problem::warning(REVERTED, format!("reverted to revision {}", revert.to));
     Outcome {
         ending: Ending::Reverted,
@@ -48,18 +58,32 @@ pub(super) fn build_failed(
     }
 }
 
-pub(super) fn build_deleted(kept: Vec<ObjectRef>, warnings: Vec<Problem>, at: &Situation) -> Outcome {
-    Outcome { problems: warnings, kept, ..create_outcome_at(Ending::RolledBack, at.now) }
+pub(super) fn build_deleted(
+    kept: Vec<ObjectRef>,
+    warnings: Vec<Problem>,
+    at: &Situation,
+) -> Outcome {
+    Outcome {
+        problems: warnings,
+        kept,
+        ..create_outcome_at(Ending::RolledBack, at.now)
+    }
 }
 
 pub(super) fn warn_of_copies(outcome: Outcome, causes: Vec<Problem>) -> Outcome {
-    let warnings = causes
-        .into_iter()
-        .map(|cause| Problem::warning("copies_left", format!("temporary copies may be left: {}", cause.message)));
+    let warnings = causes.into_iter().map(|cause| {
+        Problem::warning(
+            "copies_left",
+            format!("temporary copies may be left: {}", cause.message),
+        )
+    });
     add_problems(outcome, warnings)
 }
 
-pub(super) fn add_problems(mut outcome: Outcome, problems: impl IntoIterator<Item = Problem>) -> Outcome {
+pub(super) fn add_problems(
+    mut outcome: Outcome,
+    problems: impl IntoIterator<Item = Problem>,
+) -> Outcome {
     outcome.problems.extend(problems);
     outcome
 }

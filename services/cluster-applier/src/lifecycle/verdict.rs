@@ -59,7 +59,12 @@ impl Check {
     }
 }
 
-pub(super) fn judge(phase: &Phase, observed: Observed, deadline: &mut ReadyDeadline, at: &Situation) -> Event {
+pub(super) fn judge(
+    phase: &Phase,
+    observed: Observed,
+    deadline: &mut ReadyDeadline,
+    at: &Situation,
+) -> Event {
     let event = match observed {
         Observed::Check(check) => judge_check(phase, check, deadline, at),
         Observed::Error(error) => judge_error(phase, error, deadline, at),
@@ -69,9 +74,16 @@ pub(super) fn judge(phase: &Phase, observed: Observed, deadline: &mut ReadyDeadl
     match (phase, &event) {
         // Each step of a trial has the whole time, and so has a revert.
         (Phase::Trying(_), Event::Healthy { .. })
-        | (_, Event::Copies(RemainingCopies { are_serving: true, .. }))
+        | (
+            _,
+            Event::Copies(RemainingCopies {
+                are_serving: true, ..
+            }),
+        )
         | (Phase::Preparing, Event::Copies(_)) => deadline.clear(),
-        (Phase::Failing(failure), Event::Examined { live: Some(_), .. }) if failure.reverts(at.command) => {
+        (Phase::Failing(failure), Event::Examined { live: Some(_), .. })
+            if failure.reverts(at.command) =>
+        {
             *deadline = ReadyDeadline::starting(at.now);
         }
         _ => {}
@@ -81,14 +93,25 @@ pub(super) fn judge(phase: &Phase, observed: Observed, deadline: &mut ReadyDeadl
 }
 
 fn judge_check(phase: &Phase, check: Check, deadline: &mut ReadyDeadline, at: &Situation) -> Event {
-    let Check { mut observation, wrote_waiting_objects, run, is_approved, readiness, has_scaled_up } = check;
+    let Check {
+        mut observation,
+        wrote_waiting_objects,
+        run,
+        is_approved,
+        readiness,
+        has_scaled_up,
+    } = check;
 
     // While a Job runs for hours, a Deployment may be scaled, and needs time to become healthy again.
     if wrote_waiting_objects || observation.verdict == Verdict::Pending(vec![]) {
         deadline.clear();
     }
 
-    let trial = if let Phase::Trying(trial) = phase { Some(trial) } else { None };
+    let trial = if let Phase::Trying(trial) = phase {
+        Some(trial)
+    } else {
+        None
+    };
     let has_crashed = trial.is_some_and(|trial| trial.has_crashed(&observation));
     // A crash explains more.
     if let Some(trial) = trial
@@ -103,15 +126,22 @@ fn judge_check(phase: &Phase, check: Check, deadline: &mut ReadyDeadline, at: &S
         (RunVerdict::Stopped(problem), _) => (vec![problem], Reaction::Stop),
         (RunVerdict::Unknown, Verdict::Healthy) => return Event::Unsettled,
         (_, Verdict::Healthy) if has_scaled_up => return Event::Unsettled,
-        (_, Verdict::Healthy) => return Event::Healthy { observation, is_approved },
+        (_, Verdict::Healthy) => {
+            return Event::Healthy {
+                observation,
+                is_approved,
+            };
+        }
         (_, Verdict::Failed(problems)) => (problems, Reaction::AsRequested),
         (_, Verdict::Pending(unready))
-            if !unready.is_empty() && (deadline.has_passed_for(&observation, at) || has_crashed) =>
+            if !unready.is_empty()
+                && (deadline.has_passed_for(&observation, at) || has_crashed) =>
         {
             (unready, Reaction::AsRequested)
         }
         (run, Verdict::Pending(_)) => {
-            observation.check_by(matches!(run, RunVerdict::Starting).then(|| at.now + STOP_INTERVAL));
+            observation
+                .check_by(matches!(run, RunVerdict::Starting).then(|| at.now + STOP_INTERVAL));
             return Event::Pending(observation);
         }
     };
@@ -119,14 +149,23 @@ fn judge_check(phase: &Phase, check: Check, deadline: &mut ReadyDeadline, at: &S
     Event::Failed(Failure::new(problems, Some(observation.objects), reaction))
 }
 
-fn judge_error(phase: &Phase, error: StepError, deadline: &mut ReadyDeadline, at: &Situation) -> Event {
+fn judge_error(
+    phase: &Phase,
+    error: StepError,
+    deadline: &mut ReadyDeadline,
+    at: &Situation,
+) -> Event {
     let fail = |problems| Event::Failed(Failure::new(problems, None, Reaction::AsRequested));
 
     match (phase, error) {
         (Phase::Deleting { .. }, StepError::Failed(problems)) => Event::Remaining(problems, vec![]),
-        (Phase::Deleting { .. }, _) if at.is_deletion_overdue() => {
-            Event::Remaining(vec![Problem::error("rollback_blocked", "the cluster does not respond")], vec![])
-        }
+        (Phase::Deleting { .. }, _) if at.is_deletion_overdue() => Event::Remaining(
+            vec![Problem::error(
+                "rollback_blocked",
+                "the cluster does not respond",
+            )],
+            vec![],
+        ),
         (_, StepError::Failed(problems)) => fail(problems),
         // The revision is healthy, so its prune is repeated until it succeeds.
         (Phase::Deleting { .. } | Phase::Pruning(_), _) => Event::Later,

@@ -29,10 +29,14 @@ pub(super) async fn continue_deletion(
 
     let mut claims = BTreeSet::new();
     if task.history.existing_records(task.revision).notes {
-        claims = records.read_note(task.key, task.revision, CLAIMS_NOTE).await?.unwrap_or_default();
+        claims = records
+            .read_note(task.key, task.revision, CLAIMS_NOTE)
+            .await?
+            .unwrap_or_default();
     }
 
-    let inventory = read_inventory(task.history, &task.history.accepted_below(task.revision)).await?;
+    let inventory =
+        read_inventory(task.history, &task.history.accepted_below(task.revision)).await?;
     match delete_objects(task, &inventory, &mut claims).await? {
         Deletion::Pending { problems, objects } => Ok(Event::Remaining(problems, objects)),
         Deletion::Done { kept } => {
@@ -40,7 +44,9 @@ pub(super) async fn continue_deletion(
             records.delete_task_keys(task.key).await?;
             records.delete_follow(task.key).await?;
 
-            let gone = claims.iter().filter(|claim| !keeps_objects && !kept.contains(claim));
+            let gone = claims
+                .iter()
+                .filter(|claim| !keeps_objects && !kept.contains(claim));
             let mut warnings: Vec<_> = gone.map(describe_deleted_claim).collect();
             warnings.extend(Box::pin(task.session.find_stranded_users(&inventory)).await?);
             Ok(Event::Deleted { kept, warnings })
@@ -55,7 +61,14 @@ async fn delete_objects(
     inventory: &Rendered,
     claims: &mut BTreeSet<ObjectRef>,
 ) -> Result<Deletion, WorkError> {
-    let RevisionApplier { context, servers, history, session, key, revision } = *task;
+    let RevisionApplier {
+        context,
+        servers,
+        history,
+        session,
+        key,
+        revision,
+    } = *task;
     let accepted = history.accepted_below(revision);
     if accepted.is_empty() {
         // No revision was applied.
@@ -66,14 +79,24 @@ async fn delete_objects(
     let noted = claims.len();
     claims.extend(session.list_claims(inventory).await?);
     if claims.len() > noted {
-        context.records.put_note(key, revision, CLAIMS_NOTE, claims).await?;
+        context
+            .records
+            .put_note(key, revision, CLAIMS_NOTE, claims)
+            .await?;
     }
 
     // A kept Service needs its own selector back.
-    let copies = Box::pin(session.remove_copies(find_trial_namespaces([inventory]), revision)).await?;
+    let copies =
+        Box::pin(session.remove_copies(find_trial_namespaces([inventory]), revision)).await?;
     if !copies.objects.is_empty() {
-        let problem = Problem::error("rollback_blocked", "the pods of a temporary copy have not ended");
-        return Ok(Deletion::Pending { problems: vec![problem], objects: copies.objects });
+        let problem = Problem::error(
+            "rollback_blocked",
+            "the pods of a temporary copy have not ended",
+        );
+        return Ok(Deletion::Pending {
+            problems: vec![problem],
+            objects: copies.objects,
+        });
     }
 
     let mut deletion = session.delete_task(std::slice::from_ref(inventory)).await?;
@@ -83,23 +106,34 @@ async fn delete_objects(
         // objects are deleted by now: the second call only corrects `kept`.
         let written = history.written_below(revision).await?;
         if written.len() < accepted.len() {
-            deletion = session.delete_task(&[read_inventory(history, &written).await?]).await?;
+            deletion = session
+                .delete_task(&[read_inventory(history, &written).await?])
+                .await?;
         }
     }
 
     if had_servers
         && matches!(deletion, Deletion::Done { .. })
-        && let Err(outage) = session.run_until_deadline(remove_from_servers(servers, key)).await?
+        && let Err(outage) = session
+            .run_until_deadline(remove_from_servers(servers, key))
+            .await?
     {
         let objects = vec![describe_outage(key.id, &outage)];
-        return Ok(Deletion::Pending { objects, problems: vec![Problem::error("rollback_blocked", outage)] });
+        return Ok(Deletion::Pending {
+            objects,
+            problems: vec![Problem::error("rollback_blocked", outage)],
+        });
     }
 
     Ok(deletion)
 }
 
 fn describe_deleted_claim(claim: &ObjectRef) -> Problem {
-    Problem::warning(CLAIM_DELETED, format!("was deleted from the namespace {}", claim.namespace)).on(claim)
+    Problem::warning(
+        CLAIM_DELETED,
+        format!("was deleted from the namespace {}", claim.namespace),
+    )
+    .on(claim)
 }
 
 fn is_claim(object: &ObjectRef) -> bool {

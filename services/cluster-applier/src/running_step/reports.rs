@@ -44,10 +44,23 @@ impl Reporter<'_> {
         observation: &Observation,
         is_urgent: bool,
     ) -> Result<(), HandlerError> {
-        let digest =
-            self.report_progress(observation.resource_version, observation.health(), &observation.objects).await?;
-        let postponed = self.step.reported.as_ref().filter(|last| is_urgent && last.digest != digest);
-        self.step.check_at = postponed.map(LastReport::expiry).into_iter().chain(observation.check_at).min();
+        let digest = self
+            .report_progress(
+                observation.resource_version,
+                observation.health(),
+                &observation.objects,
+            )
+            .await?;
+        let postponed = self
+            .step
+            .reported
+            .as_ref()
+            .filter(|last| is_urgent && last.digest != digest);
+        self.step.check_at = postponed
+            .map(LastReport::expiry)
+            .into_iter()
+            .chain(observation.check_at)
+            .min();
         Ok(())
     }
 
@@ -63,24 +76,41 @@ impl Reporter<'_> {
         } else {
             Some(TrialStep::RemovingCopy)
         };
-        self.report_progress(copies.resource_version, Health::Progressing, &[copies.objects, others].concat())
-            .await
-            .map(drop)
+        self.report_progress(
+            copies.resource_version,
+            Health::Progressing,
+            &[copies.objects, others].concat(),
+        )
+        .await
+        .map(drop)
     }
 
     /// Shows which server the task waits for, if that is the cause of the error.
     pub(super) async fn report_outage(mut self, error: &StepError) -> Result<(), HandlerError> {
-        let Some(outage) = find_outage(error) else { return Ok(()) };
+        let Some(outage) = find_outage(error) else {
+            return Ok(());
+        };
         let status = describe_outage(self.command.task, outage);
         // Version 0, so that every observation of the cluster replaces the report.
-        self.report_progress(0, status.health, &[status]).await.map(drop)
+        self.report_progress(0, status.health, &[status])
+            .await
+            .map(drop)
     }
 
     /// Reports the objects that a deletion has not removed yet. The time serves as the version of the report, because
     /// these objects may have older resourceVersions than objects in earlier reports.
-    pub(super) async fn report_deletion(mut self, objects: &[ObjectStatus]) -> Result<(), HandlerError> {
-        let version = self.time_after_report().as_millisecond().max(0).cast_unsigned();
-        self.report_progress(version, Health::Progressing, objects).await.map(drop)
+    pub(super) async fn report_deletion(
+        mut self,
+        objects: &[ObjectStatus],
+    ) -> Result<(), HandlerError> {
+        let version = self
+            .time_after_report()
+            .as_millisecond()
+            .max(0)
+            .cast_unsigned();
+        self.report_progress(version, Health::Progressing, objects)
+            .await
+            .map(drop)
     }
 
     /// Reports why a deletion is blocked.
@@ -93,12 +123,23 @@ impl Reporter<'_> {
     ) -> Result<(), HandlerError> {
         let problems = problem::limit_problems(problems);
         let objects = limit_objects(objects);
-        let report = LastReport { at: self.time_after_report(), digest: hash_blockers(&problems, &objects) };
+        let report = LastReport {
+            at: self.time_after_report(),
+            digest: hash_blockers(&problems, &objects),
+        };
 
         if was_blocked && self.is_needless(report.digest) {
             return Ok(());
         }
-        self.send(report, FactBody::RollbackBlocked { problems, objects, since }).await
+        self.send(
+            report,
+            FactBody::RollbackBlocked {
+                problems,
+                objects,
+                since,
+            },
+        )
+        .await
     }
 
     /// Returns the digest of the report.
@@ -108,10 +149,14 @@ impl Reporter<'_> {
         health: Health,
         objects: &[ObjectStatus],
     ) -> Result<u64, HandlerError> {
-        let digest = hash_health(health, objects) ^ self.trial_step.map_or(0, |step| step as u64 + 1);
+        let digest =
+            hash_health(health, objects) ^ self.trial_step.map_or(0, |step| step as u64 + 1);
         if !self.is_needless(digest) {
             self.send(
-                LastReport { at: self.now, digest },
+                LastReport {
+                    at: self.now,
+                    digest,
+                },
                 create_progress_body(version, health, objects, self.trial_step),
             )
             .await?;
@@ -120,7 +165,10 @@ impl Reporter<'_> {
     }
 
     fn is_needless(&self, digest: u64) -> bool {
-        self.step.reported.as_ref().is_some_and(|last| last.digest == digest || self.now < last.expiry())
+        self.step
+            .reported
+            .as_ref()
+            .is_some_and(|last| last.digest == digest || self.now < last.expiry())
     }
 
     async fn send(&mut self, report: LastReport, body: FactBody) -> Result<(), HandlerError> {

@@ -32,14 +32,21 @@ pub(super) async fn supervise_run(
     rendered: &Rendered,
     observation: &Observation,
 ) -> RunVerdict {
-    let found = rendered.objects.iter().find_map(|object| Some((find_run_spec(&object.manifest)?, &object.manifest)));
+    let found = rendered
+        .objects
+        .iter()
+        .find_map(|object| Some((find_run_spec(&object.manifest)?, &object.manifest)));
     let Some(((spec, job), store)) = found.zip(task.servers.open_run(task.key.id)) else {
         return RunVerdict::Fine;
     };
 
     let pods = match observation.verdict {
         Verdict::Healthy => Ok(vec![]),
-        _ => task.session.list_remaining_pods(job["metadata"]["namespace"].as_str().unwrap_or_default()).await,
+        _ => {
+            task.session
+                .list_remaining_pods(job["metadata"]["namespace"].as_str().unwrap_or_default())
+                .await
+        }
     };
     let pods = match pods {
         Ok(pods) => pods,
@@ -50,12 +57,21 @@ pub(super) async fn supervise_run(
     };
 
     let findings = inspect_pods(&spec, &pods);
-    let judged = tokio::time::timeout(STORAGE_TIMEOUT, judge_run(task, &spec, &store, findings)).await;
+    let judged =
+        tokio::time::timeout(STORAGE_TIMEOUT, judge_run(task, &spec, &store, findings)).await;
 
-    let is_late = observation.objects.iter().any(|status| status.reason == JOB_DEADLINE_EXCEEDED);
-    match (judged.unwrap_or_else(|late| Err(late.into())), &observation.verdict) {
+    let is_late = observation
+        .objects
+        .iter()
+        .any(|status| status.reason == JOB_DEADLINE_EXCEEDED);
+    match (
+        judged.unwrap_or_else(|late| Err(late.into())),
+        &observation.verdict,
+    ) {
         (Ok(ended @ (RunVerdict::Failed(_) | RunVerdict::Stopped(_))), _) => ended,
-        (_, Verdict::Failed(_)) if is_late => RunVerdict::fail("the run has reached its time limit"),
+        (_, Verdict::Failed(_)) if is_late => {
+            RunVerdict::fail("the run has reached its time limit")
+        }
         (Ok(verdict), _) => verdict,
         (Err(error), _) if is_storage_full(&error) => RunVerdict::fail(STORAGE_FULL),
         (Err(error), _) => {
@@ -72,11 +88,18 @@ async fn judge_run(
     findings: PodFindings<'_>,
 ) -> io::Result<RunVerdict> {
     let stored = store.read_status().await?;
-    if stored.as_ref().is_some_and(|status| status.start > spec.start) {
-        return Ok(RunVerdict::fail("a revert cannot bring back the result of a run; run its command again"));
+    if stored
+        .as_ref()
+        .is_some_and(|status| status.start > spec.start)
+    {
+        return Ok(RunVerdict::fail(
+            "a revert cannot bring back the result of a run; run its command again",
+        ));
     }
 
-    let status = stored.filter(|status| status.start == spec.start).unwrap_or_default();
+    let status = stored
+        .filter(|status| status.start == spec.start)
+        .unwrap_or_default();
     match (status.phase, findings.obstacle) {
         (Phase::Done, _) => return Ok(RunVerdict::Fine),
         (Phase::Failed, _) => return Ok(RunVerdict::fail(status.summarize_failure())),
@@ -98,5 +121,9 @@ async fn judge_run(
     if findings.has_coordinator && status.phase != Phase::Starting {
         return Ok(RunVerdict::Fine);
     }
-    Ok(if store.is_stop_requested(spec.start).await? { RunVerdict::stop() } else { RunVerdict::Starting })
+    Ok(if store.is_stop_requested(spec.start).await? {
+        RunVerdict::stop()
+    } else {
+        RunVerdict::Starting
+    })
 }

@@ -3,7 +3,8 @@
 use std::{collections::BTreeMap, sync::Arc};
 
 use apply_engine::{
-    ApplyResult, CheckRun, Observation, RemainingCopies, StepError, Trial, Verdict, find_trial_namespaces,
+    ApplyResult, CheckRun, Observation, RemainingCopies, StepError, Trial, Verdict,
+    find_trial_namespaces,
 };
 use messaging::HandlerError;
 use task_history::missing_tenant_problem;
@@ -31,7 +32,12 @@ impl RunningStep<'_> {
             Phase::Applying => return Box::pin(self.apply()).await.map(Observed::Check),
             Phase::Waiting => return Box::pin(self.check_health()).await.map(Observed::Check),
             Phase::Reverting(revert) => {
-                match Box::pin(self.session.prepare_abort(&find_trial_namespaces([self.rendered]))).await? {
+                match Box::pin(
+                    self.session
+                        .prepare_abort(&find_trial_namespaces([self.rendered])),
+                )
+                .await?
+                {
                     copies if copies.are_serving => Event::Copies(copies),
                     _ => return Box::pin(self.revert(revert.to)).await.map(Observed::Check),
                 }
@@ -42,8 +48,15 @@ impl RunningStep<'_> {
                 Box::pin(self.prune_failed(revert.to, observation)).await?
             }
             Phase::Failing(failure) => {
-                let existing = if failure.objects.is_none() { self.find_existing(self.rendered).await } else { vec![] };
-                Event::Examined { live: self.history.live_below(self.step.revision).await?, existing }
+                let existing = if failure.objects.is_none() {
+                    self.find_existing(self.rendered).await
+                } else {
+                    vec![]
+                };
+                Event::Examined {
+                    live: self.history.live_below(self.step.revision).await?,
+                    existing,
+                }
             }
             Phase::Stopping(_) => Event::Stopped(Box::pin(self.stop_computation()).await),
             Phase::Ending(_) | Phase::Ended(_) => Event::Copies(self.remove_copies().await?),
@@ -68,9 +81,17 @@ impl RunningStep<'_> {
     async fn prepare(&mut self) -> Result<Event, WorkError> {
         let earlier = self.read_unpruned().await?;
         let options = &self.command.options;
-        if let Some(problem) = self.session.find_prune_problem(self.rendered, &earlier, options).await? {
+        if let Some(problem) = self
+            .session
+            .find_prune_problem(self.rendered, &earlier, options)
+            .await?
+        {
             // Nothing was written. A revert would also delete, without confirmation, what the live revision lacks.
-            return Ok(Event::Failed(Failure::new(vec![problem], Some(vec![]), Reaction::End)));
+            return Ok(Event::Failed(Failure::new(
+                vec![problem],
+                Some(vec![]),
+                Reaction::End,
+            )));
         }
 
         let copies = self.remove_copies().await?;
@@ -90,8 +111,11 @@ impl RunningStep<'_> {
 
         // The trial fails now if the cluster would refuse the revision afterwards.
         self.session.check_before_apply(self.rendered).await?;
-        let generation =
-            if self.rendered.needs.is_empty() { 1 } else { self.applier().read_credentials_generation().await? };
+        let generation = if self.rendered.needs.is_empty() {
+            1
+        } else {
+            self.applier().read_credentials_generation().await?
+        };
         let session = self
             .session
             .clone()
@@ -100,12 +124,19 @@ impl RunningStep<'_> {
 
         let plan = session.plan(self.rendered, &earlier, options).await?;
         // Without the dry run of an object, it is unknown whether its pods change.
-        let errors: Vec<_> = plan.problems.iter().filter(|problem| problem.is_error()).cloned().collect();
+        let errors: Vec<_> = plan
+            .problems
+            .iter()
+            .filter(|problem| problem.is_error())
+            .cloned()
+            .collect();
         if !errors.is_empty() {
             return Err(StepError::Failed(errors).into());
         }
 
-        Ok(Event::Planned(session.plan_trial(self.rendered, &plan).await?))
+        Ok(Event::Planned(
+            session.plan_trial(self.rendered, &plan).await?,
+        ))
     }
 
     /// Returns an event if the objects of the step may not be written yet, or not at all.
@@ -128,7 +159,11 @@ impl RunningStep<'_> {
             self.read_unpruned().await?
         };
 
-        let checked = if trial.is_applied { Some(self.session.check(&objects).await?) } else { None };
+        let checked = if trial.is_applied {
+            Some(self.session.check(&objects).await?)
+        } else {
+            None
+        };
         let mut check = match checked.filter(|checked| list_outdated(checked).next().is_none()) {
             Some(observation) => Check::new(observation),
             None => {
@@ -148,7 +183,9 @@ impl RunningStep<'_> {
         }
         if is_healthy && trial.step == TrialStep::Canary {
             let records = &self.context.records;
-            let approver: Option<String> = records.read_note(&self.step.key, self.step.revision, APPROVAL_NOTE).await?;
+            let approver: Option<String> = records
+                .read_note(&self.step.key, self.step.revision, APPROVAL_NOTE)
+                .await?;
             check.is_approved = approver.is_some();
         }
 
@@ -161,8 +198,10 @@ impl RunningStep<'_> {
 
         self.log_start();
         let applier = self.applier();
-        let (started, applied) =
-            tokio::join!(self.publish_start(), applier.apply_with_servers(self.rendered, &earlier));
+        let (started, applied) = tokio::join!(
+            self.publish_start(),
+            applier.apply_with_servers(self.rendered, &earlier)
+        );
         started?;
 
         let check = self.keep_warnings(applied?);
@@ -175,7 +214,12 @@ impl RunningStep<'_> {
             self.replace_earlier().await?;
         }
         let observation = self.session.check(self.rendered).await?;
-        let Observation { overwritten, due, verdict, .. } = &observation;
+        let Observation {
+            overwritten,
+            due,
+            verdict,
+            ..
+        } = &observation;
         let id = self.command.task;
         // Pods may be waiting for a Secret that somebody deleted, or that an older version did not write.
         let may_lack_credentials = !self.rendered.needs.is_empty() && *verdict != Verdict::Healthy;
@@ -190,7 +234,9 @@ impl RunningStep<'_> {
 
         self.replace_earlier().await?;
         let mut applied = self.applier().apply_again(self.rendered).await?;
-        applied.warnings.retain(|warning| !self.step.warnings.contains(warning));
+        applied
+            .warnings
+            .retain(|warning| !self.step.warnings.contains(warning));
         applied.warnings.splice(0..0, self.step.warnings.clone());
         let check = self.keep_warnings(applied);
         Box::pin(self.complete_check(check)).await
@@ -199,8 +245,9 @@ impl RunningStep<'_> {
     /// Runs the checks that had no trial, once the revision is healthy, and supervises a computation.
     async fn complete_check(&mut self, mut check: Check) -> Result<Check, WorkError> {
         let is_due = check.observation.verdict == Verdict::Healthy && self.command.is_tested();
-        let with_checks =
-            is_due.then(|| CheckRun::new(self.command).add_remaining_checks(self.rendered, self.trial.as_ref()));
+        let with_checks = is_due.then(|| {
+            CheckRun::new(self.command).add_remaining_checks(self.rendered, self.trial.as_ref())
+        });
         if let Some(with_checks) = with_checks.flatten() {
             let reachable = check.observation.find_reachable_time();
             if reachable > self.session.now() {
@@ -209,13 +256,19 @@ impl RunningStep<'_> {
             } else {
                 let tested = Box::pin(self.apply_and_check(&with_checks)).await?;
                 check = Check {
-                    wrote_waiting_objects: check.wrote_waiting_objects || tested.wrote_waiting_objects,
+                    wrote_waiting_objects: check.wrote_waiting_objects
+                        || tested.wrote_waiting_objects,
                     ..tested
                 };
             }
         }
 
-        check.run = Box::pin(supervise_run(&self.applier(), self.rendered, &check.observation)).await;
+        check.run = Box::pin(supervise_run(
+            &self.applier(),
+            self.rendered,
+            &check.observation,
+        ))
+        .await;
         if matches!(check.observation.verdict, Verdict::Pending(_)) {
             self.step.jobs_version = check.observation.jobs_version.max(self.step.jobs_version);
         }
@@ -225,10 +278,20 @@ impl RunningStep<'_> {
 
     async fn prune(&mut self, observation: &Observation) -> Result<Event, WorkError> {
         let earlier = self.read_unpruned().await?;
-        let mut event = self.prune_to(self.rendered, &earlier, &self.command.options, observation).await?;
+        let mut event = self
+            .prune_to(self.rendered, &earlier, &self.command.options, observation)
+            .await?;
         if let Event::Pruned(_, observation) = &mut event {
-            observation.warnings.extend(Box::pin(self.session.find_missing_references(self.rendered, &earlier)).await?);
-            observation.warnings.extend(self.trial.iter().flat_map(Trial::list_warnings));
+            observation.warnings.extend(
+                Box::pin(
+                    self.session
+                        .find_missing_references(self.rendered, &earlier),
+                )
+                .await?,
+            );
+            observation
+                .warnings
+                .extend(self.trial.iter().flat_map(Trial::list_warnings));
             observation.warnings.extend(self.step.warnings.clone());
         }
         Ok(event)
@@ -237,14 +300,28 @@ impl RunningStep<'_> {
     async fn revert(&mut self, to: Revision) -> Result<Check, WorkError> {
         let (live, unpruned) = self.read_revert(to).await?;
         // A reverted take-over keeps its objects, with their values.
-        let undone = if self.command.options.take_over { &[] } else { &*unpruned };
+        let undone = if self.command.options.take_over {
+            &[]
+        } else {
+            &*unpruned
+        };
         self.session = self.session.clone().replacing(&live, undone);
 
         // The revert runs with the account of the failed revision.
-        let refused = match self.context.access.find_tenant(&self.step.key.tenant).await.map_err(HandlerError::from)? {
-            Some(tenant) => {
-                manifests::check_rendered(&Rendered { run_as: self.rendered.run_as.clone(), ..live.clone() }, &tenant)
-            }
+        let refused = match self
+            .context
+            .access
+            .find_tenant(&self.step.key.tenant)
+            .await
+            .map_err(HandlerError::from)?
+        {
+            Some(tenant) => manifests::check_rendered(
+                &Rendered {
+                    run_as: self.rendered.run_as.clone(),
+                    ..live.clone()
+                },
+                &tenant,
+            ),
             None => vec![missing_tenant_problem()],
         };
         if !refused.is_empty() {
@@ -255,20 +332,32 @@ impl RunningStep<'_> {
     }
 
     /// Deletes, without confirmation, the objects that only the failed revision and unpruned ones before it have.
-    async fn prune_failed(&mut self, to: Revision, observation: &Observation) -> Result<Event, WorkError> {
+    async fn prune_failed(
+        &mut self,
+        to: Revision,
+        observation: &Observation,
+    ) -> Result<Event, WorkError> {
         if self.command.options.take_over {
             let text = "objects that only the failed revision has are kept, because it may have taken them over; the next \
                         revision without them deletes them";
             let warnings = vec![Problem::warning(apply_engine::PRUNE_HELD, text)];
             return Ok(Event::Pruned(
-                apply_engine::Pruned { warnings, ..apply_engine::Pruned::default() },
+                apply_engine::Pruned {
+                    warnings,
+                    ..apply_engine::Pruned::default()
+                },
                 observation.clone(),
             ));
         }
 
         let (live, unpruned) = self.read_revert(to).await?;
-        let options = Options { confirm_prune: true, ..Options::default() };
-        Ok(self.prune_to(&live, &unpruned, &options, observation).await?)
+        let options = Options {
+            confirm_prune: true,
+            ..Options::default()
+        };
+        Ok(self
+            .prune_to(&live, &unpruned, &options, observation)
+            .await?)
     }
 
     /// Prunes, sets the replicas of workloads whose autoscaler has just been pruned, and deletes the workers of a
@@ -280,7 +369,10 @@ impl RunningStep<'_> {
         options: &Options,
         observation: &Observation,
     ) -> Result<Event, StepError> {
-        let pruned = self.session.prune(rendered, earlier, options, observation).await?;
+        let pruned = self
+            .session
+            .prune(rendered, earlier, options, observation)
+            .await?;
         let mut observation = observation.clone();
 
         if apply_engine::drops_autoscaler(rendered, earlier) {
@@ -319,7 +411,8 @@ impl RunningStep<'_> {
 
     /// Continues to remove the copies of this and earlier revisions. Sends no request if they have no trials.
     async fn remove_copies(&mut self) -> Result<RemainingCopies, WorkError> {
-        let namespaces = find_trial_namespaces(self.read_unpruned().await?.iter().chain([self.rendered]));
+        let namespaces =
+            find_trial_namespaces(self.read_unpruned().await?.iter().chain([self.rendered]));
         Ok(Box::pin(self.session.remove_copies(namespaces, self.step.revision)).await?)
     }
 
@@ -333,14 +426,24 @@ impl RunningStep<'_> {
             }
         };
 
-        objects.retain(|status| ![apply_engine::MISSING, apply_engine::WAITING].contains(&status.reason.as_str()));
+        objects.retain(|status| {
+            ![apply_engine::MISSING, apply_engine::WAITING].contains(&status.reason.as_str())
+        });
         objects
     }
 
     /// Saves the last lines of containers that have crashed since the last check, and remembers the crashes.
     async fn note_crashes(&mut self, observation: &Observation) {
-        if matches!(observation.verdict, Verdict::Failed(_)) || observation.crashes != self.step.crashes {
-            Box::pin(save_log_excerpts(&self.context.records, &self.session, self.command, observation)).await;
+        if matches!(observation.verdict, Verdict::Failed(_))
+            || observation.crashes != self.step.crashes
+        {
+            Box::pin(save_log_excerpts(
+                &self.context.records,
+                &self.session,
+                self.command,
+                observation,
+            ))
+            .await;
             self.step.crashes.clone_from(&observation.crashes);
         }
     }
@@ -354,33 +457,58 @@ impl RunningStep<'_> {
     async fn read_revert(&mut self, to: Revision) -> Result<(Rendered, Vec<Rendered>), WorkError> {
         let key = &self.step.key;
         let Some(live) = self.history.rendered(to).await? else {
-            let message = format!("the live revision {to} of the task {key} has no rendered objects");
+            let message =
+                format!("the live revision {to} of the task {key} has no rendered objects");
             return Err(HandlerError::fail(message).into());
         };
-        Ok((live, [std::slice::from_ref(self.rendered), &self.read_unpruned().await?].concat()))
+        Ok((
+            live,
+            [
+                std::slice::from_ref(self.rendered),
+                &self.read_unpruned().await?,
+            ]
+            .concat(),
+        ))
     }
 
     /// Lets the session undo what only earlier revisions have, and returns these.
     async fn replace_earlier(&mut self) -> Result<Arc<[Rendered]>, blobs::Error> {
         let earlier = self.read_unpruned().await?;
-        let live = if earlier.is_empty() { None } else { self.read_live_revision().await? };
-        self.session = self.session.clone().following(live).replacing(self.rendered, &earlier);
+        let live = if earlier.is_empty() {
+            None
+        } else {
+            self.read_live_revision().await?
+        };
+        self.session = self
+            .session
+            .clone()
+            .following(live)
+            .replacing(self.rendered, &earlier);
         Ok(earlier)
     }
 
     async fn read_unpruned(&mut self) -> Result<Arc<[Rendered]>, blobs::Error> {
         let unpruned = match self.unpruned.take() {
             Some(known) => known,
-            None => read_unpruned(self.history, self.step.revision).await?.into(),
+            None => read_unpruned(self.history, self.step.revision)
+                .await?
+                .into(),
         };
         Ok(self.unpruned.insert(unpruned).clone())
     }
 }
 
 fn to_check(applied: ApplyResult) -> Check {
-    Check { wrote_waiting_objects: applied.wrote_waiting_objects, ..Check::new(applied.observation) }
+    Check {
+        wrote_waiting_objects: applied.wrote_waiting_objects,
+        ..Check::new(applied.observation)
+    }
 }
 
 fn join_objects(objects: &[ObjectRef]) -> String {
-    objects.iter().map(ToString::to_string).collect::<Vec<_>>().join(", ")
+    objects
+        .iter()
+        .map(ToString::to_string)
+        .collect::<Vec<_>>()
+        .join(", ")
 }

@@ -12,7 +12,9 @@ use crate::{
     inventory::read_inventory,
     lifecycle::{
         live::{LastCheck, LiveEvent, LivePhase, LiveRevision, LiveSearch, Occasion},
-        live_health::{NextCheck, judge_health, judge_late_health, plan_next_check, proves_progress},
+        live_health::{
+            NextCheck, judge_health, judge_late_health, plan_next_check, proves_progress,
+        },
     },
     log_excerpts::save_log_excerpts,
     publish::publish_traced,
@@ -27,7 +29,10 @@ impl StepHandler {
     pub(crate) async fn report_health(&self, key: &TaskKey) -> Result<NextCheck, HandlerError> {
         // Every replica sees the writes of a command in progress, and need not read its records.
         let status = self.context.states.read_recent_status(key).await?;
-        if status.as_ref().is_some_and(|status| proves_progress(status, self.now())) {
+        if status
+            .as_ref()
+            .is_some_and(|status| proves_progress(status, self.now()))
+        {
             return Ok(NextCheck::Soon);
         }
 
@@ -39,14 +44,19 @@ impl StepHandler {
             LiveSearch::Live(live) => live,
         };
 
-        let Some(observation) = self.check_live_revision(key, &live, Occasion::Change).await? else {
+        let Some(observation) = self
+            .check_live_revision(key, &live, Occasion::Change)
+            .await?
+        else {
             return Ok(NextCheck::Soon);
         };
 
         let has_published = if live.is_late {
-            self.publish_late_health(key, &live.command, &observation).await?
+            self.publish_late_health(key, &live.command, &observation)
+                .await?
         } else {
-            self.publish_health(key, &live.command, &observation).await?
+            self.publish_health(key, &live.command, &observation)
+                .await?
         };
         Ok(plan_next_check(&observation, has_published))
     }
@@ -64,26 +74,46 @@ impl StepHandler {
             return Ok(());
         }
 
-        self.publish_last_check(&step.last_check(self.now()), traceparent).await
+        self.publish_last_check(&step.last_check(self.now()), traceparent)
+            .await
     }
 
     /// Publishes the step, but does not remember it as pending, because a watch would then run it too early.
-    async fn publish_last_check(&self, step: &TaskStep, traceparent: Option<&str>) -> Result<(), HandlerError> {
+    async fn publish_last_check(
+        &self,
+        step: &TaskStep,
+        traceparent: Option<&str>,
+    ) -> Result<(), HandlerError> {
         let route = Route::Delayed(step.delay(self.now()), &CLUSTER_APPLIER);
-        Ok(self.context.bus.publish(&route, step.to_message().with_traceparent(traceparent)).await?)
+        Ok(self
+            .context
+            .bus
+            .publish(&route, step.to_message().with_traceparent(traceparent))
+            .await?)
     }
 
     /// Runs the last check: applies objects again that a stale writer changed, and deletes those that it created.
-    pub(super) async fn run_last_check(&self, step: TaskStep, traceparent: Option<&str>) -> Result<(), HandlerError> {
+    pub(super) async fn run_last_check(
+        &self,
+        step: TaskStep,
+        traceparent: Option<&str>,
+    ) -> Result<(), HandlerError> {
         let history = History::read(&self.context.records, &step.key).await?;
 
-        match find_live_revision(&history).await?.plan_last_check(self.now()) {
+        match find_live_revision(&history)
+            .await?
+            .plan_last_check(self.now())
+        {
             LastCheck::CleanUp => return self.remove_stale_server_parts(&history, &step.key).await,
             LastCheck::Skip => return Ok(()),
             LastCheck::Postpone => {}
             LastCheck::Run(live) => {
-                if let Some(observation) = self.check_live_revision(&step.key, &live, Occasion::LastCheck).await? {
-                    self.publish_health(&step.key, &live.command, &observation).await?;
+                if let Some(observation) = self
+                    .check_live_revision(&step.key, &live, Occasion::LastCheck)
+                    .await?
+                {
+                    self.publish_health(&step.key, &live.command, &observation)
+                        .await?;
                     return Ok(());
                 }
             }
@@ -96,7 +126,11 @@ impl StepHandler {
     }
 
     /// Deletes what a stale writer created outside the cluster after the task was deleted.
-    async fn remove_stale_server_parts(&self, history: &History<'_>, key: &TaskKey) -> Result<(), HandlerError> {
+    async fn remove_stale_server_parts(
+        &self,
+        history: &History<'_>,
+        key: &TaskKey,
+    ) -> Result<(), HandlerError> {
         if !history.is_deleted().await? {
             return Ok(());
         }
@@ -106,7 +140,9 @@ impl StepHandler {
         if !history.needed_servers_below(Revision::MAX).await? {
             return Ok(());
         }
-        remove_from_servers(&self.servers, key).await.map_err(HandlerError::retry)
+        remove_from_servers(&self.servers, key)
+            .await
+            .map_err(HandlerError::retry)
     }
 
     /// Publishes the health unless the status shows it. Returns true if it was published.
@@ -141,7 +177,9 @@ impl StepHandler {
         observation: &Observation,
     ) -> Result<bool, HandlerError> {
         let status = self.context.states.read_recent_status(key).await?;
-        let Some(health) = judge_late_health(observation, status.as_deref()) else { return Ok(false) };
+        let Some(health) = judge_late_health(observation, status.as_deref()) else {
+            return Ok(false);
+        };
 
         let body = FactBody::Progress {
             observed_version: observation.resource_version,
@@ -162,7 +200,9 @@ impl StepHandler {
         live: &LiveRevision,
         occasion: Occasion,
     ) -> Result<Option<Observation>, HandlerError> {
-        let Some(lease) = self.acquire_lease(key).await? else { return Ok(None) };
+        let Some(lease) = self.acquire_lease(key).await? else {
+            return Ok(None);
+        };
 
         let check = self.check_under_lease(key, live, occasion, lease.send_until.clone());
         let (observed, _exclusivity) = lease.hold_during(check).await;
@@ -178,28 +218,51 @@ impl StepHandler {
         send_until: SendDeadline,
     ) -> BoxFuture<'a, Result<Option<Observation>, HandlerError>> {
         Box::pin(async move {
-            let Self { context, servers, .. } = self;
-            let LiveRevision { command, rendered, .. } = live;
+            let Self {
+                context, servers, ..
+            } = self;
+            let LiveRevision {
+                command, rendered, ..
+            } = live;
 
             // Another command may have arrived before the lease was acquired.
             let history = &match occasion {
-                Occasion::Change => History::read_recent(&context.records, key, command.revision).await?,
+                Occasion::Change => {
+                    History::read_recent(&context.records, key, command.revision).await?
+                }
                 Occasion::LastCheck => History::read(&context.records, key).await?,
             };
-            if history.command_in_force().await?.is_none_or(|now| now.revision != command.revision) {
+            if history
+                .command_in_force()
+                .await?
+                .is_none_or(|now| now.revision != command.revision)
+            {
                 return Ok(None);
             }
 
-            let Some(session) = self.open_session(command, Some(rendered), history, send_until).await? else {
+            let Some(session) = self
+                .open_session(command, Some(rendered), history, send_until)
+                .await?
+            else {
                 return Ok(None);
             };
             let session = &if live.is_late {
                 session.with_stable_time(command.options.stable_for())
             } else {
-                session.finding_edits().with_rules(WriteRules { keep_claim_sizes: true, ..WriteRules::default() })
+                session.finding_edits().with_rules(WriteRules {
+                    keep_claim_sizes: true,
+                    ..WriteRules::default()
+                })
             };
 
-            let applier = RevisionApplier { context, servers, history, session, key, revision: command.revision };
+            let applier = RevisionApplier {
+                context,
+                servers,
+                history,
+                session,
+                key,
+                revision: command.revision,
+            };
             run_phases(&applier, live, occasion).await
         })
     }
@@ -211,14 +274,25 @@ async fn run_phases(
     live: &LiveRevision,
     occasion: Occasion,
 ) -> Result<Option<Observation>, HandlerError> {
-    let RevisionApplier { context, history, session, key, revision, .. } = *applier;
-    let LiveRevision { command, rendered, .. } = live;
+    let RevisionApplier {
+        context,
+        history,
+        session,
+        key,
+        revision,
+        ..
+    } = *applier;
+    let LiveRevision {
+        command, rendered, ..
+    } = live;
     let mut earlier = [Rendered::default()];
     let mut phase = live.begin_check();
 
     loop {
         let event = match phase {
-            LivePhase::Watching | LivePhase::Checking => LiveEvent::Seen(session.check(rendered).await?),
+            LivePhase::Watching | LivePhase::Checking => {
+                LiveEvent::Seen(session.check(rendered).await?)
+            }
             LivePhase::Repairing(_) => match applier.apply_again(rendered).await {
                 Err(StepError::Failed(_)) => LiveEvent::Refused,
                 applied => LiveEvent::Seen(applied?.observation),
@@ -238,7 +312,9 @@ async fn run_phases(
             }
             LivePhase::Pruning(ref observation) => {
                 // The default options keep volumes, as any revision may have done.
-                session.prune(rendered, &earlier, &Options::default(), observation).await?;
+                session
+                    .prune(rendered, &earlier, &Options::default(), observation)
+                    .await?;
                 LiveEvent::Done
             }
             LivePhase::Checked(observation) => return Ok(Some(observation)),
@@ -255,10 +331,16 @@ async fn find_live_revision(history: &History<'_>) -> Result<LiveSearch, Handler
         Some(command) if command.action != Action::Delete => command,
         _ => return Ok(LiveSearch::Nothing),
     };
-    let Some(outcome) = history.outcome(command.revision).await? else { return Ok(LiveSearch::InProgress) };
+    let Some(outcome) = history.outcome(command.revision).await? else {
+        return Ok(LiveSearch::InProgress);
+    };
 
-    let Some(number) = LiveSearch::select_revision(&command, &outcome) else { return Ok(LiveSearch::Nothing) };
-    let Some(rendered) = history.rendered(number).await? else { return Ok(LiveSearch::Nothing) };
+    let Some(number) = LiveSearch::select_revision(&command, &outcome) else {
+        return Ok(LiveSearch::Nothing);
+    };
+    let Some(rendered) = history.rendered(number).await? else {
+        return Ok(LiveSearch::Nothing);
+    };
 
     Ok(LiveSearch::new(command, &outcome, rendered))
 }

@@ -64,13 +64,21 @@ impl Memory {
 
     /// Remembers a pending step. If another replica runs it, it is removed after a while.
     pub(super) fn remember_pending(&self, next: TaskStep) {
-        insert_recent(&mut self.pending.lock(), next.key.clone(), next, PENDING_TIME);
+        insert_recent(
+            &mut self.pending.lock(),
+            next.key.clone(),
+            next,
+            PENDING_TIME,
+        );
     }
 
     /// Adds to a step what this process learned in steps that a watch triggered.
     pub(super) fn add_early_results(&self, step: &mut TaskStep) {
         let pending = self.pending.lock().remove(&step.key);
-        let Some(known) = pending.map(|(_, known)| known).filter(|known| known.revision == step.revision) else {
+        let Some(known) = pending
+            .map(|(_, known)| known)
+            .filter(|known| known.revision == step.revision)
+        else {
             return;
         };
 
@@ -91,13 +99,20 @@ impl Memory {
 
     /// Remembers the published health of a task whose last command has ended.
     pub(super) fn remember_reported(&self, key: &TaskKey, digest: u64) {
-        insert_recent(&mut self.reported.lock(), key.clone(), digest, REPORTED_TIME);
+        insert_recent(
+            &mut self.reported.lock(),
+            key.clone(),
+            digest,
+            REPORTED_TIME,
+        );
     }
 
     /// Returns true if the status does not show the last published health yet. `shown` is the digest of the status.
     pub(super) fn has_report_in_transit(&self, key: &TaskKey, shown: u64) -> bool {
         let mut reported = self.reported.lock();
-        let is_in_transit = reported.get(key).is_some_and(|(_, digest)| *digest != shown);
+        let is_in_transit = reported
+            .get(key)
+            .is_some_and(|(_, digest)| *digest != shown);
         if !is_in_transit {
             reported.remove(key);
         }
@@ -106,7 +121,10 @@ impl Memory {
 
     /// Returns true if this process has seen the end of the step's command.
     pub(super) fn is_finished(&self, step: &TaskStep) -> bool {
-        self.finished.lock().known.contains(&(step.key.clone(), step.revision))
+        self.finished
+            .lock()
+            .known
+            .contains(&(step.key.clone(), step.revision))
     }
 
     /// Remembers the end of the step's command.

@@ -14,10 +14,14 @@ const CHECK_TIMEOUT: Duration = Duration::from_secs(5);
 ///
 /// # Errors
 /// Fails if a setting is missing, or if the Redis for tasks is that of Marea's own state.
-pub async fn connect_task_servers(context: &Context, config: &Config) -> Result<TaskServers, ConnectError> {
+pub async fn connect_task_servers(
+    context: &Context,
+    config: &Config,
+) -> Result<TaskServers, ConnectError> {
     let settings = read_settings(&context.platform, config)?;
     let has_redis = settings.redis.is_some();
-    let servers = TaskServers::new(settings).map_err(|error| ConnectError::Setting(error.to_string()))?;
+    let servers =
+        TaskServers::new(settings).map_err(|error| ConnectError::Setting(error.to_string()))?;
 
     if has_redis {
         refuse_own_redis(context, &servers).await?;
@@ -29,7 +33,11 @@ pub async fn connect_task_servers(context: &Context, config: &Config) -> Result<
 /// gets a user.
 async fn refuse_own_redis(context: &Context, servers: &TaskServers) -> Result<(), ConnectError> {
     let is_shared = async {
-        let own = context.states.read_incarnation().await.map_err(|error| error.to_string())?;
+        let own = context
+            .states
+            .read_incarnation()
+            .await
+            .map_err(|error| error.to_string())?;
         match servers.check_redis(&own).await {
             Ok(()) => Ok(false),
             Err(task_services::Error::SharedRedis) => Ok(true),
@@ -40,9 +48,14 @@ async fn refuse_own_redis(context: &Context, servers: &TaskServers) -> Result<()
     let answer = tokio::time::timeout(CHECK_TIMEOUT, is_shared).await;
     match answer.unwrap_or_else(|_| Err("no answer in time".to_owned())) {
         Ok(false) => Ok(()),
-        Ok(true) => Err(ConnectError::Setting(task_services::Error::SharedRedis.to_string())),
+        Ok(true) => Err(ConnectError::Setting(
+            task_services::Error::SharedRedis.to_string(),
+        )),
         Err(error) => {
-            tracing::warn!(error, "the Redis for tasks does not answer; tasks that need it will wait");
+            tracing::warn!(
+                error,
+                "the Redis for tasks does not answer; tasks that need it will wait"
+            );
             Ok(())
         }
     }
@@ -54,7 +67,10 @@ fn read_settings(platform: &Platform, config: &Config) -> Result<Settings, Conne
     let management = config.task_rabbitmq_admin.expose().to_owned();
     let admin = config.task_redis_admin.expose().to_owned();
     Ok(Settings {
-        rabbitmq: non_empty(&platform.task_rabbitmq).map(|address| RabbitMqSettings { address, management }),
+        rabbitmq: non_empty(&platform.task_rabbitmq).map(|address| RabbitMqSettings {
+            address,
+            management,
+        }),
         redis: non_empty(&platform.task_redis).map(|address| RedisSettings { address, admin }),
         storage: config.find_task_storage(platform),
         secret: config.task_secret.expose().to_owned(),

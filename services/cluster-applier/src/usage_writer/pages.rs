@@ -51,7 +51,9 @@ struct Page {
 }
 
 fn find_midnight(day: Date) -> Timestamp {
-    TimeZone::UTC.to_timestamp(day.into()).expect("the day is near today")
+    TimeZone::UTC
+        .to_timestamp(day.into())
+        .expect("the day is near today")
 }
 
 impl UsagePages {
@@ -63,16 +65,26 @@ impl UsagePages {
         let last = find_day(pod.until.max(pod.from)).min(today);
         for day in first.series(1.day()).take_while(|day| *day <= last) {
             let from = pod.from.max(find_midnight(day));
-            let until = pod.until.min(find_midnight(day) + SignedDuration::from_hours(24)).max(from);
+            let until = pod
+                .until
+                .min(find_midnight(day) + SignedDuration::from_hours(24))
+                .max(from);
 
-            let page = self.pages.entry((day, pod.tenant.clone())).or_insert_with(|| Page {
-                name: Uuid::now_v7(),
-                pods: HashMap::new(),
-                changed: None,
-                written: now,
-                is_outdated: true,
-            });
-            let part = PodUsage { from, until, ..pod.clone() };
+            let page = self
+                .pages
+                .entry((day, pod.tenant.clone()))
+                .or_insert_with(|| Page {
+                    name: Uuid::now_v7(),
+                    pods: HashMap::new(),
+                    changed: None,
+                    written: now,
+                    is_outdated: true,
+                });
+            let part = PodUsage {
+                from,
+                until,
+                ..pod.clone()
+            };
             match page.pods.insert(pod.uid.clone(), part) {
                 Some(before) if before.end == pod.end => page.is_outdated |= before.until != until,
                 _ => {
@@ -105,7 +117,8 @@ impl UsagePages {
             }
         }
 
-        self.pages.retain(|(_, tenant), _| !tenants.contains(tenant));
+        self.pages
+            .retain(|(_, tenant), _| !tenants.contains(tenant));
         Ok(())
     }
 
@@ -125,22 +138,38 @@ impl UsagePages {
             page.changed = None;
             page.written = now;
             page.is_outdated = false;
-            if page.pods.values().filter(|pod| pod.end != PodEnd::Open).count() >= MAX_ENDED_PODS {
+            if page
+                .pods
+                .values()
+                .filter(|pod| pod.end != PodEnd::Open)
+                .count()
+                >= MAX_ENDED_PODS
+            {
                 page.name = Uuid::now_v7();
                 page.pods.retain(|_, pod| pod.end == PodEnd::Open);
             }
         }
 
         let oldest = find_day(now).saturating_sub(USAGE_BACKFILL_DAYS.days());
-        self.pages.retain(|(day, _), page| *day >= oldest || page.is_outdated);
+        self.pages
+            .retain(|(day, _), page| *day >= oldest || page.is_outdated);
 
-        if mode == WriteMode::Changes && self.pages.values().any(|page| page.is_outdated && page.has_old_times(now)) {
+        if mode == WriteMode::Changes
+            && self
+                .pages
+                .values()
+                .any(|page| page.is_outdated && page.has_old_times(now))
+        {
             self.write_running_pods(records, now).await?;
         }
         Ok(())
     }
 
-    async fn write_running_pods(&mut self, records: &Records, now: Timestamp) -> Result<(), blobs::Error> {
+    async fn write_running_pods(
+        &mut self,
+        records: &Records,
+        now: Timestamp,
+    ) -> Result<(), blobs::Error> {
         let today = find_day(now);
         let mut times = HashMap::new();
         for ((day, _), page) in &self.pages {
@@ -150,7 +179,11 @@ impl UsagePages {
             }
         }
 
-        let writer = self.writer.get_or_insert_with(Uuid::now_v7).simple().to_string();
+        let writer = self
+            .writer
+            .get_or_insert_with(Uuid::now_v7)
+            .simple()
+            .to_string();
         records.put_running_pods(today, &writer, &times).await?;
         for page in self.pages.values_mut() {
             page.written = now;
@@ -160,9 +193,16 @@ impl UsagePages {
 }
 
 impl Page {
-    async fn write(&self, records: &Records, day: Date, tenant: &TenantName) -> Result<(), blobs::Error> {
+    async fn write(
+        &self,
+        records: &Records,
+        day: Date,
+        tenant: &TenantName,
+    ) -> Result<(), blobs::Error> {
         let pods: Vec<&PodUsage> = self.pods.values().collect();
-        records.put_usage(day, tenant, &self.name.simple().to_string(), &pods).await
+        records
+            .put_usage(day, tenant, &self.name.simple().to_string(), &pods)
+            .await
     }
 
     fn is_due(&self, day: Date, now: Timestamp, mode: WriteMode) -> bool {
@@ -174,9 +214,15 @@ impl Page {
     }
 
     fn has_old_times(&self, now: Timestamp) -> bool {
-        let has_young_pod =
-            self.pods.values().any(|pod| pod.end == PodEnd::Open && now.duration_since(pod.from) < YOUNG_AGE);
-        let interval = if has_young_pod { YOUNG_INTERVAL } else { RUNNING_INTERVAL };
+        let has_young_pod = self
+            .pods
+            .values()
+            .any(|pod| pod.end == PodEnd::Open && now.duration_since(pod.from) < YOUNG_AGE);
+        let interval = if has_young_pod {
+            YOUNG_INTERVAL
+        } else {
+            RUNNING_INTERVAL
+        };
         now.duration_since(self.written) >= interval
     }
 }

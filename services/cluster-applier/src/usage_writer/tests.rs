@@ -29,13 +29,31 @@ async fn a_rejected_revert_has_created_no_pod() {
     let key = apply.key();
     records.create_command(&apply).await.unwrap();
     for revision in [2, 3] {
-        records.create_command(&Command { revision, action: Action::Revert { to: 1 }, ..apply.clone() }).await.unwrap();
+        records
+            .create_command(&Command {
+                revision,
+                action: Action::Revert { to: 1 },
+                ..apply.clone()
+            })
+            .await
+            .unwrap();
     }
     for accepted in [1, 2] {
-        records.put_rendered(&key, accepted, &Rendered::default()).await.unwrap();
+        records
+            .put_rendered(&key, accepted, &Rendered::default())
+            .await
+            .unwrap();
     }
 
     let history = History::read(&records, &key).await.unwrap();
-    let commands = read_commands_until(&history, Timestamp::now()).await.unwrap();
-    assert_eq!(commands.iter().map(|command| command.revision).collect::<Vec<_>>(), [2]);
+    let commands = read_commands_until(&history, Timestamp::now())
+        .await
+        .unwrap();
+    assert_eq!(
+        commands
+            .iter()
+            .map(|command| command.revision)
+            .collect::<Vec<_>>(),
+        [2]
+    );
 }

@@ -49,13 +49,24 @@ async fn queue_checks(context: &Context, changed: &mpsc::Sender<TaskKey>) -> any
         loop {
             let began = Instant::now();
             // Includes tasks that are not DONE: their live revision still runs if a newer one was rejected or reverted.
-            let page = context.states.list_tasks(&tenant, None, cursor, PAGE_SIZE).await?;
+            let page = context
+                .states
+                .list_tasks(&tenant, None, cursor, PAGE_SIZE)
+                .await?;
             let duration = began.elapsed();
 
-            let live = page.tasks.iter().filter(|task| task.live_revision.is_some());
+            let live = page
+                .tasks
+                .iter()
+                .filter(|task| task.live_revision.is_some());
             for task in live.filter(|task| cursor.is_none() || task.health != Health::Healthy) {
                 // The channel closes only at shutdown.
-                let _ = changed.send(TaskKey { tenant: tenant.clone(), id: task.id }).await;
+                let _ = changed
+                    .send(TaskKey {
+                        tenant: tenant.clone(),
+                        id: task.id,
+                    })
+                    .await;
             }
 
             page_count += 1;

@@ -49,17 +49,25 @@ impl Schedule {
 
     /// Returns the time of the next check.
     pub(super) fn next_check_time(&self) -> Option<Instant> {
-        self.due.iter().filter(|(key, _)| !self.is_running(key)).map(|(_, at)| *at).min()
+        self.due
+            .iter()
+            .filter(|(key, _)| !self.is_running(key))
+            .map(|(_, at)| *at)
+            .min()
     }
 
     /// Starts the check that has been due for the longest time, so that tasks with constant changes do not block
     /// others.
     pub(super) fn start_check(&mut self, now: Instant) -> Option<TaskKey> {
-        let due = self.due.iter().filter(|(key, at)| **at <= now && !self.is_running(key));
+        let due = self
+            .due
+            .iter()
+            .filter(|(key, at)| **at <= now && !self.is_running(key));
         let key = due.min_by_key(|(_, at)| **at).map(|(key, _)| key.clone())?;
 
         self.due.remove(&key);
-        self.pauses.retain(|_, until| until.is_none_or(|until| now < until));
+        self.pauses
+            .retain(|_, until| until.is_none_or(|until| now < until));
         self.pauses.insert(key.clone(), None);
         Some(key)
     }

@@ -28,7 +28,9 @@ pub(super) async fn hold_watch_lease(
     shutdown: &CancellationToken,
 ) {
     let mut held = None;
-    shutdown.run_until_cancelled(keep_lease(states, holder, search_due, &mut held)).await;
+    shutdown
+        .run_until_cancelled(keep_lease(states, holder, search_due, &mut held))
+        .await;
 
     let Some(lease) = held else { return };
     let is_search_due = *search_due.borrow();
@@ -45,7 +47,12 @@ pub(super) async fn hold_watch_lease(
 
 /// Acquires the lease whenever it is free, and renews it. Never returns. Meanwhile, `held` contains the lease if this
 /// replica has it.
-async fn keep_lease(states: &dyn StateStore, holder: &str, search_due: &watch::Sender<bool>, held: &mut Option<Lease>) {
+async fn keep_lease(
+    states: &dyn StateStore,
+    holder: &str,
+    search_due: &watch::Sender<bool>,
+    held: &mut Option<Lease>,
+) {
     let key = ServiceLease::Watch.key();
     let acquire = || states.acquire_lease(&key, holder, LEASE_DURATION);
     let mut answer = acquire().await;

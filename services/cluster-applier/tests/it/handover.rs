@@ -43,23 +43,45 @@ async fn a_watch_does_not_end_the_checks_of_a_deletion() {
     let mut world = World::without_service().await;
     world.rollback_seconds = 600;
     world.start_replica();
-    world.submit_revision(1, Options::default(), &[deployment("web", "")]).await;
+    world
+        .submit_revision(1, Options::default(), &[deployment("web", "")])
+        .await;
     world.wait_for_state(1, State::Done).await;
-    world.patch(WEB, &json!({"metadata": {"finalizers": ["example.com/hold"]}})).await;
+    world
+        .patch(
+            WEB,
+            &json!({"metadata": {"finalizers": ["example.com/hold"]}}),
+        )
+        .await;
     let stop = world.context.stopping.clone();
-    hand_over_first_step(&mut world, 2, async |world| world.delete_task(2).await, stop).await;
+    hand_over_first_step(
+        &mut world,
+        2,
+        async |world| world.delete_task(2).await,
+        stop,
+    )
+    .await;
     let begun = || async {
-        let series: Option<Uuid> = world.context.records.read_note(&world.key, 2, "row").await.unwrap();
+        let series: Option<Uuid> = world
+            .context
+            .records
+            .read_note(&world.key, 2, "row")
+            .await
+            .unwrap();
         series.ok_or("the deletion has not begun")
     };
     testkit::until("the first step", SOON, begun).await.unwrap();
     // The old replica sees each change, and knows the postponed step.
     for replicas in 3..6 {
         let published = published_checks(&world, 2).len();
-        world.patch(WEB, &json!({"spec": {"replicas": replicas}})).await;
+        world
+            .patch(WEB, &json!({"spec": {"replicas": replicas}}))
+            .await;
         wait_for_checks(&world, 2, published + 1).await;
     }
-    world.patch(WEB, &json!({"metadata": {"finalizers": null}})).await;
+    world
+        .patch(WEB, &json!({"metadata": {"finalizers": null}}))
+        .await;
     world.wait_for_state(2, State::RolledBack).await;
 }
 
@@ -67,14 +89,27 @@ async fn a_watch_does_not_end_the_checks_of_a_deletion() {
 async fn publish_repeated_check(world: &World) {
     let check = json!({"tenant": world.key.tenant, "id": world.key.id, "name": "shop", "revision": 1, "attempt": 0,
         "started": Timestamp::now(), "stage": {"stage": "ready"}});
-    let message = Message::event("task.check", "a-check".to_owned(), world.key.to_string(), Timestamp::now(), &check);
-    world.context.bus.publish(&Route::Queue(&CLUSTER_APPLIER), message).await.unwrap();
+    let message = Message::event(
+        "task.check",
+        "a-check".to_owned(),
+        world.key.to_string(),
+        Timestamp::now(),
+        &check,
+    );
+    world
+        .context
+        .bus
+        .publish(&Route::Queue(&CLUSTER_APPLIER), message)
+        .await
+        .unwrap();
 }
 
 #[tokio::test]
 async fn a_replica_reports_the_health_of_a_task_that_another_one_finished() {
     let mut world = World::start().await;
-    world.store_revision(1, Options::default(), &[deployment("web", "")]).await;
+    world
+        .store_revision(1, Options::default(), &[deployment("web", "")])
+        .await;
     let stop = world.context.stopping.child_token();
     let other = hand_over_first_step(&mut world, 1, publish_repeated_check, stop.clone()).await;
     assert_eq!(world.wait_for_outcome(1).await.ending, Ending::Applied);

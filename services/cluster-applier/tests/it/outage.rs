@@ -29,7 +29,10 @@ fn make_cluster_unreliable(world: &mut World) -> Arc<AtomicBool> {
             client.send(request).await
         }
     });
-    world.clusters = Clusters::single(Engine::new(Client::new(service, "default"), Limits::default()));
+    world.clusters = Clusters::single(Engine::new(
+        Client::new(service, "default"),
+        Limits::default(),
+    ));
     away
 }
 
@@ -38,8 +41,17 @@ async fn an_outage_does_not_fail_a_job_that_runs_longer_than_the_deadline() {
     let mut world = World::without_service().await;
     let away = make_cluster_unreliable(&mut world);
     world.start_replica();
-    world.submit_revision(1, short_deadline(), &[job("long", "24s")]).await;
-    world.wait_for_status(|status| status.objects.iter().any(|object| object.message.ends_with("running"))).await;
+    world
+        .submit_revision(1, short_deadline(), &[job("long", "24s")])
+        .await;
+    world
+        .wait_for_status(|status| {
+            status
+                .objects
+                .iter()
+                .any(|object| object.message.ends_with("running"))
+        })
+        .await;
     away.store(true, Relaxed);
     // The outage lasts longer than the deadline (5 s), and longer than a step retries (12 s).
     tokio::time::sleep(Duration::from_secs(14)).await;

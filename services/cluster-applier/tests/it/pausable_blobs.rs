@@ -21,7 +21,11 @@ pub struct PausableBlobs {
 
 impl PausableBlobs {
     pub fn new(inner: EmbeddedBlobs) -> Arc<Self> {
-        Arc::new(Self { inner, next: Mutex::default(), added_age: Mutex::default() })
+        Arc::new(Self {
+            inner,
+            next: Mutex::default(),
+            added_age: Mutex::default(),
+        })
     }
 
     /// Lets all blobs look older by `age`, also those that are written later.
@@ -49,7 +53,10 @@ impl Blobs for PausableBlobs {
 
     async fn get(&self, key: &str) -> Result<Option<Bytes>, Error> {
         let found = self.inner.get(key).await;
-        let paused = self.next.lock().take_if(|(held, ..)| key.ends_with(held.as_str()));
+        let paused = self
+            .next
+            .lock()
+            .take_if(|(held, ..)| key.ends_with(held.as_str()));
         if let Some((_, reached, is_open)) = paused {
             // The test may have ended in the meantime.
             let _ = reached.send(());
@@ -58,7 +65,12 @@ impl Blobs for PausableBlobs {
         found
     }
 
-    async fn list(&self, prefix: &str, after: Option<&str>, limit: usize) -> Result<Vec<BlobEntry>, Error> {
+    async fn list(
+        &self,
+        prefix: &str,
+        after: Option<&str>,
+        limit: usize,
+    ) -> Result<Vec<BlobEntry>, Error> {
         let mut listed = self.inner.list(prefix, after, limit).await?;
         let age = *self.added_age.lock();
         listed.iter_mut().for_each(|entry| entry.modified -= age);

@@ -68,8 +68,15 @@ impl Blobs for CountingBlobs {
         self.count(key, self.inner.get(key)).await
     }
 
-    async fn list(&self, prefix: &str, after: Option<&str>, limit: usize) -> Result<Vec<BlobEntry>, Error> {
-        let entries = self.count(prefix, self.inner.list(prefix, after, limit)).await?;
+    async fn list(
+        &self,
+        prefix: &str,
+        after: Option<&str>,
+        limit: usize,
+    ) -> Result<Vec<BlobEntry>, Error> {
+        let entries = self
+            .count(prefix, self.inner.list(prefix, after, limit))
+            .await?;
         let mut cost = self.cost.lock();
         cost.longest_list = cost.longest_list.max(entries.len());
         Ok(entries)
@@ -91,28 +98,58 @@ impl Pipeline {
         bootstrap::install_tls();
         let database = embedded::Database::open_temporary().unwrap();
         let inner = EmbeddedBlobs::open(database.clone()).await.unwrap();
-        let blobs = Arc::new(CountingBlobs { inner, cost: Mutex::default(), final_cost: Mutex::default() });
+        let blobs = Arc::new(CountingBlobs {
+            inner,
+            cost: Mutex::default(),
+            final_cost: Mutex::default(),
+        });
         let bus = Arc::new(EmbeddedBus::open(database.clone()).await.unwrap());
         let states = Arc::new(EmbeddedStateStore::open(database).await.unwrap());
-        let [context, manager, applier, worker] = ["entrypoint", "yaml-manager", "cluster-applier", "status-worker"]
-            .map(|service| {
-                let records = Records::new(blobs.clone());
-                let access = Access::allow_local(records.clone(), Tenant::local());
-                Context::new(service, bus.clone(), records, states.clone(), access)
-            });
+        let [context, manager, applier, worker] = [
+            "entrypoint",
+            "yaml-manager",
+            "cluster-applier",
+            "status-worker",
+        ]
+        .map(|service| {
+            let records = Records::new(blobs.clone());
+            let access = Access::allow_local(records.clone(), Tenant::local());
+            Context::new(service, bus.clone(), records, states.clone(), access)
+        });
 
         let sandbox = Sandbox::new(sandbox::Options::default());
         let clusters = Clusters::single(Engine::new(sandbox.client(), Limits::default()));
         let token = stop.clone();
         tokio::spawn(async move { sandbox.run(token).await });
 
-        tokio::spawn(yaml_manager::run((*manager).clone(), yaml_manager::Config { listen: None }, stop.clone()));
+        tokio::spawn(yaml_manager::run(
+            (*manager).clone(),
+            yaml_manager::Config { listen: None },
+            stop.clone(),
+        ));
         let config = cluster_applier::Config::default();
-        tokio::spawn(cluster_applier::run_on(applier, clusters, TaskServers::simulated(), config, stop.clone()));
-        let config = status_worker::Config { listen: None, refold_seconds: 0, ..Default::default() };
+        tokio::spawn(cluster_applier::run_on(
+            applier,
+            clusters,
+            TaskServers::simulated(),
+            config,
+            stop.clone(),
+        ));
+        let config = status_worker::Config {
+            listen: None,
+            refold_seconds: 0,
+            ..Default::default()
+        };
         tokio::spawn(status_worker::run(worker, config, stop.clone()));
-        let entrypoint = bootstrap::app(&context, entrypoint::routes(&context, &entrypoint::Config::default()));
-        Self { context, entrypoint, blobs }
+        let entrypoint = bootstrap::app(
+            &context,
+            entrypoint::routes(&context, &entrypoint::Config::default()),
+        );
+        Self {
+            context,
+            entrypoint,
+            blobs,
+        }
     }
 
     /// Applies five ConfigMaps as a revision of the newest task.
@@ -125,13 +162,15 @@ impl Pipeline {
             _ => http::Request::put(format!("/yaml/{name}")).header("idempotency-key", revision),
         };
         let request = request.header("content-type", "application/yaml");
-        self.run_command(request, maps.join("---\n"), name, revision).await
+        self.run_command(request, maps.join("---\n"), name, revision)
+            .await
     }
 
     /// Returns to the objects of an earlier revision of the newest task.
     async fn revert(&self, name: &str, to: Revision, revision: Revision) -> StorageCost {
         let request = http::Request::put(format!("/yaml/{name}?revision={to}"));
-        self.run_command(request, String::new(), name, revision).await
+        self.run_command(request, String::new(), name, revision)
+            .await
     }
 
     async fn run_command(
@@ -141,14 +180,37 @@ impl Pipeline {
         name: &str,
         revision: Revision,
     ) -> StorageCost {
-        let request = request.header("host", "localhost").body(Body::from(body)).unwrap();
+        let request = request
+            .header("host", "localhost")
+            .body(Body::from(body))
+            .unwrap();
         *self.blobs.cost.lock() = StorageCost::default();
-        assert_eq!(self.entrypoint.clone().oneshot(request).await.unwrap().status(), 202);
+        assert_eq!(
+            self.entrypoint
+                .clone()
+                .oneshot(request)
+                .await
+                .unwrap()
+                .status(),
+            202
+        );
 
         let done = testkit::until("DONE", Duration::from_secs(60), || async {
-            let page = self.context.states.list_tasks(&Tenant::local().name, None, None, 1).await.unwrap();
-            let newest = page.tasks.first().map(|task| (task.name.as_str(), task.desired_revision, task.state));
-            if newest == Some((name, revision, State::Done)) { Ok(()) } else { Err(format!("{newest:?}")) }
+            let page = self
+                .context
+                .states
+                .list_tasks(&Tenant::local().name, None, None, 1)
+                .await
+                .unwrap();
+            let newest = page
+                .tasks
+                .first()
+                .map(|task| (task.name.as_str(), task.desired_revision, task.state));
+            if newest == Some((name, revision, State::Done)) {
+                Ok(())
+            } else {
+                Err(format!("{newest:?}"))
+            }
         });
         done.await.unwrap();
         *self.blobs.final_cost.lock()
@@ -175,12 +237,22 @@ async fn a_new_task_waits_for_five_requests_to_storage_and_its_50th_revision_for
     for revision in 50..56 {
         late.push(pipeline.apply("c", revision).await);
     }
-    assert_eq!(late.iter().map(|cost| cost.chain).min(), Some(8), "{late:?}");
-    assert!(late.iter().all(|cost| cost.longest_list < 100), "the task has 200 records: {late:?}");
+    assert_eq!(
+        late.iter().map(|cost| cost.chain).min(),
+        Some(8),
+        "{late:?}"
+    );
+    assert!(
+        late.iter().all(|cost| cost.longest_list < 100),
+        "the task has 200 records: {late:?}"
+    );
 
     // To a revision that the recent records cover, and to one that they do not.
     for (to, revision) in [(54, 56), (2, 57)] {
         let cost = pipeline.revert("c", to, revision).await;
-        assert!(cost.longest_list < 100, "the revert to {to} has listed all records: {cost:?}");
+        assert!(
+            cost.longest_list < 100,
+            "the revert to {to} has listed all records: {cost:?}"
+        );
     }
 }

@@ -35,78 +35,187 @@ fn describe_shop(rollout: &str, version: &str) -> Vec<Value> {
     let from_web = json!([{"from": [{"podSelector": {"matchLabels": {"app": "web"}}}]}]);
     let policy = json!({"apiVersion": "networking.k8s.io/v1", "kind": "NetworkPolicy", "metadata": {"name": "db"},
         "spec": {"podSelector": {"matchLabels": {"app": "db"}}, "ingress": from_web}});
-    vec![check, web, migrate, service, policy, config_map("settings", version)]
+    vec![
+        check,
+        web,
+        migrate,
+        service,
+        policy,
+        config_map("settings", version),
+    ]
 }
 
 async fn read_field(world: &World, root: &str, rest: &str, pointer: &str) -> Value {
-    world.get(&format!("{root}/{rest}")).await.unwrap().pointer(pointer).cloned().unwrap_or_default()
+    world
+        .get(&format!("{root}/{rest}"))
+        .await
+        .unwrap()
+        .pointer(pointer)
+        .cloned()
+        .unwrap_or_default()
 }
 
 async fn count_objects(world: &World, path: &str, selector: &str) -> usize {
-    world.get(&format!("{path}?labelSelector={selector}")).await.unwrap()["items"].as_array().unwrap().len()
+    world
+        .get(&format!("{path}?labelSelector={selector}"))
+        .await
+        .unwrap()["items"]
+        .as_array()
+        .unwrap()
+        .len()
 }
 
 async fn expect_no_copy(world: &World) {
     let core = ["pods", "services", "configmaps"].map(|plural| format!("{CORE}/{plural}"));
-    for path in core.iter().map(String::as_str).chain([DEPLOYMENTS, POLICIES]) {
-        assert_eq!(count_objects(world, path, "marea.dev/copy-of").await, 0, "{path}");
+    for path in core
+        .iter()
+        .map(String::as_str)
+        .chain([DEPLOYMENTS, POLICIES])
+    {
+        assert_eq!(
+            count_objects(world, path, "marea.dev/copy-of").await,
+            0,
+            "{path}"
+        );
     }
 }
 
 async fn install_shop() -> World {
     let world = World::start().await;
-    world.submit_revision(1, Options::default(), &describe_shop("blue-green", "1")).await;
+    world
+        .submit_revision(1, Options::default(), &describe_shop("blue-green", "1"))
+        .await;
     world.wait_for_state(1, State::Done).await;
     world
 }
 
 async fn start_canary() -> World {
     let world = install_shop().await;
-    world.submit_revision(2, Options::default(), &describe_shop("canary", "2")).await;
-    world.wait_for_status(|status| status.trial_step == Some(TrialStep::Canary)).await;
+    world
+        .submit_revision(2, Options::default(), &describe_shop("canary", "2"))
+        .await;
+    world
+        .wait_for_status(|status| status.trial_step == Some(TrialStep::Canary))
+        .await;
     world
 }
 
 #[tokio::test]
 async fn a_canary_serves_next_to_untouched_pods_until_it_is_approved() {
     let world = start_canary().await;
-    world.wait_for_status(|status| status.objects.iter().any(|old| old.object.to_string() == "Deployment/web")).await;
+    world
+        .wait_for_status(|status| {
+            status
+                .objects
+                .iter()
+                .any(|old| old.object.to_string() == "Deployment/web")
+        })
+        .await;
     let pods = format!("{CORE}/pods");
-    assert_eq!(read_field(&world, CORE, "services/web", "/spec/selector").await, json!({"marea.dev/serves": "web"}));
-    assert_eq!(count_objects(&world, &pods, "marea.dev/serves%3Dweb").await, 3);
-    assert_eq!(count_objects(&world, &pods, "app%3Dweb").await, 2, "an autoscaler counts only the old pods");
-    assert_eq!(read_field(&world, DEPLOYMENTS, "web", "/metadata/generation").await, 1);
-    assert_eq!(read_field(&world, CORE, "configmaps/settings", "/data/key").await, "1");
-    assert_eq!(read_field(&world, CORE, "configmaps/settings-trial", "/data/key").await, "2");
+    assert_eq!(
+        read_field(&world, CORE, "services/web", "/spec/selector").await,
+        json!({"marea.dev/serves": "web"})
+    );
+    assert_eq!(
+        count_objects(&world, &pods, "marea.dev/serves%3Dweb").await,
+        3
+    );
+    assert_eq!(
+        count_objects(&world, &pods, "app%3Dweb").await,
+        2,
+        "an autoscaler counts only the old pods"
+    );
+    assert_eq!(
+        read_field(&world, DEPLOYMENTS, "web", "/metadata/generation").await,
+        1
+    );
+    assert_eq!(
+        read_field(&world, CORE, "configmaps/settings", "/data/key").await,
+        "1"
+    );
+    assert_eq!(
+        read_field(&world, CORE, "configmaps/settings-trial", "/data/key").await,
+        "2"
+    );
     let peer = "/spec/ingress/0/from/0/podSelector/matchExpressions/0/values/0";
-    assert_eq!(read_field(&world, POLICIES, "db-peers-web-trial", peer).await, "web");
+    assert_eq!(
+        read_field(&world, POLICIES, "db-peers-web-trial", peer).await,
+        "web"
+    );
     let migration = read_field(&world, JOBS, "migrate", "/metadata/uid").await;
 
-    world.context.records.put_note(&world.key, 2, APPROVAL_NOTE, &"local").await.unwrap();
-    assert_eq!(world.wait_for_state(2, State::Done).await.health, Health::Healthy);
+    world
+        .context
+        .records
+        .put_note(&world.key, 2, APPROVAL_NOTE, &"local")
+        .await
+        .unwrap();
+    assert_eq!(
+        world.wait_for_state(2, State::Done).await.health,
+        Health::Healthy
+    );
     expect_no_copy(&world).await;
-    assert_eq!(read_field(&world, CORE, "services/web", "/spec/selector").await, json!({"app": "web"}));
-    assert_eq!(read_field(&world, CORE, "configmaps/settings", "/data/key").await, "2");
-    assert_eq!(read_field(&world, JOBS, "migrate", "/metadata/uid").await, migration, "it ran once, before the copy");
-    let variables = read_field(&world, JOBS, "check", "/spec/template/spec/containers/0/env").await;
-    assert_eq!([&variables[0]["value"], &variables[2]["value"]], ["web-trial.default.svc", "canary"]);
+    assert_eq!(
+        read_field(&world, CORE, "services/web", "/spec/selector").await,
+        json!({"app": "web"})
+    );
+    assert_eq!(
+        read_field(&world, CORE, "configmaps/settings", "/data/key").await,
+        "2"
+    );
+    assert_eq!(
+        read_field(&world, JOBS, "migrate", "/metadata/uid").await,
+        migration,
+        "it ran once, before the copy"
+    );
+    let variables = read_field(
+        &world,
+        JOBS,
+        "check",
+        "/spec/template/spec/containers/0/env",
+    )
+    .await;
+    assert_eq!(
+        [&variables[0]["value"], &variables[2]["value"]],
+        ["web-trial.default.svc", "canary"]
+    );
 }
 
 #[tokio::test]
 async fn a_copy_gets_the_keys_of_others_and_a_new_backend_starts_only_once() {
     let world = install_shop().await;
-    world.patch(&format!("{CORE}/configmaps/settings"), &json!({"data": {"added": "by hand"}})).await;
+    world
+        .patch(
+            &format!("{CORE}/configmaps/settings"),
+            &json!({"data": {"added": "by hand"}}),
+        )
+        .await;
     let mut cache = deployment("cache", "");
-    cache["spec"]["template"]["spec"]["containers"][0]["envFrom"] = json!([{"configMapRef": {"name": "cache"}}]);
-    let objects = [describe_shop("canary", "2"), vec![cache, config_map("cache", "1")]].concat();
+    cache["spec"]["template"]["spec"]["containers"][0]["envFrom"] =
+        json!([{"configMapRef": {"name": "cache"}}]);
+    let objects = [
+        describe_shop("canary", "2"),
+        vec![cache, config_map("cache", "1")],
+    ]
+    .concat();
     world.submit_revision(2, Options::default(), &objects).await;
-    world.wait_for_status(|status| status.trial_step == Some(TrialStep::Canary)).await;
+    world
+        .wait_for_status(|status| status.trial_step == Some(TrialStep::Canary))
+        .await;
     let copied = read_field(&world, CORE, "configmaps/settings-trial", "/data").await;
     assert_eq!(copied, json!({"key": "2", "added": "by hand"}));
 
-    world.context.records.put_note(&world.key, 2, APPROVAL_NOTE, &"local").await.unwrap();
+    world
+        .context
+        .records
+        .put_note(&world.key, 2, APPROVAL_NOTE, &"local")
+        .await
+        .unwrap();
     world.wait_for_state(2, State::Done).await;
-    assert_eq!(read_field(&world, DEPLOYMENTS, "cache", "/metadata/generation").await, 1);
+    assert_eq!(
+        read_field(&world, DEPLOYMENTS, "cache", "/metadata/generation").await,
+        1
+    );
 }
 
 #[tokio::test]
@@ -118,26 +227,53 @@ async fn an_abandoned_switch_gives_the_old_pods_their_port_back() {
     // The status may skip such a short step.
     let is_switched = || async {
         let port = read_field(&world, CORE, "services/web", "/spec/ports/0/targetPort").await;
-        if port == 9090 { Ok(()) } else { Err(port.to_string()) }
+        if port == 9090 {
+            Ok(())
+        } else {
+            Err(port.to_string())
+        }
     };
-    testkit::until("the switch", SOON, is_switched).await.unwrap();
-    objects[1]["spec"]["template"]["metadata"]["annotations"] = json!({sandbox::names::OUTCOME: "ImagePullBackOff"});
+    testkit::until("the switch", SOON, is_switched)
+        .await
+        .unwrap();
+    objects[1]["spec"]["template"]["metadata"]["annotations"] =
+        json!({sandbox::names::OUTCOME: "ImagePullBackOff"});
     world.submit_revision(3, Options::default(), &objects).await;
-    world.wait_for_status(|status| status.objects.iter().any(|object| object.reason == "ImagePullBackOff")).await;
-    assert_eq!(read_field(&world, CORE, "services/web", "/spec/selector").await, json!({"app": "web"}));
-    assert_eq!(read_field(&world, CORE, "services/web", "/spec/ports/0/targetPort").await, 80);
+    world
+        .wait_for_status(|status| {
+            status
+                .objects
+                .iter()
+                .any(|object| object.reason == "ImagePullBackOff")
+        })
+        .await;
+    assert_eq!(
+        read_field(&world, CORE, "services/web", "/spec/selector").await,
+        json!({"app": "web"})
+    );
+    assert_eq!(
+        read_field(&world, CORE, "services/web", "/spec/ports/0/targetPort").await,
+        80
+    );
 }
 
 #[tokio::test]
 async fn a_failed_check_leaves_the_original_as_it_was() {
     let world = install_shop().await;
     let mut broken = describe_shop("blue-green", "2");
-    broken[0]["spec"]["template"]["metadata"]["annotations"] = json!({sandbox::names::OUTCOME: "OOMKilled"});
+    broken[0]["spec"]["template"]["metadata"]["annotations"] =
+        json!({sandbox::names::OUTCOME: "OOMKilled"});
     world.submit_revision(2, Options::default(), &broken).await;
     let outcome = world.wait_for_outcome(2).await;
-    assert_eq!((outcome.ending, outcome.problems[0].object.as_str()), (Ending::Reverted, "Job/check"));
+    assert_eq!(
+        (outcome.ending, outcome.problems[0].object.as_str()),
+        (Ending::Reverted, "Job/check")
+    );
     expect_no_copy(&world).await;
-    assert_eq!(read_field(&world, DEPLOYMENTS, "web", "/metadata/generation").await, 1);
+    assert_eq!(
+        read_field(&world, DEPLOYMENTS, "web", "/metadata/generation").await,
+        1
+    );
 }
 
 #[tokio::test]
@@ -148,7 +284,10 @@ async fn a_newer_revision_without_a_rollout_removes_the_canary() {
     world.submit_revision(3, Options::default(), &plain).await;
     world.wait_for_state(3, State::Done).await;
     expect_no_copy(&world).await;
-    assert_eq!(read_field(&world, CORE, "services/web", "/spec/selector").await, json!({"app": "web"}));
+    assert_eq!(
+        read_field(&world, CORE, "services/web", "/spec/selector").await,
+        json!({"app": "web"})
+    );
 }
 
 #[tokio::test]
@@ -162,13 +301,27 @@ async fn a_deletion_removes_the_canary() {
 #[tokio::test]
 async fn an_edit_and_a_deletion_show_after_the_end() {
     let world = World::start().await;
-    world.submit_revision(1, Options::default(), &[config_map("a", "1")]).await;
+    world
+        .submit_revision(1, Options::default(), &[config_map("a", "1")])
+        .await;
     world.wait_for_state(1, State::Done).await;
     let path = format!("{CORE}/configmaps/a");
-    world.patch(&path, &json!({"data": {"key": "by hand"}})).await;
-    world.wait_for_status(|status| status.health == Health::Degraded && status.objects[0].reason == "Edited").await;
-    let _: Value = world.client.request(http::Request::delete(path).body(vec![]).unwrap()).await.unwrap();
-    world.wait_for_status(|status| status.objects[0].reason == "Missing").await;
+    world
+        .patch(&path, &json!({"data": {"key": "by hand"}}))
+        .await;
+    world
+        .wait_for_status(|status| {
+            status.health == Health::Degraded && status.objects[0].reason == "Edited"
+        })
+        .await;
+    let _: Value = world
+        .client
+        .request(http::Request::delete(path).body(vec![]).unwrap())
+        .await
+        .unwrap();
+    world
+        .wait_for_status(|status| status.objects[0].reason == "Missing")
+        .await;
 }
 
 #[tokio::test]
@@ -176,12 +329,18 @@ async fn a_deletion_while_no_replica_ran_shows_after_the_next_start() {
     let world = World::without_service().await;
     let stop = CancellationToken::new();
     let replica = world.start_replica_until(stop.clone());
-    world.submit_revision(1, Options::default(), &[config_map("a", "1")]).await;
+    world
+        .submit_revision(1, Options::default(), &[config_map("a", "1")])
+        .await;
     world.wait_for_state(1, State::Done).await;
     stop.cancel();
     replica.await.unwrap();
-    let deletion = http::Request::delete(format!("{CORE}/configmaps/a")).body(vec![]).unwrap();
+    let deletion = http::Request::delete(format!("{CORE}/configmaps/a"))
+        .body(vec![])
+        .unwrap();
     let _: Value = world.client.request(deletion).await.unwrap();
     world.start_replica();
-    world.wait_for_status(|status| status.objects[0].reason == "Missing").await;
+    world
+        .wait_for_status(|status| status.objects[0].reason == "Missing")
+        .await;
 }

@@ -20,8 +20,8 @@ use serde_json::{Value, json};
 pub use task_model::annotations::NEEDS;
 use task_model::annotations::{SPEC_HASH, TASK, TENANT};
 use task_model::{
-    Action, Command, Fact, FactBody, Health, Options, Outcome, Problem, Rendered, Revision, State, TaskId, TaskKey,
-    TaskStatus, Tenant, fact::CommandKind, record::RenderedObject,
+    Action, Command, Fact, FactBody, Health, Options, Outcome, Problem, Rendered, Revision, State,
+    TaskId, TaskKey, TaskStatus, Tenant, fact::CommandKind, record::RenderedObject,
 };
 use task_services::TaskServers;
 use task_states::{Lease, embedded::EmbeddedStateStore};
@@ -62,13 +62,21 @@ impl Handler for FactHandler {
         let _unlocked = self.2.lock().await;
         // Listed first, so that a test that has waited for a status finds the facts behind it.
         self.1.lock().push(fact.clone());
-        self.0.states.add_facts(&[fact]).await.map_err(HandlerError::retry)?;
+        self.0
+            .states
+            .add_facts(&[fact])
+            .await
+            .map_err(HandlerError::retry)?;
         Ok(())
     }
 }
 
 /// Creates the context of the service. Its addresses of the servers for tasks do not exist.
-fn create_context(bus: &Arc<RecordingBus>, records: task_records::Records, states: Arc<EmbeddedStateStore>) -> Context {
+fn create_context(
+    bus: &Arc<RecordingBus>,
+    records: task_records::Records,
+    states: Arc<EmbeddedStateStore>,
+) -> Context {
     let access = Access::allow_local(records.clone(), Tenant::local());
     let mut context = Context::new("cluster-applier", bus.clone(), records, states, access);
     context.internal_token = "between-us".into();
@@ -92,9 +100,17 @@ impl World {
     /// Starts the environment without the service.
     pub async fn without_service() -> Self {
         let database = Database::open_temporary().unwrap();
-        let embedded = Arc::new(messaging::embedded::EmbeddedBus::open(database.clone()).await.unwrap());
+        let embedded = Arc::new(
+            messaging::embedded::EmbeddedBus::open(database.clone())
+                .await
+                .unwrap(),
+        );
         let bus = RecordingBus::new(embedded);
-        let blobs = PausableBlobs::new(blobs::embedded::EmbeddedBlobs::open(database.clone()).await.unwrap());
+        let blobs = PausableBlobs::new(
+            blobs::embedded::EmbeddedBlobs::open(database.clone())
+                .await
+                .unwrap(),
+        );
         let states = Arc::new(EmbeddedStateStore::open(database).await.unwrap());
         let mut context = create_context(&bus, task_records::Records::new(blobs.clone()), states);
         let stop = CancellationToken::new();
@@ -104,12 +120,19 @@ impl World {
         tokio::spawn(async move { sandbox.run(token).await });
         let facts = Arc::new(Mutex::new(vec![]));
         let fact_lock = Arc::<tokio::sync::Mutex<()>>::default();
-        let handler = Arc::new(FactHandler(context.clone(), facts.clone(), fact_lock.clone()));
+        let handler = Arc::new(FactHandler(
+            context.clone(),
+            facts.clone(),
+            fact_lock.clone(),
+        ));
         let (consumed, token) = (bus.clone(), stop.clone());
         tokio::spawn(async move { consumed.consume(&STATUS_WORKER, handler, token).await });
         context.stopping = stop.clone();
         let clusters = Clusters::single(Engine::new(client.clone(), Limits::default()));
-        let key = TaskKey { tenant: "local".parse().unwrap(), id: TaskId::new() };
+        let key = TaskKey {
+            tenant: "local".parse().unwrap(),
+            id: TaskId::new(),
+        };
         Self {
             context,
             blobs,
@@ -133,16 +156,31 @@ impl World {
 
     /// Starts a replica of the service that runs until `stop`.
     pub fn start_replica_until(&self, stop: CancellationToken) -> JoinHandle<()> {
-        let (context, clusters, servers) = (self.context.clone(), self.clusters.clone(), self.servers.clone());
+        let (context, clusters, servers) = (
+            self.context.clone(),
+            self.clusters.clone(),
+            self.servers.clone(),
+        );
         let watch_namespaces = self.watch_namespaces.clone();
-        let config = Config { rollback_seconds: self.rollback_seconds, watch_namespaces, ..Config::default() };
-        tokio::spawn(cluster_applier::run_on(context, clusters, servers, config, stop))
+        let config = Config {
+            rollback_seconds: self.rollback_seconds,
+            watch_namespaces,
+            ..Config::default()
+        };
+        tokio::spawn(cluster_applier::run_on(
+            context, clusters, servers, config, stop,
+        ))
     }
 
     /// Waits for the outcome of a command.
     pub async fn wait_for_outcome(&self, n: Revision) -> Outcome {
         let probe = || async {
-            let outcome = self.context.records.read_outcome(&self.key, n).await.unwrap();
+            let outcome = self
+                .context
+                .records
+                .read_outcome(&self.key, n)
+                .await
+                .unwrap();
             outcome.ok_or_else(|| format!("{n} has not ended"))
         };
         testkit::until("an outcome", SOON, probe).await.unwrap()
@@ -163,27 +201,51 @@ impl World {
             },
         )
         .await;
-        self.publish(n, FactBody::Validated { objects: 1, warnings: vec![], added: vec![] }).await;
+        self.publish(
+            n,
+            FactBody::Validated {
+                objects: 1,
+                warnings: vec![],
+                added: vec![],
+            },
+        )
+        .await;
     }
 
     /// Stores an accepted revision without publishing it.
     pub async fn store_revision(&self, n: Revision, options: Options, objects: &[Value]) {
-        self.store_command(n, Action::Apply { sources: vec![] }, options).await;
+        self.store_command(n, Action::Apply { sources: vec![] }, options)
+            .await;
         let object = |manifest: &Value| RenderedObject {
             manifest: self.with_labels(manifest),
             file: "a.yaml".into(),
             document: 0,
             line: 1,
         };
-        let needs = objects.iter().filter_map(|manifest| manifest["metadata"]["annotations"][NEEDS].as_str());
-        let needs = needs.flat_map(|names| names.split(", ")).map(|name| name.parse().unwrap()).collect();
-        let rendered = Rendered { objects: objects.iter().map(object).collect(), needs, ..Rendered::default() };
-        self.context.records.put_rendered(&self.key, n, &rendered).await.unwrap();
+        let needs = objects
+            .iter()
+            .filter_map(|manifest| manifest["metadata"]["annotations"][NEEDS].as_str());
+        let needs = needs
+            .flat_map(|names| names.split(", "))
+            .map(|name| name.parse().unwrap())
+            .collect();
+        let rendered = Rendered {
+            objects: objects.iter().map(object).collect(),
+            needs,
+            ..Rendered::default()
+        };
+        self.context
+            .records
+            .put_rendered(&self.key, n, &rendered)
+            .await
+            .unwrap();
     }
 
     pub async fn delete_task(&self, n: Revision) {
-        self.store_command(n, Action::Delete, Options::default()).await;
-        self.publish(n, FactBody::RollbackRequested { actor: None }).await;
+        self.store_command(n, Action::Delete, Options::default())
+            .await;
+        self.publish(n, FactBody::RollbackRequested { actor: None })
+            .await;
     }
 
     /// Stores a command without publishing it.
@@ -215,7 +277,14 @@ impl World {
             stamps: Default::default(),
             body,
         };
-        self.context.bus.publish(&Route::Fact(fact.body.type_name()), task_history::to_message(&fact)).await.unwrap();
+        self.context
+            .bus
+            .publish(
+                &Route::Fact(fact.body.type_name()),
+                task_history::to_message(&fact),
+            )
+            .await
+            .unwrap();
     }
 
     pub fn with_labels(&self, manifest: &Value) -> Value {
@@ -223,7 +292,10 @@ impl World {
         manifest["metadata"]["namespace"] = json!("default");
         let labels = json!({TASK: self.key.id, TENANT: "local"});
         manifest["metadata"]["labels"] = labels.clone();
-        if let Some(template) = manifest.pointer_mut("/spec/template/metadata/labels").and_then(Value::as_object_mut) {
+        if let Some(template) = manifest
+            .pointer_mut("/spec/template/metadata/labels")
+            .and_then(Value::as_object_mut)
+        {
             template.extend(labels.as_object().unwrap().clone());
         }
         manifest
@@ -233,43 +305,75 @@ impl World {
     /// writer.
     pub async fn write_stale(&self, path: &str, manifest: &Value) {
         let path = format!("{path}?force=true&fieldManager=marea-{}", self.key.id);
-        let request = http::Request::patch(path).header("content-type", "application/apply-patch+yaml");
+        let request =
+            http::Request::patch(path).header("content-type", "application/apply-patch+yaml");
         let body = self.with_labels(manifest).to_string().into_bytes();
-        let _: Value = self.client.request(request.body(body).unwrap()).await.unwrap();
+        let _: Value = self
+            .client
+            .request(request.body(body).unwrap())
+            .await
+            .unwrap();
     }
 
     /// Brings about the same state as a crash two hours ago: the parent announces a Job `copy` with the spec of `job`,
     /// but nothing else shows whether the copy ran.
     pub async fn announce_copy_of_job(&self, job: &str, copy: &str) {
-        let job = self.get(&format!("/apis/batch/v1/namespaces/default/jobs/{job}")).await.unwrap();
+        let job = self
+            .get(&format!("/apis/batch/v1/namespaces/default/jobs/{job}"))
+            .await
+            .unwrap();
         let hash = job["metadata"]["annotations"][SPEC_HASH].as_str().unwrap();
         let announced = json!({format!("{copy}/{hash}"): jiff::Timestamp::now() - jiff::SignedDuration::from_hours(2)});
         let parent = format!("marea-{}", self.key.id);
         let announcement = json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": parent},
             "data": {"starting": announced.to_string()}});
-        self.write_stale(&format!("/api/v1/namespaces/default/configmaps/{parent}"), &announcement).await;
+        self.write_stale(
+            &format!("/api/v1/namespaces/default/configmaps/{parent}"),
+            &announcement,
+        )
+        .await;
     }
 
     /// Waits until the task's status is as expected.
     pub async fn wait_for_status(&self, expected: impl Fn(&TaskStatus) -> bool) -> Arc<TaskStatus> {
         let probe = || async {
-            let status = self.context.states.read_status(&self.key).await.unwrap().ok_or("no status yet".to_owned())?;
-            if expected(&status) { Ok(status) } else { Err(format!("{status:#?}")) }
+            let status = self
+                .context
+                .states
+                .read_status(&self.key)
+                .await
+                .unwrap()
+                .ok_or("no status yet".to_owned())?;
+            if expected(&status) {
+                Ok(status)
+            } else {
+                Err(format!("{status:#?}"))
+            }
         };
         testkit::until("the status", SOON, probe).await.unwrap()
     }
 
     pub async fn wait_for_state(&self, n: Revision, state: State) -> Arc<TaskStatus> {
-        self.wait_for_status(|s| s.desired_revision == n && s.state == state).await
+        self.wait_for_status(|s| s.desired_revision == n && s.state == state)
+            .await
     }
 
     /// Returns the facts of a type so far.
     pub fn facts(&self, name: &str) -> Vec<Fact> {
-        self.facts.lock().iter().filter(|f| f.body.type_name() == name).cloned().collect()
+        self.facts
+            .lock()
+            .iter()
+            .filter(|f| f.body.type_name() == name)
+            .cloned()
+            .collect()
     }
 
     pub async fn get(&self, path: &str) -> Option<Value> {
-        match self.client.request(http::Request::get(path).body(vec![]).unwrap()).await {
+        match self
+            .client
+            .request(http::Request::get(path).body(vec![]).unwrap())
+            .await
+        {
             Ok(object) => Some(object),
             Err(kube::Error::Api(status)) if status.code == 404 => None,
             Err(error) => panic!("{error}"),
@@ -279,22 +383,44 @@ impl World {
     /// Waits until this health is the last one published.
     pub async fn wait_for_published_health(&self, expected: Health) {
         let probe = || async {
-            let last = self.bus.published.lock().iter().rev().find_map(progress_health);
-            if last == Some(expected) { Ok(()) } else { Err(format!("{last:?}")) }
+            let last = self
+                .bus
+                .published
+                .lock()
+                .iter()
+                .rev()
+                .find_map(progress_health);
+            if last == Some(expected) {
+                Ok(())
+            } else {
+                Err(format!("{last:?}"))
+            }
         };
-        testkit::until("the published health", SOON, probe).await.unwrap();
+        testkit::until("the published health", SOON, probe)
+            .await
+            .unwrap();
     }
 
     /// Changes an object as another writer.
     pub async fn patch(&self, path: &str, patch: &Value) {
-        let request = http::Request::patch(path).header("content-type", "application/merge-patch+json");
-        let _: Value = self.client.request(request.body(patch.to_string().into_bytes()).unwrap()).await.unwrap();
+        let request =
+            http::Request::patch(path).header("content-type", "application/merge-patch+json");
+        let _: Value = self
+            .client
+            .request(request.body(patch.to_string().into_bytes()).unwrap())
+            .await
+            .unwrap();
     }
 
     /// Waits until the lease of the task is free, and takes it for this time, as another process would.
     pub async fn take_lease(&self, time: Duration) -> Lease {
         let acquire = || async {
-            let lease = self.context.states.acquire_lease(&self.key, "another", time).await.unwrap();
+            let lease = self
+                .context
+                .states
+                .acquire_lease(&self.key, "another", time)
+                .await
+                .unwrap();
             lease.ok_or("a replica holds it")
         };
         testkit::until("the lease", SOON, acquire).await.unwrap()
@@ -313,7 +439,11 @@ impl World {
     async fn wait_for_empty_queue(&self, queue: &str) {
         let probe = || async {
             let depth = self.context.bus.queue_depth(queue).await.unwrap();
-            if depth.ready + depth.unacknowledged == 0 { Ok(()) } else { Err(format!("{depth:?}")) }
+            if depth.ready + depth.unacknowledged == 0 {
+                Ok(())
+            } else {
+                Err(format!("{depth:?}"))
+            }
         };
         testkit::until("an empty queue", SOON, probe).await.unwrap();
     }
@@ -335,7 +465,11 @@ pub fn config_map(name: &str, value: &str) -> Value {
 }
 
 pub fn deployment(name: &str, outcome: &str) -> Value {
-    let annotations = if outcome.is_empty() { json!({}) } else { json!({sandbox::names::OUTCOME: outcome}) };
+    let annotations = if outcome.is_empty() {
+        json!({})
+    } else {
+        json!({sandbox::names::OUTCOME: outcome})
+    };
     json!({"apiVersion": "apps/v1", "kind": "Deployment", "metadata": {"name": name}, "spec": {
         "replicas": 2, "selector": {"matchLabels": {"app": name}},
         "template": {"metadata": {"labels": {"app": name}, "annotations": annotations},
@@ -349,7 +483,10 @@ pub fn job(name: &str, run_for: &str) -> Value {
 }
 
 pub fn deadline(seconds: u32) -> Options {
-    Options { ready_deadline_seconds: seconds, ..Options::default() }
+    Options {
+        ready_deadline_seconds: seconds,
+        ..Options::default()
+    }
 }
 
 /// Returns a deadline that a test can wait for, and that pods and reverts keep even if the machine stalls for 2 s.

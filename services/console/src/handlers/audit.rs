@@ -16,9 +16,19 @@ pub async fn show_page(
     Query(asked): Query<TableQuery>,
 ) -> Result<Markup, PageError> {
     let client = &reader.client;
-    let (audit, waiting, contest) =
-        tokio::join!(client.audit(&name), count_waiting_ballots(client), client.contest(&name));
-    Ok(page::audit(&audit?, waiting, contest.ok().as_ref(), asked.page, Timestamp::now(), reader.signed_in()))
+    let (audit, waiting, contest) = tokio::join!(
+        client.audit(&name),
+        count_waiting_ballots(client),
+        client.contest(&name)
+    );
+    Ok(page::audit(
+        &audit?,
+        waiting,
+        contest.ok().as_ref(),
+        asked.page,
+        Timestamp::now(),
+        reader.signed_in(),
+    ))
 }
 
 /// Returns the live part of the page as a response to the script.
@@ -27,7 +37,13 @@ pub async fn show_changes(
     Path(name): Path<String>,
     Query(asked): Query<TableQuery>,
 ) -> Result<(HeaderMap, Markup), PageError> {
-    let (audit, waiting) = tokio::join!(reader.client.audit(&name), count_waiting_ballots(&reader.client));
+    let (audit, waiting) = tokio::join!(
+        reader.client.audit(&name),
+        count_waiting_ballots(&reader.client)
+    );
     let headers = HeaderMap::from_iter([(super::PAUSE_HEADER, HeaderValue::from_static("2000"))]);
-    Ok((headers, page::audit_live(&audit?, waiting, asked.page, Timestamp::now())))
+    Ok((
+        headers,
+        page::audit_live(&audit?, waiting, asked.page, Timestamp::now()),
+    ))
 }

@@ -27,16 +27,29 @@ pub async fn show_page(
 ) -> Result<Response, PageError> {
     let (contest, definition) = reader.client.contest_defined(&name).await?;
     if definition.is_secret() {
-        return Ok(page::render_secret_log(&definition, contest.state, reader.signed_in()).into_response());
+        return Ok(
+            page::render_secret_log(&definition, contest.state, reader.signed_in()).into_response(),
+        );
     }
-    let cursor = asked.iter().find(|(name, value)| name == "cursor" && !value.is_empty()).map(|(_, c)| c.clone());
+    let cursor = asked
+        .iter()
+        .find(|(name, value)| name == "cursor" && !value.is_empty())
+        .map(|(_, c)| c.clone());
     let asked = parse_filters(&definition, asked);
     let mut query = vec![("limit", PAGE_SIZE)];
-    query.extend(asked.iter().map(|(name, value)| (name_field_filter(&definition, name, value), value.as_str())));
+    query.extend(
+        asked
+            .iter()
+            .map(|(name, value)| (name_field_filter(&definition, name, value), value.as_str())),
+    );
     query.extend(cursor.as_deref().map(|cursor| ("cursor", cursor)));
     let mut answer = reader.client.ballots(&name, &query).await;
     for _ in 0..MAX_SKIPPED_PAGES {
-        let Some(next) = answer.as_ref().ok().filter(|page| page.ballots.is_empty()).and_then(|page| page.next.clone())
+        let Some(next) = answer
+            .as_ref()
+            .ok()
+            .filter(|page| page.ballots.is_empty())
+            .and_then(|page| page.next.clone())
         else {
             break;
         };
@@ -45,8 +58,14 @@ pub async fn show_page(
         answer = reader.client.ballots(&name, &further).await;
     }
     let (status, found) = explain_refusal(answer)?;
-    let log =
-        BallotLog { definition, state: contest.state, is_manageable: contest.is_manageable(), asked, cursor, found };
+    let log = BallotLog {
+        definition,
+        state: contest.state,
+        is_manageable: contest.is_manageable(),
+        asked,
+        cursor,
+        found,
+    };
     Ok((status, page::ballots(&log, reader.signed_in())).into_response())
 }
 
@@ -55,12 +74,22 @@ fn parse_filters(definition: &Definition, asked: Vec<(String, String)>) -> Vec<(
     let mut filters: Vec<(String, String)> = Vec::new();
     for (name, value) in asked {
         let known = FILTERS.contains(&name.as_str())
-            || definition.field_position(&name).is_some_and(|_| !page::is_reserved(&name));
+            || definition
+                .field_position(&name)
+                .is_some_and(|_| !page::is_reserved(&name));
         let value = value.trim();
-        if !known || value.is_empty() || definition.is_hidden(&name) || filters.iter().any(|(n, _)| *n == name) {
+        if !known
+            || value.is_empty()
+            || definition.is_hidden(&name)
+            || filters.iter().any(|(n, _)| *n == name)
+        {
             continue;
         }
-        let value = if matches!(name.as_str(), "since" | "until") { parse_time(value) } else { value.to_owned() };
+        let value = if matches!(name.as_str(), "since" | "until") {
+            parse_time(value)
+        } else {
+            value.to_owned()
+        };
         filters.push((name, value));
     }
     filters
@@ -69,12 +98,23 @@ fn parse_filters(definition: &Definition, asked: Vec<(String, String)>) -> Vec<(
 /// Converts a time to the API's format. Times from a form have no zone and are taken as UTC. Returns any other text
 /// unchanged, and the API rejects it.
 fn parse_time(text: &str) -> String {
-    let of_form = || text.parse::<DateTime>().ok()?.to_zoned(TimeZone::UTC).ok().map(|at| at.timestamp());
-    text.parse::<Timestamp>().ok().or_else(of_form).map_or_else(|| text.to_owned(), |at| at.to_string())
+    let of_form = || {
+        text.parse::<DateTime>()
+            .ok()?
+            .to_zoned(TimeZone::UTC)
+            .ok()
+            .map(|at| at.timestamp())
+    };
+    text.parse::<Timestamp>()
+        .ok()
+        .or_else(of_form)
+        .map_or_else(|| text.to_owned(), |at| at.to_string())
 }
 
 /// Returns the reason of a rejected filter, to be shown on the page.
-fn explain_refusal(answer: Result<LogPage, Error>) -> Result<(StatusCode, Result<LogPage, String>), PageError> {
+fn explain_refusal(
+    answer: Result<LogPage, Error>,
+) -> Result<(StatusCode, Result<LogPage, String>), PageError> {
     match answer {
         Ok(page) => Ok((StatusCode::OK, Ok(page))),
         Err(Error::Refused(refusal)) if refusal.body.status == 400 => {

@@ -12,12 +12,18 @@ use task_model::{OnFailure, Revision};
 
 use crate::{error::PageError, page, session::PageReader};
 
-pub async fn show_delete_form(reader: PageReader, Path(id): Path<String>) -> Result<Markup, PageError> {
+pub async fn show_delete_form(
+    reader: PageReader,
+    Path(id): Path<String>,
+) -> Result<Markup, PageError> {
     let task = reader.client.get_status(&id).await?;
     Ok(page::confirm_delete(&task, reader.signed_in()))
 }
 
-pub async fn delete_task(reader: PageReader, Path(id): Path<String>) -> Result<Redirect, PageError> {
+pub async fn delete_task(
+    reader: PageReader,
+    Path(id): Path<String>,
+) -> Result<Redirect, PageError> {
     let accepted = reader.client.delete_task(&id).await?;
     Ok(Redirect::to(&format!("/tasks/{}", accepted.id)))
 }
@@ -77,8 +83,20 @@ pub async fn revert_task(
     Path(id): Path<String>,
     Form(asked): Form<RevertForm>,
 ) -> Result<Redirect, PageError> {
-    let RevertForm { to, on_failure, confirm_prune, prune_volumes, take_over } = asked;
-    let options = RevisionOptions { on_failure, confirm_prune, prune_volumes, take_over, ..RevisionOptions::default() };
+    let RevertForm {
+        to,
+        on_failure,
+        confirm_prune,
+        prune_volumes,
+        take_over,
+    } = asked;
+    let options = RevisionOptions {
+        on_failure,
+        confirm_prune,
+        prune_volumes,
+        take_over,
+        ..RevisionOptions::default()
+    };
     let accepted = reader.client.revert_task(&id, to, &options).await?;
     Ok(Redirect::to(&format!("/tasks/{}", accepted.id)))
 }

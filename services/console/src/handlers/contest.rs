@@ -49,7 +49,9 @@ pub(super) fn hash_live_part(live: &Markup) -> String {
 
 /// Opens the stream of standings with their history.
 pub(super) async fn open_standings(client: &Client, name: &str) -> Result<Lines, Error> {
-    client.standings_stream(name, &[TOP_ROWS, ("history", "true")]).await
+    client
+        .standings_stream(name, &[TOP_ROWS, ("history", "true")])
+        .await
 }
 
 impl ConsoleService {
@@ -57,13 +59,23 @@ impl ConsoleService {
     /// client with `embed_token` reads them, if there is one.
     pub(super) fn choose_client(&self, reader: &PageReader, layout: ContestLayout) -> Client {
         let is_frame = layout == ContestLayout::Embedded && reader.signed_in().is_none();
-        self.frame_client.as_ref().filter(|_| is_frame).unwrap_or(&reader.client).clone()
+        self.frame_client
+            .as_ref()
+            .filter(|_| is_frame)
+            .unwrap_or(&reader.client)
+            .clone()
     }
 }
 
-async fn read_page(client: &Client, name: &str, asked: &ContestQuery) -> Result<ContestPage, Error> {
-    let (defined, read) =
-        tokio::try_join!(client.contest_defined(name), client.standings_with_history(name, &[TOP_ROWS]))?;
+async fn read_page(
+    client: &Client,
+    name: &str,
+    asked: &ContestQuery,
+) -> Result<ContestPage, Error> {
+    let (defined, read) = tokio::try_join!(
+        client.contest_defined(name),
+        client.standings_with_history(name, &[TOP_ROWS])
+    )?;
     let (_, definition) = defined;
     let mut page = ContestPage {
         definition,
@@ -87,14 +99,26 @@ pub async fn show_page(
     headers: HeaderMap,
 ) -> Result<Response, PageError> {
     if asked.layout() == ContestLayout::Screen {
-        return show_screen(&reader.client, &name, &headers, |screen, texts| screen.render(texts)).await;
+        return show_screen(&reader.client, &name, &headers, |screen, texts| {
+            screen.render(texts)
+        })
+        .await;
     }
-    let shown = read_page(&service.choose_client(&reader, asked.layout()), &name, &asked).await?;
+    let shown = read_page(
+        &service.choose_client(&reader, asked.layout()),
+        &name,
+        &asked,
+    )
+    .await?;
     // Only this layout has no forms and no links that change anything, so other sites may embed it.
-    let policy =
-        (shown.layout == ContestLayout::Embedded).then_some((header::CONTENT_SECURITY_POLICY, service.frame_policy));
+    let policy = (shown.layout == ContestLayout::Embedded)
+        .then_some((header::CONTENT_SECURITY_POLICY, service.frame_policy));
     let version = hash_live_part(&page::contest_live(&shown));
-    Ok((HeaderMap::from_iter(policy), page::contest(&shown, &version, reader.signed_in())).into_response())
+    Ok((
+        HeaderMap::from_iter(policy),
+        page::contest(&shown, &version, reader.signed_in()),
+    )
+        .into_response())
 }
 
 /// Returns only the live part, for a script without event stream.
@@ -106,14 +130,28 @@ pub async fn show_changes(
     headers: HeaderMap,
 ) -> Result<Response, PageError> {
     if asked.layout() == ContestLayout::Screen {
-        return show_screen(&reader.client, &name, &headers, |screen, texts| screen.render_live(texts)).await;
+        return show_screen(&reader.client, &name, &headers, |screen, texts| {
+            screen.render_live(texts)
+        })
+        .await;
     }
-    let shown = read_page(&service.choose_client(&reader, asked.layout()), &name, &asked).await?;
+    let shown = read_page(
+        &service.choose_client(&reader, asked.layout()),
+        &name,
+        &asked,
+    )
+    .await?;
     let live = page::contest_live(&shown);
     let headers = HeaderMap::from_iter([
         (super::PAUSE_HEADER, HeaderValue::from_static("2000")),
-        (super::VERSION_HEADER, super::escape_header(&hash_live_part(&live))),
-        (super::ANNOUNCEMENT_HEADER, super::escape_header(&page::announce_contest(&shown))),
+        (
+            super::VERSION_HEADER,
+            super::escape_header(&hash_live_part(&live)),
+        ),
+        (
+            super::ANNOUNCEMENT_HEADER,
+            super::escape_header(&page::announce_contest(&shown)),
+        ),
     ]);
     Ok((headers, live).into_response())
 }
@@ -131,8 +169,15 @@ async fn show_screen(
         return Ok(Redirect::to(&audience::screen_path(&definition.name)).into_response());
     }
     let top = Screen::MAX_ROWS.to_string();
-    let standings =
-        client.standings(name, &[("tally", &definition.tallies[definition.board].name), ("top", &top)]).await?;
+    let standings = client
+        .standings(
+            name,
+            &[
+                ("tally", &definition.tallies[definition.board].name),
+                ("top", &top),
+            ],
+        )
+        .await?;
     let now = Timestamp::now();
     let screen = Screen {
         definition: &definition,

@@ -66,7 +66,10 @@ pub async fn stream_changes(
     let client = service.choose_client(&reader, asked.layout());
     let (_, definition) = client.contest_defined(&name).await?;
     let lines = open_standings(&client, &name).await?;
-    let last = headers.get("last-event-id").and_then(|v| v.to_str().ok()).map(str::to_owned);
+    let last = headers
+        .get("last-event-id")
+        .and_then(|v| v.to_str().ok())
+        .map(str::to_owned);
     let stream = StandingsStream {
         client,
         lines,
@@ -79,10 +82,16 @@ pub async fn stream_changes(
         latest: None,
         unsettled: None,
     };
-    Ok(bootstrap::http::stream_events(stream, |mut stream| async move {
-        let change = stream.wait_for_change().await?;
-        Some((change_event(change.version, &change.live, &change.announcement), stream))
-    }))
+    Ok(bootstrap::http::stream_events(
+        stream,
+        |mut stream| async move {
+            let change = stream.wait_for_change().await?;
+            Some((
+                change_event(change.version, &change.live, &change.announcement),
+                stream,
+            ))
+        },
+    ))
 }
 
 impl StandingsStream {
@@ -91,8 +100,12 @@ impl StandingsStream {
         loop {
             self.receive_latest().await?;
             let text = self.latest.take()?;
-            let mut shown = self.add_definition(serde_json::from_str(&text).ok()?).await?;
-            self.unsettled = shown.shows_waiting().then(|| (Instant::now() + RECOUNT_INTERVAL, text));
+            let mut shown = self
+                .add_definition(serde_json::from_str(&text).ok()?)
+                .await?;
+            self.unsettled = shown
+                .shows_waiting()
+                .then(|| (Instant::now() + RECOUNT_INTERVAL, text));
             if shown.shows_waiting() {
                 shown.waiting = count_waiting_ballots(&self.client).await;
             }
@@ -101,14 +114,20 @@ impl StandingsStream {
             if self.known.as_ref() != Some(&version) {
                 self.known = Some(version.clone());
                 self.next_event_at = Instant::now() + MIN_EVENT_INTERVAL;
-                return Some(PageChange { live, version, announcement: page::announce_contest(&shown) });
+                return Some(PageChange {
+                    live,
+                    version,
+                    announcement: page::announce_contest(&shown),
+                });
             }
         }
     }
 
     /// Adds the definition of the standings, and reads it again after a change.
     async fn add_definition(&mut self, read: StandingsWithHistory) -> Option<ContestPage> {
-        let StandingsWithHistory { standings, history, .. } = read;
+        let StandingsWithHistory {
+            standings, history, ..
+        } = read;
         if standings.revision != self.definition.revision() {
             (_, self.definition) = self.client.contest_defined(&standings.contest).await.ok()?;
         }
@@ -125,7 +144,11 @@ impl StandingsStream {
     /// Waits until there are standings and the next event is due. Keeps only the latest standings.
     async fn receive_latest(&mut self) -> Option<()> {
         loop {
-            let recount_at = self.unsettled.as_ref().filter(|_| self.latest.is_none()).map(|(at, _)| *at);
+            let recount_at = self
+                .unsettled
+                .as_ref()
+                .filter(|_| self.latest.is_none())
+                .map(|(at, _)| *at);
             tokio::select! {
                 Some(()) = OptionFuture::from(recount_at.map(tokio::time::sleep_until)) => {
                     self.latest = self.unsettled.take().map(|(_, standings)| standings);

@@ -30,15 +30,28 @@ async fn read_contests(reader: &PageReader, number: usize) -> Result<ContestList
     let page = TablePage::new(number, CONTESTS_PER_PAGE, contests.len());
     let listed = |contest: Contest| async move {
         // A contest is listed even if its standings cannot be read.
-        let standings = reader.client.standings(&contest.name, &[("top", "2")]).await.ok();
+        let standings = reader
+            .client
+            .standings(&contest.name, &[("top", "2")])
+            .await
+            .ok();
         ListedContest { contest, standings }
     };
     let shown = page.select(&contests).to_vec();
-    let listed: Vec<_> = stream::iter(shown).map(listed).buffered(MAX_CONCURRENT_REQUESTS).collect().await;
+    let listed: Vec<_> = stream::iter(shown)
+        .map(listed)
+        .buffered(MAX_CONCURRENT_REQUESTS)
+        .collect()
+        .await;
     // Only administrators may read them, and only while ingest answers.
-    let file_problems = tokio::time::timeout(PROBLEMS_TIMEOUT, reader.client.list_file_problems()).await;
+    let file_problems =
+        tokio::time::timeout(PROBLEMS_TIMEOUT, reader.client.list_file_problems()).await;
     let file_problems = file_problems.ok().and_then(Result::ok).unwrap_or_default();
-    Ok(ContestList { listed, page, file_problems })
+    Ok(ContestList {
+        listed,
+        page,
+        file_problems,
+    })
 }
 
 /// Returns the place of a state in the list.
@@ -51,8 +64,14 @@ fn place_of(state: ContestState) -> u8 {
     }
 }
 
-pub async fn show_page(reader: PageReader, Query(asked): Query<TableQuery>) -> Result<Markup, PageError> {
-    Ok(page::contests(&read_contests(&reader, asked.page).await?, reader.signed_in()))
+pub async fn show_page(
+    reader: PageReader,
+    Query(asked): Query<TableQuery>,
+) -> Result<Markup, PageError> {
+    Ok(page::contests(
+        &read_contests(&reader, asked.page).await?,
+        reader.signed_in(),
+    ))
 }
 
 /// Returns the live part of the page as a response to the script.

@@ -21,7 +21,10 @@ use task_model::api::ProblemDetails;
 
 use super::{
     ANNOUNCEMENT_HEADER, PAUSE_HEADER, escape_header,
-    run_outputs::{Download, DownloadQuery, PREVIEW_BYTES, decode_preview, describe_download, has_table_preview},
+    run_outputs::{
+        Download, DownloadQuery, PREVIEW_BYTES, decode_preview, describe_download,
+        has_table_preview,
+    },
 };
 use crate::{
     ConsoleService,
@@ -41,8 +44,15 @@ pub struct VisibleRuns(Vec<LocalRuns>);
 impl FromRequestParts<ConsoleService> for VisibleRuns {
     type Rejection = std::convert::Infallible;
 
-    async fn from_request_parts(parts: &mut Parts, service: &ConsoleService) -> Result<Self, Self::Rejection> {
-        Ok(Self(if is_from_this_computer(parts) { service.local_runs.clone() } else { vec![] }))
+    async fn from_request_parts(
+        parts: &mut Parts,
+        service: &ConsoleService,
+    ) -> Result<Self, Self::Rejection> {
+        Ok(Self(if is_from_this_computer(parts) {
+            service.local_runs.clone()
+        } else {
+            vec![]
+        }))
     }
 }
 
@@ -56,7 +66,14 @@ impl VisibleRuns {
                 status: run.read_status().ok()?,
             })
         };
-        let list = move || self.0.iter().flat_map(LocalRuns::list).flatten().filter_map(read).collect();
+        let list = move || {
+            self.0
+                .iter()
+                .flat_map(LocalRuns::list)
+                .flatten()
+                .filter_map(read)
+                .collect()
+        };
         let mut runs: Vec<ListedRun> = tokio::task::spawn_blocking(list).await.unwrap_or_default();
         runs.sort_unstable_by_key(|run| std::cmp::Reverse(run.status.start));
         runs.truncate(MAX_LISTED_RUNS);
@@ -66,8 +83,12 @@ impl VisibleRuns {
     /// Finds a run. If Marea requires tokens, the reader needs one for this, too.
     async fn find(&self, client: &Client, key: &str) -> Result<RunFolder, PageError> {
         let run = self.0.iter().find_map(|runs| runs.find_by_key(key));
-        let run =
-            run.ok_or_else(|| refuse(404, "there is no such run, or it is shown only on the computer that ran it"))?;
+        let run = run.ok_or_else(|| {
+            refuse(
+                404,
+                "there is no such run, or it is shown only on the computer that ran it",
+            )
+        })?;
         match client.list_tasks(TaskFilter::default(), None, 1).await {
             Err(error) if error.status() == Some(401) => Err(error.into()),
             _ => Ok(run),
@@ -76,15 +97,25 @@ impl VisibleRuns {
 }
 
 fn refuse(status: u16, detail: impl ToString) -> PageError {
-    let body = ProblemDetails { status, detail: detail.to_string(), ..ProblemDetails::default() };
-    PageError(Error::Refused(Box::new(Refusal { body, ..Refusal::default() })))
+    let body = ProblemDetails {
+        status,
+        detail: detail.to_string(),
+        ..ProblemDetails::default()
+    };
+    PageError(Error::Refused(Box::new(Refusal {
+        body,
+        ..Refusal::default()
+    })))
 }
 
 /// Reads files on a thread for blocking work.
 async fn read_files<T: Send + 'static>(
     read: impl FnOnce() -> pieces::Result<T> + Send + 'static,
 ) -> Result<T, PageError> {
-    match tokio::task::spawn_blocking(read).await.map_err(|error| refuse(500, error))? {
+    match tokio::task::spawn_blocking(read)
+        .await
+        .map_err(|error| refuse(500, error))?
+    {
         Ok(value) => Ok(value),
         Err(error @ pieces::Error::Invalid { .. }) => Err(refuse(404, error.describe())),
         Err(error) => Err(refuse(500, error)),
@@ -101,14 +132,30 @@ fn read_view(run: &RunFolder) -> pieces::Result<RunView> {
     }
     let length = preview.position() as usize;
     let read_table = || results::read_sorted_table(&run.open_data()?, &TableOrder::default());
-    let table = has_table_preview(&status).then(read_table).and_then(Result::ok);
-    Ok(RunView { status, output: decode_preview(&buffer[..length]), table, base: format!("/runs/{}", run.key()) })
+    let table = has_table_preview(&status)
+        .then(read_table)
+        .and_then(Result::ok);
+    Ok(RunView {
+        status,
+        output: decode_preview(&buffer[..length]),
+        table,
+        base: format!("/runs/{}", run.key()),
+    })
 }
 
-pub async fn show_page(reader: PageReader, runs: VisibleRuns, Path(key): Path<String>) -> Result<Markup, PageError> {
+pub async fn show_page(
+    reader: PageReader,
+    runs: VisibleRuns,
+    Path(key): Path<String>,
+) -> Result<Markup, PageError> {
     let run = runs.find(&reader.client, &key).await?;
-    let (view, folder) = read_files(move || Ok((read_view(&run)?, run.read_working_folder()?))).await?;
-    Ok(page::local_run(&view, &folder.to_string(), reader.signed_in()))
+    let (view, folder) =
+        read_files(move || Ok((read_view(&run)?, run.read_working_folder()?))).await?;
+    Ok(page::local_run(
+        &view,
+        &folder.to_string(),
+        reader.signed_in(),
+    ))
 }
 
 pub async fn show_table(
@@ -119,9 +166,20 @@ pub async fn show_table(
 ) -> Result<Markup, PageError> {
     let run = runs.find(&reader.client, &key).await?;
     let base = format!("/runs/{}", run.key());
-    let read = move || Ok((results::read_sorted_table(&run.open_data()?, &order)?, order, run.read_status()?.name));
+    let read = move || {
+        Ok((
+            results::read_sorted_table(&run.open_data()?, &order)?,
+            order,
+            run.read_status()?.name,
+        ))
+    };
     let (table, order, name) = read_files(read).await?;
-    Ok(page::piece_table(&table, &order, (&name, &base, &base), reader.signed_in()))
+    Ok(page::piece_table(
+        &table,
+        &order,
+        (&name, &base, &base),
+        reader.signed_in(),
+    ))
 }
 
 pub async fn show_changes(
@@ -135,8 +193,14 @@ pub async fn show_changes(
     let phase = view.status.phase;
     let headers = [
         // A run that has ended may start again.
-        (PAUSE_HEADER, HeaderValue::from_static(if phase.has_ended() { "3000" } else { "400" })),
-        (ANNOUNCEMENT_HEADER, escape_header(&format!("The run {name} is {}", phase.as_str()))),
+        (
+            PAUSE_HEADER,
+            HeaderValue::from_static(if phase.has_ended() { "3000" } else { "400" }),
+        ),
+        (
+            ANNOUNCEMENT_HEADER,
+            escape_header(&format!("The run {name} is {}", phase.as_str())),
+        ),
     ];
     Ok((HeaderMap::from_iter(headers), page::run_live(&view)))
 }
@@ -150,7 +214,8 @@ pub async fn send_output(
     Query(query): Query<DownloadQuery>,
 ) -> Result<Response, PageError> {
     let run = runs.find(&reader.client, &key).await?;
-    let (write, query) = read_files(move || Ok((open_output(run, query.select(download))?, query))).await?;
+    let (write, query) =
+        read_files(move || Ok((open_output(run, query.select(download))?, query))).await?;
     let body: Body = stream_written(move |output| write(output).map_err(io::Error::other));
     Ok(describe_download(query.select(download), body))
 }
@@ -158,9 +223,17 @@ pub async fn send_output(
 fn open_output(run: RunFolder, output: RunOutput<'_>) -> pieces::Result<OutputWriter> {
     let status = run.read_status()?;
     // A page shows many pictures, which must not each read the journal.
-    if let Some(file) = status.files.iter().find(|file| output == RunOutput::File(&file.path)) {
+    if let Some(file) = status
+        .files
+        .iter()
+        .find(|file| output == RunOutput::File(&file.path))
+    {
         let mut content = run.open_extent(file.place).during("read the file")?;
-        return Ok(Box::new(move |out| io::copy(&mut content, out).map(drop).during("send the file")));
+        return Ok(Box::new(move |out| {
+            io::copy(&mut content, out)
+                .map(drop)
+                .during("send the file")
+        }));
     }
     let data = run.open_data()?;
     Ok(match output {

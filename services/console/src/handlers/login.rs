@@ -38,32 +38,72 @@ pub struct LoginForm {
     next: String,
 }
 
-pub async fn show_form(State(service): State<ConsoleService>, Query(asked): Query<LoginQuery>) -> Markup {
-    render_form(&service, LoginPage { next: &asked.next, ..LoginPage::default() }).await
+pub async fn show_form(
+    State(service): State<ConsoleService>,
+    Query(asked): Query<LoginQuery>,
+) -> Markup {
+    render_form(
+        &service,
+        LoginPage {
+            next: &asked.next,
+            ..LoginPage::default()
+        },
+    )
+    .await
 }
 
 /// Renders the login page, with the provider if the API names one in time.
 pub(super) async fn render_form(service: &ConsoleService, content: LoginPage<'_>) -> Markup {
-    let provider = tokio::time::timeout(PROVIDER_TIMEOUT, service.client.get_login_provider()).await;
-    let issuer = provider.ok().and_then(Result::ok).and_then(|provider| Url::parse(&provider.issuer).ok());
-    page::render_login(&LoginPage { provider: issuer.and_then(|url| url.host_str().map(str::to_owned)), ..content })
+    let provider =
+        tokio::time::timeout(PROVIDER_TIMEOUT, service.client.get_login_provider()).await;
+    let issuer = provider
+        .ok()
+        .and_then(Result::ok)
+        .and_then(|provider| Url::parse(&provider.issuer).ok());
+    page::render_login(&LoginPage {
+        provider: issuer.and_then(|url| url.host_str().map(str::to_owned)),
+        ..content
+    })
 }
 
 /// Stores the token if the API accepts it, and leads to the page that the person wanted to open.
-pub async fn log_in(State(service): State<ConsoleService>, Form(login): Form<LoginForm>) -> Response {
+pub async fn log_in(
+    State(service): State<ConsoleService>,
+    Form(login): Form<LoginForm>,
+) -> Response {
     let token = login.token.trim();
-    let Some(cookie) = session::token_cookie(Some(token), service.secure_cookie).filter(|_| !token.is_empty()) else {
-        return reject_token(&service, "This is not a token. Tokens start with mrt_.", &login.next).await;
+    let Some(cookie) =
+        session::token_cookie(Some(token), service.secure_cookie).filter(|_| !token.is_empty())
+    else {
+        return reject_token(
+            &service,
+            "This is not a token. Tokens start with mrt_.",
+            &login.next,
+        )
+        .await;
     };
     let client = service.client.with_token(Some(token.to_owned()));
     match find_first_page(&client, keep_local(&login.next)).await {
         Ok(address) => {
             // An installation without tasks has no such route.
-            let sender = tokio::time::timeout(PROVIDER_TIMEOUT, client.get_session()).await.ok().and_then(Result::ok);
-            let sender = sender.map(|sender| (format!("Token {}", sender.format_name()), sender.tenant));
-            let account = sender.as_ref().map(|(name, tenant)| (name.as_str(), tenant));
-            let cookies = [cookie, session::account_cookie(account, service.secure_cookie)];
-            (AppendHeaders(cookies.map(|cookie| (header::SET_COOKIE, cookie))), Redirect::to(address)).into_response()
+            let sender = tokio::time::timeout(PROVIDER_TIMEOUT, client.get_session())
+                .await
+                .ok()
+                .and_then(Result::ok);
+            let sender =
+                sender.map(|sender| (format!("Token {}", sender.format_name()), sender.tenant));
+            let account = sender
+                .as_ref()
+                .map(|(name, tenant)| (name.as_str(), tenant));
+            let cookies = [
+                cookie,
+                session::account_cookie(account, service.secure_cookie),
+            ];
+            (
+                AppendHeaders(cookies.map(|cookie| (header::SET_COOKIE, cookie))),
+                Redirect::to(address),
+            )
+                .into_response()
         }
         Err(Error::Refused(refusal)) if matches!(refusal.body.status, 401 | 403) => {
             let why = "The token is unknown, has expired, or may read neither tasks nor contests.";
@@ -75,15 +115,27 @@ pub async fn log_in(State(service): State<ConsoleService>, Form(login): Form<Log
 
 /// Checks a token, and returns the address to open. The tokens of organizers and of the administrator read no tasks, so
 /// they lead to a page about contests.
-pub(super) async fn find_first_page<'a>(client: &Client, wanted: &'a str) -> Result<&'a str, Error> {
-    let refusal = match client.list_tasks(client::TaskFilter::default(), None, 1).await {
+pub(super) async fn find_first_page<'a>(
+    client: &Client,
+    wanted: &'a str,
+) -> Result<&'a str, Error> {
+    let refusal = match client
+        .list_tasks(client::TaskFilter::default(), None, 1)
+        .await
+    {
         Ok(_) => return Ok(wanted),
         // An installation may have no tasks.
         Err(error) if matches!(error.status(), Some(403 | 404)) => error,
         Err(error) => return Err(error),
     };
     match client.contests().await {
-        Ok(_) if ["/standings", "/organize", "/costs"].iter().any(|path| wanted.starts_with(path)) => Ok(wanted),
+        Ok(_)
+            if ["/standings", "/organize", "/costs"]
+                .iter()
+                .any(|path| wanted.starts_with(path)) =>
+        {
+            Ok(wanted)
+        }
         Ok(_) => Ok("/standings"),
         // This installation has no contests.
         Err(error) if error.status() == Some(404) => Err(refusal),
@@ -94,14 +146,27 @@ pub(super) async fn find_first_page<'a>(client: &Client, wanted: &'a str) -> Res
 /// Returns an address of this site unchanged, and that of the overview instead of any other. Browsers take `//host` and
 /// `/\host` for addresses of other sites, and a proxy may decode `/%2Fhost`. All paths of the page begin with a letter.
 pub(super) fn keep_local(address: &str) -> &str {
-    let begins_with_letter =
-        address.strip_prefix('/').is_some_and(|path| path.starts_with(|first: char| first.is_ascii_alphabetic()));
-    if begins_with_letter && address.bytes().all(|byte| byte.is_ascii_graphic()) { address } else { "/" }
+    let begins_with_letter = address
+        .strip_prefix('/')
+        .is_some_and(|path| path.starts_with(|first: char| first.is_ascii_alphabetic()));
+    if begins_with_letter && address.bytes().all(|byte| byte.is_ascii_graphic()) {
+        address
+    } else {
+        "/"
+    }
 }
 
 async fn reject_token(service: &ConsoleService, why: &str, next: &str) -> Response {
-    let content = LoginPage { next, token_problem: why, ..LoginPage::default() };
-    (StatusCode::UNAUTHORIZED, render_form(service, content).await).into_response()
+    let content = LoginPage {
+        next,
+        token_problem: why,
+        ..LoginPage::default()
+    };
+    (
+        StatusCode::UNAUTHORIZED,
+        render_form(service, content).await,
+    )
+        .into_response()
 }
 
 /// Revokes the reader's token, if it is that of a login at the provider.
@@ -116,5 +181,9 @@ pub async fn log_out(State(service): State<ConsoleService>, reader: PageReader) 
     end_session(&reader).await;
     let cookie = session::token_cookie(None, service.secure_cookie).expect("it is ASCII");
     let cookies = [cookie, session::account_cookie(None, service.secure_cookie)];
-    (AppendHeaders(cookies.map(|cookie| (header::SET_COOKIE, cookie))), Redirect::to("/login")).into_response()
+    (
+        AppendHeaders(cookies.map(|cookie| (header::SET_COOKIE, cookie))),
+        Redirect::to("/login"),
+    )
+        .into_response()
 }

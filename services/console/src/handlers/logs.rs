@@ -48,15 +48,26 @@ pub struct LogQuery {
 impl LogQuery {
     fn selection(&self, follow: bool) -> LogSelection<'_> {
         let object = Some(self.object.as_str()).filter(|object| !object.is_empty());
-        LogSelection { object, container: None, tail: Some(TAIL), follow }
+        LogSelection {
+            object,
+            container: None,
+            tail: Some(TAIL),
+            follow,
+        }
     }
 }
 
 /// Returns the last lines, or the API's explanation why there are none.
-async fn read_lines(client: &Client, id: &str, asked: &LogQuery) -> Result<Result<Vec<String>, String>, PageError> {
+async fn read_lines(
+    client: &Client,
+    id: &str,
+    asked: &LogQuery,
+) -> Result<Result<Vec<String>, String>, PageError> {
     let mut lines = match client.get_logs(id, asked.selection(false)).await {
         Ok(lines) => lines,
-        Err(Error::Refused(refusal)) if refusal.body.status != 401 => return Ok(Err(refusal.to_string())),
+        Err(Error::Refused(refusal)) if refusal.body.status != 401 => {
+            return Ok(Err(refusal.to_string()));
+        }
         Err(error) => return Err(error.into()),
     };
     let mut last = LastLines::default();
@@ -79,7 +90,9 @@ impl LastLines {
         self.bytes += line.len();
         self.lines.push_back(line);
         while self.lines.len() > MAX_LINES || self.bytes > MAX_BYTES {
-            let Some(oldest) = self.lines.pop_front() else { return };
+            let Some(oldest) = self.lines.pop_front() else {
+                return;
+            };
             self.bytes -= oldest.len();
         }
     }
@@ -103,7 +116,14 @@ pub async fn show_page(
 ) -> Result<Markup, PageError> {
     let task = reader.client.get_status(&id).await?;
     let lines = read_lines(&reader.client, &id, &asked).await?;
-    Ok(page::logs(&task, &LogPart { object: asked.object, lines }, reader.signed_in()))
+    Ok(page::logs(
+        &task,
+        &LogPart {
+            object: asked.object,
+            lines,
+        },
+        reader.signed_in(),
+    ))
 }
 
 /// Returns the live part of the page, for a script without event stream.
@@ -135,16 +155,26 @@ pub async fn stream_lines(
     Query(asked): Query<LogQuery>,
 ) -> Result<Response, PageError> {
     let lines = Some(reader.client.get_logs(&id, asked.selection(true)).await?);
-    let stream = LogStream { stopping: service.stopping, lines, end: Instant::now() + STREAM_TIME, is_first: true };
-    Ok(bootstrap::http::stream_events(stream, |mut stream| async move {
-        let lines = stream.next_lines().await?;
-        let event = if std::mem::take(&mut stream.is_first) {
-            change_event("", &page::logs_live(&Ok(lines)), "")
-        } else {
-            Event::default().event("lines").data(json!(page::join_lines(&lines)).to_string())
-        };
-        Some((event, stream))
-    }))
+    let stream = LogStream {
+        stopping: service.stopping,
+        lines,
+        end: Instant::now() + STREAM_TIME,
+        is_first: true,
+    };
+    Ok(bootstrap::http::stream_events(
+        stream,
+        |mut stream| async move {
+            let lines = stream.next_lines().await?;
+            let event = if std::mem::take(&mut stream.is_first) {
+                change_event("", &page::logs_live(&Ok(lines)), "")
+            } else {
+                Event::default()
+                    .event("lines")
+                    .data(json!(page::join_lines(&lines)).to_string())
+            };
+            Some((event, stream))
+        },
+    ))
 }
 
 impl LogStream {

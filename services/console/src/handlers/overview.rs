@@ -56,7 +56,13 @@ pub async fn show_page(
         return Ok(Redirect::temporary(&format!("/tasks?{query}")).into_response());
     }
     // A reload shows the present states, for example after somebody has deleted a failed task.
-    let overview = Box::pin(read_overview(&service, &reader.client, runs, Duration::ZERO)).await?;
+    let overview = Box::pin(read_overview(
+        &service,
+        &reader.client,
+        runs,
+        Duration::ZERO,
+    ))
+    .await?;
     Ok(page::overview(&overview, reader.signed_in()).into_response())
 }
 
@@ -66,12 +72,24 @@ pub async fn show_changes(
     reader: PageReader,
     runs: VisibleRuns,
 ) -> Result<(HeaderMap, Markup), PageError> {
-    let overview = Box::pin(read_overview(&service, &reader.client, runs, older_tasks::MAX_AGE)).await?;
+    let overview = Box::pin(read_overview(
+        &service,
+        &reader.client,
+        runs,
+        older_tasks::MAX_AGE,
+    ))
+    .await?;
     let headers = [
         (PAUSE_HEADER, HeaderValue::from_static("5000")),
-        (ANNOUNCEMENT_HEADER, escape_header(&page::announce_overview(&overview))),
+        (
+            ANNOUNCEMENT_HEADER,
+            escape_header(&page::announce_overview(&overview)),
+        ),
     ];
-    Ok((HeaderMap::from_iter(headers), page::overview_live(&overview)))
+    Ok((
+        HeaderMap::from_iter(headers),
+        page::overview_live(&overview),
+    ))
 }
 
 /// Reads the content of the page. For older tasks that need attention, a search that began less than `max_age` ago is
@@ -94,7 +112,9 @@ async fn read_overview(
     )?;
 
     let local_runs = runs.list().await;
-    let task_coverage = tasks.as_ref().map_or(TaskCoverage::All, |(_, coverage)| *coverage);
+    let task_coverage = tasks
+        .as_ref()
+        .map_or(TaskCoverage::All, |(_, coverage)| *coverage);
 
     Ok(Overview {
         flow,
@@ -112,7 +132,10 @@ async fn read_overview(
 }
 
 /// Reads one part of the page. The others are shown without it, unless the token was rejected.
-async fn read_part<T>(name: &str, request: impl Future<Output = Result<T, Error>>) -> Result<Part<T>, PageError> {
+async fn read_part<T>(
+    name: &str,
+    request: impl Future<Output = Result<T, Error>>,
+) -> Result<Part<T>, PageError> {
     let error = match tokio::time::timeout(PART_TIMEOUT, Box::pin(request)).await {
         Ok(Ok(value)) => return Ok(Ok(value)),
         Ok(Err(error)) if error.status() == Some(401) => return Err(error.into()),
@@ -137,14 +160,22 @@ fn classify_error(error: &Error) -> PartError {
 
 /// Reads the newest tasks, and older ones that need attention. Also returns how far the search for the older ones has
 /// come. If it is slow, a later update of the page shows them.
-async fn read_tasks(client: &Client, older: &OlderTasks, max_age: Duration) -> Result<(TaskPage, TaskCoverage), Error> {
+async fn read_tasks(
+    client: &Client,
+    older: &OlderTasks,
+    max_age: Duration,
+) -> Result<(TaskPage, TaskCoverage), Error> {
     let search_end = Instant::now() + SEARCH_TIMEOUT;
-    let mut page = client.list_tasks(TaskFilter::default(), None, MAX_TASKS).await?;
+    let mut page = client
+        .list_tasks(TaskFilter::default(), None, MAX_TASKS)
+        .await?;
     let (Some(newest), Some(_)) = (page.tasks.first(), &page.next) else {
         return Ok((page, TaskCoverage::All));
     };
 
-    let found = older.find(client, &newest.tenant, max_age, search_end).await;
+    let found = older
+        .find(client, &newest.tenant, max_age, search_end)
+        .await;
     for task in found.tasks {
         if page.tasks.iter().all(|known| known.id != task.id) {
             page.tasks.push(task);
@@ -155,36 +186,60 @@ async fn read_tasks(client: &Client, older: &OlderTasks, max_age: Duration) -> R
 }
 
 async fn read_open_contests(client: &Client) -> Result<Vec<OpenContest>, Error> {
-    let contests = client.contests().await?.into_iter().filter(|contest| contest.state == ContestState::Open);
+    let contests = client
+        .contests()
+        .await?
+        .into_iter()
+        .filter(|contest| contest.state == ContestState::Open);
     let read = |contest: Contest| async move {
         // A contest is listed even if its standings cannot be read.
         let top = page::MAX_LEADING_ROWS.to_string();
         let query = [("top", top.as_str())];
-        let (defined, standings) =
-            tokio::join!(client.contest_defined(&contest.name), client.standings(&contest.name, &query));
+        let (defined, standings) = tokio::join!(
+            client.contest_defined(&contest.name),
+            client.standings(&contest.name, &query)
+        );
         OpenContest {
             contest,
             definition: defined.ok().map(|(_, definition)| definition),
             standings: standings.map_err(|error| classify_error(&error)),
         }
     };
-    Ok(stream::iter(contests.take(page::MAX_OPEN_CONTESTS)).map(read).buffered(MAX_CONCURRENT_REQUESTS).collect().await)
+    Ok(stream::iter(contests.take(page::MAX_OPEN_CONTESTS))
+        .map(read)
+        .buffered(MAX_CONCURRENT_REQUESTS)
+        .collect()
+        .await)
 }
 
 /// Reads the scaling rules and their latest steps. The rules are shown even if the steps cannot be read.
 async fn read_steps(client: &Client) -> Result<ScalingSteps, Error> {
-    let (overview, decisions) = tokio::join!(client.scaling_rules(), client.recent_scaling_decisions(STEP_PERIOD));
+    let (overview, decisions) = tokio::join!(
+        client.scaling_rules(),
+        client.recent_scaling_decisions(STEP_PERIOD)
+    );
     let steps = decisions.ok().map(list_latest_steps);
 
     let overview = overview?;
-    let file_errors = overview.problems.iter().filter(|problem| problem.is_error()).count();
-    Ok(ScalingSteps { rules: overview.rules, file_errors, steps })
+    let file_errors = overview
+        .problems
+        .iter()
+        .filter(|problem| problem.is_error())
+        .count();
+    Ok(ScalingSteps {
+        rules: overview.rules,
+        file_errors,
+        steps,
+    })
 }
 
 /// Returns the latest step of each rule, newest first.
 fn list_latest_steps(decisions: Vec<RecordedDecision>) -> Vec<RecordedDecision> {
     let mut steps = Vec::<RecordedDecision>::new();
-    for one in decisions.into_iter().filter(|one| one.applied && one.decision.from != one.decision.to) {
+    for one in decisions
+        .into_iter()
+        .filter(|one| one.applied && one.decision.from != one.decision.to)
+    {
         if steps.len() < MAX_STEPS && steps.iter().all(|known| known.rule != one.rule) {
             steps.push(one);
         }
@@ -195,14 +250,24 @@ fn list_latest_steps(decisions: Vec<RecordedDecision>) -> Vec<RecordedDecision> 
 /// Returns the names of servers that do not respond, as `/readyz` lists them. The reasons may contain internal
 /// addresses, so they are left out. Empty if the API's address has no such path.
 async fn read_unresponsive_servers(client: &Client) -> Vec<String> {
-    let Ok(Ok((_, report))) = tokio::time::timeout(PART_TIMEOUT, client.readiness()).await else { return vec![] };
+    let Ok(Ok((_, report))) = tokio::time::timeout(PART_TIMEOUT, client.readiness()).await else {
+        return vec![];
+    };
     let report: Value = serde_json::from_str(&report).unwrap_or_default();
-    report["not_ready"].as_object().into_iter().flatten().map(|(part, _)| part.clone()).collect()
+    report["not_ready"]
+        .as_object()
+        .into_iter()
+        .flatten()
+        .map(|(part, _)| part.clone())
+        .collect()
 }
 
 /// Returns the workloads of Marea's own services. Empty if the reader's tenant does not run them, or nobody reports
 /// them.
 async fn read_own_workloads(client: &Client) -> Vec<ServiceWorkload> {
     let read = tokio::time::timeout(PART_TIMEOUT, client.service_versions(OWN_SERVICE)).await;
-    read.ok().and_then(Result::ok).map(|service| service.workloads).unwrap_or_default()
+    read.ok()
+        .and_then(Result::ok)
+        .map(|service| service.workloads)
+        .unwrap_or_default()
 }

@@ -58,14 +58,34 @@ pub async fn begin_login(
     headers: HeaderMap,
     Query(BeginQuery { next, tenant }): Query<BeginQuery>,
 ) -> Response {
-    let login = match service.client.begin_browser_login(find_callback(&service, &headers)).await {
+    let login = match service
+        .client
+        .begin_browser_login(find_callback(&service, &headers))
+        .await
+    {
         Ok(login) => login,
         Err(error) => return report_failure(&service, error, &next).await,
     };
-    let next = if next.len() <= MAX_NEXT_BYTES { keep_local(&next) } else { "/" }.to_owned();
-    let begun =
-        serde_json::to_string(&BegunLogin { verifier: login.verifier, next, tenant }).expect("it has only texts");
-    ([(header::SET_COOKIE, create_cookie(&service, &begun, LOGIN_SECONDS))], Redirect::to(&login.url)).into_response()
+    let next = if next.len() <= MAX_NEXT_BYTES {
+        keep_local(&next)
+    } else {
+        "/"
+    }
+    .to_owned();
+    let begun = serde_json::to_string(&BegunLogin {
+        verifier: login.verifier,
+        next,
+        tenant,
+    })
+    .expect("it has only texts");
+    (
+        [(
+            header::SET_COOKIE,
+            create_cookie(&service, &begun, LOGIN_SECONDS),
+        )],
+        Redirect::to(&login.url),
+    )
+        .into_response()
 }
 
 /// Takes the provider's response, and stores the token.
@@ -76,17 +96,32 @@ pub async fn complete_login(
     Query(ProviderResponse { code, state }): Query<ProviderResponse>,
 ) -> Response {
     let cookie = cookie_value(&headers, COOKIE).unwrap_or_default();
-    let Ok(BegunLogin { verifier, next, tenant }) =
-        serde_json::from_str(&percent_decode_str(&cookie).decode_utf8_lossy())
+    let Ok(BegunLogin {
+        verifier,
+        next,
+        tenant,
+    }) = serde_json::from_str(&percent_decode_str(&cookie).decode_utf8_lossy())
     else {
-        let why = "this browser has not asked for this login, or it has taken too long; sign in again";
+        let why =
+            "this browser has not asked for this login, or it has taken too long; sign in again";
         return refuse_login(&service, StatusCode::UNAUTHORIZED, why, "").await;
     };
     // The provider's reason is not shown, because any link can contain one.
     let Some(code) = code else {
-        return refuse_login(&service, StatusCode::UNAUTHORIZED, "the provider has not signed you in", &next).await;
+        return refuse_login(
+            &service,
+            StatusCode::UNAUTHORIZED,
+            "the provider has not signed you in",
+            &next,
+        )
+        .await;
     };
-    let proof = LoginProof::Browser { code, state, verifier, redirect_uri: find_callback(&service, &headers) };
+    let proof = LoginProof::Browser {
+        code,
+        state,
+        verifier,
+        redirect_uri: find_callback(&service, &headers),
+    };
     let request = SessionRequest { proof, tenant };
     let session = match service.client.create_session(&request).await {
         Ok(session) => session,
@@ -94,8 +129,13 @@ pub async fn complete_login(
     };
     end_session(&reader).await;
     let client = service.client.with_token(Some(session.token.clone()));
-    let next = find_first_page(&client, keep_local(&next)).await.unwrap_or("/");
-    let account = account_cookie(Some((&session.person, &session.tenant)), service.secure_cookie);
+    let next = find_first_page(&client, keep_local(&next))
+        .await
+        .unwrap_or("/");
+    let account = account_cookie(
+        Some((&session.person, &session.tenant)),
+        service.secure_cookie,
+    );
     let cookies = token_cookie(Some(&session.token), service.secure_cookie).into_iter();
     let cookies = cookies.chain([account, create_cookie(&service, "", 0)]);
     let cookies = AppendHeaders(cookies.map(|cookie| (header::SET_COOKIE, cookie)));
@@ -107,27 +147,57 @@ pub async fn complete_login(
 
 /// Returns the address of the callback. A forged `Host` does no harm, because the provider accepts only known addresses.
 fn find_callback(service: &ConsoleService, headers: &HeaderMap) -> String {
-    let host = headers.get(header::HOST).and_then(|host| Authority::try_from(host.as_bytes()).ok());
+    let host = headers
+        .get(header::HOST)
+        .and_then(|host| Authority::try_from(host.as_bytes()).ok());
     let host = host.unwrap_or_else(|| Authority::from_static("localhost"));
     // Browsers keep secure cookies of this computer also without HTTPS.
-    let is_plain = !service.secure_cookie || matches!(host.host(), "localhost" | "127.0.0.1" | "[::1]");
-    format!("{}://{host}{CALLBACK_PATH}", if is_plain { "http" } else { "https" })
+    let is_plain =
+        !service.secure_cookie || matches!(host.host(), "localhost" | "127.0.0.1" | "[::1]");
+    format!(
+        "{}://{host}{CALLBACK_PATH}",
+        if is_plain { "http" } else { "https" }
+    )
 }
 
 fn create_cookie(service: &ConsoleService, content: &str, seconds: u32) -> HeaderValue {
     let content = utf8_percent_encode(content, NON_ALPHANUMERIC);
-    let secure = if service.secure_cookie { "; Secure" } else { "" };
-    let text = format!("{COOKIE}={content}; HttpOnly; SameSite=Lax; Path=/login; Max-Age={seconds}{secure}");
+    let secure = if service.secure_cookie {
+        "; Secure"
+    } else {
+        ""
+    };
+    let text = format!(
+        "{COOKIE}={content}; HttpOnly; SameSite=Lax; Path=/login; Max-Age={seconds}{secure}"
+    );
     HeaderValue::from_str(&text).expect("it is escaped")
 }
 
 async fn report_failure(service: &ConsoleService, error: Error, next: &str) -> Response {
-    let Error::Refused(refusal) = &error else { return PageError(error).into_response() };
+    let Error::Refused(refusal) = &error else {
+        return PageError(error).into_response();
+    };
     let status = StatusCode::from_u16(refusal.body.status).unwrap_or(StatusCode::BAD_GATEWAY);
     refuse_login(service, status, &refusal.body.detail, next).await
 }
 
-async fn refuse_login(service: &ConsoleService, status: StatusCode, why: &str, next: &str) -> Response {
-    (status, render_form(service, LoginPage { next, provider_problem: why, ..LoginPage::default() }).await)
+async fn refuse_login(
+    service: &ConsoleService,
+    status: StatusCode,
+    why: &str,
+    next: &str,
+) -> Response {
+    (
+        status,
+        render_form(
+            service,
+            LoginPage {
+                next,
+                provider_problem: why,
+                ..LoginPage::default()
+            },
+        )
+        .await,
+    )
         .into_response()
 }

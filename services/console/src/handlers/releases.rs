@@ -14,7 +14,10 @@ use serde::Deserialize;
 use tokio_util::sync::CancellationToken;
 use version_board::ServiceRow;
 
-use super::{ANNOUNCEMENT_HEADER, MIN_EVENT_INTERVAL, PAUSE_HEADER, VERSION_HEADER, change_event, escape_header};
+use super::{
+    ANNOUNCEMENT_HEADER, MIN_EVENT_INTERVAL, PAUSE_HEADER, VERSION_HEADER, change_event,
+    escape_header,
+};
 use crate::{
     ConsoleService,
     error::PageError,
@@ -43,7 +46,12 @@ impl BoardQuery {
     fn selection(&self) -> BoardSelection {
         let environments = self.environment.trim().to_owned();
         let search = self.search.trim().to_owned();
-        BoardSelection { environments, search, problems: self.problems, drift: self.drift }
+        BoardSelection {
+            environments,
+            search,
+            problems: self.problems,
+            drift: self.drift,
+        }
     }
 }
 
@@ -52,7 +60,13 @@ async fn read_board(client: &Client, asked: &BoardQuery) -> Result<BoardPage, Pa
     // Without a known tag, the API answers at once.
     let found = client.wait_for_versions(&selection, "", LONG_POLL).await?;
     let TaggedBoard { board, tag } = found.unwrap_or_default();
-    Ok(BoardPage { board, tag: unquote(&tag), selection, number: asked.page, now: Timestamp::now() })
+    Ok(BoardPage {
+        board,
+        tag: unquote(&tag),
+        selection,
+        number: asked.page,
+        now: Timestamp::now(),
+    })
 }
 
 /// Redirects to the board with the same filters.
@@ -66,7 +80,11 @@ pub async fn show_board(
     reader: PageReader,
     Query(asked): Query<BoardQuery>,
 ) -> Result<Markup, PageError> {
-    Ok(page::releases(&read_board(&reader.client, &asked).await?, service.is_simulated, reader.signed_in()))
+    Ok(page::releases(
+        &read_board(&reader.client, &asked).await?,
+        service.is_simulated,
+        reader.signed_in(),
+    ))
 }
 
 /// Returns the live part of the board as a response to the script.
@@ -77,8 +95,14 @@ pub async fn show_board_changes(
     let board = read_board(&reader.client, &asked).await?;
     let headers = [
         (PAUSE_HEADER, HeaderValue::from_static("2000")),
-        (VERSION_HEADER, HeaderValue::from_str(&board.tag).unwrap_or(HeaderValue::from_static(""))),
-        (ANNOUNCEMENT_HEADER, escape_header(&page::announce_releases(&board))),
+        (
+            VERSION_HEADER,
+            HeaderValue::from_str(&board.tag).unwrap_or(HeaderValue::from_static("")),
+        ),
+        (
+            ANNOUNCEMENT_HEADER,
+            escape_header(&page::announce_releases(&board)),
+        ),
     ];
     Ok((HeaderMap::from_iter(headers), page::releases_live(&board)))
 }
@@ -100,10 +124,21 @@ pub async fn stream_board(
     if let Some(last) = headers.get("last-event-id").and_then(|id| id.to_str().ok()) {
         last.clone_into(&mut asked.after);
     }
-    let stream = BoardStream { client: reader.client, stopping: service.stopping, asked };
+    let stream = BoardStream {
+        client: reader.client,
+        stopping: service.stopping,
+        asked,
+    };
     bootstrap::http::stream_events(stream, |mut stream| async move {
         let board = stream.wait_for_change().await?;
-        Some((change_event(&board.tag, &page::releases_live(&board), &page::announce_releases(&board)), stream))
+        Some((
+            change_event(
+                &board.tag,
+                &page::releases_live(&board),
+                &page::announce_releases(&board),
+            ),
+            stream,
+        ))
     })
 }
 
@@ -112,7 +147,11 @@ impl BoardStream {
     async fn wait_for_change(&mut self) -> Option<BoardPage> {
         let selection = self.asked.selection();
         loop {
-            let known = if self.asked.after.is_empty() { String::new() } else { format!("\"{}\"", self.asked.after) };
+            let known = if self.asked.after.is_empty() {
+                String::new()
+            } else {
+                format!("\"{}\"", self.asked.after)
+            };
             let changed = async {
                 let answer = self.client.wait_for_versions(&selection, &known, LONG_POLL);
                 tokio::join!(answer, tokio::time::sleep(MIN_EVENT_INTERVAL)).0
@@ -129,7 +168,13 @@ impl BoardStream {
             self.asked.after = unquote(&tag);
             let tag = self.asked.after.clone();
             let number = self.asked.page;
-            return Some(BoardPage { board, tag, selection, number, now: Timestamp::now() });
+            return Some(BoardPage {
+                board,
+                tag,
+                selection,
+                number,
+                now: Timestamp::now(),
+            });
         }
     }
 }
@@ -141,7 +186,10 @@ fn unquote(tag: &str) -> String {
 
 async fn read_service(client: &Client, name: &str) -> Result<ServiceDetails, PageError> {
     // A row has its environments in alphabetical order. Only the board knows which one a release reaches first.
-    let selection = BoardSelection { search: name.to_owned(), ..BoardSelection::default() };
+    let selection = BoardSelection {
+        search: name.to_owned(),
+        ..BoardSelection::default()
+    };
     let (service, history, board) = tokio::join!(
         client.service_versions(name),
         client.version_history(name, HISTORY_LENGTH),
@@ -151,16 +199,31 @@ async fn read_service(client: &Client, name: &str) -> Result<ServiceDetails, Pag
     let environments = board?.environments;
     let service = match (service, name.parse()) {
         // A service that was removed everywhere is not on the board, but has a history.
-        (Err(error), Ok(name)) if error.status() == Some(404) => {
-            ServiceVersions { row: ServiceRow { name, cells: BTreeMap::new() }, workloads: vec![] }
-        }
+        (Err(error), Ok(name)) if error.status() == Some(404) => ServiceVersions {
+            row: ServiceRow {
+                name,
+                cells: BTreeMap::new(),
+            },
+            workloads: vec![],
+        },
         (service, _) => service?,
     };
-    Ok(ServiceDetails { environments, service, history, now: Timestamp::now() })
+    Ok(ServiceDetails {
+        environments,
+        service,
+        history,
+        now: Timestamp::now(),
+    })
 }
 
-pub async fn show_service(reader: PageReader, Path(name): Path<String>) -> Result<Markup, PageError> {
-    Ok(page::service(&read_service(&reader.client, &name).await?, reader.signed_in()))
+pub async fn show_service(
+    reader: PageReader,
+    Path(name): Path<String>,
+) -> Result<Markup, PageError> {
+    Ok(page::service(
+        &read_service(&reader.client, &name).await?,
+        reader.signed_in(),
+    ))
 }
 
 /// Returns the live part of a service's page as a response to the script.
@@ -169,5 +232,8 @@ pub async fn show_service_changes(
     Path(name): Path<String>,
 ) -> Result<(HeaderMap, Markup), PageError> {
     let headers = HeaderMap::from_iter([(PAUSE_HEADER, HeaderValue::from_static("2000"))]);
-    Ok((headers, page::service_live(&read_service(&reader.client, &name).await?)))
+    Ok((
+        headers,
+        page::service_live(&read_service(&reader.client, &name).await?),
+    ))
 }

@@ -22,7 +22,12 @@ use crate::{
 /// Types that browsers show as pictures. SVG is missing, because it can contain scripts.
 const PICTURE_TYPES: [&str; 4] = ["image/gif", "image/jpeg", "image/png", "image/webp"];
 /// Types that the page of a task shows as text.
-const TEXT_TYPES: [&str; 4] = ["application/json", "text/csv", "text/markdown", "text/plain"];
+const TEXT_TYPES: [&str; 4] = [
+    "application/json",
+    "text/csv",
+    "text/markdown",
+    "text/plain",
+];
 /// Maximum size of a picture on the page of a task, which loads it at each visit.
 const MAX_PICTURE_BYTES: u64 = 32 << 20;
 /// Maximum size of a text on the page of a task.
@@ -35,40 +40,79 @@ pub(super) const PICTURE_POLICY: &str =
 
 /// Returns the media type of a result if it is one of these.
 fn find_type(types: &[&'static str], result: &ComputationResult) -> Option<&'static str> {
-    let media_type = result.content_type.split(';').next().unwrap_or_default().trim();
-    types.iter().copied().find(|known| known.eq_ignore_ascii_case(media_type))
+    let media_type = result
+        .content_type
+        .split(';')
+        .next()
+        .unwrap_or_default()
+        .trim();
+    types
+        .iter()
+        .copied()
+        .find(|known| known.eq_ignore_ascii_case(media_type))
 }
 
 /// Sends a picture to be shown, and any other result to be saved.
-pub async fn send_result(reader: PageReader, Path(id): Path<String>) -> Result<Response, PageError> {
+pub async fn send_result(
+    reader: PageReader,
+    Path(id): Path<String>,
+) -> Result<Response, PageError> {
     let result = reader.client.get_result(&id).await?;
     let picture = find_type(&PICTURE_TYPES, &result);
-    let disposition = if picture.is_some() { "inline" } else { "attachment" };
+    let disposition = if picture.is_some() {
+        "inline"
+    } else {
+        "attachment"
+    };
     // The crate `client` returns only names of letters, digits, `-`, `_` and `.`, which need no escapes.
-    let name = if result.name.is_empty() { "result" } else { &result.name };
+    let name = if result.name.is_empty() {
+        "result"
+    } else {
+        &result.name
+    };
     let headers = [
-        (header::CONTENT_TYPE, picture.unwrap_or("application/octet-stream").to_owned()),
-        (header::CONTENT_DISPOSITION, format!("{disposition}; filename=\"{name}\"")),
+        (
+            header::CONTENT_TYPE,
+            picture.unwrap_or("application/octet-stream").to_owned(),
+        ),
+        (
+            header::CONTENT_DISPOSITION,
+            format!("{disposition}; filename=\"{name}\""),
+        ),
     ];
     let policy = picture.map(|_| [(header::CONTENT_SECURITY_POLICY, PICTURE_POLICY)]);
     let length = result.bytes.map(|bytes| [(header::CONTENT_LENGTH, bytes)]);
-    Ok((headers, policy, length, Body::from_stream(result.into_stream())).into_response())
+    Ok((
+        headers,
+        policy,
+        length,
+        Body::from_stream(result.into_stream()),
+    )
+        .into_response())
 }
 
 /// Returns what the page of a task shows of its result, or why it cannot be read; `None` if there is no result.
-pub(super) async fn read_preview(client: &Client, task: &TaskStatus) -> Option<Result<ResultPreview, String>> {
+pub(super) async fn read_preview(
+    client: &Client,
+    task: &TaskStatus,
+) -> Option<Result<ResultPreview, String>> {
     // A program that has ended may have stored a result. Until the task is done, it may be that of an earlier revision.
-    let has_ended = |status: &ObjectStatus| status.object.kind == "Job" && status.health == Health::Healthy;
+    let has_ended =
+        |status: &ObjectStatus| status.object.kind == "Job" && status.health == Health::Healthy;
     if !task.state.is_final() || !task.objects.iter().any(has_ended) {
         return None;
     }
     match tokio::time::timeout(RESULT_TIMEOUT, load_preview(client, &task.id.to_string())).await {
         Ok(Ok(preview)) => Some(Ok(preview)),
         // Other tasks need no result.
-        Ok(Err(error)) if error.has_code("no-result") && page::runs_computation(task) => Some(Err(error.to_string())),
+        Ok(Err(error)) if error.has_code("no-result") && page::runs_computation(task) => {
+            Some(Err(error.to_string()))
+        }
         Ok(Err(Error::Refused(refusal))) if refusal.body.status == 404 => None,
         Ok(Err(Error::Refused(refusal))) => Some(Err(refusal.to_string())),
-        Ok(Err(_)) | Err(_) => Some(Err("Marea's API is not responding; reload the page in a moment".to_owned())),
+        Ok(Err(_)) | Err(_) => Some(Err(
+            "Marea's API is not responding; reload the page in a moment".to_owned(),
+        )),
     }
 }
 
@@ -83,16 +127,25 @@ async fn load_preview(client: &Client, id: &str) -> Result<ResultPreview, Error>
             PreviewContent::Picture
         }
     } else if find_type(&TEXT_TYPES, &result).is_some() {
-        read_text(result).await?.map_or(PreviewContent::Hidden, PreviewContent::Text)
+        read_text(result)
+            .await?
+            .map_or(PreviewContent::Hidden, PreviewContent::Text)
     } else {
         PreviewContent::Hidden
     };
-    Ok(ResultPreview { name, bytes, content })
+    Ok(ResultPreview {
+        name,
+        bytes,
+        content,
+    })
 }
 
 /// Returns the text of a result; `None` if it is too large for the page.
 async fn read_text(result: ComputationResult) -> Result<Option<String>, Error> {
-    if result.bytes.is_some_and(|bytes| bytes > MAX_TEXT_BYTES as u64) {
+    if result
+        .bytes
+        .is_some_and(|bytes| bytes > MAX_TEXT_BYTES as u64)
+    {
         return Ok(None);
     }
     let mut content = Vec::new();

@@ -26,7 +26,15 @@ pub async fn show_page(
 ) -> Result<Markup, PageError> {
     let client = &reader.client;
     let task = client.get_status(&id).await?;
-    let (old, new) = tokio::join!(client.get_rendered(&id, Some(from)), client.get_rendered(&id, Some(to)));
-    let pair = RevisionPair { from, to, old: none_if_absent(old)?, new: none_if_absent(new)? };
+    let (old, new) = tokio::join!(
+        client.get_rendered(&id, Some(from)),
+        client.get_rendered(&id, Some(to))
+    );
+    let pair = RevisionPair {
+        from,
+        to,
+        old: none_if_absent(old)?,
+        new: none_if_absent(new)?,
+    };
     Ok(page::revision_diff(&task, &pair, reader.signed_in()))
 }

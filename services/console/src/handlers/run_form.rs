@@ -15,8 +15,8 @@ use axum::{
 };
 use client::{Accepted, Error, RevisionOptions};
 use computation::{
-    Computation, DEFAULT_RETRIES, InputFile, MAX_INPUT_BYTES, Part, PartContainer, Workers, split_arguments,
-    write_manifests,
+    Computation, DEFAULT_RETRIES, InputFile, MAX_INPUT_BYTES, Part, PartContainer, Workers,
+    split_arguments, write_manifests,
 };
 use document::amounts::format_bytes;
 use serde::Deserialize;
@@ -45,14 +45,29 @@ pub async fn show_form(
     reader: PageReader,
     Query(query): Query<FormQuery>,
 ) -> Result<Response, PageError> {
-    let render =
-        |form: RunForm| page::render_run_form(&RunForm { is_simulated, ..form }, reader.signed_in()).into_response();
+    let render = |form: RunForm| {
+        page::render_run_form(
+            &RunForm {
+                is_simulated,
+                ..form
+            },
+            reader.signed_in(),
+        )
+        .into_response()
+    };
     let Some(task) = query.task else {
         let computations = list_computations(&reader.client).await;
         let texts = [("key".to_owned(), Uuid::now_v7().to_string())].into();
-        return Ok(render(RunForm { texts, computations, ..RunForm::default() }));
+        return Ok(render(RunForm {
+            texts,
+            computations,
+            ..RunForm::default()
+        }));
     };
-    match read_last_run(&reader.client, &task).await?.and_then(fill_form) {
+    match read_last_run(&reader.client, &task)
+        .await?
+        .and_then(fill_form)
+    {
         Some(form) => Ok(render(form)),
         // The form cannot show all of this task, but its manifests can.
         None => {
@@ -68,8 +83,13 @@ pub async fn run_computation(
     reader: PageReader,
     multipart: Multipart,
 ) -> Response {
-    let mut form = RunForm { is_simulated, ..RunForm::default() };
-    let files = read_parts(multipart, &mut form, MAX_INPUT_BYTES).await.map_err(|problem| vec![problem]);
+    let mut form = RunForm {
+        is_simulated,
+        ..RunForm::default()
+    };
+    let files = read_parts(multipart, &mut form, MAX_INPUT_BYTES)
+        .await
+        .map_err(|problem| vec![problem]);
     let inputs = files.map(|files| files.into_iter().map(|(_, file)| file).collect());
     let last = match form.text("task") {
         "" => Ok(None),
@@ -82,46 +102,90 @@ pub async fn run_computation(
             return show_form_again(form, problems, status, &reader);
         }
     }
-    let computation = match inputs.and_then(|inputs| read_computation(&form, keep_inputs(&form, inputs))) {
-        Ok(computation) => computation,
-        Err(problems) => return show_form_again(form, problems, StatusCode::UNPROCESSABLE_ENTITY, &reader),
-    };
+    let computation =
+        match inputs.and_then(|inputs| read_computation(&form, keep_inputs(&form, inputs))) {
+            Ok(computation) => computation,
+            Err(problems) => {
+                return show_form_again(form, problems, StatusCode::UNPROCESSABLE_ENTITY, &reader);
+            }
+        };
     match send_computation(&reader, &form, &computation).await {
         Ok(accepted) => Redirect::to(&format!("/tasks/{}", accepted.id)).into_response(),
         Err(error) => {
-            let form = RunForm { taken_by: find_namesake(&reader, &form, &error).await, ..form };
+            let form = RunForm {
+                taken_by: find_namesake(&reader, &form, &error).await,
+                ..form
+            };
             let (status, problems) = explain_failure(error);
-            show_form_again(form, problems.into_iter().map(explain_taken_name).collect(), status, &reader)
+            show_form_again(
+                form,
+                problems.into_iter().map(explain_taken_name).collect(),
+                status,
+                &reader,
+            )
         }
     }
 }
 
-async fn send_computation(reader: &PageReader, form: &RunForm, computation: &Computation) -> Result<Accepted, Error> {
+async fn send_computation(
+    reader: &PageReader,
+    form: &RunForm,
+    computation: &Computation,
+) -> Result<Accepted, Error> {
     let options = RevisionOptions::default();
     match &form.last_run {
-        Some(last) => reader.client.rerun_computation(&last.task.to_string(), computation, &options).await,
+        Some(last) => {
+            reader
+                .client
+                .rerun_computation(&last.task.to_string(), computation, &options)
+                .await
+        }
         None => {
             let key = derive_key(form.text("key"), computation);
-            reader.client.run_computation(computation, &options, key.as_deref()).await
+            reader
+                .client
+                .run_computation(computation, &options, key.as_deref())
+                .await
         }
     }
 }
 
 /// Returns the existing computation if a new one has the same name. The page then offers to run the existing one again.
 async fn find_namesake(reader: &PageReader, form: &RunForm, error: &Error) -> Option<TaskId> {
-    let Error::Refused(refusal) = error else { return None };
-    let id = refusal.body.id.filter(|_| refusal.body.status == 409 && form.last_run.is_none())?;
-    read_last_run(&reader.client, &id.to_string()).await.ok().flatten().map(|last| last.task)
+    let Error::Refused(refusal) = error else {
+        return None;
+    };
+    let id = refusal
+        .body
+        .id
+        .filter(|_| refusal.body.status == 409 && form.last_run.is_none())?;
+    read_last_run(&reader.client, &id.to_string())
+        .await
+        .ok()
+        .flatten()
+        .map(|last| last.task)
 }
 
-fn show_form_again(form: RunForm, problems: Vec<Problem>, status: StatusCode, reader: &PageReader) -> Response {
-    (status, page::render_run_form(&RunForm { problems, ..form }, reader.signed_in())).into_response()
+fn show_form_again(
+    form: RunForm,
+    problems: Vec<Problem>,
+    status: StatusCode,
+    reader: &PageReader,
+) -> Response {
+    (
+        status,
+        page::render_run_form(&RunForm { problems, ..form }, reader.signed_in()),
+    )
+        .into_response()
 }
 
 /// Replaces the message about a taken name, which explains requests to the API.
 fn explain_taken_name(problem: Problem) -> Problem {
     match problem.code.as_str() {
-        "name_taken" => Problem { message: "another task has this name; choose another one".to_owned(), ..problem },
+        "name_taken" => Problem {
+            message: "another task has this name; choose another one".to_owned(),
+            ..problem
+        },
         _ => problem,
     }
 }
@@ -133,17 +197,32 @@ async fn read_parts(
     max_bytes: usize,
 ) -> Result<Vec<(String, InputFile)>, Problem> {
     let mut inputs = Vec::new();
-    while let Some(part) = multipart.next_field().await.map_err(|error| explain_unreadable(&error, max_bytes))? {
+    while let Some(part) = multipart
+        .next_field()
+        .await
+        .map_err(|error| explain_unreadable(&error, max_bytes))?
+    {
         let name = part.name().unwrap_or_default().to_owned();
         let file_name = part.file_name().map(str::to_owned);
         // A browser sends an empty part if no file was selected.
-        form.input_names.extend(file_name.clone().filter(|file_name| !file_name.is_empty()));
-        let content = part.bytes().await.map_err(|error| explain_unreadable(&error, max_bytes))?;
+        form.input_names
+            .extend(file_name.clone().filter(|file_name| !file_name.is_empty()));
+        let content = part
+            .bytes()
+            .await
+            .map_err(|error| explain_unreadable(&error, max_bytes))?;
         match file_name {
             Some(name) if name.is_empty() => {}
-            Some(file_name) => inputs.push((name, InputFile { name: file_name, content: content.into() })),
+            Some(file_name) => inputs.push((
+                name,
+                InputFile {
+                    name: file_name,
+                    content: content.into(),
+                },
+            )),
             None => {
-                form.texts.insert(name, String::from_utf8_lossy(&content).into_owned());
+                form.texts
+                    .insert(name, String::from_utf8_lossy(&content).into_owned());
             }
         }
     }
@@ -154,7 +233,9 @@ async fn read_parts(
 fn explain_unreadable(error: &MultipartError, max_bytes: usize) -> Problem {
     let limit = format_bytes(max_bytes);
     let reason = error.body_text();
-    let message = format!("the form could not be read; expected files of at most {limit} in total ({reason})");
+    let message = format!(
+        "the form could not be read; expected files of at most {limit} in total ({reason})"
+    );
     Problem::error("unreadable", message).at("inputs")
 }
 
@@ -189,7 +270,11 @@ fn read_computation(form: &RunForm, inputs: Vec<InputFile>) -> Result<Computatio
         inputs,
     };
     problems.extend(write_manifests(&computation).err().into_iter().flatten());
-    if problems.is_empty() { Ok(computation) } else { Err(problems) }
+    if problems.is_empty() {
+        Ok(computation)
+    } else {
+        Err(problems)
+    }
 }
 
 /// Returns a part, with an image of its own if the form names one.
@@ -197,9 +282,11 @@ fn read_part(form: &RunForm, name: &str) -> Part {
     let arguments = form.text(name).trim();
     let image = form.text(&format!("{name}_image")).trim();
     match split_arguments(arguments) {
-        Ok(args) if !image.is_empty() => {
-            Part::Container(PartContainer { image: image.to_owned(), args, ..PartContainer::default() })
-        }
+        Ok(args) if !image.is_empty() => Part::Container(PartContainer {
+            image: image.to_owned(),
+            args,
+            ..PartContainer::default()
+        }),
         // `write_manifests` reports a quotation mark that is not closed.
         _ => Part::Arguments(arguments.to_owned()),
     }
@@ -211,7 +298,9 @@ fn read_number(form: &RunForm, field: &str, default: u16, problems: &mut Vec<Pro
     if text.is_empty() {
         return default;
     }
-    let number = text.parse::<u16>().map_err(|_| format!("`{text}` is not a number from 0 to {}", u16::MAX));
+    let number = text
+        .parse::<u16>()
+        .map_err(|_| format!("`{text}` is not a number from 0 to {}", u16::MAX));
     accept_value(number, field, problems).unwrap_or(default)
 }
 
@@ -223,8 +312,16 @@ fn read_servers(form: &RunForm) -> Option<BTreeSet<TaskServer>> {
 }
 
 /// Returns a valid value, or adds the problem of its field.
-fn accept_value<T, E: Display>(value: Result<T, E>, field: &str, problems: &mut Vec<Problem>) -> Option<T> {
-    value.map_err(|error| problems.push(Problem::error("invalid_value", error.to_string()).at(field))).ok()
+fn accept_value<T, E: Display>(
+    value: Result<T, E>,
+    field: &str,
+    problems: &mut Vec<Problem>,
+) -> Option<T> {
+    value
+        .map_err(|error| {
+            problems.push(Problem::error("invalid_value", error.to_string()).at(field))
+        })
+        .ok()
 }
 
 /// Returns the settings, one per line. Adds the problems of malformed lines.
@@ -235,7 +332,11 @@ fn read_settings(text: &str, problems: &mut Vec<Problem>) -> BTreeMap<String, St
             None => format!("`{line}` is not a setting; expected NAME=VALUE"),
             Some((name, value)) => {
                 // In `N = 5`, the spaces are no part of the value. In `SEPARATOR= `, the space is the value.
-                let value = if name.ends_with(char::is_whitespace) { value.trim_start() } else { value };
+                let value = if name.ends_with(char::is_whitespace) {
+                    value.trim_start()
+                } else {
+                    value
+                };
                 match settings.insert(name.trim().to_owned(), value.to_owned()) {
                     None => continue,
                     Some(_) => format!("`{}` is set twice; remove one of the lines", name.trim()),

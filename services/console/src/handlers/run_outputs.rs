@@ -43,9 +43,17 @@ pub async fn show_table(
     Query(order): Query<TableOrder>,
 ) -> Result<Markup, PageError> {
     let task = reader.client.get_status(&id).await?;
-    let table = reader.client.get_sorted_table(&task.id.to_string(), &order).await?;
+    let table = reader
+        .client
+        .get_sorted_table(&task.id.to_string(), &order)
+        .await?;
     let page = format!("/tasks/{}", task.id);
-    Ok(page::piece_table(&table, &order, (task.name.as_str(), &format!("{page}/run"), &page), reader.signed_in()))
+    Ok(page::piece_table(
+        &table,
+        &order,
+        (task.name.as_str(), &format!("{page}/run"), &page),
+        reader.signed_in(),
+    ))
 }
 
 /// Last part of the path of a download.
@@ -70,7 +78,10 @@ impl DownloadQuery {
     pub(super) fn select(&self, download: Download) -> RunOutput<'_> {
         match download {
             Download::Output => RunOutput::Text,
-            Download::Files => self.path.as_deref().map_or(RunOutput::Archive, RunOutput::File),
+            Download::Files => self
+                .path
+                .as_deref()
+                .map_or(RunOutput::Archive, RunOutput::File),
             Download::Table => RunOutput::Table(TableFormat::Csv),
             Download::Log => RunOutput::Log(self.piece.as_deref()),
         }
@@ -83,8 +94,14 @@ pub async fn send_output(
     Path((id, download)): Path<(String, Download)>,
     Query(query): Query<DownloadQuery>,
 ) -> Result<Response, PageError> {
-    let opened = reader.client.get_run_output(&id, query.select(download)).await?;
-    Ok(describe_download(query.select(download), Body::from_stream(opened.into_stream())))
+    let opened = reader
+        .client
+        .get_run_output(&id, query.select(download))
+        .await?;
+    Ok(describe_download(
+        query.select(download),
+        Body::from_stream(opened.into_stream()),
+    ))
 }
 
 /// Adds the headers by which a browser shows or saves an output.
@@ -94,14 +111,27 @@ pub(super) fn describe_download(output: RunOutput<'_>, body: Body) -> Response {
         RunOutput::Table(_) => (None, "pieces.csv"),
         RunOutput::Archive => (None, "files.tar"),
         RunOutput::Log(_) => (Some("text/plain; charset=utf-8"), "log.txt"),
-        RunOutput::File(path) => (page::find_picture_type(path), path.rsplit('/').next().unwrap_or(path)),
+        RunOutput::File(path) => (
+            page::find_picture_type(path),
+            path.rsplit('/').next().unwrap_or(path),
+        ),
     };
-    let disposition = if shown_as.is_some() { "inline" } else { "attachment" };
+    let disposition = if shown_as.is_some() {
+        "inline"
+    } else {
+        "attachment"
+    };
     let headers = [
-        (header::CONTENT_TYPE, shown_as.unwrap_or("application/octet-stream").to_owned()),
+        (
+            header::CONTENT_TYPE,
+            shown_as.unwrap_or("application/octet-stream").to_owned(),
+        ),
         (
             header::CONTENT_DISPOSITION,
-            format!("{disposition}; filename*=UTF-8''{}", utf8_percent_encode(name, NON_ALPHANUMERIC)),
+            format!(
+                "{disposition}; filename*=UTF-8''{}",
+                utf8_percent_encode(name, NON_ALPHANUMERIC)
+            ),
         ),
         (header::CONTENT_SECURITY_POLICY, PICTURE_POLICY.to_owned()),
     ];
@@ -111,17 +141,28 @@ pub(super) fn describe_download(output: RunOutput<'_>, body: Body) -> Response {
 /// Returns the beginning of an output as text; `None` if it is empty or binary.
 pub(super) fn decode_preview(bytes: &[u8]) -> Option<String> {
     let text = String::from_utf8_lossy(&bytes[..bytes.len().min(PREVIEW_BYTES)]);
-    let more = if bytes.len() > PREVIEW_BYTES { "\n…" } else { "" };
+    let more = if bytes.len() > PREVIEW_BYTES {
+        "\n…"
+    } else {
+        ""
+    };
     (!text.is_empty() && !text.contains('\0')).then(|| format!("{text}{more}"))
 }
 
 /// Reads the run of a task; `None` if it has none, or Marea does not answer in time.
 pub(super) async fn read_run(client: &Client, task: &TaskStatus) -> Option<RunView> {
-    let status = tokio::time::timeout(RESULT_TIMEOUT, client.find_progress(task)).await.ok()?.ok()??;
+    let status = tokio::time::timeout(RESULT_TIMEOUT, client.find_progress(task))
+        .await
+        .ok()?
+        .ok()??;
     let read_output = async {
         let mut bytes = vec![];
         let id = task.id.to_string();
-        let mut parts = client.get_run_output(&id, RunOutput::Text).await.ok()?.into_stream();
+        let mut parts = client
+            .get_run_output(&id, RunOutput::Text)
+            .await
+            .ok()?
+            .into_stream();
         while bytes.len() <= PREVIEW_BYTES
             && let Some(part) = parts.try_next().await.ok()?
         {
@@ -130,13 +171,29 @@ pub(super) async fn read_run(client: &Client, task: &TaskStatus) -> Option<RunVi
         decode_preview(&bytes)
     };
     let output = match status.phase.has_ended() && status.output_bytes > 0 {
-        true => tokio::time::timeout(RESULT_TIMEOUT, read_output).await.ok().flatten(),
+        true => tokio::time::timeout(RESULT_TIMEOUT, read_output)
+            .await
+            .ok()
+            .flatten(),
         false => None,
     };
-    let read_table = async { client.get_sorted_table(&task.id.to_string(), &TableOrder::default()).await.ok() };
+    let read_table = async {
+        client
+            .get_sorted_table(&task.id.to_string(), &TableOrder::default())
+            .await
+            .ok()
+    };
     let table = match has_table_preview(&status) {
-        true => tokio::time::timeout(RESULT_TIMEOUT, read_table).await.ok().flatten(),
+        true => tokio::time::timeout(RESULT_TIMEOUT, read_table)
+            .await
+            .ok()
+            .flatten(),
         false => None,
     };
-    Some(RunView { status, output, table, base: format!("/tasks/{}/run", task.id) })
+    Some(RunView {
+        status,
+        output,
+        table,
+        base: format!("/tasks/{}/run", task.id),
+    })
 }

@@ -44,7 +44,14 @@ pub async fn show_list_changes(
     reader: PageReader,
     Query(asked): Query<TableQuery>,
 ) -> Result<(HeaderMap, Markup), PageError> {
-    Ok((live_headers(), page::rules_live(&reader.client.scaling_rules().await?, asked.page, Timestamp::now())))
+    Ok((
+        live_headers(),
+        page::rules_live(
+            &reader.client.scaling_rules().await?,
+            asked.page,
+            Timestamp::now(),
+        ),
+    ))
 }
 
 /// Query of a rule's page.
@@ -54,7 +61,11 @@ pub struct RuleQuery {
     since: Period,
 }
 
-async fn read_rule(reader: &PageReader, name: &str, period: Period) -> Result<RuleDetails, PageError> {
+async fn read_rule(
+    reader: &PageReader,
+    name: &str,
+    period: Period,
+) -> Result<RuleDetails, PageError> {
     let client = &reader.client;
     let since = period.as_str();
     let (rule, decisions, series) = tokio::try_join!(
@@ -62,7 +73,13 @@ async fn read_rule(reader: &PageReader, name: &str, period: Period) -> Result<Ru
         client.scaling_decisions(name, since),
         client.scaling_measurements(name, since)
     )?;
-    Ok(RuleDetails { rule, decisions, series, period, now: Timestamp::now() })
+    Ok(RuleDetails {
+        rule,
+        decisions,
+        series,
+        period,
+        now: Timestamp::now(),
+    })
 }
 
 pub async fn show_rule(
@@ -71,7 +88,11 @@ pub async fn show_rule(
     Path(name): Path<String>,
     Query(asked): Query<RuleQuery>,
 ) -> Result<Markup, PageError> {
-    Ok(page::rule(&read_rule(&reader, &name, asked.since).await?, service.is_simulated, reader.signed_in()))
+    Ok(page::rule(
+        &read_rule(&reader, &name, asked.since).await?,
+        service.is_simulated,
+        reader.signed_in(),
+    ))
 }
 
 /// Returns the live part of a rule's page as a response to the script.
@@ -80,7 +101,10 @@ pub async fn show_rule_changes(
     Path(name): Path<String>,
     Query(asked): Query<RuleQuery>,
 ) -> Result<(HeaderMap, Markup), PageError> {
-    Ok((live_headers(), page::rule_live(&read_rule(&reader, &name, asked.since).await?)))
+    Ok((
+        live_headers(),
+        page::rule_live(&read_rule(&reader, &name, asked.since).await?),
+    ))
 }
 
 /// Fields of the form that pauses a rule.
@@ -98,13 +122,20 @@ pub async fn pause_rule(
     Form(asked): Form<PauseForm>,
 ) -> Result<Redirect, PageError> {
     let length = Duration::from_secs(3_600 * u64::from(asked.hours));
-    let until =
-        Some(length).filter(|length| !length.is_zero()).and_then(|length| Timestamp::now().checked_add(length).ok());
-    let rule = reader.client.pause_scaling(&name, until, asked.down_only).await?;
+    let until = Some(length)
+        .filter(|length| !length.is_zero())
+        .and_then(|length| Timestamp::now().checked_add(length).ok());
+    let rule = reader
+        .client
+        .pause_scaling(&name, until, asked.down_only)
+        .await?;
     Ok(Redirect::to(&page::rule_path(&rule.name)))
 }
 
-pub async fn resume_rule(reader: PageReader, Path(name): Path<String>) -> Result<Redirect, PageError> {
+pub async fn resume_rule(
+    reader: PageReader,
+    Path(name): Path<String>,
+) -> Result<Redirect, PageError> {
     let rule = reader.client.resume_scaling(&name).await?;
     Ok(Redirect::to(&page::rule_path(&rule.name)))
 }

@@ -24,7 +24,10 @@ const PROCESS_PAUSE_MILLIS: u32 = 900;
 /// Pause between two updates on a cluster: half the time between two sets of queries.
 const PROMETHEUS_PAUSE_MILLIS: u32 = 2_500;
 
-pub async fn show_page(reader: PageReader, Query(asked): Query<PeriodQuery>) -> Result<Markup, PageError> {
+pub async fn show_page(
+    reader: PageReader,
+    Query(asked): Query<PeriodQuery>,
+) -> Result<Markup, PageError> {
     Ok(page::system::render_page(
         &reader.client.get_flow(true).await?,
         asked.since.unwrap_or(page::system::LONGEST_PERIOD),
@@ -38,25 +41,46 @@ pub async fn show_changes(
     Query(asked): Query<PeriodQuery>,
 ) -> Result<(HeaderMap, Markup), PageError> {
     let flow = reader.client.get_flow(true).await?;
-    let pause = if flow.source == FlowOrigin::Process { PROCESS_PAUSE_MILLIS } else { PROMETHEUS_PAUSE_MILLIS };
+    let pause = if flow.source == FlowOrigin::Process {
+        PROCESS_PAUSE_MILLIS
+    } else {
+        PROMETHEUS_PAUSE_MILLIS
+    };
     let headers = HeaderMap::from_iter([
         (PAUSE_HEADER, HeaderValue::from(pause)),
-        (ANNOUNCEMENT_HEADER, escape_header(&page::system::announce_flow(&flow))),
+        (
+            ANNOUNCEMENT_HEADER,
+            escape_header(&page::system::announce_flow(&flow)),
+        ),
     ]);
-    Ok((headers, page::system::render_live(&flow, asked.since.unwrap_or(page::system::LONGEST_PERIOD))))
+    Ok((
+        headers,
+        page::system::render_live(&flow, asked.since.unwrap_or(page::system::LONGEST_PERIOD)),
+    ))
 }
 
 /// Shows a runbook. They are part of the public manual, so this needs no token.
 pub async fn show_runbook(reader: PageReader, Path(name): Path<String>) -> (StatusCode, Markup) {
     match page::system::render_runbook(&name, reader.signed_in()) {
         Some(runbook) => (StatusCode::OK, runbook),
-        None => {
-            (StatusCode::NOT_FOUND, page::failure(404, "No runbook has this name.", &[], false, reader.signed_in()))
-        }
+        None => (
+            StatusCode::NOT_FOUND,
+            page::failure(
+                404,
+                "No runbook has this name.",
+                &[],
+                false,
+                reader.signed_in(),
+            ),
+        ),
     }
 }
 
 /// Returns the number of ballots of all contests that wait in the queues, if it is known.
 pub(super) async fn count_waiting_ballots(client: &Client) -> Option<u64> {
-    tokio::time::timeout(BALLOTS_TIMEOUT, client.get_ballot_flow()).await.ok()?.ok()?.waiting
+    tokio::time::timeout(BALLOTS_TIMEOUT, client.get_ballot_flow())
+        .await
+        .ok()?
+        .ok()?
+        .waiting
 }

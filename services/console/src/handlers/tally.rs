@@ -25,9 +25,15 @@ pub async fn show_page(
     Query(view): Query<ContestQuery>,
     Query(pairs): Query<Vec<(String, String)>>,
 ) -> Result<Response, PageError> {
-    let row = pairs.iter().find(|(name, _)| name == "row").and_then(|(_, number)| number.parse::<u32>().ok());
-    let mut key: Vec<String> =
-        pairs.into_iter().filter(|(name, _)| name == "key").map(|(_, value)| value.trim().to_owned()).collect();
+    let row = pairs
+        .iter()
+        .find(|(name, _)| name == "row")
+        .and_then(|(_, number)| number.parse::<u32>().ok());
+    let mut key: Vec<String> = pairs
+        .into_iter()
+        .filter(|(name, _)| name == "key")
+        .map(|(_, value)| value.trim().to_owned())
+        .collect();
     if key.iter().all(String::is_empty) {
         key.clear();
     }
@@ -35,9 +41,12 @@ pub async fn show_page(
         reader.client.contest_defined(&name),
         read_rows(&reader.client, &name, &tally, &key, row, asked.page)
     )?;
-    let is_hidden = standings.hidden && definition.has_reveal() && view.layout() != ContestLayout::Private;
+    let is_hidden =
+        standings.hidden && definition.has_reveal() && view.layout() != ContestLayout::Private;
     Ok(match definition.find_tally(&tally).filter(|_| !is_hidden) {
-        Some(rules) => page::tally(&definition, &standings, rules, &key, reader.signed_in()).into_response(),
+        Some(rules) => {
+            page::tally(&definition, &standings, rules, &key, reader.signed_in()).into_response()
+        }
         None => Redirect::to(&format!("/standings/{}", standings.contest)).into_response(),
     })
 }
@@ -53,12 +62,18 @@ async fn read_rows(
     mut number: usize,
 ) -> Result<Standings, Error> {
     if let Some(offset) = row.map(|row| row.saturating_sub(1) as usize) {
-        let [first, top] = [offset.saturating_sub(NEIGHBORS), 2 * NEIGHBORS + 1].map(|number| number.to_string());
-        let mut standings = client.standings(name, &[("tally", tally), ("offset", &first), ("top", &top)]).await?;
+        let [first, top] =
+            [offset.saturating_sub(NEIGHBORS), 2 * NEIGHBORS + 1].map(|number| number.to_string());
+        let mut standings = client
+            .standings(name, &[("tally", tally), ("offset", &first), ("top", &top)])
+            .await?;
         if let Some(ranking) = standings.tallies.get_mut(tally)
             && let Some(found) = ranking.rows.get(offset.min(NEIGHBORS))
         {
-            ranking.found = Some(FoundRow { offset, rank: found.place });
+            ranking.found = Some(FoundRow {
+                offset,
+                rank: found.place,
+            });
             return Ok(standings);
         }
         number = usize::MAX;
@@ -76,10 +91,16 @@ async fn read_rows(
     }
     let top = ROWS_PER_PAGE.to_string();
     loop {
-        let offset = number.saturating_mul(ROWS_PER_PAGE).min(u32::MAX as usize).to_string();
+        let offset = number
+            .saturating_mul(ROWS_PER_PAGE)
+            .min(u32::MAX as usize)
+            .to_string();
         let query = [("tally", tally), ("top", &top), ("offset", &offset)];
         let standings = client.standings(name, &query).await?;
-        let last = standings.tallies.get(tally).map_or(0, |ranking| ranking.total.saturating_sub(1) / ROWS_PER_PAGE);
+        let last = standings
+            .tallies
+            .get(tally)
+            .map_or(0, |ranking| ranking.total.saturating_sub(1) / ROWS_PER_PAGE);
         if number <= last {
             return Ok(standings);
         }

@@ -33,11 +33,21 @@ pub async fn show_page(
 ) -> Result<Markup, PageError> {
     let task = reader.client.get_status(&id).await?;
     let details = read_details(&reader.client, &task, TaskDetails::default()).await;
-    Ok(page::task(&task, &details, &asked.object_choice(), Timestamp::now(), reader.signed_in()))
+    Ok(page::task(
+        &task,
+        &details,
+        &asked.object_choice(),
+        Timestamp::now(),
+        reader.signed_in(),
+    ))
 }
 
 /// Reads the pods, and the run or the result of a task. Keeps the known pods if the cluster does not respond soon enough.
-pub(super) async fn read_details(client: &Client, task: &TaskStatus, known: TaskDetails) -> TaskDetails {
+pub(super) async fn read_details(
+    client: &Client,
+    task: &TaskStatus,
+    known: TaskDetails,
+) -> TaskDetails {
     let id = task.id.to_string();
     let (pods, topology, run, history, follows) = tokio::join!(
         read_pods(client, task, DETAILS_TIMEOUT),
@@ -50,9 +60,21 @@ pub(super) async fn read_details(client: &Client, task: &TaskStatus, known: Task
     let pods = pods.unwrap_or(known.pods);
     let topology = topology.unwrap_or(known.topology);
     let follows = follows.ok().and_then(Result::ok).unwrap_or(known.follows);
-    let result = if run.is_some() { None } else { read_preview(client, task).await };
+    let result = if run.is_some() {
+        None
+    } else {
+        read_preview(client, task).await
+    };
 
-    TaskDetails { pods, topology, result, run, is_simulated: client.is_simulated(), history, follows }
+    TaskDetails {
+        pods,
+        topology,
+        result,
+        run,
+        is_simulated: client.is_simulated(),
+        history,
+        follows,
+    }
 }
 
 /// Reads the connections between a task's objects. Returns `None` if the known ones are current, or if the manifests
@@ -68,22 +90,46 @@ pub(super) async fn read_new_topology(
         return None;
     }
 
-    let rendered = timeout(limit, client.get_rendered(&task.id.to_string(), Some(revision))).await.ok()?.ok()?;
+    let rendered = timeout(
+        limit,
+        client.get_rendered(&task.id.to_string(), Some(revision)),
+    )
+    .await
+    .ok()?
+    .ok()?;
     Some(Topology::from_manifests(revision, &rendered))
 }
 
 /// Returns the newest revisions. Keeps the known ones if they are current, because each read takes all their objects.
-async fn read_newest_history(client: &Client, task: &TaskStatus, known: Vec<HistoryEntry>) -> Vec<HistoryEntry> {
-    let newest = task.revisions.iter().take(page::MAX_REVISIONS).map(|revision| (revision.revision, revision.state));
+async fn read_newest_history(
+    client: &Client,
+    task: &TaskStatus,
+    known: Vec<HistoryEntry>,
+) -> Vec<HistoryEntry> {
+    let newest = task
+        .revisions
+        .iter()
+        .take(page::MAX_REVISIONS)
+        .map(|revision| (revision.revision, revision.state));
     if newest.eq(known.iter().map(|entry| (entry.revision, entry.state))) {
         return known;
     }
-    let read = timeout(DETAILS_TIMEOUT, client.get_history(&task.id.to_string(), None, page::MAX_REVISIONS)).await;
-    read.ok().and_then(Result::ok).map_or(known, |page| page.revisions)
+    let read = timeout(
+        DETAILS_TIMEOUT,
+        client.get_history(&task.id.to_string(), None, page::MAX_REVISIONS),
+    )
+    .await;
+    read.ok()
+        .and_then(Result::ok)
+        .map_or(known, |page| page.revisions)
 }
 
 /// Returns the pods of a task's objects; `None` if the cluster does not respond within `limit`.
-pub(super) async fn read_pods(client: &Client, task: &TaskStatus, limit: Duration) -> Option<Vec<ObjectPods>> {
+pub(super) async fn read_pods(
+    client: &Client,
+    task: &TaskStatus,
+    limit: Duration,
+) -> Option<Vec<ObjectPods>> {
     if !page::lists_pods(task) {
         return Some(vec![]);
     }
@@ -111,7 +157,12 @@ impl TaskQuery {
 
 /// Returns the announcement for screen readers.
 pub(super) fn announce_task(task: &TaskStatus) -> String {
-    format!("Task {} is {}, {}", task.name, task.state.as_str(), page::health_word(task.health))
+    format!(
+        "Task {} is {}, {}",
+        task.name,
+        task.state.as_str(),
+        page::health_word(task.health)
+    )
 }
 
 /// Waits for a change and returns only the live part, for a script without event stream.
@@ -127,12 +178,21 @@ pub async fn show_changes(
     };
     let headers = HeaderMap::from_iter([
         // Limits a page to about three updates per second.
-        (super::PAUSE_HEADER, HeaderValue::from_static(if is_running { "1000" } else { "300" })),
+        (
+            super::PAUSE_HEADER,
+            HeaderValue::from_static(if is_running { "1000" } else { "300" }),
+        ),
         (super::VERSION_HEADER, HeaderValue::from(task.version)),
-        (super::ANNOUNCEMENT_HEADER, super::escape_header(&announce_task(&task))),
+        (
+            super::ANNOUNCEMENT_HEADER,
+            super::escape_header(&announce_task(&task)),
+        ),
     ]);
     let details = read_details(&reader.client, &task, TaskDetails::default()).await;
-    Ok((headers, page::task_live(&task, &details, &asked.object_choice(), Timestamp::now())))
+    Ok((
+        headers,
+        page::task_live(&task, &details, &asked.object_choice(), Timestamp::now()),
+    ))
 }
 
 #[derive(Debug, Deserialize)]
@@ -150,15 +210,22 @@ pub async fn show_manifests(
     Query(which): Query<RevisionQuery>,
 ) -> Result<Markup, PageError> {
     let task = reader.client.get_status(&id).await?;
-    let (sources, rendered) =
-        tokio::join!(reader.client.get_sources(&id, which.revision), reader.client.get_rendered(&id, which.revision));
+    let (sources, rendered) = tokio::join!(
+        reader.client.get_sources(&id, which.revision),
+        reader.client.get_rendered(&id, which.revision)
+    );
     // A delete has no source files, and a rejected revision is not rendered; the page says so.
     let shown = RevisionManifests {
         revision: which.revision.unwrap_or(task.desired_revision),
         sources: none_if_absent(sources)?.unwrap_or_default(),
         rendered: none_if_absent(rendered)?,
     };
-    Ok(page::manifests(&task, &shown, which.page, reader.signed_in()))
+    Ok(page::manifests(
+        &task,
+        &shown,
+        which.page,
+        reader.signed_in(),
+    ))
 }
 
 /// Shows all revisions of a task.
@@ -168,12 +235,27 @@ pub async fn show_history(
     Query(asked): Query<TableQuery>,
 ) -> Result<Markup, PageError> {
     let task = reader.client.get_status(&id).await?;
-    let first = task.revisions.chunks(page::HISTORY_PAGE_SIZE).take(asked.page.saturating_add(1)).next_back();
-    let before = first.and_then(<[_]>::first).map(|newest| newest.revision + 1);
+    let first = task
+        .revisions
+        .chunks(page::HISTORY_PAGE_SIZE)
+        .take(asked.page.saturating_add(1))
+        .next_back();
+    let before = first
+        .and_then(<[_]>::first)
+        .map(|newest| newest.revision + 1);
     // Without it, only the images and the names of tokens are missing.
-    let history =
-        reader.client.get_history(&task.id.to_string(), before, page::HISTORY_PAGE_SIZE).await.unwrap_or_default();
-    Ok(page::task_history(&task, &history.revisions, asked.page, Timestamp::now(), reader.signed_in()))
+    let history = reader
+        .client
+        .get_history(&task.id.to_string(), before, page::HISTORY_PAGE_SIZE)
+        .await
+        .unwrap_or_default();
+    Ok(page::task_history(
+        &task,
+        &history.revisions,
+        asked.page,
+        Timestamp::now(),
+        reader.signed_in(),
+    ))
 }
 
 /// Returns `None` for a revision that has no source, or is not rendered.

@@ -54,24 +54,37 @@ pub async fn stream_changes(
     headers: HeaderMap,
 ) -> Result<Response, PageError> {
     let status = reader.client.get_status(&id).await?;
-    let last = headers.get("last-event-id").and_then(|v| v.to_str().ok()?.parse().ok());
+    let last = headers
+        .get("last-event-id")
+        .and_then(|v| v.to_str().ok()?.parse().ok());
     let known = last.or(asked.after);
     let chosen = asked.object_choice();
     let client = reader.client;
     let stopping = service.stopping;
     let details = TaskDetails::default();
-    let stream = TaskStream { client, stopping, status, details, known, chosen, refresh_after: FIRST_REFRESH };
-    Ok(bootstrap::http::stream_events(stream, |mut stream| async move {
-        stream.wait_for_change().await?;
-        stream.details = read_details(&stream.client, &stream.status, stream.details).await;
-        let status = &stream.status;
-        let event = change_event(
-            status.version,
-            &page::task_live(status, &stream.details, &stream.chosen, Timestamp::now()),
-            &announce_task(status),
-        );
-        Some((event, stream))
-    }))
+    let stream = TaskStream {
+        client,
+        stopping,
+        status,
+        details,
+        known,
+        chosen,
+        refresh_after: FIRST_REFRESH,
+    };
+    Ok(bootstrap::http::stream_events(
+        stream,
+        |mut stream| async move {
+            stream.wait_for_change().await?;
+            stream.details = read_details(&stream.client, &stream.status, stream.details).await;
+            let status = &stream.status;
+            let event = change_event(
+                status.version,
+                &page::task_live(status, &stream.details, &stream.chosen, Timestamp::now()),
+                &announce_task(status),
+            );
+            Some((event, stream))
+        },
+    ))
 }
 
 impl TaskStream {
@@ -99,7 +112,8 @@ impl TaskStream {
         let version = self.status.version;
         let id = self.status.id.to_string();
         let (status, ()) = tokio::join!(
-            self.client.wait_for_status(&id, version, self.refresh_after),
+            self.client
+                .wait_for_status(&id, version, self.refresh_after),
             tokio::time::sleep(MIN_EVENT_INTERVAL)
         );
 
@@ -117,10 +131,16 @@ impl TaskStream {
         self.refresh_after = LONG_POLL.min(self.refresh_after * 2);
         let (pods, topology) = tokio::join!(
             read_pods(&self.client, &self.status, REFRESH_TIMEOUT),
-            read_new_topology(&self.client, &self.status, &self.details.topology, REFRESH_TIMEOUT),
+            read_new_topology(
+                &self.client,
+                &self.status,
+                &self.details.topology,
+                REFRESH_TIMEOUT
+            ),
         );
 
-        let has_changed = topology.is_some() || pods.as_ref().is_some_and(|pods| *pods != self.details.pods);
+        let has_changed =
+            topology.is_some() || pods.as_ref().is_some_and(|pods| *pods != self.details.pods);
         if let Some(pods) = pods {
             self.details.pods = pods;
         }

@@ -31,20 +31,36 @@ pub struct ListQuery {
 
 impl ListQuery {
     fn parsed_state(&self) -> Option<State> {
-        State::TASK_STATES.into_iter().find(|state| state.as_str() == self.state)
+        State::TASK_STATES
+            .into_iter()
+            .find(|state| state.as_str() == self.state)
     }
 }
 
 async fn read_tasks(reader: &PageReader, asked: ListQuery) -> Result<TaskList, PageError> {
     let state = asked.parsed_state();
     let name = asked.name.trim().to_owned();
-    let wanted =
-        TaskFilter { state: state.map(State::as_str), name: Some(name.as_str()).filter(|name| !name.is_empty()) };
-    let page = reader.client.list_tasks(wanted, asked.cursor.as_deref(), PAGE_SIZE).await?;
-    Ok(TaskList { tasks: page.tasks, next: page.next, state, name, cursor: asked.cursor })
+    let wanted = TaskFilter {
+        state: state.map(State::as_str),
+        name: Some(name.as_str()).filter(|name| !name.is_empty()),
+    };
+    let page = reader
+        .client
+        .list_tasks(wanted, asked.cursor.as_deref(), PAGE_SIZE)
+        .await?;
+    Ok(TaskList {
+        tasks: page.tasks,
+        next: page.next,
+        state,
+        name,
+        cursor: asked.cursor,
+    })
 }
 
-pub async fn show_page(reader: PageReader, Query(asked): Query<ListQuery>) -> Result<Markup, PageError> {
+pub async fn show_page(
+    reader: PageReader,
+    Query(asked): Query<ListQuery>,
+) -> Result<Markup, PageError> {
     let list = read_tasks(&reader, asked).await?;
     Ok(page::task_list(&list, Timestamp::now(), reader.signed_in()))
 }

@@ -26,7 +26,13 @@ use crate::{
 const CHECK_TIMEOUT: Duration = Duration::from_secs(5);
 
 pub async fn show_form(reader: PageReader) -> Markup {
-    page::upload(&UploadForm { key: Uuid::now_v7().to_string(), ..UploadForm::default() }, reader.signed_in())
+    page::upload(
+        &UploadForm {
+            key: Uuid::now_v7().to_string(),
+            ..UploadForm::default()
+        },
+        reader.signed_in(),
+    )
 }
 
 pub async fn submit_task(reader: PageReader, multipart: Multipart) -> Response {
@@ -39,23 +45,43 @@ pub async fn submit_task(reader: PageReader, multipart: Multipart) -> Response {
         ("", _) => None,
         (_, Ok(name)) => Some(name),
         (_, Err(error)) => {
-            return show_form_again(form, vec![Problem::error("name", error.to_string()).at("name")], &reader);
+            return show_form_again(
+                form,
+                vec![Problem::error("name", error.to_string()).at("name")],
+                &reader,
+            );
         }
     };
     send_files(form, chosen, name, &reader).await
 }
 
 /// Shows a form with the manifests of the last revision.
-pub async fn show_replace_form(reader: PageReader, Path(id): Path<String>) -> Result<Markup, PageError> {
+pub async fn show_replace_form(
+    reader: PageReader,
+    Path(id): Path<String>,
+) -> Result<Markup, PageError> {
     let task = reader.client.get_status(&id).await?;
-    let text = read_last_text(&reader.client, &id).await.unwrap_or_default();
+    let text = read_last_text(&reader.client, &id)
+        .await
+        .unwrap_or_default();
     let replaces = Some((task.id.to_string(), task.name.to_string()));
-    let form = UploadForm { text, replaces, ..UploadForm::default() };
+    let form = UploadForm {
+        text,
+        replaces,
+        ..UploadForm::default()
+    };
     Ok(page::upload(&form, reader.signed_in()))
 }
 
-pub async fn replace_task(reader: PageReader, Path(id): Path<String>, multipart: Multipart) -> Response {
-    let mut form = UploadForm { replaces: Some((id.clone(), id.clone())), ..UploadForm::default() };
+pub async fn replace_task(
+    reader: PageReader,
+    Path(id): Path<String>,
+    multipart: Multipart,
+) -> Response {
+    let mut form = UploadForm {
+        replaces: Some((id.clone(), id.clone())),
+        ..UploadForm::default()
+    };
     let read = read_form(multipart, &mut form).await;
     match reader.client.get_status(&id).await {
         Ok(task) => form.replaces = Some((id.clone(), task.name.to_string())),
@@ -84,26 +110,45 @@ async fn send_files(
     name: Option<TaskName>,
     reader: &PageReader,
 ) -> Response {
-    let mut upload = Upload { files: chosen, name, options: form.options.clone(), if_match: None };
+    let mut upload = Upload {
+        files: chosen,
+        name,
+        options: form.options.clone(),
+        if_match: None,
+    };
     if !form.text.trim().is_empty() {
-        upload.files.push(SourceFile { name: "pasted.yaml".to_owned(), content: form.text.clone() });
+        upload.files.push(SourceFile {
+            name: "pasted.yaml".to_owned(),
+            content: form.text.clone(),
+        });
     }
     if upload.files.is_empty() {
-        return show_form_again(form, vec![Problem::error("empty", "choose a file or paste a manifest")], reader);
+        return show_form_again(
+            form,
+            vec![Problem::error("empty", "choose a file or paste a manifest")],
+            reader,
+        );
     }
     let task = form.replaces.as_ref().map(|(id, _)| id.as_str());
     let key = derive_key(&form.key, &upload);
     // A second check would refuse the objects that the first request has created.
     if key.is_none() || key != form.checked_key {
         match check_files(&reader.client, task, &upload).await {
-            Some(problems) if !problems.is_empty() => return show_form_again(form, problems, reader),
+            Some(problems) if !problems.is_empty() => {
+                return show_form_again(form, problems, reader);
+            }
             Some(_) => form.checked_key.clone_from(&key),
             None => {}
         }
     }
     let sent = match task {
         Some(id) => reader.client.replace_task(id, &upload).await,
-        None => reader.client.submit_task_with_key(&upload, key.as_deref()).await,
+        None => {
+            reader
+                .client
+                .submit_task_with_key(&upload, key.as_deref())
+                .await
+        }
     };
     match sent {
         Ok(accepted) => Redirect::to(&format!("/tasks/{}", accepted.id)).into_response(),
@@ -114,7 +159,8 @@ async fn send_files(
 /// Returns the problems for which a revision would be rejected. Returns `None` if the server does not respond soon; it
 /// accepts tasks even while the cluster is unavailable.
 async fn check_files(client: &Client, task: Option<&str>, upload: &Upload) -> Option<Vec<Problem>> {
-    let dry_run = tokio::time::timeout(CHECK_TIMEOUT, Box::pin(client.plan_changes(task, upload))).await;
+    let dry_run =
+        tokio::time::timeout(CHECK_TIMEOUT, Box::pin(client.plan_changes(task, upload))).await;
     let Ok(Ok(plan)) = dry_run else { return None };
     // If there are changes, the manifests are valid. A cluster may still refuse some of them in a dry run, for example
     // a pod whose ServiceAccount does not exist yet.
@@ -124,18 +170,29 @@ async fn check_files(client: &Client, task: Option<&str>, upload: &Upload) -> Op
 
 fn show_form_again(form: UploadForm, problems: Vec<Problem>, reader: &PageReader) -> Response {
     let form = UploadForm { problems, ..form };
-    (StatusCode::UNPROCESSABLE_ENTITY, page::upload(&form, reader.signed_in())).into_response()
+    (
+        StatusCode::UNPROCESSABLE_ENTITY,
+        page::upload(&form, reader.signed_in()),
+    )
+        .into_response()
 }
 
 /// Shows the form again after a failed request.
 fn show_failure(form: UploadForm, error: Error, reader: &PageReader) -> Response {
     let (status, problems) = explain_failure(error);
-    (status, page::upload(&UploadForm { problems, ..form }, reader.signed_in())).into_response()
+    (
+        status,
+        page::upload(&UploadForm { problems, ..form }, reader.signed_in()),
+    )
+        .into_response()
 }
 
 /// Reads `name`, `text` and the options of the revision into the form, and returns the chosen `files`. Reads all parts
 /// even if a file is not text, so that the form keeps the rest.
-async fn read_form(mut multipart: Multipart, form: &mut UploadForm) -> Result<Vec<SourceFile>, Vec<Problem>> {
+async fn read_form(
+    mut multipart: Multipart,
+    form: &mut UploadForm,
+) -> Result<Vec<SourceFile>, Vec<Problem>> {
     let mut chosen = Vec::new();
     let mut problems = Vec::new();
     while let Some(field) = multipart.next_field().await.map_err(form_problem)? {
@@ -143,14 +200,21 @@ async fn read_form(mut multipart: Multipart, form: &mut UploadForm) -> Result<Ve
         let file_name = field.file_name().unwrap_or_default().to_owned();
         let bytes = field.bytes().await.map_err(form_problem)?;
         // A browser sends an empty part if no file was selected.
-        form.file_names.extend(Some(file_name.clone()).filter(|file_name| !file_name.is_empty()));
+        form.file_names
+            .extend(Some(file_name.clone()).filter(|file_name| !file_name.is_empty()));
         match manifests::decode_source(&file_name, &bytes) {
-            Ok(file) if field_name == "files" => chosen.extend(Some(file).filter(|file| !file.name.is_empty())),
+            Ok(file) if field_name == "files" => {
+                chosen.extend(Some(file).filter(|file| !file.name.is_empty()))
+            }
             Ok(text) => fill_in(form, &field_name, text.content),
             Err(problem) => problems.push(*problem),
         }
     }
-    if problems.is_empty() { Ok(chosen) } else { Err(problems) }
+    if problems.is_empty() {
+        Ok(chosen)
+    } else {
+        Err(problems)
+    }
 }
 
 fn fill_in(form: &mut UploadForm, field: &str, text: String) {

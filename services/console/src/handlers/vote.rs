@@ -53,7 +53,13 @@ pub async fn show_page(
     if let Some((ballot, sent)) = own.as_ref().and_then(|ballot| Some((ballot, ballot.sent?))) {
         let state = find_outcome(&reader.client, &definition, ballot, sent).await;
         let receipt = ballot.receipt(Timestamp::now()).map(str::to_owned);
-        let shown = SentBallot { definition, contest: contest.state, state, is_repeat: sent.is_repeat, receipt };
+        let shown = SentBallot {
+            definition,
+            contest: contest.state,
+            state,
+            is_repeat: sent.is_repeat,
+            receipt,
+        };
         return Ok(match asked.changes {
             Some(_) => (change_headers(&shown), page::sent_live(&shown)).into_response(),
             None => page::sent(&shown, reader.signed_in()).into_response(),
@@ -66,8 +72,16 @@ pub async fn show_page(
     let ballot = own.unwrap_or_else(OwnBallot::new);
     let cookie = ballot.cookie(&definition.name, service.secure_cookie);
     let choices = read_choices(&reader.client, &definition).await;
-    let form = VoteForm { without_cookie: asked.sent.is_some(), choices, ..new_form(&contest, definition, ballot.id) };
-    Ok(([(header::SET_COOKIE, cookie)], page::vote(&form, reader.signed_in())).into_response())
+    let form = VoteForm {
+        without_cookie: asked.sent.is_some(),
+        choices,
+        ..new_form(&contest, definition, ballot.id)
+    };
+    Ok((
+        [(header::SET_COOKIE, cookie)],
+        page::vote(&form, reader.signed_in()),
+    )
+        .into_response())
 }
 
 /// Returns headers with the script's next step: ask again after a pause, or stop because the outcome is final.
@@ -76,12 +90,23 @@ fn change_headers(ballot: &SentBallot) -> HeaderMap {
         BallotState::Waiting => (super::PAUSE_HEADER, HeaderValue::from_static("500")),
         _ => (super::LAST_HEADER, HeaderValue::from_static("true")),
     };
-    HeaderMap::from_iter([then, (super::ANNOUNCEMENT_HEADER, super::escape_header(&page::announce_ballot(ballot)))])
+    HeaderMap::from_iter([
+        then,
+        (
+            super::ANNOUNCEMENT_HEADER,
+            super::escape_header(&page::announce_ballot(ballot)),
+        ),
+    ])
 }
 
 /// Looks up a ballot in the log with the reader's own permissions. Counting takes a moment, and longer during an
 /// outage.
-async fn find_outcome(client: &Client, definition: &Definition, ballot: &OwnBallot, sent: Acceptance) -> BallotState {
+async fn find_outcome(
+    client: &Client,
+    definition: &Definition,
+    ballot: &OwnBallot,
+    sent: Acceptance,
+) -> BallotState {
     let verdict = match read_verdict(client, &definition.name, &ballot.id).await {
         Ok(verdict) => verdict,
         Err(error) if matches!(error.status(), Some(401 | 403)) => return BallotState::NotShown,
@@ -103,14 +128,21 @@ async fn find_outcome(client: &Client, definition: &Definition, ballot: &OwnBall
 
 /// Returns the verdict on a ballot; `None` if it is not in the log.
 async fn read_verdict(client: &Client, contest: &str, id: &str) -> Result<Option<String>, Error> {
-    let found = client.ballots(contest, &[("id", id), ("limit", "1")]).await?;
-    let verdict = found.ballots.first().and_then(|ballot| ballot.get("verdict")?.as_str());
+    let found = client
+        .ballots(contest, &[("id", id), ("limit", "1")])
+        .await?;
+    let verdict = found
+        .ballots
+        .first()
+        .and_then(|ballot| ballot.get("verdict")?.as_str());
     Ok(verdict.map(str::to_owned))
 }
 
 fn new_form(contest: &Contest, definition: Definition, id: String) -> VoteForm {
     let (typed, faults, choices) = Default::default();
-    let next_change = contest.gate().find_planned_change(&definition.open, Timestamp::now());
+    let next_change = contest
+        .gate()
+        .find_planned_change(&definition.open, Timestamp::now());
     VoteForm {
         definition,
         state: contest.state,
@@ -126,7 +158,10 @@ fn new_form(contest: &Contest, definition: Definition, id: String) -> VoteForm {
 
 /// Returns values to choose from. The form also works without them, for example if the reader may only vote.
 async fn read_choices(client: &Client, definition: &Definition) -> BTreeMap<String, Vec<String>> {
-    match client.standings(&definition.name, &[("top", CHOICE_ROWS)]).await {
+    match client
+        .standings(&definition.name, &[("top", CHOICE_ROWS)])
+        .await
+    {
         Ok(standings) => page::collect_choices(definition, &standings),
         Err(error) => {
             tracing::debug!(%error, "cannot read the values to choose from");
@@ -153,7 +188,14 @@ pub async fn cast_ballot(
     }
     let answer = |ballot: &OwnBallot, path: &str| {
         let to = Redirect::to(&format!("/standings/{}/vote{path}", definition.name));
-        ([(header::SET_COOKIE, ballot.cookie(&definition.name, service.secure_cookie))], to).into_response()
+        (
+            [(
+                header::SET_COOKIE,
+                ballot.cookie(&definition.name, service.secure_cookie),
+            )],
+            to,
+        )
+            .into_response()
     };
     if typed.contains_key(page::NEW_BALLOT) {
         return Ok(answer(&OwnBallot::new(), ""));
@@ -165,12 +207,27 @@ pub async fn cast_ballot(
     let is_repeat = match own.filter(|own| own.id == id) {
         Some(own) => own.sent.is_some(),
         // This browser's cookie names another ballot, or is missing.
-        None => matches!(read_verdict(&reader.client, &definition.name, &id).await, Ok(Some(_))),
+        None => matches!(
+            read_verdict(&reader.client, &definition.name, &id).await,
+            Ok(Some(_))
+        ),
     };
-    let form = VoteForm { typed, ..new_form(&contest, definition.clone(), id) };
-    match reader.client.clone().retry_for(RETRY_TIME).cast(&form.definition.name, ballot_json(&form)).await {
+    let form = VoteForm {
+        typed,
+        ..new_form(&contest, definition.clone(), id)
+    };
+    match reader
+        .client
+        .clone()
+        .retry_for(RETRY_TIME)
+        .cast(&form.definition.name, ballot_json(&form))
+        .await
+    {
         Ok(_) => {
-            let sent = Some(Acceptance { is_repeat, at: Timestamp::now() });
+            let sent = Some(Acceptance {
+                is_repeat,
+                at: Timestamp::now(),
+            });
             Ok(answer(&OwnBallot { id: form.id, sent }, "?sent=1"))
         }
         Err(error) => show_refusal(form, error, &reader).await,
@@ -178,7 +235,11 @@ pub async fn cast_ballot(
 }
 
 /// Shows the typed ballot again if its contest cannot be read now, but perhaps later.
-fn keep_ballot(typed: &BTreeMap<String, String>, error: Error, reader: &PageReader) -> Result<Response, PageError> {
+fn keep_ballot(
+    typed: &BTreeMap<String, String>,
+    error: Error,
+    reader: &PageReader,
+) -> Result<Response, PageError> {
     let (status, reason) = match error.status() {
         _ if typed.contains_key(page::NEW_BALLOT) => return Err(error.into()),
         Some(401) => (
@@ -206,8 +267,15 @@ async fn reject_missing_id(
 ) -> Response {
     let ballot = OwnBallot::new();
     let cookie = ballot.cookie(&definition.name, service.secure_cookie);
-    let trouble = Some("The ballot was not cast, because the form had no ballot id. Please send it again.".to_owned());
-    let form = VoteForm { typed, trouble, ..new_form(contest, definition, ballot.id) };
+    let trouble = Some(
+        "The ballot was not cast, because the form had no ballot id. Please send it again."
+            .to_owned(),
+    );
+    let form = VoteForm {
+        typed,
+        trouble,
+        ..new_form(contest, definition, ballot.id)
+    };
     let shown = show_form_again(form, StatusCode::UNPROCESSABLE_ENTITY, reader).await;
     ([(header::SET_COOKIE, cookie)], shown).into_response()
 }
@@ -215,8 +283,15 @@ async fn reject_missing_id(
 /// Returns the ballot as JSON, without empty fields. All values are texts, which the API reads by its own rule.
 fn ballot_json(form: &VoteForm) -> Vec<u8> {
     let typed = |name: &str| {
-        let other_spelling = || form.typed.iter().find(|(sent, _)| form.definition.guess_name(sent) == Some(name));
-        let text = form.typed.get(name).or_else(|| other_spelling().map(|(_, text)| text))?;
+        let other_spelling = || {
+            form.typed
+                .iter()
+                .find(|(sent, _)| form.definition.guess_name(sent) == Some(name))
+        };
+        let text = form
+            .typed
+            .get(name)
+            .or_else(|| other_spelling().map(|(_, text)| text))?;
         Some(text.trim()).filter(|text| !text.is_empty())
     };
     let value = |field: &BallotField| Some((field.name.clone(), Value::from(typed(&field.name)?)));
@@ -227,23 +302,48 @@ fn ballot_json(form: &VoteForm) -> Vec<u8> {
 }
 
 /// Shows the form again with the same id and input.
-async fn show_refusal(form: VoteForm, error: Error, reader: &PageReader) -> Result<Response, PageError> {
+async fn show_refusal(
+    form: VoteForm,
+    error: Error,
+    reader: &PageReader,
+) -> Result<Response, PageError> {
     let (form, status) = match error {
         Error::Refused(mut refusal) if !refusal.rejected.is_empty() => {
             // Sorted by the order of the form.
-            refusal.rejected.sort_by_key(|fault| form.definition.field_position(&fault.field));
-            (VoteForm { faults: refusal.rejected, ..form }, StatusCode::UNPROCESSABLE_ENTITY)
+            refusal
+                .rejected
+                .sort_by_key(|fault| form.definition.field_position(&fault.field));
+            (
+                VoteForm {
+                    faults: refusal.rejected,
+                    ..form
+                },
+                StatusCode::UNPROCESSABLE_ENTITY,
+            )
         }
         Error::Refused(refusal) if matches!(refusal.body.status, 400 | 409 | 413 | 415 | 422) => {
-            let status = StatusCode::from_u16(refusal.body.status).unwrap_or(StatusCode::BAD_REQUEST);
-            (VoteForm { trouble: Some(format!("Not accepted: {}.", refusal.body.detail)), ..form }, status)
+            let status =
+                StatusCode::from_u16(refusal.body.status).unwrap_or(StatusCode::BAD_REQUEST);
+            (
+                VoteForm {
+                    trouble: Some(format!("Not accepted: {}.", refusal.body.detail)),
+                    ..form
+                },
+                status,
+            )
         }
         error if error.is_temporary() => {
             tracing::warn!(%error, "ballot not confirmed");
             let trouble =
                 "Your ballot may not have been accepted. Send the form again without changes: it will count only once."
                     .to_owned();
-            (VoteForm { trouble: Some(trouble), ..form }, StatusCode::SERVICE_UNAVAILABLE)
+            (
+                VoteForm {
+                    trouble: Some(trouble),
+                    ..form
+                },
+                StatusCode::SERVICE_UNAVAILABLE,
+            )
         }
         error => return Err(error.into()),
     };
@@ -252,5 +352,9 @@ async fn show_refusal(form: VoteForm, error: Error, reader: &PageReader) -> Resu
 
 async fn show_form_again(form: VoteForm, status: StatusCode, reader: &PageReader) -> Response {
     let choices = read_choices(&reader.client, &form.definition).await;
-    (status, page::vote(&VoteForm { choices, ..form }, reader.signed_in())).into_response()
+    (
+        status,
+        page::vote(&VoteForm { choices, ..form }, reader.signed_in()),
+    )
+        .into_response()
 }

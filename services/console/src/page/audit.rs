@@ -27,7 +27,10 @@ pub fn audit(
     now: Timestamp,
     signed_in: Option<&str>,
 ) -> Markup {
-    let title = format!("Audit of {}", contest.map_or(&audit.contest, |contest| &contest.title));
+    let title = format!(
+        "Audit of {}",
+        contest.map_or(&audit.contest, |contest| &contest.title)
+    );
     let state = contest.map_or(ContestState::Open, |contest| contest.state);
     let content = html! {
         h1 { (title) }
@@ -36,7 +39,11 @@ pub fn audit(
             (audit_live(audit, waiting, number, now))
         }
     };
-    Frame { refresh: Some(REFRESH), ..Frame::new(&title, NavigationItem::Contests, signed_in) }.around(&content)
+    Frame {
+        refresh: Some(REFRESH),
+        ..Frame::new(&title, NavigationItem::Contests, signed_in)
+    }
+    .around(&content)
 }
 
 /// Renders the live part of the page. `waiting` is the number of ballots of all contests in the queues.
@@ -93,7 +100,11 @@ fn render_totals(audit: &Audit, waiting: Option<u64>) -> Markup {
 fn format_interval(interval: Interval, waiting: Option<u64>) -> String {
     match interval.at_most {
         Some(most) if most == interval.at_least => format_number(most),
-        Some(most) => format!("{} to {}", format_number(interval.at_least), format_number(most)),
+        Some(most) => format!(
+            "{} to {}",
+            format_number(interval.at_least),
+            format_number(most)
+        ),
         None if interval.at_least > waiting.unwrap_or_default() => {
             format!("{} or more", format_number(interval.at_least))
         }

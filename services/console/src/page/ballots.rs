@@ -41,11 +41,17 @@ pub struct BallotLog {
 
 impl BallotLog {
     fn filter_value(&self, parameter: &str) -> &str {
-        self.asked.iter().find(|(name, _)| name == parameter).map_or("", |(_, value)| value)
+        self.asked
+            .iter()
+            .find(|(name, _)| name == parameter)
+            .map_or("", |(_, value)| value)
     }
 
     fn visible_fields(&self) -> impl Iterator<Item = &BallotField> {
-        self.definition.fields.iter().filter(|field| !self.definition.is_hidden(&field.name))
+        self.definition
+            .fields
+            .iter()
+            .filter(|field| !self.definition.is_hidden(&field.name))
     }
 
     fn shows_voters(&self) -> bool {
@@ -53,12 +59,21 @@ impl BallotLog {
     }
 
     fn page_url(&self, cursor: Option<&str>) -> String {
-        let pairs = self.asked.iter().map(|(name, value)| (name.as_str(), value.as_str()));
+        let pairs = self
+            .asked
+            .iter()
+            .map(|(name, value)| (name.as_str(), value.as_str()));
         let pairs = pairs.chain(cursor.map(|cursor| ("cursor", cursor)));
-        let query = pairs.map(|(name, value)| format!("{name}={}", utf8_percent_encode(value, NON_ALPHANUMERIC)));
+        let query = pairs.map(|(name, value)| {
+            format!("{name}={}", utf8_percent_encode(value, NON_ALPHANUMERIC))
+        });
         let path = format!("/standings/{}/ballots", self.definition.name);
         let query = query.collect::<Vec<_>>().join("&");
-        if query.is_empty() { path } else { format!("{path}?{query}") }
+        if query.is_empty() {
+            path
+        } else {
+            format!("{path}?{query}")
+        }
     }
 }
 
@@ -78,12 +93,21 @@ pub fn ballots(log: &BallotLog, signed_in: Option<&str>) -> Markup {
             Ok(page) => (render_ballots(log, page)),
         }
     };
-    Frame::new(&format!("Ballots of {}", log.definition.title), NavigationItem::Contests, signed_in).around(&content)
+    Frame::new(
+        &format!("Ballots of {}", log.definition.title),
+        NavigationItem::Contests,
+        signed_in,
+    )
+    .around(&content)
 }
 
 /// Renders the log page of a contest whose voters are devices or codes. It lists no ballots, because their ids, times and
 /// order could identify voters.
-pub fn render_secret_log(definition: &Definition, state: ContestState, signed_in: Option<&str>) -> Markup {
+pub fn render_secret_log(
+    definition: &Definition,
+    state: ContestState,
+    signed_in: Option<&str>,
+) -> Markup {
     let title = format!("Ballots of {}", definition.title);
     let content = html! {
         h1 { (title) }
@@ -133,7 +157,12 @@ fn render_filter(log: &BallotLog, field: &BallotField) -> Markup {
     let name = field.name.as_str();
     let value = log.filter_value(&field.name);
     let title = log.definition.caption_field(name);
-    let values = field.field_type.values().iter().map(|v| (v.as_str(), v.as_str())).collect::<Vec<_>>();
+    let values = field
+        .field_type
+        .values()
+        .iter()
+        .map(|v| (v.as_str(), v.as_str()))
+        .collect::<Vec<_>>();
     html! {
         @if !values.is_empty() && field.max_choices.is_none() {
             div { label for={ "q-" (name) } { (title) } (render_select(name, &values, value)) }
@@ -168,7 +197,11 @@ fn render_select(name: &str, values: &[(&str, &str)], chosen: &str) -> Markup {
 
 fn render_time_filter(log: &BallotLog, name: &str, label: &str) -> Markup {
     let at = log.filter_value(name).parse::<Timestamp>().ok();
-    let value = at.map(|at| at.to_zoned(TimeZone::UTC).strftime("%Y-%m-%dT%H:%M:%S").to_string());
+    let value = at.map(|at| {
+        at.to_zoned(TimeZone::UTC)
+            .strftime("%Y-%m-%dT%H:%M:%S")
+            .to_string()
+    });
     html! {
         div {
             label for={ "q-" (name) } { (label) }
@@ -217,7 +250,9 @@ fn render_table(log: &BallotLog, page: &LogPage) -> Markup {
 fn render_row(log: &BallotLog, ballot: &Map<String, Value>) -> Markup {
     let text = |name: &str| ballot.get(name).and_then(Value::as_str).unwrap_or_default();
     let field = |field: &BallotField| {
-        let value = ballot.get("fields").and_then(|fields| fields.get(&field.name));
+        let value = ballot
+            .get("fields")
+            .and_then(|fields| fields.get(&field.name));
         let removed = ballot.get("removed").and_then(Value::as_array);
         let is_removed = removed.is_some_and(|names| names.iter().any(|name| *name == field.name));
         html! { @if is_removed { i.soft { "removed" } } @else if let Some(value) = value { (format_value(field, value)) } }
@@ -256,8 +291,13 @@ fn format_value(field: &BallotField, value: &Value) -> String {
         }
         Value::String(text) => field.rename_choices(text),
         Value::Number(number) if field.decimals > 0 => {
-            let units = number.as_f64().and_then(|number| decimal::from_float(number, field.decimals));
-            units.map_or_else(|| number.to_string(), |units| decimal::format(units, field.decimals))
+            let units = number
+                .as_f64()
+                .and_then(|number| decimal::from_float(number, field.decimals));
+            units.map_or_else(
+                || number.to_string(),
+                |units| decimal::format(units, field.decimals),
+            )
         }
         other => other.to_string(),
     }

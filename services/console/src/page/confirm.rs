@@ -15,7 +15,10 @@ use super::{
 
 /// Renders the confirmation page for deleting a task.
 pub fn confirm_delete(task: &TaskStatus, signed_in: Option<&str>) -> Markup {
-    let has_claims = task.objects.iter().any(|status| status.object.kind == "PersistentVolumeClaim");
+    let has_claims = task
+        .objects
+        .iter()
+        .any(|status| status.object.kind == "PersistentVolumeClaim");
     let content = html! {
         h1 { "Delete " (task.name) "?" }
         p { "This deletes the task and its objects in the cluster: " (format_count(task.objects.len(), "object")) "." }
@@ -41,7 +44,9 @@ fn render_objects(task: &TaskStatus) -> Markup {
         return html! { @if !task.objects.is_empty() { (all) } };
     }
     let mut kinds = BTreeMap::<&str, usize>::new();
-    task.objects.iter().for_each(|object| *kinds.entry(&object.object.kind).or_default() += 1);
+    task.objects
+        .iter()
+        .for_each(|object| *kinds.entry(&object.object.kind).or_default() += 1);
     html! {
         ul { @for (kind, n) in kinds { li { (n) " " (kind) } } }
         details { summary { "All objects" } (all) }

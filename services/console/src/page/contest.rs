@@ -51,8 +51,17 @@ pub(super) fn section_links(contest: &str, state: ContestState, shown: Section) 
 /// Renders the page of a contest. `version` is that of its live part.
 pub fn contest(page: &ContestPage, version: &str, signed_in: Option<&str>) -> Markup {
     let standings = &page.standings;
-    let period = page.period.map(|period| format!("since={}&", period.as_str())).unwrap_or_default();
-    let path = |what| format!("/standings/{}/{what}?{}{period}after=", standings.contest, page.layout.query());
+    let period = page
+        .period
+        .map(|period| format!("since={}&", period.as_str()))
+        .unwrap_or_default();
+    let path = |what| {
+        format!(
+            "/standings/{}/{what}?{}{period}after=",
+            standings.contest,
+            page.layout.query()
+        )
+    };
     let live = html! {
         div #live data-changes=(path("changes")) data-events=(path("events")) data-version=(version) {
             (contest_live(page))
@@ -60,7 +69,11 @@ pub fn contest(page: &ContestPage, version: &str, signed_in: Option<&str>) -> Ma
     };
     let refresh = (!standings.r#final).then_some(REFRESH);
     let frame = Frame::new(&standings.title, NavigationItem::Contests, signed_in);
-    let frame = Frame { refresh, more_styles: Some(&CONTEST_STYLES), ..frame };
+    let frame = Frame {
+        refresh,
+        more_styles: Some(&CONTEST_STYLES),
+        ..frame
+    };
     if page.layout.is_bare() {
         embedded::render_bare_page(&standings.contest, &frame, &live)
     } else {
@@ -83,7 +96,10 @@ pub fn announce_contest(page: &ContestPage) -> String {
         return format!("{}: the standings are hidden{state}", standings.title);
     }
     match find_leader(standings) {
-        Some(Leader { name, is_tied: true }) => format!("{name} shares the lead in {}{state}", standings.title),
+        Some(Leader {
+            name,
+            is_tied: true,
+        }) => format!("{name} shares the lead in {}{state}", standings.title),
         Some(Leader { name, .. }) => format!("{name} leads {}{state}", standings.title),
         None => format!("{}: nothing counted yet{state}", standings.title),
     }

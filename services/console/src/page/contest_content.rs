@@ -75,8 +75,8 @@ impl ContestPage {
     /// Returns true if the public may see the page, and must not see the standings now. The reader's token does not
     /// matter. Before a reveal, that includes the ordinary page, because the organizer's laptop may feed the projector.
     pub(super) fn hides_standings(&self) -> bool {
-        let may_be_public =
-            self.layout.is_bare() || (self.layout == ContestLayout::Page && self.definition.has_reveal());
+        let may_be_public = self.layout.is_bare()
+            || (self.layout == ContestLayout::Page && self.definition.has_reveal());
         may_be_public && self.standings.hidden
     }
 
@@ -85,9 +85,17 @@ impl ContestPage {
             let has_rows = ranking.rows.iter().any(|row| !row.is_only_listed);
             self.standings.totals.counted > 0 && (has_rows || !ranking.list_warnings().is_empty())
         };
-        let ranking =
-            self.standings.tallies.get(&rules.name).filter(|_| !self.hides_standings()).filter(has_ballots)?;
-        Some(TitledTally { definition: &self.definition, rules, ranking })
+        let ranking = self
+            .standings
+            .tallies
+            .get(&rules.name)
+            .filter(|_| !self.hides_standings())
+            .filter(has_ballots)?;
+        Some(TitledTally {
+            definition: &self.definition,
+            rules,
+            ranking,
+        })
     }
 
     /// Returns the tally to show first; `None` before the first ballot, and while the standings are hidden.
@@ -97,6 +105,9 @@ impl ContestPage {
 
     /// Returns the tallies that have ballots and a chart of their own, beginning with the board.
     pub(super) fn tallies(&self) -> impl Iterator<Item = TitledTally<'_>> {
-        self.definition.list_charted_tallies().into_iter().filter_map(|rules| self.find_tally(rules))
+        self.definition
+            .list_charted_tallies()
+            .into_iter()
+            .filter_map(|rules| self.find_tally(rules))
     }
 }

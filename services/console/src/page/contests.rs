@@ -45,7 +45,11 @@ pub fn contests(list: &ContestList, signed_in: Option<&str>) -> Markup {
         (render_new_button())
         div #live data-changes={ "/changes/standings?page=" (list.page.number()) } { (contests_live(list)) }
     };
-    Frame { refresh: Some(REFRESH), ..Frame::new("Contests", NavigationItem::Contests, signed_in) }.around(&content)
+    Frame {
+        refresh: Some(REFRESH),
+        ..Frame::new("Contests", NavigationItem::Contests, signed_in)
+    }
+    .around(&content)
 }
 
 /// Renders the live part of the page.

@@ -20,7 +20,12 @@ const VIEWS: [(&str, &str); 5] = [
 
 /// Renders a report. `tenant` is the only one that was asked for, or empty.
 pub fn render_costs(report: &UsageReport, tenant: &str, signed_in: Option<&str>) -> Markup {
-    let by = report.by.iter().map(|column| column.as_str()).collect::<Vec<_>>().join(",");
+    let by = report
+        .by
+        .iter()
+        .map(|column| column.as_str())
+        .collect::<Vec<_>>()
+        .join(",");
     let csv = format!(
         "/costs/csv?from={}&to={}&by={by}&tenant={}",
         report.from,
@@ -54,7 +59,12 @@ pub fn render_costs(report: &UsageReport, tenant: &str, signed_in: Option<&str>)
 }
 
 fn render_totals(report: &UsageReport) -> Markup {
-    let UsageReport { total, currency, monthly_budget, .. } = report;
+    let UsageReport {
+        total,
+        currency,
+        monthly_budget,
+        ..
+    } = report;
     html! {
         dl.facts {
             div { dt { "Cost" } dd { (total.cost.map_or("no prices set".to_owned(), |cost| format_cost(cost, currency))) } }

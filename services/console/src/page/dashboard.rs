@@ -11,16 +11,30 @@ pub(super) use history::{format_rate, render_course};
 use maud::{Markup, html};
 pub(super) use tallies::{render_ranking, render_tally};
 
-use super::{chart::render_periods, contest_content::ContestPage, format_count, standings::TitledTally};
+use super::{
+    chart::render_periods, contest_content::ContestPage, format_count, standings::TitledTally,
+};
 use crate::page::Period;
 
 /// Periods of the charts over time.
-const PERIODS: [Option<Period>; 4] = [Some(Period::FiveMinutes), Some(Period::Hour), Some(Period::Day), None];
+const PERIODS: [Option<Period>; 4] = [
+    Some(Period::FiveMinutes),
+    Some(Period::Hour),
+    Some(Period::Day),
+    None,
+];
 
 pub(super) fn render_dashboard(page: &ContestPage) -> Markup {
     let path = format!("/standings/{}", page.standings.contest);
-    let periods = render_periods(&format!("{path}?{}", page.layout.query()), &PERIODS, page.period);
-    let mut cards = page.tallies().filter(|tally| tally.choose_chart() != ChartKind::Figure).peekable();
+    let periods = render_periods(
+        &format!("{path}?{}", page.layout.query()),
+        &PERIODS,
+        page.period,
+    );
+    let mut cards = page
+        .tallies()
+        .filter(|tally| tally.choose_chart() != ChartKind::Figure)
+        .peekable();
     let board = cards.next_if(|tally| tally.rules.name == page.standings.board);
     let render_card = |tally: TitledTally<'_>| render_tally(tally, &render_table_link(page, tally));
     html! {

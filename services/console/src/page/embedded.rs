@@ -49,8 +49,9 @@ pub(super) fn render_live(page: &ContestPage) -> Markup {
         ContestKind::Scores => choose_form(standings.totals.counted, "score", "scores"),
     };
     let is_medal_table = |kind: ChartKind| matches!(kind, ChartKind::Stacked(_) | ChartKind::Table);
-    let medals =
-        page.tallies().find(|tally| tally.rules.name != standings.board && is_medal_table(tally.choose_chart()));
+    let medals = page
+        .tallies()
+        .find(|tally| tally.rules.name != standings.board && is_medal_table(tally.choose_chart()));
     html! {
         h1 { (standings.title) }
         p.sum {

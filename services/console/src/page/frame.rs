@@ -35,7 +35,13 @@ pub(super) struct Frame<'a> {
 
 impl<'a> Frame<'a> {
     pub(super) fn new(title: &'a str, place: NavigationItem, signed_in: Option<&'a str>) -> Self {
-        Self { title, place, signed_in, refresh: None, more_styles: None }
+        Self {
+            title,
+            place,
+            signed_in,
+            refresh: None,
+            more_styles: None,
+        }
     }
 
     /// Renders the page with this content.
@@ -105,7 +111,13 @@ impl<'a> Frame<'a> {
 }
 
 /// Renders an error page. With `retry` it reloads after a few seconds.
-pub fn failure(status: u16, text: &str, errors: &[Problem], retry: bool, signed_in: Option<&str>) -> Markup {
+pub fn failure(
+    status: u16,
+    text: &str,
+    errors: &[Problem],
+    retry: bool,
+    signed_in: Option<&str>,
+) -> Markup {
     let title = match status {
         403 => "Access denied",
         404 => "Not found",
@@ -124,7 +136,10 @@ pub fn failure(status: u16, text: &str, errors: &[Problem], retry: bool, signed_
             a href="/releases" { "All services" }
         }
     };
-    let frame = Frame { refresh: retry.then_some(5), ..Frame::new(title, NavigationItem::Elsewhere, signed_in) };
+    let frame = Frame {
+        refresh: retry.then_some(5),
+        ..Frame::new(title, NavigationItem::Elsewhere, signed_in)
+    };
     frame.around(&content)
 }
 
@@ -132,6 +147,10 @@ pub fn failure(status: u16, text: &str, errors: &[Problem], retry: bool, signed_
 pub(super) fn format_sentence(text: &str) -> String {
     let mut letters = text.chars();
     let first = letters.next().into_iter().flat_map(char::to_uppercase);
-    let end = if text.ends_with(['.', '!', '?']) { "" } else { "." };
+    let end = if text.ends_with(['.', '!', '?']) {
+        ""
+    } else {
+        "."
+    };
     first.chain(letters).chain(end.chars()).collect()
 }

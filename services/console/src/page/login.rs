@@ -23,12 +23,20 @@ pub struct LoginPage<'a> {
 }
 
 fn format_provider_path(next: &str) -> String {
-    format!("/login/provider?next={}", utf8_percent_encode(next, NON_ALPHANUMERIC))
+    format!(
+        "/login/provider?next={}",
+        utf8_percent_encode(next, NON_ALPHANUMERIC)
+    )
 }
 
 /// Renders the login page.
 pub fn render_login(page: &LoginPage) -> Markup {
-    let LoginPage { next, provider, token_problem, provider_problem } = page;
+    let LoginPage {
+        next,
+        provider,
+        token_problem,
+        provider_problem,
+    } = page;
     let content = html! {
         h1 { "Sign in" }
         @if !provider_problem.is_empty() { p.bad role="alert" #provider-why { (render_message(&format_sentence(provider_problem))) } }
@@ -67,5 +75,10 @@ pub fn render_tenant_choice(session: &Session, next: &str) -> Markup {
             }
         }
     };
-    Frame::new("Choose a tenant", NavigationItem::Elsewhere, Some(&session.person)).around(&content)
+    Frame::new(
+        "Choose a tenant",
+        NavigationItem::Elsewhere,
+        Some(&session.person),
+    )
+    .around(&content)
 }

@@ -35,11 +35,19 @@ pub fn logs(task: &TaskStatus, part: &LogPart, signed_in: Option<&str>) -> Marku
         }
     };
     let title = format!("Logs of {}", task.name);
-    Frame { refresh: Some(REFRESH), ..Frame::new(&title, NavigationItem::Tasks, signed_in) }.around(&content)
+    Frame {
+        refresh: Some(REFRESH),
+        ..Frame::new(&title, NavigationItem::Tasks, signed_in)
+    }
+    .around(&content)
 }
 
 fn render_choice(task: &TaskStatus, chosen: &str) -> Markup {
-    let objects = task.objects.iter().map(|status| &status.object).filter(|object| has_pods(&object.kind));
+    let objects = task
+        .objects
+        .iter()
+        .map(|status| &status.object)
+        .filter(|object| has_pods(&object.kind));
     let names: Vec<_> = objects.map(ToString::to_string).collect();
     html! {
         form.row method="get" {
@@ -74,5 +82,8 @@ pub fn logs_live(lines: &Result<Vec<String>, String>) -> Markup {
 
 /// Joins lines for the log, each with a line break.
 pub fn join_lines(lines: &[String]) -> String {
-    lines.iter().flat_map(|line| [line.as_str(), "\n"]).collect()
+    lines
+        .iter()
+        .flat_map(|line| [line.as_str(), "\n"])
+        .collect()
 }

@@ -39,10 +39,25 @@ struct TextPart<'a> {
 }
 
 /// Renders a page of the manifests of a revision.
-pub fn manifests(task: &TaskStatus, shown: &RevisionManifests, number: usize, signed_in: Option<&str>) -> Markup {
-    let RevisionManifests { revision, sources, rendered } = shown;
-    let objects = rendered.as_ref().map(|rendered| rendered.objects.as_slice()).unwrap_or_default();
-    let yaml: Vec<_> = objects.iter().map(|object| manifests::to_yaml(&object.manifest)).collect();
+pub fn manifests(
+    task: &TaskStatus,
+    shown: &RevisionManifests,
+    number: usize,
+    signed_in: Option<&str>,
+) -> Markup {
+    let RevisionManifests {
+        revision,
+        sources,
+        rendered,
+    } = shown;
+    let objects = rendered
+        .as_ref()
+        .map(|rendered| rendered.objects.as_slice())
+        .unwrap_or_default();
+    let yaml: Vec<_> = objects
+        .iter()
+        .map(|object| manifests::to_yaml(&object.manifest))
+        .collect();
     let source_pages = split_into_pages(sources.iter().map(|file| file.content.as_str()));
     let object_pages = split_into_pages(yaml.iter().map(String::as_str));
     let page = TablePage::new(number, 1, source_pages.len().max(object_pages.len()));
@@ -69,7 +84,12 @@ pub fn manifests(task: &TaskStatus, shown: &RevisionManifests, number: usize, si
         }
         (page.render_links("manifests", |number| format!("/tasks/{}/manifests?revision={revision}&page={number}", task.id)))
     };
-    Frame::new(&format!("Manifests of {}", task.name), NavigationItem::Tasks, signed_in).around(&content)
+    Frame::new(
+        &format!("Manifests of {}", task.name),
+        NavigationItem::Tasks,
+        signed_in,
+    )
+    .around(&content)
 }
 
 fn revision_links(task: &TaskStatus, shown: Revision) -> Markup {
@@ -92,7 +112,11 @@ fn split_into_pages<'a>(texts: impl Iterator<Item = &'a str>) -> Vec<Vec<TextPar
     let mut room = 0;
     for (index, text) in texts.enumerate() {
         for (number, text) in cut_text(text).into_iter().enumerate() {
-            let part = TextPart { index, text, is_continued: number > 0 };
+            let part = TextPart {
+                index,
+                text,
+                is_continued: number > 0,
+            };
             match pages.last_mut() {
                 Some(page) if number == 0 && text.len() <= room => page.push(part),
                 _ => {
@@ -141,7 +165,13 @@ fn render_file(file: &SourceFile, part: &TextPart<'_>) -> Markup {
 
 /// Renders one object; `is_folded` hides its text until a click.
 fn render_object(object: &RenderedObject, part: &TextPart<'_>, is_folded: bool) -> Markup {
-    let value = |pointer| object.manifest.pointer(pointer).and_then(|v| v.as_str()).unwrap_or("?");
+    let value = |pointer| {
+        object
+            .manifest
+            .pointer(pointer)
+            .and_then(|v| v.as_str())
+            .unwrap_or("?")
+    };
     let id = format!("r{}", part.index);
     let yaml = render_text(part.text, &id);
     let name = html! {

@@ -50,7 +50,10 @@ impl<'a> MedalTable<'a> {
             RankingKind::Sum(_) => None,
             RankingKind::Average { .. } | RankingKind::Best(_) => return None,
         };
-        if !ranking.order.is_descending() || ranking.rows.len() < ranking.total || ranking.others.is_some() {
+        if !ranking.order.is_descending()
+            || ranking.rows.len() < ranking.total
+            || ranking.others.is_some()
+        {
             return None;
         }
         let field = &tally.definition.fields[fields[part]];
@@ -58,8 +61,12 @@ impl<'a> MedalTable<'a> {
         columns.extend(field.optional.then(String::new));
         let mut rows: BTreeMap<&str, Vec<Option<i64>>> = BTreeMap::new();
         for row in &ranking.rows {
-            let position = columns.iter().position(|known| Some(known) == row.key.get(part))?;
-            let values = rows.entry(row.key.get(1 - part)?).or_insert_with(|| vec![empty; columns.len()]);
+            let position = columns
+                .iter()
+                .position(|known| Some(known) == row.key.get(part))?;
+            let values = rows
+                .entry(row.key.get(1 - part)?)
+                .or_insert_with(|| vec![empty; columns.len()]);
             values[position] = row.value.as_ref().map(|value| value.units);
         }
         let add_total = |(name, values): (&'a str, Vec<Option<i64>>)| MedalRow {
@@ -70,12 +77,25 @@ impl<'a> MedalTable<'a> {
         let mut rows: Vec<_> = rows.into_iter().map(add_total).collect();
         // Equal rows stay ordered by name.
         rows.sort_by_key(|row| (row.name.is_empty(), std::cmp::Reverse(row.total)));
-        let decimals = ranking.rows.iter().find_map(|row| row.value.as_ref()).map_or(0, |value| value.decimals);
-        Some(Self { tally, down: fields[1 - part], across: fields[part], columns, rows, decimals })
+        let decimals = ranking
+            .rows
+            .iter()
+            .find_map(|row| row.value.as_ref())
+            .map_or(0, |value| value.decimals);
+        Some(Self {
+            tally,
+            down: fields[1 - part],
+            across: fields[part],
+            columns,
+            rows,
+            decimals,
+        })
     }
 
     pub(super) fn format(&self, units: Option<i64>) -> String {
-        units.map_or(NO_VALUE.to_owned(), |units| format_decimal(units, self.decimals))
+        units.map_or(NO_VALUE.to_owned(), |units| {
+            format_decimal(units, self.decimals)
+        })
     }
 
     // The roles keep the table a table for screen readers on phones, where CSS shows each row as a card.

@@ -67,19 +67,28 @@ impl TreeNode {
     pub(super) fn find_worst_health(&self) -> Health {
         let own = self.health.unwrap_or(Health::Healthy);
 
-        self.children.iter().map(Self::find_worst_health).fold(own, Health::max)
+        self.children
+            .iter()
+            .map(Self::find_worst_health)
+            .fold(own, Health::max)
     }
 }
 
 /// Builds the trees, least healthy first. Each object appears once; one without connections is a tree of its own.
-pub(super) fn build_trees(task: &TaskStatus, topology: &Topology, pods: &[ObjectPods]) -> Vec<TreeNode> {
+pub(super) fn build_trees(
+    task: &TaskStatus,
+    topology: &Topology,
+    pods: &[ObjectPods],
+) -> Vec<TreeNode> {
     let mut nodes = create_nodes(task, topology, pods);
     let mut children = BTreeMap::<ObjectKey, Vec<ObjectKey>>::new();
     let mut placed = BTreeSet::new();
 
     for (parent, child) in list_links(topology, &nodes) {
         let has_child = nodes.contains_key(&child);
-        let Some(parent_node) = nodes.get_mut(&parent) else { continue };
+        let Some(parent_node) = nodes.get_mut(&parent) else {
+            continue;
+        };
 
         if has_child && placed.insert(child.clone()) {
             children.entry(parent).or_default().push(child);
@@ -88,11 +97,23 @@ pub(super) fn build_trees(task: &TaskStatus, topology: &Topology, pods: &[Object
         }
     }
 
-    let roots: Vec<_> = nodes.keys().filter(|key| !placed.contains(*key)).cloned().collect();
-    let mut trees: Vec<_> = roots.iter().filter_map(|root| take_tree(root, &mut nodes, &children)).collect();
+    let roots: Vec<_> = nodes
+        .keys()
+        .filter(|key| !placed.contains(*key))
+        .cloned()
+        .collect();
+    let mut trees: Vec<_> = roots
+        .iter()
+        .filter_map(|root| take_tree(root, &mut nodes, &children))
+        .collect();
 
-    trees
-        .sort_by_cached_key(|tree| (Reverse(tree.find_worst_health()), !tree.key.is_route(), tree.children.is_empty()));
+    trees.sort_by_cached_key(|tree| {
+        (
+            Reverse(tree.find_worst_health()),
+            !tree.key.is_route(),
+            tree.children.is_empty(),
+        )
+    });
     trees
 }
 
@@ -106,17 +127,27 @@ pub(super) fn retain_branches(nodes: &mut Vec<TreeNode>, is_wanted: &impl Fn(&Tr
 }
 
 /// Creates a node for each object, with its pods below it.
-fn create_nodes(task: &TaskStatus, topology: &Topology, pods: &[ObjectPods]) -> BTreeMap<ObjectKey, TreeNode> {
+fn create_nodes(
+    task: &TaskStatus,
+    topology: &Topology,
+    pods: &[ObjectPods],
+) -> BTreeMap<ObjectKey, TreeNode> {
     let mut nodes = BTreeMap::new();
 
     // During a trial, the status has only the objects of the current step, although the others still serve.
     if task.trial_step.is_some() {
-        let linked = topology.links.iter().filter(|(parent, _)| parent.is_route() || parent.kind == "Service");
+        let linked = topology
+            .links
+            .iter()
+            .filter(|(parent, _)| parent.is_route() || parent.kind == "Service");
         for (parent, _) in linked {
             nodes.insert(parent.clone(), TreeNode::new(parent.clone()));
         }
         for found in pods {
-            nodes.insert(ObjectKey::from(&found.status.object), create_object_node(&found.status));
+            nodes.insert(
+                ObjectKey::from(&found.status.object),
+                create_object_node(&found.status),
+            );
         }
     }
 
@@ -157,11 +188,17 @@ fn create_object_node(status: &ObjectStatus) -> TreeNode {
 }
 
 fn name_copy(original: &ObjectKey) -> ObjectKey {
-    ObjectKey { name: format!("{}{COPY_SUFFIX}", original.name), ..original.clone() }
+    ObjectKey {
+        name: format!("{}{COPY_SUFFIX}", original.name),
+        ..original.clone()
+    }
 }
 
 /// Returns the links in the order in which parents may claim their children. A copy is next to its original.
-fn list_links(topology: &Topology, nodes: &BTreeMap<ObjectKey, TreeNode>) -> Vec<(ObjectKey, ObjectKey)> {
+fn list_links(
+    topology: &Topology,
+    nodes: &BTreeMap<ObjectKey, TreeNode>,
+) -> Vec<(ObjectKey, ObjectKey)> {
     let mut links = vec![];
     for (parent, child) in &topology.links {
         links.push((parent.clone(), child.clone()));
@@ -192,7 +229,8 @@ fn take_tree(
         }
     }
 
-    node.children.sort_by_cached_key(|child| Reverse(child.find_worst_health()));
+    node.children
+        .sort_by_cached_key(|child| Reverse(child.find_worst_health()));
     Some(node)
 }
 
@@ -208,15 +246,24 @@ fn add_owned_pods(workload: &mut TreeNode, pods: &[PodStatus]) {
         if owner == workload.key.format() {
             add_pods(workload, pods);
         } else {
-            workload.children.push(create_owner_node(&workload.key.namespace, owner, pods));
+            workload
+                .children
+                .push(create_owner_node(&workload.key.namespace, owner, pods));
         }
     }
 }
 
 fn create_owner_node(namespace: &str, owner: &str, pods: Vec<&PodStatus>) -> TreeNode {
     let (kind, name) = owner.split_once('/').unwrap_or(("", owner));
-    let key = ObjectKey { namespace: namespace.to_owned(), kind: kind.to_owned(), name: name.to_owned() };
-    let healthy = pods.iter().filter(|pod| find_pod_health(pod) == Health::Healthy).count();
+    let key = ObjectKey {
+        namespace: namespace.to_owned(),
+        kind: kind.to_owned(),
+        name: name.to_owned(),
+    };
+    let healthy = pods
+        .iter()
+        .filter(|pod| find_pod_health(pod) == Health::Healthy)
+        .count();
 
     let mut node = TreeNode {
         health: pods.iter().map(|pod| find_pod_health(pod)).max(),
@@ -232,9 +279,17 @@ fn add_pods(owner: &mut TreeNode, mut pods: Vec<&PodStatus>) {
     owner.omitted_pods = pods.len().saturating_sub(MAX_PODS);
 
     for pod in pods.into_iter().take(MAX_PODS) {
-        let key = ObjectKey { namespace: owner.key.namespace.clone(), kind: "Pod".to_owned(), name: pod.name.clone() };
+        let key = ObjectKey {
+            namespace: owner.key.namespace.clone(),
+            kind: "Pod".to_owned(),
+            name: pod.name.clone(),
+        };
         // A ready pod runs, so its phase says nothing new.
-        let reason = if pod.reason.is_empty() && !pod.ready { &pod.phase } else { &pod.reason };
+        let reason = if pod.reason.is_empty() && !pod.ready {
+            &pod.phase
+        } else {
+            &pod.reason
+        };
 
         owner.children.push(TreeNode {
             health: Some(find_pod_health(pod)),

@@ -48,19 +48,39 @@ impl ObjectChoice {
 
 /// Returns true if the page of a task lists pods. Those of a large task would take too long to read.
 pub fn lists_pods(task: &TaskStatus) -> bool {
-    task.objects.len() <= MAX_OBJECTS_WITH_PODS && task.objects.iter().any(|status| has_pods(&status.object.kind))
+    task.objects.len() <= MAX_OBJECTS_WITH_PODS
+        && task
+            .objects
+            .iter()
+            .any(|status| has_pods(&status.object.kind))
 }
 
 /// Renders the section.
-pub(super) fn render_objects(task: &TaskStatus, trees: Vec<TreeNode>, chosen: &ObjectChoice, now: Timestamp) -> Markup {
+pub(super) fn render_objects(
+    task: &TaskStatus,
+    trees: Vec<TreeNode>,
+    chosen: &ObjectChoice,
+    now: Timestamp,
+) -> Markup {
     let Some(first) = task.objects.first() else {
         return html! { p.soft { "The task has no objects in the cluster." } };
     };
 
     let namespace = &first.object.namespace;
-    let shows_namespaces = task.objects.iter().any(|status| status.object.namespace != *namespace);
-    let view = TreeView { task: task.id, shows_namespaces, now };
-    let healthy = task.objects.iter().filter(|status| status.health == Health::Healthy).count();
+    let shows_namespaces = task
+        .objects
+        .iter()
+        .any(|status| status.object.namespace != *namespace);
+    let view = TreeView {
+        task: task.id,
+        shows_namespaces,
+        now,
+    };
+    let healthy = task
+        .objects
+        .iter()
+        .filter(|status| status.health == Health::Healthy)
+        .count();
 
     html! {
         p.hint {
@@ -81,8 +101,15 @@ pub(super) fn render_objects(task: &TaskStatus, trees: Vec<TreeNode>, chosen: &O
 }
 
 /// Renders all objects, or those of one kind with their parents.
-fn render_chosen(task: &TaskStatus, mut trees: Vec<TreeNode>, chosen: &str, view: &TreeView) -> Markup {
-    retain_branches(&mut trees, &|node| chosen == ALL_OBJECTS || node.key.kind == chosen);
+fn render_chosen(
+    task: &TaskStatus,
+    mut trees: Vec<TreeNode>,
+    chosen: &str,
+    view: &TreeView,
+) -> Markup {
+    retain_branches(&mut trees, &|node| {
+        chosen == ALL_OBJECTS || node.key.kind == chosen
+    });
 
     html! {
         h3 #listed { @if chosen == ALL_OBJECTS { "All objects" } @else { "Kind: " (chosen) } }
@@ -93,11 +120,18 @@ fn render_chosen(task: &TaskStatus, mut trees: Vec<TreeNode>, chosen: &str, view
 
 /// Renders the least healthy objects with their parents.
 fn render_unhealthy(task: &TaskStatus, mut trees: Vec<TreeNode>, view: &TreeView) -> Markup {
-    let mut unhealthy: Vec<_> = task.objects.iter().filter(|status| status.health != Health::Healthy).collect();
+    let mut unhealthy: Vec<_> = task
+        .objects
+        .iter()
+        .filter(|status| status.health != Health::Healthy)
+        .collect();
     unhealthy.sort_by_key(|status| (Reverse(status.health), status.reason.is_empty()));
 
-    let shown: BTreeSet<_> =
-        unhealthy.iter().take(MAX_UNHEALTHY_OBJECTS).map(|status| ObjectKey::from(&status.object)).collect();
+    let shown: BTreeSet<_> = unhealthy
+        .iter()
+        .take(MAX_UNHEALTHY_OBJECTS)
+        .map(|status| ObjectKey::from(&status.object))
+        .collect();
     retain_branches(&mut trees, &|node| shown.contains(&node.key));
 
     html! {
@@ -116,7 +150,11 @@ fn render_unhealthy(task: &TaskStatus, mut trees: Vec<TreeNode>, view: &TreeView
 fn render_summary(task: &TaskStatus, chosen: &ObjectChoice) -> Markup {
     let mut kinds = BTreeMap::<&str, BTreeMap<Health, usize>>::new();
     for status in &task.objects {
-        *kinds.entry(&status.object.kind).or_default().entry(status.health).or_default() += 1;
+        *kinds
+            .entry(&status.object.kind)
+            .or_default()
+            .entry(status.health)
+            .or_default() += 1;
     }
 
     html! {

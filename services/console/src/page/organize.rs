@@ -39,7 +39,10 @@ const ESCAPED_CHARACTERS: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-');
 
 /// Returns the path of the page that manages a contest.
 pub fn manage_path(contest: &str) -> String {
-    format!("/organize/contests/{}", utf8_percent_encode(contest, ESCAPED_CHARACTERS))
+    format!(
+        "/organize/contests/{}",
+        utf8_percent_encode(contest, ESCAPED_CHARACTERS)
+    )
 }
 
 /// Renders the link to the form for a new contest.
@@ -48,8 +51,11 @@ pub(super) fn render_new_button() -> Markup {
 }
 
 fn render_page(title: &str, signed_in: Option<&str>, content: &Markup) -> Markup {
-    Frame { more_styles: Some(&CONTEST_STYLES), ..Frame::new(title, NavigationItem::Contests, signed_in) }
-        .around(content)
+    Frame {
+        more_styles: Some(&CONTEST_STYLES),
+        ..Frame::new(title, NavigationItem::Contests, signed_in)
+    }
+    .around(content)
 }
 
 /// Renders a warning if only this computer reaches the address.

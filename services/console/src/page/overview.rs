@@ -113,12 +113,19 @@ pub fn overview(overview: &Overview, signed_in: Option<&str>) -> Markup {
         h1 { "Overview" }
         div #live data-changes="/changes/overview" { (overview_live(overview)) }
     };
-    Frame { refresh: Some(REFRESH), ..Frame::new("Overview", NavigationItem::Overview, signed_in) }.around(&content)
+    Frame {
+        refresh: Some(REFRESH),
+        ..Frame::new("Overview", NavigationItem::Overview, signed_in)
+    }
+    .around(&content)
 }
 
 /// Returns the text that a screen reader announces after a change.
 pub fn announce_overview(overview: &Overview) -> String {
-    attention::summarize_issues(&attention::list_issues(overview), &attention::list_unchecked(overview))
+    attention::summarize_issues(
+        &attention::list_issues(overview),
+        &attention::list_unchecked(overview),
+    )
 }
 
 /// Renders the live part of the page.
@@ -143,12 +150,22 @@ pub fn overview_live(overview: &Overview) -> Markup {
 }
 
 /// Renders a section, or the reason why it cannot be shown. Parts that the installation does not have are left out.
-fn render_section<T>(id: &str, path: &str, title: &str, part: &Part<T>, render: impl FnOnce(&T) -> Markup) -> Markup {
+fn render_section<T>(
+    id: &str,
+    path: &str,
+    title: &str,
+    part: &Part<T>,
+    render: impl FnOnce(&T) -> Markup,
+) -> Markup {
     let content = match part {
         Ok(content) => render(content),
         Err(PartError::NotInstalled) => return html! {},
-        Err(PartError::NotPermitted) => html! { p.soft { "Your token has no permission to read this." } },
-        Err(PartError::NotResponding) => html! { p.bad { "Not responding. Nothing is lost; this page tries again." } },
+        Err(PartError::NotPermitted) => {
+            html! { p.soft { "Your token has no permission to read this." } }
+        }
+        Err(PartError::NotResponding) => {
+            html! { p.bad { "Not responding. Nothing is lost; this page tries again." } }
+        }
     };
     html! {
         section.part aria-labelledby={ "part-" (id) } data-key=(id) {
@@ -174,13 +191,25 @@ fn render_contests(contests: &[OpenContest], flow: Option<&Flow>) -> Markup {
     }
 }
 
-fn render_contest(OpenContest { contest, definition, standings }: &OpenContest) -> Markup {
+fn render_contest(
+    OpenContest {
+        contest,
+        definition,
+        standings,
+    }: &OpenContest,
+) -> Markup {
     let standings = standings.as_ref().ok();
     let counted = standings.map(|standings| standings.totals.counted);
-    let board = definition.as_ref().zip(standings.filter(|standings| !standings.hidden && counted > Some(0)));
+    let board = definition
+        .as_ref()
+        .zip(standings.filter(|standings| !standings.hidden && counted > Some(0)));
     let board = board.and_then(|(definition, standings)| {
         let rules = &definition.tallies[definition.board];
-        Some(TitledTally { definition, rules, ranking: standings.tallies.get(&rules.name)? })
+        Some(TitledTally {
+            definition,
+            rules,
+            ranking: standings.tallies.get(&rules.name)?,
+        })
     });
     html! {
         figure.chart data-key=(contest.name) {
@@ -206,7 +235,10 @@ fn render_contest(OpenContest { contest, definition, standings }: &OpenContest) 
 }
 
 fn is_stuck(rule: &RuleStatus) -> bool {
-    matches!(rule.condition(), RuleCondition::NotApplied | RuleCondition::MetricMissing)
+    matches!(
+        rule.condition(),
+        RuleCondition::NotApplied | RuleCondition::MetricMissing
+    )
 }
 
 fn render_scaling(scaling: &ScalingSteps, is_simulated: bool, now: Timestamp) -> Markup {

@@ -37,7 +37,12 @@ struct PodCause {
 /// Renders the explanation, the notices and the last lines of crashed containers.
 pub(super) fn render_reason(task: &TaskStatus, pods: &[ObjectPods]) -> Markup {
     let explanation = explain_task(task, pods);
-    let notices = render_notices(task, explanation.as_ref().map_or("", |explanation| explanation.text.as_str()));
+    let notices = render_notices(
+        task,
+        explanation
+            .as_ref()
+            .map_or("", |explanation| explanation.text.as_str()),
+    );
     html! {
         @if let Some(Explanation { text, detail, is_problem }) = explanation {
             p.reason.bad[is_problem].busy[!is_problem] #reason {
@@ -59,11 +64,21 @@ pub(super) fn render_reason(task: &TaskStatus, pods: &[ObjectPods]) -> Markup {
 
 /// Renders deleted volume claims, Services without ready pods and edited objects. Skips the subject of `explanation`.
 fn render_notices(task: &TaskStatus, explanation: &str) -> Markup {
-    let noticed = task.objects.iter().filter(|status| NOTICED_REASONS.contains(&status.reason.as_str()));
-    let unexplained = noticed.filter(|status| !explanation.starts_with(&format!("{} ", status.object)));
-    let problems = task.revisions.iter().take(1).flat_map(|revision| &revision.problems);
-    let deleted: Vec<_> =
-        problems.filter(|problem| problem.code == "claim_deleted").map(|problem| problem.object.as_str()).collect();
+    let noticed = task
+        .objects
+        .iter()
+        .filter(|status| NOTICED_REASONS.contains(&status.reason.as_str()));
+    let unexplained =
+        noticed.filter(|status| !explanation.starts_with(&format!("{} ", status.object)));
+    let problems = task
+        .revisions
+        .iter()
+        .take(1)
+        .flat_map(|revision| &revision.problems);
+    let deleted: Vec<_> = problems
+        .filter(|problem| problem.code == "claim_deleted")
+        .map(|problem| problem.object.as_str())
+        .collect();
     html! {
         @for status in unexplained.take(MAX_OBJECT_NOTICES) {
             @let is_problem = status.health == Health::Degraded;
@@ -83,16 +98,19 @@ pub fn needs_attention(task: &TaskStatus) -> bool {
     match task.state {
         State::Failed | State::RollbackBlocked | State::Rejected => true,
         State::Done => task.health == Health::Degraded,
-        State::ApplyingInCluster => {
-            task.objects.iter().any(|object| find_severity(object, &[]) != Severity::Progressing)
-        }
+        State::ApplyingInCluster => task
+            .objects
+            .iter()
+            .any(|object| find_severity(object, &[]) != Severity::Progressing),
         State::Pending | State::RollingBack | State::RolledBack | State::Superseded => false,
     }
 }
 
 /// Returns the problem of a task that needs attention, for a table.
 pub(super) fn summarize_problem(task: &TaskStatus) -> Option<String> {
-    let text = explain_task(task, &[]).filter(|_| needs_attention(task))?.text;
+    let text = explain_task(task, &[])
+        .filter(|_| needs_attention(task))?
+        .text;
     Some(match text.char_indices().nth(MAX_SUMMARY_LENGTH) {
         Some((end, _)) => format!("{}…", &text[..end]),
         None => text,
@@ -104,16 +122,36 @@ fn explain_task(task: &TaskStatus, pods: &[ObjectPods]) -> Option<Explanation> {
     if task.state == State::RolledBack {
         return None;
     }
-    if let Some(explanation) = task.revisions.first().and_then(|revision| explain_revision(task, revision, pods)) {
+    if let Some(explanation) = task
+        .revisions
+        .first()
+        .and_then(|revision| explain_revision(task, revision, pods))
+    {
         return Some(explanation);
     }
-    let unhealthy = || task.objects.iter().filter(|object| object.health != Health::Healthy);
+    let unhealthy = || {
+        task.objects
+            .iter()
+            .filter(|object| object.health != Health::Healthy)
+    };
     let severity = |object: &ObjectStatus| find_severity(object, pods);
-    let worst = unhealthy().reduce(|worst, next| if severity(next) > severity(worst) { next } else { worst })?;
-    let copy = task.trial_step.and_then(|step| unhealthy().find(|object| object.reason == step.as_str()));
+    let worst = unhealthy().reduce(|worst, next| {
+        if severity(next) > severity(worst) {
+            next
+        } else {
+            worst
+        }
+    })?;
+    let copy = task
+        .trial_step
+        .and_then(|step| unhealthy().find(|object| object.reason == step.as_str()));
     if let Some(copy) = copy.filter(|_| severity(worst) == Severity::Progressing) {
         let text = format!("Rollout with {}: {}", copy.object, copy.message);
-        return Some(Explanation { text, detail: None, is_problem: false });
+        return Some(Explanation {
+            text,
+            detail: None,
+            is_problem: false,
+        });
     }
     let state = match severity(worst) {
         Severity::Degraded => "is not healthy",
@@ -122,39 +160,73 @@ fn explain_task(task: &TaskStatus, pods: &[ObjectPods]) -> Option<Explanation> {
     };
     let more = match unhealthy().count() - 1 {
         0 => String::new(),
-        others => format!("; {} not healthy", format_phrase(others, "more object is", "more objects are")),
+        others => format!(
+            "; {} not healthy",
+            format_phrase(others, "more object is", "more objects are")
+        ),
     };
     let (cause, detail) = explain_object(worst, pods);
     let text = format!("{} {state}{cause}{more}", worst.object);
-    Some(Explanation { text, detail, is_problem: severity(worst) != Severity::Progressing })
+    Some(Explanation {
+        text,
+        detail,
+        is_problem: severity(worst) != Severity::Progressing,
+    })
 }
 
 /// Explains a revision that was rejected or failed by its first error.
-fn explain_revision(task: &TaskStatus, revision: &RevisionStatus, pods: &[ObjectPods]) -> Option<Explanation> {
+fn explain_revision(
+    task: &TaskStatus,
+    revision: &RevisionStatus,
+    pods: &[ObjectPods],
+) -> Option<Explanation> {
     let ending = match revision.state {
         State::Rejected => "was rejected",
         State::Failed => "failed",
         State::RollbackBlocked => "cannot delete all objects",
         _ => return None,
     };
-    let error = revision.problems.iter().find(|problem| problem.is_error())?;
+    let error = revision
+        .problems
+        .iter()
+        .find(|problem| problem.is_error())?;
     if [RUN_FAILED, RUN_STOPPED].contains(&error.code.as_str()) {
-        return Some(Explanation { text: error.message.clone(), detail: None, is_problem: true });
+        return Some(Explanation {
+            text: error.message.clone(),
+            detail: None,
+            is_problem: true,
+        });
     }
-    let object = if error.object.is_empty() { String::new() } else { format!("{}: ", error.object) };
-    let status = task.objects.iter().find(|status| status.object.to_string() == error.object);
-    let cause = status.filter(|_| revision.state == State::Failed).and_then(|status| find_cause(status, pods));
+    let object = if error.object.is_empty() {
+        String::new()
+    } else {
+        format!("{}: ", error.object)
+    };
+    let status = task
+        .objects
+        .iter()
+        .find(|status| status.object.to_string() == error.object);
+    let cause = status
+        .filter(|_| revision.state == State::Failed)
+        .and_then(|status| find_cause(status, pods));
     let (cause, detail) = match cause {
         Some(PodCause { plain, message }) => (plain, Some(message)),
         None => (error.message.clone(), None),
     };
     let text = match task.describe_automatic_revert() {
         Some(reverted) => {
-            format!("The task was {reverted}, because revision {} failed: {object}{cause}", revision.revision)
+            format!(
+                "The task was {reverted}, because revision {} failed: {object}{cause}",
+                revision.revision
+            )
         }
         None => format!("Revision {} {ending}: {object}{cause}", revision.revision),
     };
-    Some(Explanation { text, detail, is_problem: true })
+    Some(Explanation {
+        text,
+        detail,
+        is_problem: true,
+    })
 }
 
 /// Returns the cause, after a colon, and the cluster's message if the cause does not quote it.
@@ -176,13 +248,22 @@ fn find_cause(status: &ObjectStatus, pods: &[ObjectPods]) -> Option<PodCause> {
         return None;
     }
     let cause = |reason: &str, message: &str| {
-        let failure = PodFailure::classify(reason, message).filter(|failure| failure.is_failure())?;
-        Some(PodCause { plain: failure.to_string(), message: message.to_owned() })
+        let failure =
+            PodFailure::classify(reason, message).filter(|failure| failure.is_failure())?;
+        Some(PodCause {
+            plain: failure.to_string(),
+            message: message.to_owned(),
+        })
     };
     // In older records, a missed deadline replaces the reason of the object, but not that of its pods.
-    let pods = pods.iter().filter(|of| of.status.object == status.object).flat_map(|of| &of.pods);
-    cause(&status.reason, &status.message)
-        .or_else(|| pods.filter(|pod| !pod.ready).find_map(|pod| cause(&pod.reason, &pod.message)))
+    let pods = pods
+        .iter()
+        .filter(|of| of.status.object == status.object)
+        .flat_map(|of| &of.pods);
+    cause(&status.reason, &status.message).or_else(|| {
+        pods.filter(|pod| !pod.ready)
+            .find_map(|pod| cause(&pod.reason, &pod.message))
+    })
 }
 
 /// Severity of an unhealthy object.

@@ -43,12 +43,26 @@ pub struct BoardPage {
 impl BoardPage {
     /// Returns the address of a page of the board, with these environments.
     fn url(&self, path: &str, environments: &str, number: usize) -> String {
-        build_url(path, &BoardSelection { environments: environments.to_owned(), ..self.selection.clone() }, number)
+        build_url(
+            path,
+            &BoardSelection {
+                environments: environments.to_owned(),
+                ..self.selection.clone()
+            },
+            number,
+        )
     }
 
     /// Returns the address of the services with problems.
     fn problems_url(&self) -> String {
-        build_url(PATH, &BoardSelection { problems: true, ..self.selection.clone() }, 0)
+        build_url(
+            PATH,
+            &BoardSelection {
+                problems: true,
+                ..self.selection.clone()
+            },
+            0,
+        )
     }
 
     /// Returns the address for the script, which adds the tag of the board that it has.
@@ -59,7 +73,8 @@ impl BoardPage {
     }
 
     fn table_page(&self) -> TablePage {
-        let size = (MAX_CELLS / self.board.environments.len().max(1)).clamp(PAGE_SIZES.0, PAGE_SIZES.1);
+        let size =
+            (MAX_CELLS / self.board.environments.len().max(1)).clamp(PAGE_SIZES.0, PAGE_SIZES.1);
         TablePage::new(self.number, size, self.board.services.len())
     }
 }
@@ -67,10 +82,16 @@ impl BoardPage {
 /// Returns the address of a page of this part of the board.
 fn build_url(path: &str, selection: &BoardSelection, number: usize) -> String {
     let text = |key: &str, value: &str| {
-        (!value.is_empty()).then(|| format!("{key}={}", utf8_percent_encode(value, NON_ALPHANUMERIC)))
+        (!value.is_empty())
+            .then(|| format!("{key}={}", utf8_percent_encode(value, NON_ALPHANUMERIC)))
     };
     let flag = |key: &str, set: bool| set.then(|| format!("{key}=true"));
-    let BoardSelection { environments, search, problems, drift } = selection;
+    let BoardSelection {
+        environments,
+        search,
+        problems,
+        drift,
+    } = selection;
     let query = [
         text("environment", environments),
         text("search", search),
@@ -79,7 +100,11 @@ fn build_url(path: &str, selection: &BoardSelection, number: usize) -> String {
         (number > 0).then(|| format!("page={number}")),
     ];
     let query = query.into_iter().flatten().collect::<Vec<_>>().join("&");
-    if query.is_empty() { path.to_owned() } else { format!("{path}?{query}") }
+    if query.is_empty() {
+        path.to_owned()
+    } else {
+        format!("{path}?{query}")
+    }
 }
 
 /// Renders the board.
@@ -92,11 +117,20 @@ pub fn releases(page: &BoardPage, is_simulated: bool, signed_in: Option<&str>) -
         (render_filter(page))
         div #live data-changes=(changes) data-events=(events) data-version=(page.tag) { (releases_live(page)) }
     };
-    Frame { refresh: Some(REFRESH), ..Frame::new("Versions", NavigationItem::Versions, signed_in) }.around(&content)
+    Frame {
+        refresh: Some(REFRESH),
+        ..Frame::new("Versions", NavigationItem::Versions, signed_in)
+    }
+    .around(&content)
 }
 
 fn render_filter(page: &BoardPage) -> Markup {
-    let BoardSelection { environments, search, problems, drift } = &page.selection;
+    let BoardSelection {
+        environments,
+        search,
+        problems,
+        drift,
+    } = &page.selection;
     html! {
         form.row method="get" action=(PATH) role="search" aria-label="Versions" {
             div.whole {
@@ -130,7 +164,12 @@ pub fn announce_releases(page: &BoardPage) -> String {
 }
 
 fn count_problems(board: &VersionBoard) -> usize {
-    board.services.iter().flat_map(|row| row.cells.values()).filter(|cell| cell.state.is_problem()).count()
+    board
+        .services
+        .iter()
+        .flat_map(|row| row.cells.values())
+        .filter(|cell| cell.state.is_problem())
+        .count()
 }
 
 /// Renders the live part of the board.

@@ -42,8 +42,15 @@ pub(super) fn render_result(task: &TaskStatus, result: &Result<ResultPreview, St
 fn render_preview(task: &TaskStatus, preview: &ResultPreview) -> Markup {
     // The server ignores `revision` and sends the newest result. The parameter changes the address with each revision,
     // so that an open page loads the new picture.
-    let path = format!("/tasks/{}/result?revision={}", task.id, task.desired_revision);
-    let name = if preview.name.is_empty() { "result" } else { &preview.name };
+    let path = format!(
+        "/tasks/{}/result?revision={}",
+        task.id, task.desired_revision
+    );
+    let name = if preview.name.is_empty() {
+        "result"
+    } else {
+        &preview.name
+    };
     html! {
         p { a href=(path) { (name) } @if let Some(bytes) = preview.bytes { " " span.soft { (format_bytes(bytes)) } } }
         @match &preview.content {

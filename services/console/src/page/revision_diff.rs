@@ -57,7 +57,10 @@ enum DiffLine {
 
 /// Renders the page with the differences.
 pub fn revision_diff(task: &TaskStatus, pair: &RevisionPair, signed_in: Option<&str>) -> Markup {
-    let title = format!("Changes to {} between revisions {} and {}", task.name, pair.from, pair.to);
+    let title = format!(
+        "Changes to {} between revisions {} and {}",
+        task.name, pair.from, pair.to
+    );
     let content = html! {
         p { a href={ "/tasks/" (task.id) "#history" } { "← Task " (task.name) } }
         h1 { (title) }
@@ -108,8 +111,13 @@ fn compare_revisions(old: &Rendered, new: &Rendered) -> Vec<DifferingObject> {
     let new = format_objects(new);
     let deadline = Instant::now() + TIMEOUT;
     let names: BTreeSet<_> = old.keys().chain(new.keys()).collect();
-    let differing = names.into_iter().filter(|name| old.get(*name) != new.get(*name));
-    let mut room = PageRoom { lines: MAX_LINES, bytes: MAX_BYTES };
+    let differing = names
+        .into_iter()
+        .filter(|name| old.get(*name) != new.get(*name));
+    let mut room = PageRoom {
+        lines: MAX_LINES,
+        bytes: MAX_BYTES,
+    };
     let compare = |name: &String| {
         let before = old.get(name);
         let after = new.get(name);
@@ -123,7 +131,12 @@ fn compare_revisions(old: &Rendered, new: &Rendered) -> Vec<DifferingObject> {
         let number = all.len();
         let lines: Vec<_> = all.into_iter().take_while(|line| room.take(line)).collect();
         let left_out = number - lines.len();
-        DifferingObject { name: name.clone(), change, lines, left_out }
+        DifferingObject {
+            name: name.clone(),
+            change,
+            lines,
+            left_out,
+        }
     };
     differing.map(compare).collect()
 }
@@ -137,8 +150,13 @@ struct PageRoom {
 impl PageRoom {
     /// Takes the room for a line. Returns false if there is too little.
     fn take(&mut self, line: &DiffLine) -> bool {
-        let bytes = if let DiffLine::Text(_, text) = line { text.len() } else { 0 };
-        let (Some(lines), Some(bytes)) = (self.lines.checked_sub(1), self.bytes.checked_sub(bytes)) else {
+        let bytes = if let DiffLine::Text(_, text) = line {
+            text.len()
+        } else {
+            0
+        };
+        let (Some(lines), Some(bytes)) = (self.lines.checked_sub(1), self.bytes.checked_sub(bytes))
+        else {
             return false;
         };
         *self = Self { lines, bytes };
@@ -149,17 +167,33 @@ impl PageRoom {
 /// Returns the manifests as YAML by kind, namespace and name.
 fn format_objects(rendered: &Rendered) -> BTreeMap<String, String> {
     let name = |object: &RenderedObject| {
-        let value = |pointer| object.manifest.pointer(pointer).and_then(|value| value.as_str()).unwrap_or_default();
+        let value = |pointer| {
+            object
+                .manifest
+                .pointer(pointer)
+                .and_then(|value| value.as_str())
+                .unwrap_or_default()
+        };
         let kind = value("/kind");
         let namespace = value("/metadata/namespace");
         let name = value("/metadata/name");
-        if namespace.is_empty() { format!("{kind}/{name}") } else { format!("{kind}/{name} in {namespace}") }
+        if namespace.is_empty() {
+            format!("{kind}/{name}")
+        } else {
+            format!("{kind}/{name} in {namespace}")
+        }
     };
-    rendered.objects.iter().map(|object| (name(object), manifests::to_yaml(&object.manifest))).collect()
+    rendered
+        .objects
+        .iter()
+        .map(|object| (name(object), manifests::to_yaml(&object.manifest)))
+        .collect()
 }
 
 fn compare_texts(old: &str, new: &str, deadline: Instant) -> Vec<DiffLine> {
-    let diff = TextDiff::configure().deadline(deadline).diff_lines(old, new);
+    let diff = TextDiff::configure()
+        .deadline(deadline)
+        .diff_lines(old, new);
     let mut lines = vec![];
     for group in diff.grouped_ops(CONTEXT) {
         if !lines.is_empty() {

@@ -25,7 +25,11 @@ const MAX_IMAGES: usize = 10;
 pub const HISTORY_PAGE_SIZE: usize = 100;
 
 /// Renders the newest revisions.
-pub(super) fn render_newest_revisions(task: &TaskStatus, history: &[HistoryEntry], now: Timestamp) -> Markup {
+pub(super) fn render_newest_revisions(
+    task: &TaskStatus,
+    history: &[HistoryEntry],
+    now: Timestamp,
+) -> Markup {
     let newest = &task.revisions[..task.revisions.len().min(MAX_REVISIONS)];
 
     html! {
@@ -66,8 +70,13 @@ pub fn task_history(
 
 /// Renders the form that compares any two revisions, by default the newest ones.
 fn render_comparison_form(task: &TaskStatus) -> Markup {
-    let mut comparable = task.revisions.iter().filter(|revision| revision.has_objects());
-    let (Some(to), Some(from)) = (comparable.next(), comparable.next()) else { return html! {} };
+    let mut comparable = task
+        .revisions
+        .iter()
+        .filter(|revision| revision.has_objects());
+    let (Some(to), Some(from)) = (comparable.next(), comparable.next()) else {
+        return html! {};
+    };
     html! {
         form.row method="get" action={ "/tasks/" (task.id) "/diff" } data-key="compare" {
             @for (name, label, revision) in [("from", "From revision", from), ("to", "To revision", to)] {
@@ -83,7 +92,12 @@ fn render_comparison_form(task: &TaskStatus) -> Markup {
 }
 
 /// Renders revisions as a table. The roles keep it a table for screen readers on phones, where each row is a card.
-fn render_table(task: &TaskStatus, revisions: &[RevisionStatus], history: &[HistoryEntry], now: Timestamp) -> Markup {
+fn render_table(
+    task: &TaskStatus,
+    revisions: &[RevisionStatus],
+    history: &[HistoryEntry],
+    now: Timestamp,
+) -> Markup {
     html! {
         div.scroll tabindex="0" role="region" aria-label="Revisions" #revisions {
             table.cards role="table" {
@@ -104,9 +118,19 @@ fn render_table(task: &TaskStatus, revisions: &[RevisionStatus], history: &[Hist
     }
 }
 
-fn render_row(task: &TaskStatus, revision: &RevisionStatus, entry: Option<&HistoryEntry>, now: Timestamp) -> Markup {
-    let sender = entry.map(HistoryEntry::format_sender).or_else(|| revision.actor.clone());
-    let start = revision.transitions.first().map_or(task.created, |step| step.time);
+fn render_row(
+    task: &TaskStatus,
+    revision: &RevisionStatus,
+    entry: Option<&HistoryEntry>,
+    now: Timestamp,
+) -> Markup {
+    let sender = entry
+        .map(HistoryEntry::format_sender)
+        .or_else(|| revision.actor.clone());
+    let start = revision
+        .transitions
+        .first()
+        .map_or(task.created, |step| step.time);
 
     html! {
         tr data-key=(revision.revision) role="row" {
@@ -129,10 +153,16 @@ fn render_row(task: &TaskStatus, revision: &RevisionStatus, entry: Option<&Histo
 }
 
 /// Renders the command of a revision, with its message, its commit and its new images.
-fn render_change(task: &TaskStatus, revision: &RevisionStatus, entry: Option<&HistoryEntry>) -> Markup {
+fn render_change(
+    task: &TaskStatus,
+    revision: &RevisionStatus,
+    entry: Option<&HistoryEntry>,
+) -> Markup {
     let command = match revision.command {
         CommandKind::Apply => format!("apply {}", format_count(revision.files, "file")),
-        CommandKind::Revert => revision.describe_revert().unwrap_or_else(|| "revert to an earlier revision".to_owned()),
+        CommandKind::Revert => revision
+            .describe_revert()
+            .unwrap_or_else(|| "revert to an earlier revision".to_owned()),
         CommandKind::Delete => "delete".to_owned(),
     };
     let provenance = task.find_provenance(revision);
@@ -154,7 +184,12 @@ fn render_change(task: &TaskStatus, revision: &RevisionStatus, entry: Option<&Hi
 
 /// Renders the duration of a revision, which opens the list of its state changes.
 fn render_transitions(revision: &RevisionStatus, start: Timestamp) -> Markup {
-    let end = revision.transitions.iter().map(|step| step.time).max().unwrap_or(start);
+    let end = revision
+        .transitions
+        .iter()
+        .map(|step| step.time)
+        .max()
+        .unwrap_or(start);
 
     html! {
         details {
@@ -173,7 +208,9 @@ fn render_transitions(revision: &RevisionStatus, start: Timestamp) -> Markup {
 
 fn render_links(task: &TaskStatus, revision: &RevisionStatus) -> Markup {
     let number = revision.revision;
-    let can_revert = revision.state == State::Done && number != task.desired_revision && !task.state.is_deletion();
+    let can_revert = revision.state == State::Done
+        && number != task.desired_revision
+        && !task.state.is_deletion();
 
     html! {
         a href={ "/tasks/" (task.id) "/manifests?revision=" (number) } aria-label={ "Manifests of revision " (number) } { "Manifests" }
@@ -199,6 +236,11 @@ fn describe_step(revision: &RevisionStatus, step: &Transition) -> String {
 
 /// Returns the newest earlier revision with which this one can be compared.
 fn find_previous(task: &TaskStatus, revision: &RevisionStatus) -> Option<Revision> {
-    let mut earlier = task.revisions.iter().filter(|other| other.revision < revision.revision);
-    earlier.find(|other| revision.has_objects() && other.has_objects()).map(|other| other.revision)
+    let mut earlier = task
+        .revisions
+        .iter()
+        .filter(|other| other.revision < revision.revision);
+    earlier
+        .find(|other| revision.has_objects() && other.has_objects())
+        .map(|other| other.revision)
 }

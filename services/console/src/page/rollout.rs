@@ -30,10 +30,16 @@ impl ReplicaCounts {
         let figures = message.split(':').next()?;
         let mut parts = figures.split([',', ';']).map(str::trim);
 
-        let (ready, desired) = parts.find_map(|part| part.strip_prefix("ready "))?.split_once('/')?;
+        let (ready, desired) = parts
+            .find_map(|part| part.strip_prefix("ready "))?
+            .split_once('/')?;
         let old = parts.find_map(|part| part.split_once(" old")?.0.parse().ok());
 
-        Some(Self { ready: ready.parse().ok()?, desired: desired.parse().ok()?, old })
+        Some(Self {
+            ready: ready.parse().ok()?,
+            desired: desired.parse().ok()?,
+            old,
+        })
     }
 
     /// Returns the number of replicas that are both updated and ready. It is too low while old ones are not ready.
@@ -70,18 +76,27 @@ pub(super) fn render_rollout(task: &TaskStatus, topology: &Topology) -> Markup {
 }
 
 fn list_unready_workloads(task: &TaskStatus) -> Vec<(&ObjectStatus, ReplicaCounts)> {
-    let newest = task.revisions.iter().find(|revision| revision.state != State::Rejected);
+    let newest = task
+        .revisions
+        .iter()
+        .find(|revision| revision.state != State::Rejected);
     let is_unfinished = newest.is_some_and(|revision| {
-        matches!(revision.state, State::ApplyingInCluster | State::Failed) && !revision.is_reverted()
+        matches!(revision.state, State::ApplyingInCluster | State::Failed)
+            && !revision.is_reverted()
     });
     if !is_unfinished {
         return vec![];
     }
 
-    let workloads = task.objects.iter().filter(|status| Kind::named(&status.object.kind).has_rollouts());
+    let workloads = task
+        .objects
+        .iter()
+        .filter(|status| Kind::named(&status.object.kind).has_rollouts());
     let unready = workloads.filter(|status| status.health != Health::Healthy);
 
-    unready.filter_map(|status| Some((status, ReplicaCounts::parse(&status.message)?))).collect()
+    unready
+        .filter_map(|status| Some((status, ReplicaCounts::parse(&status.message)?)))
+        .collect()
 }
 
 fn render_replicas(status: &ObjectStatus, counts: ReplicaCounts) -> Markup {
@@ -113,7 +128,10 @@ fn render_trial(task: &TaskStatus, current: TrialStep, topology: &Topology) -> M
         return html! { p { (format_sentence(current.describe())) } };
     }
 
-    let is_canary = topology.strategies.values().any(|strategy| *strategy != RolloutStrategy::BlueGreen);
+    let is_canary = topology
+        .strategies
+        .values()
+        .any(|strategy| *strategy != RolloutStrategy::BlueGreen);
     let steps = list_steps(current, is_canary, topology.has_checks);
     let number = steps.iter().filter(|step| **step <= current).count();
     // The status does not say whether the earlier steps have succeeded, so they are not marked then.
@@ -143,7 +161,10 @@ fn list_steps(current: TrialStep, is_canary: bool, has_checks: bool) -> Vec<Tria
         TrialStep::Canary => is_canary,
         TrialStep::CheckingCanary => is_canary && has_checks,
         TrialStep::Switching => !is_canary,
-        TrialStep::StartingCopy | TrialStep::Updating | TrialStep::Returning | TrialStep::RemovingCopy => true,
+        TrialStep::StartingCopy
+        | TrialStep::Updating
+        | TrialStep::Returning
+        | TrialStep::RemovingCopy => true,
     });
     steps
 }

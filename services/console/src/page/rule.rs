@@ -22,12 +22,20 @@ const REFRESH: u32 = 10;
 /// Maximum number of decisions in the table.
 const MAX_DECISIONS: usize = 50;
 /// Choices for the length of a pause, in hours; 0 has no end.
-const PAUSES: [(u32, &str); 4] =
-    [(0, "until somebody resumes it"), (1, "for 1 hour"), (8, "for 8 hours"), (24, "for 24 hours")];
+const PAUSES: [(u32, &str); 4] = [
+    (0, "until somebody resumes it"),
+    (1, "for 1 hour"),
+    (8, "for 8 hours"),
+    (24, "for 24 hours"),
+];
 
 /// Periods to choose from.
-const PERIODS: [Option<Period>; 4] =
-    [Some(Period::Hour), Some(Period::SixHours), Some(Period::Day), Some(Period::Week)];
+const PERIODS: [Option<Period>; 4] = [
+    Some(Period::Hour),
+    Some(Period::SixHours),
+    Some(Period::Day),
+    Some(Period::Week),
+];
 
 /// Rule with everything that its page shows.
 #[derive(Debug, Clone)]
@@ -55,7 +63,11 @@ pub fn rule(details: &RuleDetails, is_simulated: bool, signed_in: Option<&str>) 
         (render_forms(rule, &path, signed_in))
         p { a href="/autoscaling" { "All scaling rules" } }
     };
-    Frame { refresh: Some(REFRESH), ..Frame::new(&rule.name, NavigationItem::Scaling, signed_in) }.around(&content)
+    Frame {
+        refresh: Some(REFRESH),
+        ..Frame::new(&rule.name, NavigationItem::Scaling, signed_in)
+    }
+    .around(&content)
 }
 
 /// Renders the live part of the page.

@@ -25,7 +25,10 @@ const UNESCAPED_CHARACTERS: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'
 
 /// Returns the path of a rule's page. The name of a tenant's rule contains a slash.
 pub fn rule_path(name: &str) -> String {
-    format!("/autoscaling/{}", utf8_percent_encode(name, UNESCAPED_CHARACTERS))
+    format!(
+        "/autoscaling/{}",
+        utf8_percent_encode(name, UNESCAPED_CHARACTERS)
+    )
 }
 
 /// Renders a page of the list of scaling rules.
@@ -41,7 +44,11 @@ pub fn rules(
         (super::render_simulation_note(is_simulated))
         div #live data-changes={ "/changes/autoscaling?page=" (number) } { (rules_live(all, number, now)) }
     };
-    Frame { refresh: Some(REFRESH), ..Frame::new("Scaling rules", NavigationItem::Scaling, signed_in) }.around(&content)
+    Frame {
+        refresh: Some(REFRESH),
+        ..Frame::new("Scaling rules", NavigationItem::Scaling, signed_in)
+    }
+    .around(&content)
 }
 
 /// Renders the live part of the page.

@@ -64,7 +64,10 @@ pub struct ListedRun {
 /// Returns the media type of a file that browsers may show as a picture.
 pub fn find_picture_type(path: &str) -> Option<&'static str> {
     let path = path.to_ascii_lowercase();
-    PICTURE_TYPES.into_iter().find(|(end, _)| path.ends_with(end)).map(|(_, media_type)| media_type)
+    PICTURE_TYPES
+        .into_iter()
+        .find(|(end, _)| path.ends_with(end))
+        .map(|(_, media_type)| media_type)
 }
 
 impl RunView {
@@ -79,7 +82,10 @@ impl RunView {
     }
 
     fn list_pictures(&self, max_bytes: u64) -> impl Iterator<Item = &ResultFile> {
-        self.status.files.iter().filter(move |file| file.bytes <= max_bytes && find_picture_type(&file.path).is_some())
+        self.status
+            .files
+            .iter()
+            .filter(move |file| file.bytes <= max_bytes && find_picture_type(&file.path).is_some())
     }
 }
 
@@ -102,7 +108,11 @@ pub fn local_run(view: &RunView, folder: &str, signed_in: Option<&str>) -> Marku
         div #live data-changes={ (view.base) "/changes" } { (run_live(view)) }
     };
     let refresh = (!view.status.phase.has_ended()).then_some(REFRESH);
-    Frame { refresh, ..Frame::new(name, NavigationItem::Overview, signed_in) }.around(&content)
+    Frame {
+        refresh,
+        ..Frame::new(name, NavigationItem::Overview, signed_in)
+    }
+    .around(&content)
 }
 
 /// Renders the runs on this computer, for the overview.

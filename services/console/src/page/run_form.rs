@@ -10,7 +10,9 @@ use document::amounts::format_bytes;
 use maud::{Markup, html};
 use task_model::{Problem, TaskId, TaskName, TaskStatus};
 
-use self::inputs::{MORE_INPUTS, PROGRAM_INPUTS, SERVERS, TextInput, find_field, name_server_input};
+use self::inputs::{
+    MORE_INPUTS, PROGRAM_INPUTS, SERVERS, TextInput, find_field, name_server_input,
+};
 use super::{
     format_count,
     frame::{Frame, NavigationItem},
@@ -57,23 +59,34 @@ impl RunForm {
 
     /// Returns the problems of a field; those of `None` belong to no field of the form.
     fn list_problems(&self, field: Option<&str>) -> Vec<Problem> {
-        self.problems.iter().filter(|problem| find_field(problem) == field).cloned().collect()
+        self.problems
+            .iter()
+            .filter(|problem| find_field(problem) == field)
+            .cloned()
+            .collect()
     }
 
     /// Returns true if an input below "More options" has a text or a problem.
     fn uses_more_options(&self) -> bool {
-        let is_used = |input: &TextInput| !self.text(input.name).is_empty() || self.mark_invalid(input.name).is_some();
+        let is_used = |input: &TextInput| {
+            !self.text(input.name).is_empty() || self.mark_invalid(input.name).is_some()
+        };
         MORE_INPUTS.iter().any(is_used)
     }
 
     /// Returns the value of `aria-invalid`.
     fn mark_invalid(&self, field: &str) -> Option<&'static str> {
-        self.problems.iter().any(|problem| find_field(problem) == Some(field)).then_some("true")
+        self.problems
+            .iter()
+            .any(|problem| find_field(problem) == Some(field))
+            .then_some("true")
     }
 
     /// Returns the ids of the elements that describe an input: its hint and its problems.
     fn description_ids(&self, field: &str) -> String {
-        let problems = self.mark_invalid(field).map(|_| format!(" {field}-problems"));
+        let problems = self
+            .mark_invalid(field)
+            .map(|_| format!(" {field}-problems"));
         format!("{field}-hint{}", problems.unwrap_or_default())
     }
 }
@@ -82,15 +95,22 @@ impl RunForm {
 pub fn runs_computation(task: &TaskStatus) -> bool {
     let has = |kind: &str, role: &str| {
         let name = format!("{}-{role}", task.name);
-        task.objects.iter().any(|status| status.object.kind == kind && status.object.name == name)
+        task.objects
+            .iter()
+            .any(|status| status.object.kind == kind && status.object.name == name)
     };
-    !task.state.is_deletion() && has("Job", "splitter") && has("Deployment", "worker") && has("Job", "joiner")
+    !task.state.is_deletion()
+        && has("Job", "splitter")
+        && has("Deployment", "worker")
+        && has("Job", "joiner")
 }
 
 /// Renders the page with the form.
 pub fn render_run_form(form: &RunForm, signed_in: Option<&str>) -> Markup {
     let last = form.last_run.as_ref();
-    let title = last.map_or("Run a computation".to_owned(), |last| format!("Run {} again", last.computation.name));
+    let title = last.map_or("Run a computation".to_owned(), |last| {
+        format!("Run {} again", last.computation.name)
+    });
     let content = html! {
         h1 { (title) }
         p {
@@ -180,9 +200,18 @@ fn render_field_problems(form: &RunForm, field: &str) -> Markup {
 }
 
 fn render_text(form: &RunForm, input: &TextInput) -> Markup {
-    let TextInput { name, label, hint, required } = input;
+    let TextInput {
+        name,
+        label,
+        hint,
+        required,
+    } = input;
     let is_fixed = *name == "name" && (form.last_run.is_some() || !form.text("upload").is_empty());
-    let hint = if is_fixed { "A task keeps its name." } else { *hint };
+    let hint = if is_fixed {
+        "A task keeps its name."
+    } else {
+        *hint
+    };
     html! {
         div {
             label for=(name) { (label) }
@@ -276,7 +305,10 @@ fn render_files(form: &RunForm) -> Markup {
 
 /// Renders the choice to keep the input files of the last run.
 fn render_kept_files(form: &RunForm) -> Markup {
-    let inputs = form.last_run.iter().flat_map(|last| &last.computation.inputs);
+    let inputs = form
+        .last_run
+        .iter()
+        .flat_map(|last| &last.computation.inputs);
     let names: Vec<&str> = inputs.map(|input| input.name.as_str()).collect();
     html! {
         @if !names.is_empty() {

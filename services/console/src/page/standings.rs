@@ -32,7 +32,10 @@ pub(super) fn state_badge(state: ContestState, is_final: bool) -> Markup {
 
 /// Renders the notice that ballots are lost, if any are.
 pub(super) fn render_loss(contest: &str, lost: u64, is_accepted: bool) -> Markup {
-    let ballots = format!("{} lost", format_phrase(lost, "accepted ballot is", "accepted ballots are"));
+    let ballots = format!(
+        "{} lost",
+        format_phrase(lost, "accepted ballot is", "accepted ballots are")
+    );
     html! {
         @if is_accepted {
             p #loss .reason.busy data-key="loss-accepted" { (ballots) ". An organizer has accepted the loss." }
@@ -50,7 +53,10 @@ pub(super) fn row_label(key: &[String]) -> String {
     if key.is_empty() {
         return "all ballots".to_owned();
     }
-    key.iter().map(|value| name_value(value)).collect::<Vec<_>>().join(" · ")
+    key.iter()
+        .map(|value| name_value(value))
+        .collect::<Vec<_>>()
+        .join(" · ")
 }
 
 /// Returns a value of a field, or a word for a missing one.
@@ -67,10 +73,16 @@ pub(super) struct Leader {
 
 /// Returns the first row of the board; `None` before the first ballot, and while the public must not see it.
 pub(super) fn find_leader(standings: &Standings) -> Option<Leader> {
-    let rows =
-        &standings.tallies.get(&standings.board).filter(|_| !standings.hidden && standings.totals.counted > 0)?.rows;
+    let rows = &standings
+        .tallies
+        .get(&standings.board)
+        .filter(|_| !standings.hidden && standings.totals.counted > 0)?
+        .rows;
     let mut first = rows.iter().filter(|row| row.place == Some(1));
-    Some(Leader { name: row_label(&first.next()?.key), is_tied: first.next().is_some() })
+    Some(Leader {
+        name: row_label(&first.next()?.key),
+        is_tied: first.next().is_some(),
+    })
 }
 
 /// Returns the label of the first place, or says that it is hidden; `None` before the first ballot.
@@ -78,7 +90,13 @@ pub(super) fn leader_label(standings: &Standings) -> Option<String> {
     if standings.hidden {
         return Some("hidden".to_owned());
     }
-    find_leader(standings).map(|Leader { name, is_tied }| if is_tied { format!("{name} (tied)") } else { name })
+    find_leader(standings).map(|Leader { name, is_tied }| {
+        if is_tied {
+            format!("{name} (tied)")
+        } else {
+            name
+        }
+    })
 }
 
 /// A ranking with its rules.
@@ -92,7 +110,11 @@ pub(super) struct TitledTally<'a> {
 impl TitledTally<'_> {
     pub(super) fn title(&self) -> String {
         let is_untitled_table = self.rules.title.is_none() && !self.rules.then.is_empty();
-        if is_untitled_table { "Ranking".to_owned() } else { self.rules.caption() }
+        if is_untitled_table {
+            "Ranking".to_owned()
+        } else {
+            self.rules.caption()
+        }
     }
 
     pub(super) fn choose_chart(&self) -> ChartKind {
@@ -100,7 +122,9 @@ impl TitledTally<'_> {
     }
 
     pub(super) fn choose_color(&self, key: &[String]) -> Color {
-        key.first().is_none_or(|first| !first.is_empty()).then(|| self.definition.choose_row_color(self.rules, key))
+        key.first()
+            .is_none_or(|first| !first.is_empty())
+            .then(|| self.definition.choose_row_color(self.rules, key))
     }
 
     /// Returns what the title does not say. May be empty.
@@ -119,16 +143,28 @@ impl TitledTally<'_> {
 pub(super) fn format_value(value: Option<&RowValue>) -> String {
     match value {
         None => NO_VALUE.to_owned(),
-        Some(RowValue { text: Some(text), .. }) => text.replace('-', "−"),
+        Some(RowValue {
+            text: Some(text), ..
+        }) => text.replace('-', "−"),
         Some(value) => format_decimal(value.units, value.decimals),
     }
 }
 
 /// Renders the first rows that a ranking has as a table. The roles keep it a table for screen readers on phones, where
 /// CSS shows several fields below each other.
-pub(super) fn render_table(tally: TitledTally<'_>, rows: &[RankingRow], caption: Option<&str>) -> Markup {
-    let TitledTally { definition, rules, ranking } = tally;
-    let found = ranking.found.and_then(|found| found.offset.checked_sub(ranking.offset));
+pub(super) fn render_table(
+    tally: TitledTally<'_>,
+    rows: &[RankingRow],
+    caption: Option<&str>,
+) -> Markup {
+    let TitledTally {
+        definition,
+        rules,
+        ranking,
+    } = tally;
+    let found = ranking
+        .found
+        .and_then(|found| found.offset.checked_sub(ranking.offset));
     html! {
         div.scroll tabindex="0" role="region" aria-label=(tally.title()) #{ "table-" (rules.name) } {
             table.ranking[ranking.by.len() > 1 && ranking.then.is_empty()] role="table" {

@@ -28,7 +28,11 @@ const REFRESH: u32 = 5;
 /// Period that the API's history covers.
 pub const LONGEST_PERIOD: Period = Period::QuarterHour;
 /// Periods to choose from.
-const PERIODS: [Option<Period>; 3] = [Some(Period::Minute), Some(Period::FiveMinutes), Some(LONGEST_PERIOD)];
+const PERIODS: [Option<Period>; 3] = [
+    Some(Period::Minute),
+    Some(Period::FiveMinutes),
+    Some(LONGEST_PERIOD),
+];
 
 /// Renders the page.
 pub fn render_page(flow: &Flow, period: Period, signed_in: Option<&str>) -> Markup {
@@ -37,7 +41,12 @@ pub fn render_page(flow: &Flow, period: Period, signed_in: Option<&str>) -> Mark
         div #live data-changes={ "/changes/system?since=" (period.as_str()) } { (render_live(flow, period)) }
     };
     let frame = Frame::new("System", NavigationItem::System, signed_in);
-    Frame { refresh: Some(REFRESH), more_styles: Some(&SYSTEM_STYLES), ..frame }.around(&content)
+    Frame {
+        refresh: Some(REFRESH),
+        more_styles: Some(&SYSTEM_STYLES),
+        ..frame
+    }
+    .around(&content)
 }
 
 /// Renders the live part of the page.
@@ -60,7 +69,11 @@ pub fn render_live(flow: &Flow, period: Period) -> Markup {
 
 /// Returns the text that a screen reader announces. It has no figures, so that it rarely changes.
 pub fn announce_flow(flow: &Flow) -> String {
-    let mut parts: Vec<_> = flow.findings.iter().map(|finding| finding.part.as_str()).collect();
+    let mut parts: Vec<_> = flow
+        .findings
+        .iter()
+        .map(|finding| finding.part.as_str())
+        .collect();
     parts.sort_unstable();
     parts.dedup();
     match &flow.problem {

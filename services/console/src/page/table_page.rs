@@ -19,7 +19,11 @@ pub struct TablePage {
 impl TablePage {
     /// Returns the page with this number, or the last one if the table is shorter.
     pub fn new(number: usize, size: usize, total: usize) -> Self {
-        Self { number: number.min(total.saturating_sub(1) / size), size, total }
+        Self {
+            number: number.min(total.saturating_sub(1) / size),
+            size,
+            total,
+        }
     }
 
     /// Returns the number of the page, from 0.

@@ -24,7 +24,10 @@ pub fn tally(
     key: &[String],
     signed_in: Option<&str>,
 ) -> Markup {
-    let ranking = standings.tallies.get(&rules.name).filter(|_| standings.totals.counted > 0);
+    let ranking = standings
+        .tallies
+        .get(&rules.name)
+        .filter(|_| standings.totals.counted > 0);
     let content = html! {
         h1 { (standings.title) ": " (rules.caption()) }
         (section_links(&standings.contest, standings.state, Section::Tally))
@@ -34,18 +37,36 @@ pub fn tally(
         }
     };
     let title = format!("{} of {}", rules.caption(), standings.title);
-    Frame { more_styles: Some(&CONTEST_STYLES), ..Frame::new(&title, NavigationItem::Contests, signed_in) }
-        .around(&content)
+    Frame {
+        more_styles: Some(&CONTEST_STYLES),
+        ..Frame::new(&title, NavigationItem::Contests, signed_in)
+    }
+    .around(&content)
 }
 
 fn render_ranking(standings: &Standings, tally: TitledTally<'_>, key: &[String]) -> Markup {
     let ranking = tally.ranking;
-    let path = format!("/standings/{}/tallies/{}", standings.contest, tally.rules.name);
-    let view = if standings.hidden { "&view=private" } else { "" };
+    let path = format!(
+        "/standings/{}/tallies/{}",
+        standings.contest, tally.rules.name
+    );
+    let view = if standings.hidden {
+        "&view=private"
+    } else {
+        ""
+    };
     let url = |number: usize| format!("{path}?page={number}{view}");
     let page = TablePage::new(ranking.offset / ROWS_PER_PAGE, ROWS_PER_PAGE, ranking.total);
-    let part = if ranking.found.is_some() { None } else { page.describe() };
-    let caption: Vec<String> = [tally.describe()].into_iter().chain(part).filter(|text| !text.is_empty()).collect();
+    let part = if ranking.found.is_some() {
+        None
+    } else {
+        page.describe()
+    };
+    let caption: Vec<String> = [tally.describe()]
+        .into_iter()
+        .chain(part)
+        .filter(|text| !text.is_empty())
+        .collect();
     html! {
         (tally.render_warnings())
         @if !ranking.by.is_empty() {

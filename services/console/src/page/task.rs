@@ -59,7 +59,11 @@ pub fn task(
     now: Timestamp,
     signed_in: Option<&str>,
 ) -> Markup {
-    let run = if details.run.is_some() { "run=true&" } else { "" };
+    let run = if details.run.is_some() {
+        "run=true&"
+    } else {
+        ""
+    };
     let path = |what| format!("/tasks/{}/{what}?{}{run}after=", task.id, chosen.query());
     // Events follow the versions of the task, not the progress of a run.
     let events = details.run.is_none().then(|| path("events"));
@@ -70,7 +74,11 @@ pub fn task(
         }
     };
     let refresh = (!task.state.is_final()).then_some(REFRESH);
-    Frame { refresh, ..Frame::new(task.name.as_str(), NavigationItem::Tasks, signed_in) }.around(&content)
+    Frame {
+        refresh,
+        ..Frame::new(task.name.as_str(), NavigationItem::Tasks, signed_in)
+    }
+    .around(&content)
 }
 
 /// Renders the links to the other pages of a task. They depend on its objects and its state, so they are live. The
@@ -116,15 +124,27 @@ fn render_actions(task: &TaskStatus, run: Option<&RunView>) -> Markup {
 
 /// Returns the revision whose canary can be approved. It is not the newest one if that was rejected.
 fn find_canary_revision(task: &TaskStatus) -> Option<Revision> {
-    let applying = task.revisions.iter().find(|revision| revision.state == State::ApplyingInCluster)?;
+    let applying = task
+        .revisions
+        .iter()
+        .find(|revision| revision.state == State::ApplyingInCluster)?;
     (task.trial_step == Some(TrialStep::Canary)).then_some(applying.revision)
 }
 
 /// Renders the live part of the page.
-pub fn task_live(task: &TaskStatus, details: &TaskDetails, chosen: &ObjectChoice, now: Timestamp) -> Markup {
+pub fn task_live(
+    task: &TaskStatus,
+    details: &TaskDetails,
+    chosen: &ObjectChoice,
+    now: Timestamp,
+) -> Markup {
     let trees = build_trees(task, &details.topology, &details.pods);
     // Marea has written the manifests of a run, so their notes are of no use to its owner.
-    let noted = if details.run.is_some() { None } else { task.revisions.first() };
+    let noted = if details.run.is_some() {
+        None
+    } else {
+        task.revisions.first()
+    };
 
     html! {
         (render_actions(task, details.run.as_ref()))
@@ -152,7 +172,10 @@ pub fn task_live(task: &TaskStatus, details: &TaskDetails, chosen: &ObjectChoice
 }
 
 fn render_kept(task: &TaskStatus) -> Markup {
-    let has_claims = task.kept.iter().any(|object| object.kind == "PersistentVolumeClaim");
+    let has_claims = task
+        .kept
+        .iter()
+        .any(|object| object.kind == "PersistentVolumeClaim");
     html! {
         h3 { "Kept in the cluster" }
         ul { @for object in &task.kept { li { (object) " " span.soft { (object.namespace) } } } }

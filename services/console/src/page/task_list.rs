@@ -38,11 +38,22 @@ pub struct TaskList {
 impl TaskList {
     fn page_url(&self, path: &str, cursor: Option<&str>) -> String {
         let state = self.state.map(|s| format!("state={}", s.as_str()));
-        let text = |key: &str, value: &str| format!("{key}={}", utf8_percent_encode(value, NON_ALPHANUMERIC));
+        let text = |key: &str, value: &str| {
+            format!("{key}={}", utf8_percent_encode(value, NON_ALPHANUMERIC))
+        };
         let name = Some(text("name", &self.name)).filter(|_| !self.name.is_empty());
         let cursor = cursor.map(|cursor| text("cursor", cursor));
-        let query = state.into_iter().chain(name).chain(cursor).collect::<Vec<_>>().join("&");
-        if query.is_empty() { path.to_owned() } else { format!("{path}?{query}") }
+        let query = state
+            .into_iter()
+            .chain(name)
+            .chain(cursor)
+            .collect::<Vec<_>>()
+            .join("&");
+        if query.is_empty() {
+            path.to_owned()
+        } else {
+            format!("{path}?{query}")
+        }
     }
 }
 
@@ -54,7 +65,10 @@ pub fn task_list(list: &TaskList, now: Timestamp, signed_in: Option<&str>) -> Ma
         (render_filter(list))
         div #live data-changes=(changes) { (task_list_live(list, now)) }
     };
-    let frame = Frame { refresh: Some(REFRESH), ..Frame::new("Tasks", NavigationItem::Tasks, signed_in) };
+    let frame = Frame {
+        refresh: Some(REFRESH),
+        ..Frame::new("Tasks", NavigationItem::Tasks, signed_in)
+    };
     frame.around(&content)
 }
 
@@ -155,7 +169,11 @@ pub(super) fn render_table(tasks: &[&TaskStatus], caption: &str, now: Timestamp)
 }
 
 fn render_cells(task: &TaskStatus, now: Timestamp) -> Markup {
-    let healthy = task.objects.iter().filter(|o| o.health == Health::Healthy).count();
+    let healthy = task
+        .objects
+        .iter()
+        .filter(|o| o.health == Health::Healthy)
+        .count();
     html! {
         th scope="row" role="rowheader" {
             a href={ "/tasks/" (task.id) } { (task.name) }

@@ -6,8 +6,8 @@ mod trials;
 
 use jiff::Timestamp;
 use task_model::{
-    Fact, FactBody, Health, ObjectRef, ObjectStatus, Rendered, SourceFile, TaskStatus, fact::CommandKind,
-    record::RenderedObject, status::compute_status,
+    Fact, FactBody, Health, ObjectRef, ObjectStatus, Rendered, SourceFile, TaskStatus,
+    fact::CommandKind, record::RenderedObject, status::compute_status,
 };
 
 use super::*;
@@ -17,7 +17,9 @@ const EVIL: &str = "<script>alert(1)</script>\"'><img src=x onerror=alert(1)>";
 fn fact(revision: u32, millis: i64, body: FactBody) -> Fact {
     Fact {
         tenant: "local".parse().expect("a label"),
-        task: "019a0000-0000-7000-8000-000000000001".parse().expect("an id"),
+        task: "019a0000-0000-7000-8000-000000000001"
+            .parse()
+            .expect("an id"),
         name: "swj-demo".parse().expect("a label"),
         revision,
         time: Timestamp::from_millisecond(millis).expect("in range"),
@@ -27,13 +29,27 @@ fn fact(revision: u32, millis: i64, body: FactBody) -> Fact {
 }
 
 fn object(name: &str, health: Health, message: &str) -> ObjectStatus {
-    let object =
-        ObjectRef { kind: "Deployment".into(), name: name.into(), namespace: "default".into(), ..ObjectRef::default() };
-    ObjectStatus { object, health, reason: String::new(), message: message.into(), since: Some(Timestamp::UNIX_EPOCH) }
+    let object = ObjectRef {
+        kind: "Deployment".into(),
+        name: name.into(),
+        namespace: "default".into(),
+        ..ObjectRef::default()
+    };
+    ObjectStatus {
+        object,
+        health,
+        reason: String::new(),
+        message: message.into(),
+        since: Some(Timestamp::UNIX_EPOCH),
+    }
 }
 
 pub(super) fn status(message: &str) -> TaskStatus {
-    let problem = Problem { file: message.into(), line: 3, ..Problem::warning("w", message) };
+    let problem = Problem {
+        file: message.into(),
+        line: 3,
+        ..Problem::warning("w", message)
+    };
     let submitted = |files| FactBody::Submitted {
         command: CommandKind::Apply,
         files,
@@ -42,13 +58,29 @@ pub(super) fn status(message: &str) -> TaskStatus {
         take_over: false,
         context: Box::default(),
     };
-    let objects = vec![object("worker", Health::Healthy, message), object("other", Health::Degraded, message)];
-    let applied = FactBody::Applied { observed_version: 1, objects: objects.clone(), kept: vec![], warnings: vec![] };
+    let objects = vec![
+        object("worker", Health::Healthy, message),
+        object("other", Health::Degraded, message),
+    ];
+    let applied = FactBody::Applied {
+        observed_version: 1,
+        objects: objects.clone(),
+        kept: vec![],
+        warnings: vec![],
+    };
     compute_status(&[
         fact(1, 0, submitted(2)),
         fact(1, 900, applied),
         fact(2, 1_000, submitted(1)),
-        fact(2, 1_100, FactBody::Validated { objects: 2, warnings: vec![problem], added: vec![message.into()] }),
+        fact(
+            2,
+            1_100,
+            FactBody::Validated {
+                objects: 2,
+                warnings: vec![problem],
+                added: vec![message.into()],
+            },
+        ),
         fact(2, 1_200, FactBody::ApplyStarted { objects: 2 }),
         fact(
             2,
@@ -66,9 +98,18 @@ pub(super) fn status(message: &str) -> TaskStatus {
 }
 
 fn rendered() -> Rendered {
-    let manifest = serde_json::json!({ "kind": EVIL, "metadata": { "name": EVIL }, "data": { EVIL: EVIL } });
-    let object = RenderedObject { manifest, file: EVIL.into(), document: 0, line: 1 };
-    Rendered { objects: vec![object], ..Rendered::default() }
+    let manifest =
+        serde_json::json!({ "kind": EVIL, "metadata": { "name": EVIL }, "data": { EVIL: EVIL } });
+    let object = RenderedObject {
+        manifest,
+        file: EVIL.into(),
+        document: 0,
+        line: 1,
+    };
+    Rendered {
+        objects: vec![object],
+        ..Rendered::default()
+    }
 }
 
 /// Every page, made of hostile text.
@@ -91,21 +132,47 @@ fn pages() -> Vec<(&'static str, String)> {
         checked_key: Some(EVIL.into()),
         problems: vec![Problem::error(EVIL, EVIL).at(EVIL).on(EVIL)],
     };
-    let source = SourceFile { name: EVIL.into(), content: format!("</pre></textarea>{EVIL}") };
-    let shown = RevisionManifests { revision: 2, sources: vec![source], rendered: Some(rendered()) };
+    let source = SourceFile {
+        name: EVIL.into(),
+        content: format!("</pre></textarea>{EVIL}"),
+    };
+    let shown = RevisionManifests {
+        revision: 2,
+        sources: vec![source],
+        rendered: Some(rendered()),
+    };
     vec![
         ("list", task_list(&list_of, now, Some("")).into_string()),
         (
             "task",
-            super::task(&task, &TaskDetails::default(), &ObjectChoice(Some(EVIL.into())), now, Some("")).into_string(),
+            super::task(
+                &task,
+                &TaskDetails::default(),
+                &ObjectChoice(Some(EVIL.into())),
+                now,
+                Some(""),
+            )
+            .into_string(),
         ),
-        ("manifests", manifests(&task, &shown, 0, Some("")).into_string()),
-        ("history", task_history(&task, &[], 0, now, Some("")).into_string()),
+        (
+            "manifests",
+            manifests(&task, &shown, 0, Some("")).into_string(),
+        ),
+        (
+            "history",
+            task_history(&task, &[], 0, now, Some("")).into_string(),
+        ),
         ("upload", upload(&form, Some("")).into_string()),
         ("delete", confirm_delete(&task, Some("")).into_string()),
         ("revert", confirm_revert(&task, 1, Some("")).into_string()),
-        ("failure", failure(404, EVIL, &form.problems, true, Some("")).into_string()),
-        ("costs", render_costs(&create_usage(), EVIL, Some("")).into_string()),
+        (
+            "failure",
+            failure(404, EVIL, &form.problems, true, Some("")).into_string(),
+        ),
+        (
+            "costs",
+            render_costs(&create_usage(), EVIL, Some("")).into_string(),
+        ),
         (
             "login",
             render_login(&LoginPage {
@@ -151,25 +218,40 @@ fn scaling_pages() -> [(&'static str, String); 2] {
         now: Timestamp::UNIX_EPOCH,
     };
     [
-        ("rules", super::rules(&all, 0, Timestamp::UNIX_EPOCH, false, Some("")).into_string()),
+        (
+            "rules",
+            super::rules(&all, 0, Timestamp::UNIX_EPOCH, false, Some("")).into_string(),
+        ),
         ("rule", super::rule(&details, false, Some("")).into_string()),
     ]
 }
 
 #[test]
 fn text_from_users_is_never_markup() {
-    let script = format!("<script src=\"{}\" defer></script>", crate::assets::LIVE_SCRIPT.path);
+    let script = format!(
+        "<script src=\"{}\" defer></script>",
+        crate::assets::LIVE_SCRIPT.path
+    );
     for (name, page) in pages() {
         let own = page.replace(&script, "");
-        assert!(!own.contains("<script") && !own.contains("<img"), "{name}: {own}");
-        assert!(!page.contains("\"'>"), "{name} lets an attribute end: {page}");
+        assert!(
+            !own.contains("<script") && !own.contains("<img"),
+            "{name}: {own}"
+        );
+        assert!(
+            !page.contains("\"'>"),
+            "{name} lets an attribute end: {page}"
+        );
     }
 }
 
 #[test]
 fn every_page_has_language_title_landmarks_and_one_first_heading() {
     for (name, page) in pages() {
-        assert!(page.starts_with("<!DOCTYPE html><html lang=\"en\">"), "{name}");
+        assert!(
+            page.starts_with("<!DOCTYPE html><html lang=\"en\">"),
+            "{name}"
+        );
         for part in [
             "<title>",
             "<header",
@@ -188,13 +270,27 @@ fn every_page_has_language_title_landmarks_and_one_first_heading() {
 #[test]
 fn every_field_has_its_label_and_ids_are_unique() {
     for (name, page) in pages() {
-        let ids: Vec<&str> = page.split(" id=\"").skip(1).filter_map(|rest| rest.split('"').next()).collect();
+        let ids: Vec<&str> = page
+            .split(" id=\"")
+            .skip(1)
+            .filter_map(|rest| rest.split('"').next())
+            .collect();
         let unique: std::collections::BTreeSet<_> = ids.iter().collect();
         assert_eq!(ids.len(), unique.len(), "{name}: {ids:?}");
-        for tag in page.split('<').filter(|t| ["input ", "select ", "textarea "].iter().any(|f| t.starts_with(f))) {
+        for tag in page.split('<').filter(|t| {
+            ["input ", "select ", "textarea "]
+                .iter()
+                .any(|f| t.starts_with(f))
+        }) {
             let hidden = tag.contains("type=\"hidden\"");
-            let id = tag.split("id=\"").nth(1).and_then(|rest| rest.split('"').next());
-            assert!(hidden || id.is_some_and(|id| page.contains(&format!("for=\"{id}\""))), "{name}: {tag}");
+            let id = tag
+                .split("id=\"")
+                .nth(1)
+                .and_then(|rest| rest.split('"').next());
+            assert!(
+                hidden || id.is_some_and(|id| page.contains(&format!("for=\"{id}\""))),
+                "{name}: {tag}"
+            );
         }
     }
 }
@@ -202,14 +298,26 @@ fn every_field_has_its_label_and_ids_are_unique() {
 #[test]
 fn an_unfinished_task_reloads_without_script_and_a_finished_one_does_not() {
     let mut task = status("fine");
-    let page = super::task(&task, &TaskDetails::default(), &ObjectChoice::default(), Timestamp::UNIX_EPOCH, None)
-        .into_string();
+    let page = super::task(
+        &task,
+        &TaskDetails::default(),
+        &ObjectChoice::default(),
+        Timestamp::UNIX_EPOCH,
+        None,
+    )
+    .into_string();
     assert!(page.contains("<noscript><meta http-equiv=\"refresh\""));
     task.state = task_model::State::Done;
     assert!(
-        !super::task(&task, &TaskDetails::default(), &ObjectChoice::default(), Timestamp::UNIX_EPOCH, None)
-            .into_string()
-            .contains("http-equiv")
+        !super::task(
+            &task,
+            &TaskDetails::default(),
+            &ObjectChoice::default(),
+            Timestamp::UNIX_EPOCH,
+            None
+        )
+        .into_string()
+        .contains("http-equiv")
     );
 }
 
@@ -247,27 +355,62 @@ fn a_superseded_revision_names_its_successor_and_the_list_has_no_filter_for_its_
         context: Box::default(),
     };
     let started = FactBody::ApplyStarted { objects: 1 };
-    let facts =
-        [fact(1, 0, submitted()), fact(1, 20, started), fact(2, 900, FactBody::RollbackRequested { actor: None })];
+    let facts = [
+        fact(1, 0, submitted()),
+        fact(1, 20, started),
+        fact(2, 900, FactBody::RollbackRequested { actor: None }),
+    ];
     let task = compute_status(&facts).expect("facts");
-    let page = super::task(&task, &TaskDetails::default(), &ObjectChoice::default(), Timestamp::UNIX_EPOCH, None)
-        .into_string();
-    assert!(page.contains("<span class=\"badge soft\">SUPERSEDED</span><p class=\"hint\">by revision 2"), "{page}");
-    let list =
-        task_list(&TaskList { tasks: vec![task], ..TaskList::default() }, Timestamp::UNIX_EPOCH, None).into_string();
+    let page = super::task(
+        &task,
+        &TaskDetails::default(),
+        &ObjectChoice::default(),
+        Timestamp::UNIX_EPOCH,
+        None,
+    )
+    .into_string();
+    assert!(
+        page.contains(
+            "<span class=\"badge soft\">SUPERSEDED</span><p class=\"hint\">by revision 2"
+        ),
+        "{page}"
+    );
+    let list = task_list(
+        &TaskList {
+            tasks: vec![task],
+            ..TaskList::default()
+        },
+        Timestamp::UNIX_EPOCH,
+        None,
+    )
+    .into_string();
     assert!(!list.contains("SUPERSEDED"), "{list}");
 }
 
 #[test]
 fn the_list_distinguishes_tasks_of_one_name_and_shows_an_id_suffix_once() {
     let named = status("");
-    let generated = TaskStatus { name: task_model::TaskName::generated(named.id), ..named.clone() };
+    let generated = TaskStatus {
+        name: task_model::TaskName::generated(named.id),
+        ..named.clone()
+    };
     let page = |task: TaskStatus| {
-        task_list(&TaskList { tasks: vec![task], ..TaskList::default() }, Timestamp::UNIX_EPOCH, None).into_string()
+        task_list(
+            &TaskList {
+                tasks: vec![task],
+                ..TaskList::default()
+            },
+            Timestamp::UNIX_EPOCH,
+            None,
+        )
+        .into_string()
     };
     assert!(page(named).contains("…0001"));
     let page = page(generated);
-    assert!(page.contains("task-000000000001</a>") && !page.contains("…0001"), "{page}");
+    assert!(
+        page.contains("task-000000000001</a>") && !page.contains("…0001"),
+        "{page}"
+    );
 }
 
 #[test]
@@ -279,38 +422,69 @@ fn the_list_keeps_its_filter_on_the_next_page() {
         ..TaskList::default()
     };
     let page = task_list(&of, Timestamp::UNIX_EPOCH, None).into_string();
-    assert!(page.contains("href=\"/tasks?state=FAILED&amp;cursor=a%2Fb\""), "{page}");
+    assert!(
+        page.contains("href=\"/tasks?state=FAILED&amp;cursor=a%2Fb\""),
+        "{page}"
+    );
     assert!(page.contains("<option value=\"FAILED\" selected"), "{page}");
 }
 
 #[test]
 fn a_task_with_many_objects_is_summarized_with_unhealthy_objects_first() {
     let one = |i: usize| {
-        let health = if i.is_multiple_of(10) { Health::Degraded } else { Health::Healthy };
+        let health = if i.is_multiple_of(10) {
+            Health::Degraded
+        } else {
+            Health::Healthy
+        };
         object(&format!("web-{i}"), health, "image not found")
     };
     let mut task = status("");
     task.objects = (0..500).map(one).collect();
     let page = |chosen: &str| {
         let chosen = ObjectChoice(Some(chosen.to_owned()));
-        super::task(&task, &TaskDetails::default(), &chosen, Timestamp::UNIX_EPOCH, None).into_string()
+        super::task(
+            &task,
+            &TaskDetails::default(),
+            &chosen,
+            Timestamp::UNIX_EPOCH,
+            None,
+        )
+        .into_string()
     };
     let rows = |page: &str| page.matches("<strong>web-").count();
     let summary = page("");
     assert!(summary.contains("450 of 500 objects healthy"), "{summary}");
-    assert!(summary.contains("First 12 of 50 unhealthy objects"), "{summary}");
+    assert!(
+        summary.contains("First 12 of 50 unhealthy objects"),
+        "{summary}"
+    );
     assert_eq!(rows(&summary), 12);
     assert!(summary.len() < 20_000, "{}", summary.len());
-    assert_eq!((rows(&page("all")), rows(&page("Deployment")), rows(&page("Job"))), (500, 500, 0));
-    assert!(
-        page("all").contains("data-events=\"/tasks/019a0000-0000-7000-8000-000000000001/events?objects=all&amp;after=")
+    assert_eq!(
+        (
+            rows(&page("all")),
+            rows(&page("Deployment")),
+            rows(&page("Job"))
+        ),
+        (500, 500, 0)
     );
+    assert!(page("all").contains(
+        "data-events=\"/tasks/019a0000-0000-7000-8000-000000000001/events?objects=all&amp;after="
+    ));
 }
 
 fn create_usage() -> task_model::api::UsageReport {
-    let row = task_model::api::UsageRow { person: Some(EVIL.to_owned()), cost: Some(1.5), ..Default::default() };
+    let row = task_model::api::UsageRow {
+        person: Some(EVIL.to_owned()),
+        cost: Some(1.5),
+        ..Default::default()
+    };
     let day = jiff::civil::Date::constant(2026, 1, 31);
-    let (by, rows) = (vec![task_model::api::UsageColumn::Person], vec![row.clone()]);
+    let (by, rows) = (
+        vec![task_model::api::UsageColumn::Person],
+        vec![row.clone()],
+    );
     task_model::api::UsageReport {
         from: day,
         to: day,

@@ -25,7 +25,9 @@ enum ServiceTime {
 
 impl ServiceTime {
     fn between(start: Option<Timestamp>, end: Option<Timestamp>) -> Self {
-        start.zip(end).map_or(Self::Unknown, |(start, end)| Self::Took(end.duration_since(start)))
+        start.zip(end).map_or(Self::Unknown, |(start, end)| {
+            Self::Took(end.duration_since(start))
+        })
     }
 }
 
@@ -69,10 +71,18 @@ fn list_times(revision: &RevisionStatus) -> [(&'static str, ServiceTime); 4] {
     };
     let first = find(&["task.submitted", "task.rollback_requested"]);
     let checked = find(&["task.validated", "task.rejected"]).map(|step| step.time);
-    let last = find(&["task.rejected", "task.applied", "task.failed", "task.rolled_back"]);
+    let last = find(&[
+        "task.rejected",
+        "task.applied",
+        "task.failed",
+        "task.rolled_back",
+    ]);
     let sent = first.map(|step| step.stamps.published.unwrap_or(step.time));
     let is_deletion = revision.command == CommandKind::Delete;
-    let is_past_manager = is_deletion || checked.is_some() || last.is_some() || find(&["task.apply_started"]).is_some();
+    let is_past_manager = is_deletion
+        || checked.is_some()
+        || last.is_some()
+        || find(&["task.apply_started"]).is_some();
     // The records do not say when a revision was checked. A fact that was computed from them has the command's time.
     let checked = checked.filter(|time| first.is_none_or(|first| first.time != *time));
     let since = |start: Option<Timestamp>| start.map_or(ServiceTime::Unknown, ServiceTime::Since);
@@ -89,12 +99,20 @@ fn list_times(revision: &RevisionStatus) -> [(&'static str, ServiceTime); 4] {
         None => ServiceTime::NotYet,
     };
     [
-        ("entrypoint", ServiceTime::between(first.map(|step| step.time), first.and_then(|step| step.stamps.published))),
+        (
+            "entrypoint",
+            ServiceTime::between(
+                first.map(|step| step.time),
+                first.and_then(|step| step.stamps.published),
+            ),
+        ),
         ("yaml-manager", manager),
         ("cluster-applier", applier),
         (
             "status-worker",
-            last.map_or(ServiceTime::NotYet, |last| ServiceTime::between(Some(last.time), last.stamps.stored)),
+            last.map_or(ServiceTime::NotYet, |last| {
+                ServiceTime::between(Some(last.time), last.stamps.stored)
+            }),
         ),
     ]
 }

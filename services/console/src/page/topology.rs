@@ -3,7 +3,9 @@
 
 use std::collections::BTreeMap;
 
-use manifests::rollouts::{RolloutStrategy, find_checked_workload, is_check, read_strategy, selects_workload};
+use manifests::rollouts::{
+    RolloutStrategy, find_checked_workload, is_check, read_strategy, selects_workload,
+};
 use schema::kinds::{Kind, PodMode};
 use serde_json::Value;
 use task_model::{ObjectRef, Rendered, Revision, TaskStatus};
@@ -22,7 +24,11 @@ pub(super) struct ObjectKey {
 
 impl From<&ObjectRef> for ObjectKey {
     fn from(object: &ObjectRef) -> Self {
-        Self { namespace: object.namespace.clone(), kind: object.kind.clone(), name: object.name.clone() }
+        Self {
+            namespace: object.namespace.clone(),
+            kind: object.kind.clone(),
+            name: object.name.clone(),
+        }
     }
 }
 
@@ -37,7 +43,11 @@ impl ObjectKey {
 
     /// Returns the key of another object in the same namespace.
     fn neighbor(&self, kind: &str, name: &Value) -> Self {
-        Self { namespace: self.namespace.clone(), kind: kind.to_owned(), name: read_text(name) }
+        Self {
+            namespace: self.namespace.clone(),
+            kind: kind.to_owned(),
+            name: read_text(name),
+        }
     }
 
     /// Returns `Kind/name`.
@@ -74,15 +84,29 @@ pub struct Topology {
 impl Topology {
     /// Returns the revision whose manifests describe the objects in a task's status.
     pub fn choose_revision(task: &TaskStatus) -> Option<Revision> {
-        let newest = task.revisions.iter().find(|revision| revision.has_objects())?;
+        let newest = task
+            .revisions
+            .iter()
+            .find(|revision| revision.has_objects())?;
 
-        if newest.is_reverted() { task.live_revision } else { Some(newest.revision) }
+        if newest.is_reverted() {
+            task.live_revision
+        } else {
+            Some(newest.revision)
+        }
     }
 
     /// Reads the manifests of a revision.
     pub fn from_manifests(revision: Revision, rendered: &Rendered) -> Self {
-        let manifests: Vec<&Value> = rendered.objects.iter().map(|object| &object.manifest).collect();
-        let mut topology = Self { revision: Some(revision), ..Self::default() };
+        let manifests: Vec<&Value> = rendered
+            .objects
+            .iter()
+            .map(|object| &object.manifest)
+            .collect();
+        let mut topology = Self {
+            revision: Some(revision),
+            ..Self::default()
+        };
 
         for manifest in &manifests {
             topology.add_object(manifest, &manifests);
@@ -104,7 +128,8 @@ impl Topology {
             self.hosts.insert(key, list_hosts(spec));
         } else if key.kind == "Service" {
             for workload in all.iter().filter(|other| selects_workload(manifest, other)) {
-                self.links.push((key.clone(), ObjectKey::of_manifest(workload)));
+                self.links
+                    .push((key.clone(), ObjectKey::of_manifest(workload)));
             }
         } else if key.kind == AUTOSCALER {
             let target = &spec["scaleTargetRef"];
@@ -115,7 +140,9 @@ impl Topology {
                 self.links.push((workload, key));
             }
         } else if is_check(manifest) {
-            self.has_checks |= find_checked_workload(manifest, all).and_then(read_strategy).is_some();
+            self.has_checks |= find_checked_workload(manifest, all)
+                .and_then(read_strategy)
+                .is_some();
         } else if let Some(strategy) = read_strategy(manifest) {
             self.strategies.insert(key, strategy);
         }
@@ -132,7 +159,10 @@ fn list_backends(route: &ObjectKey, spec: &Value) -> Vec<ObjectKey> {
         }
 
         for backend in list_items(&rule["backendRefs"]) {
-            let mut service = route.neighbor(backend["kind"].as_str().unwrap_or("Service"), &backend["name"]);
+            let mut service = route.neighbor(
+                backend["kind"].as_str().unwrap_or("Service"),
+                &backend["name"],
+            );
             if let Some(namespace) = backend["namespace"].as_str() {
                 namespace.clone_into(&mut service.namespace);
             }

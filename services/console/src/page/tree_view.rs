@@ -92,7 +92,11 @@ impl TreeView {
     /// Renders the cause of a failure in plain words, and the cluster's message.
     fn render_state(&self, node: &TreeNode) -> Markup {
         let is_unhealthy = node.health.is_some_and(|health| health != Health::Healthy);
-        let failure = if is_unhealthy { PodFailure::classify(&node.reason, &node.message) } else { None };
+        let failure = if is_unhealthy {
+            PodFailure::classify(&node.reason, &node.message)
+        } else {
+            None
+        };
         let is_explained_below = failure.is_some() && has_pod_with_reason(node, &node.reason);
         let message = join_reason(&node.reason, &node.message);
 
@@ -107,7 +111,11 @@ impl TreeView {
 
     fn render_log_link(&self, key: &ObjectKey) -> Markup {
         let object = key.format();
-        let path = format!("/tasks/{}/logs?object={}", self.task, utf8_percent_encode(&object, NON_ALPHANUMERIC));
+        let path = format!(
+            "/tasks/{}/logs?object={}",
+            self.task,
+            utf8_percent_encode(&object, NON_ALPHANUMERIC)
+        );
 
         html! { a href=(path) aria-label={ "Logs of " (object) } { "Logs" } }
     }
@@ -121,13 +129,16 @@ fn has_log(node: &TreeNode) -> bool {
 fn is_supporting(tree: &TreeNode) -> bool {
     let gets_requests = tree.key.is_route() || tree.key.kind == "Service";
 
-    tree.children.is_empty() && tree.health == Some(Health::Healthy) && !gets_requests && !has_pods(&tree.key.kind)
+    tree.children.is_empty()
+        && tree.health == Some(Health::Healthy)
+        && !gets_requests
+        && !has_pods(&tree.key.kind)
 }
 
 fn has_pod_with_reason(node: &TreeNode, reason: &str) -> bool {
-    node.children
-        .iter()
-        .any(|child| (child.key.kind == "Pod" && child.reason == reason) || has_pod_with_reason(child, reason))
+    node.children.iter().any(|child| {
+        (child.key.kind == "Pod" && child.reason == reason) || has_pod_with_reason(child, reason)
+    })
 }
 
 fn join_names(names: &[String]) -> String {
@@ -135,13 +146,25 @@ fn join_names(names: &[String]) -> String {
         return names.join(", ");
     }
 
-    format!("{} and {} more", names[..MAX_NAMES].join(", "), names.len() - MAX_NAMES)
+    format!(
+        "{} and {} more",
+        names[..MAX_NAMES].join(", "),
+        names.len() - MAX_NAMES
+    )
 }
 
 /// Joins the cluster's word for a state with its message. Either one may be empty, or repeat the other.
 fn join_reason(reason: &str, message: &str) -> String {
-    let reason = if reason.eq_ignore_ascii_case(message) { "" } else { reason };
-    let separator = if reason.is_empty() || message.is_empty() { "" } else { ": " };
+    let reason = if reason.eq_ignore_ascii_case(message) {
+        ""
+    } else {
+        reason
+    };
+    let separator = if reason.is_empty() || message.is_empty() {
+        ""
+    } else {
+        ": "
+    };
 
     format!("{reason}{separator}{message}")
 }

@@ -34,7 +34,10 @@ pub struct UploadForm {
 /// Renders the page with the form.
 pub fn upload(form: &UploadForm, signed_in: Option<&str>) -> Markup {
     let (title, action) = match &form.replaces {
-        Some((id, name)) => (format!("New revision of {name}"), format!("/tasks/{id}/replace")),
+        Some((id, name)) => (
+            format!("New revision of {name}"),
+            format!("/tasks/{id}/replace"),
+        ),
         None => ("Deploy manifests".to_owned(), "/upload".to_owned()),
     };
     let content = html! {

@@ -10,7 +10,9 @@ mod unsent;
 use std::collections::BTreeMap;
 
 use client::Rejected;
-use contests::{ContestKind, Definition, ballot::MAX_VOTER_LENGTH, definition::VoterRules, gate::ContestState};
+use contests::{
+    ContestKind, Definition, ballot::MAX_VOTER_LENGTH, definition::VoterRules, gate::ContestState,
+};
 use jiff::Timestamp;
 use maud::{Markup, html};
 
@@ -96,8 +98,11 @@ pub fn vote(form: &VoteForm, signed_in: Option<&str>) -> Markup {
             ContestState::Withdrawn => div.note { p { "This contest accepts no ballots: it was withdrawn, or its file is not in the folder of contests." } },
         }
     };
-    Frame { more_styles: Some(&CONTEST_STYLES), ..Frame::new(&title, NavigationItem::Contests, signed_in) }
-        .around(&content)
+    Frame {
+        more_styles: Some(&CONTEST_STYLES),
+        ..Frame::new(&title, NavigationItem::Contests, signed_in)
+    }
+    .around(&content)
 }
 
 /// Shown after the form's redirect if the cookie is missing. Links can lead here too, so the text does not claim that a
@@ -115,7 +120,11 @@ fn render_cookie_note(contest: &str) -> Markup {
 
 /// Returns the problem in the form's words.
 fn problem_text(fault: &Rejected) -> &str {
-    if fault.code == "missing" { "this field is required" } else { &fault.message }
+    if fault.code == "missing" {
+        "this field is required"
+    } else {
+        &fault.message
+    }
 }
 
 fn render_refusals(form: &VoteForm) -> Markup {
@@ -153,14 +162,21 @@ fn render_fields(form: &VoteForm) -> Markup {
 
 /// Returns the period of the limit per voter, or nothing if the limit is for the whole contest.
 fn describe_period(voters: &VoterRules) -> String {
-    voters.every.map(|period| format!(" {}", format_period(period))).unwrap_or_default()
+    voters
+        .every
+        .map(|period| format!(" {}", format_period(period)))
+        .unwrap_or_default()
 }
 
 fn render_voter(form: &VoteForm) -> Markup {
     let voters = &form.definition.voters;
     let mut hint = match voters.max_ballots {
         Some(most) => {
-            format!("At most {} per voter{}.", format_count(most, "ballot"), describe_period(voters))
+            format!(
+                "At most {} per voter{}.",
+                format_count(most, "ballot"),
+                describe_period(voters)
+            )
         }
         None => String::new(),
     };

@@ -31,24 +31,45 @@ impl Installation {
         let address = format!("127.0.0.1:{}", free_port());
         let mut up = Command::new(binary("marea"));
         up.args(["up", "--ephemeral", "--listen", &address]);
-        up.env("XDG_STATE_HOME", folder.path()).env_remove("MAREA_SCREENSHOTS");
+        up.env("XDG_STATE_HOME", folder.path())
+            .env_remove("MAREA_SCREENSHOTS");
         let process = Process::start("marea", up, &folder.path().join("log"));
 
         let url = format!("http://{address}");
-        let probe = || async { http().get(format!("{url}/contests/bands/audit")).send().await?.error_for_status() };
+        let probe = || async {
+            http()
+                .get(format!("{url}/contests/bands/audit"))
+                .send()
+                .await?
+                .error_for_status()
+        };
         process.await_ready(Duration::from_mins(1), probe).await;
 
-        Self { url, _process: process, folder }
+        Self {
+            url,
+            _process: process,
+            folder,
+        }
     }
 
     /// Deploys manifests with the form at `path`. Returns the path of the task's page.
     async fn deploy(&self, path: &str, manifests: &str) -> String {
-        let form = Form::new().text("name", "shop").text("text", manifests.to_owned());
-        let response =
-            browserless().post(format!("{}{path}", self.url)).multipart(form).send().await.expect("answered");
+        let form = Form::new()
+            .text("name", "shop")
+            .text("text", manifests.to_owned());
+        let response = browserless()
+            .post(format!("{}{path}", self.url))
+            .multipart(form)
+            .send()
+            .await
+            .expect("answered");
 
         let task = header(&response, "location");
-        assert!(task.starts_with("/tasks/"), "{}", response.text().await.expect("text"));
+        assert!(
+            task.starts_with("/tasks/"),
+            "{}",
+            response.text().await.expect("text")
+        );
         task
     }
 
@@ -57,28 +78,48 @@ impl Installation {
         let task = self.deploy("/upload", SHOP).await;
         let is_done = || async {
             let (_, page) = crate::pages::get_once(&self.url, &task).await;
-            if page.contains(">DONE<") { Ok(()) } else { Err(page) }
+            if page.contains(">DONE<") {
+                Ok(())
+            } else {
+                Err(page)
+            }
         };
-        until("the first revision is done", PAGE_TIMEOUT, is_done).await.expect("done");
+        until("the first revision is done", PAGE_TIMEOUT, is_done)
+            .await
+            .expect("done");
 
-        self.deploy(&format!("{task}/replace"), &SHOP.replace("shop:1", "shop:2").replace(old, new)).await
+        self.deploy(
+            &format!("{task}/replace"),
+            &SHOP.replace("shop:1", "shop:2").replace(old, new),
+        )
+        .await
     }
 
     /// Sends a form, and returns the path to which it leads.
     async fn send_form(&self, path: &str, fields: &str) -> String {
-        let request = browserless().post(format!("{}{path}", self.url)).body(fields.to_owned());
-        let response =
-            request.header("content-type", "application/x-www-form-urlencoded").send().await.expect("answered");
+        let request = browserless()
+            .post(format!("{}{path}", self.url))
+            .body(fields.to_owned());
+        let response = request
+            .header("content-type", "application/x-www-form-urlencoded")
+            .send()
+            .await
+            .expect("answered");
 
         let status = response.status();
         let location = header(&response, "location");
-        assert!(status.as_u16() < 400, "{path}: {}", response.text().await.expect("text"));
+        assert!(
+            status.as_u16() < 400,
+            "{path}: {}",
+            response.text().await.expect("text")
+        );
         location
     }
 
     async fn check_pages(&self, axe: &mut Axe, prefix: &str, pages: &[(&str, &str)]) {
         for (path, text) in pages {
-            axe.check(&format!("{}{prefix}{path}", self.url), text).await;
+            axe.check(&format!("{}{prefix}{path}", self.url), text)
+                .await;
         }
     }
 }
@@ -86,9 +127,16 @@ impl Installation {
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "servers"]
 async fn the_pages_of_a_failing_task_are_accessible() {
-    let Some(mut axe) = Axe::start().await else { return };
+    let Some(mut axe) = Axe::start().await else {
+        return;
+    };
     let marea = Installation::start().await;
-    let task = marea.deploy_two_revisions("{} # outcome", "{sandbox.marea.dev/outcome: ImagePullBackOff}").await;
+    let task = marea
+        .deploy_two_revisions(
+            "{} # outcome",
+            "{sandbox.marea.dev/outcome: ImagePullBackOff}",
+        )
+        .await;
 
     let of_task = [
         ("", "0 of 1 pod healthy"),
@@ -101,11 +149,19 @@ async fn the_pages_of_a_failing_task_are_accessible() {
         ("/delete", "Delete shop"),
     ];
     marea.check_pages(&mut axe, &task, &of_task).await;
-    marea.check_pages(&mut axe, "", &[("/", "Task shop"), ("/tasks", "Problem")]).await;
+    marea
+        .check_pages(&mut axe, "", &[("/", "Task shop"), ("/tasks", "Problem")])
+        .await;
 
     // The figures of the rollout come from the wording of cluster-applier, so only this test notices a change of it.
     axe.browser.resize(360).await;
-    marea.check_pages(&mut axe, &task, &[("", "2 of 2 replicas ready; 2 old left")]).await;
+    marea
+        .check_pages(
+            &mut axe,
+            &task,
+            &[("", "2 of 2 replicas ready; 2 old left")],
+        )
+        .await;
     axe.browser.assert_fits().await;
     assert!(!axe.browser.text().await.contains("hunter2"));
 
@@ -115,19 +171,47 @@ async fn the_pages_of_a_failing_task_are_accessible() {
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "servers"]
 async fn the_pages_of_a_canary_a_run_and_the_system_are_accessible() {
-    let Some(mut axe) = Axe::start().await else { return };
+    let Some(mut axe) = Axe::start().await else {
+        return;
+    };
     let marea = Installation::start().await;
-    let task =
-        marea.deploy_two_revisions("{} # rollout", "{marea.dev/rollout: canary, marea.dev/canary-for: manual}").await;
+    let task = marea
+        .deploy_two_revisions(
+            "{} # rollout",
+            "{marea.dev/rollout: canary, marea.dev/canary-for: manual}",
+        )
+        .await;
 
     let mut run = Command::new(binary("marea"));
-    run.args(["run", "count", "--range", "1..3", "--shell", "echo {}; test {} != 2"]);
-    let output = run.current_dir(marea.folder.path()).env("XDG_STATE_HOME", marea.folder.path()).output().expect("ran");
+    run.args([
+        "run",
+        "count",
+        "--range",
+        "1..3",
+        "--shell",
+        "echo {}; test {} != 2",
+    ]);
+    let output = run
+        .current_dir(marea.folder.path())
+        .env("XDG_STATE_HOME", marea.folder.path())
+        .output()
+        .expect("ran");
     assert_eq!(output.status.code(), Some(1), "{output:?}");
 
-    marea.check_pages(&mut axe, "", &[("/", "Run count: 1 of 3 pieces failed")]).await;
-    let run = axe.browser.value("document.querySelector('#runs a').pathname").await;
-    marea.check_pages(&mut axe, run.as_str().expect("a path"), &[("", "Failures"), ("/pieces", "Pieces of")]).await;
+    marea
+        .check_pages(&mut axe, "", &[("/", "Run count: 1 of 3 pieces failed")])
+        .await;
+    let run = axe
+        .browser
+        .value("document.querySelector('#runs a').pathname")
+        .await;
+    marea
+        .check_pages(
+            &mut axe,
+            run.as_str().expect("a path"),
+            &[("", "Failures"), ("/pieces", "Pieces of")],
+        )
+        .await;
 
     let pages = [
         ("/system", "Stores"),
@@ -146,16 +230,23 @@ async fn the_pages_of_a_canary_a_run_and_the_system_are_accessible() {
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "servers"]
 async fn the_pages_of_contests_are_accessible() {
-    let Some(mut axe) = Axe::start().await else { return };
+    let Some(mut axe) = Axe::start().await else {
+        return;
+    };
     let marea = Installation::start().await;
     let ballots: Vec<_> = (1..=5)
         .map(|rank| json!({ "name": format!("Band {rank}"), "album": "Mar", "year": 1990, "rank": rank }))
         .collect();
-    let cast = http().post(format!("{}/votes/bands", marea.url)).json(&ballots).send();
+    let cast = http()
+        .post(format!("{}/votes/bands", marea.url))
+        .json(&ballots)
+        .send();
     expect_accepted(cast.await.expect("answered")).await;
-    let score =
-        json!({ "student": "Ana", "age": 20, "faculty": "agronomy", "discipline": "boxing", "outcome": "winner" });
-    let cast = http().post(format!("{}/scores/olympics", marea.url)).json(&score).send();
+    let score = json!({ "student": "Ana", "age": 20, "faculty": "agronomy", "discipline": "boxing", "outcome": "winner" });
+    let cast = http()
+        .post(format!("{}/scores/olympics", marea.url))
+        .json(&score)
+        .send();
     expect_accepted(cast.await.expect("answered")).await;
 
     let pages = [
@@ -173,7 +264,9 @@ async fn the_pages_of_contests_are_accessible() {
     marea.check_pages(&mut axe, "/standings", &pages).await;
 
     axe.browser.resize(360).await;
-    marea.check_pages(&mut axe, "/standings", &[("/bands", "Band 5")]).await;
+    marea
+        .check_pages(&mut axe, "/standings", &[("/bands", "Band 5")])
+        .await;
 
     axe.assert_no_findings();
 }
@@ -181,19 +274,35 @@ async fn the_pages_of_contests_are_accessible() {
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "servers"]
 async fn the_pages_of_organizers_and_their_audience_are_accessible() {
-    let Some(mut axe) = Axe::start().await else { return };
+    let Some(mut axe) = Axe::start().await else {
+        return;
+    };
     let marea = Installation::start().await;
-    let contest =
-        marea.send_form("/organize/new", "title=Song&choices=Luna%0ASol&voters=code&opens_at_once=true").await;
-    marea.send_form("/organize/new", "title=Word&template=open-answer&voters=anyone&opens_at_once=true").await;
+    let contest = marea
+        .send_form(
+            "/organize/new",
+            "title=Song&choices=Luna%0ASol&voters=code&opens_at_once=true",
+        )
+        .await;
+    marea
+        .send_form(
+            "/organize/new",
+            "title=Word&template=open-answer&voters=anyone&opens_at_once=true",
+        )
+        .await;
     marea
         .send_form(
             "/organize/new",
             "title=Jury&template=judges&choices=Luna%0ASol&jury_voters=device&opens_at_once=true",
         )
         .await;
-    marea.send_form("/organize/new", "title=Later&choices=Luna%0ASol").await;
-    let cast = http().post(format!("{}/votes/word", marea.url)).json(&json!({ "choice": "Sea" })).send();
+    marea
+        .send_form("/organize/new", "title=Later&choices=Luna%0ASol")
+        .await;
+    let cast = http()
+        .post(format!("{}/votes/word", marea.url))
+        .json(&json!({ "choice": "Sea" }))
+        .send();
     expect_accepted(cast.await.expect("answered")).await;
 
     let of_contest = [
@@ -219,8 +328,15 @@ async fn the_pages_of_organizers_and_their_audience_are_accessible() {
     marea.check_pages(&mut axe, "", &pages).await;
 
     // This address leads to another one.
-    axe.browser.call("Page.navigate", json!({ "url": format!("{}/vote/jury", marea.url) })).await;
-    axe.browser.await_true("document.readyState === 'complete' && !!document.querySelector('.sheet')").await;
+    axe.browser
+        .call(
+            "Page.navigate",
+            json!({ "url": format!("{}/vote/jury", marea.url) }),
+        )
+        .await;
+    axe.browser
+        .await_true("document.readyState === 'complete' && !!document.querySelector('.sheet')")
+        .await;
     axe.check_open_page("the sheet of a judge").await;
 
     axe.assert_no_findings();
@@ -229,7 +345,9 @@ async fn the_pages_of_organizers_and_their_audience_are_accessible() {
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "servers"]
 async fn the_pages_of_scaling_versions_login_and_errors_are_accessible() {
-    let Some(mut axe) = Axe::start().await else { return };
+    let Some(mut axe) = Axe::start().await else {
+        return;
+    };
     let shop = Shop::start().await;
     let (page, _) = api::start().await;
 
@@ -244,8 +362,16 @@ async fn the_pages_of_scaling_versions_login_and_errors_are_accessible() {
     }
 
     // The filter keeps the board small. Its rows differ only in their states.
-    axe.check(&format!("{}/releases?search=gateway-0", shop.page), "rolling out").await;
-    axe.check(&format!("{}/releases/order-notification-gateway-03", shop.page), "Workloads").await;
+    axe.check(
+        &format!("{}/releases?search=gateway-0", shop.page),
+        "rolling out",
+    )
+    .await;
+    axe.check(
+        &format!("{}/releases/order-notification-gateway-03", shop.page),
+        "Workloads",
+    )
+    .await;
 
     axe.assert_no_findings();
 }

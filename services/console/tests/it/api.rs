@@ -17,7 +17,8 @@ use futures::{StreamExt as _, stream};
 use jiff::Timestamp;
 use serde_json::json;
 use task_model::{
-    Fact, FactBody, Health, ObjectRef, ObjectStatus, Problem, TaskStatus, fact::CommandKind, status::compute_status,
+    Fact, FactBody, Health, ObjectRef, ObjectStatus, Problem, TaskStatus, fact::CommandKind,
+    status::compute_status,
 };
 use tokio::sync::Semaphore;
 use tokio_util::sync::CancellationToken;
@@ -26,7 +27,8 @@ use tokio_util::sync::CancellationToken;
 pub const TOKEN: &str = "mrt_0123456789ab_secret";
 pub const ID: &str = "019a0000-0000-7000-8000-00000000e41f";
 /// A message that must never become markup.
-pub const EVIL: &str = "<script>document.title='owned'</script><img src=x onerror=\"console.error('owned')\">";
+pub const EVIL: &str =
+    "<script>document.title='owned'</script><img src=x onerror=\"console.error('owned')\">";
 
 /// Recorded requests: method, path with query, token, body.
 pub type Asked = Arc<Mutex<Vec<(String, String, String, String)>>>;
@@ -48,7 +50,9 @@ pub async fn start() -> (String, Asked) {
 
 /// Starts the page in front of an API that closes all connections without a response.
 pub async fn start_without_api() -> String {
-    let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.expect("a free port");
+    let listener = tokio::net::TcpListener::bind("127.0.0.1:0")
+        .await
+        .expect("a free port");
     let address = listener.local_addr().expect("bound");
     tokio::spawn(async move { while listener.accept().await.is_ok() {} });
     serve(page(format!("http://{address}"), CancellationToken::new())).await
@@ -56,14 +60,21 @@ pub async fn start_without_api() -> String {
 
 /// Returns the page in front of an API. Its streams end on `stopping`.
 pub fn page(server: String, stopping: CancellationToken) -> Router {
-    let config = console::Config { server, secure_cookie: false, ..console::Config::default() };
+    let config = console::Config {
+        server,
+        secure_cookie: false,
+        ..console::Config::default()
+    };
     console::routes(&config, stopping).expect("an address")
 }
 
 /// Starts the page in front of a mock whose task is done as soon as a request waits for a change. Returns the page's
 /// address and the paths that it was asked for. Streams end after the last change was sent.
 pub async fn start_changing() -> (String, Arc<Mutex<Vec<String>>>) {
-    let (told, paths) = (CancellationToken::new(), Arc::<Mutex<Vec<String>>>::default());
+    let (told, paths) = (
+        CancellationToken::new(),
+        Arc::<Mutex<Vec<String>>>::default(),
+    );
     let (stopping, seen) = (told.clone(), paths.clone());
     let one = |request: Request| async move {
         let query = request.uri().query().unwrap_or_default();
@@ -71,11 +82,17 @@ pub async fn start_changing() -> (String, Arc<Mutex<Vec<String>>>) {
             told.cancel();
             std::future::pending::<()>().await;
         }
-        Json(if query.contains("after=7") { done() } else { task() })
+        Json(if query.contains("after=7") {
+            done()
+        } else {
+            task()
+        })
     };
     let server = serve(Router::new().route("/status/{id}", get(one))).await;
     let noted = axum::middleware::map_request(move |request: Request| {
-        seen.lock().expect("alone").push(request.uri().path().to_owned());
+        seen.lock()
+            .expect("alone")
+            .push(request.uri().path().to_owned());
         async { request }
     });
     (serve(page(server, stopping).layer(noted)).await, paths)
@@ -85,7 +102,9 @@ pub async fn start_changing() -> (String, Arc<Mutex<Vec<String>>>) {
 pub async fn start_log() -> (String, Arc<Semaphore>) {
     let permits = Arc::new(Semaphore::new(0));
     let given = permits.clone();
-    let server = serve(Router::new().route("/status/{id}/logs", get(async move || stream_lines(given)))).await;
+    let server =
+        serve(Router::new().route("/status/{id}/logs", get(async move || stream_lines(given))))
+            .await;
     (serve(page(server, CancellationToken::new())).await, permits)
 }
 
@@ -99,7 +118,9 @@ fn stream_lines(permits: Arc<Semaphore>) -> Body {
 
 /// Serves a router on a free port, and returns its URL.
 pub async fn serve(router: Router) -> String {
-    let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.expect("a free port");
+    let listener = tokio::net::TcpListener::bind("127.0.0.1:0")
+        .await
+        .expect("a free port");
     let address = listener.local_addr().expect("bound");
     tokio::spawn(async move { axum::serve(listener, router).await });
     format!("http://{address}")
@@ -107,19 +128,49 @@ pub async fn serve(router: Router) -> String {
 
 fn interface(asked: Asked) -> Router {
     Router::new()
-        .route("/status", get(|| async { Json(json!({ "tasks": [task()], "next": null })) }))
+        .route(
+            "/status",
+            get(|| async { Json(json!({ "tasks": [task()], "next": null })) }),
+        )
         .route("/status/{id}", get(one))
         .route("/status/{id}/why", get(|| async { Json(explanation()) }))
-        .route("/status/{id}/logs", get(|| async { format!("started\n\u{1b}[31m{EVIL}\u{1b}[0m\n") }))
-        .route("/scaling", get(|| async { Json(json!({ "rules": [scaling_rule(EVIL)], "problems": [] })) }))
-        .route("/scaling/{rule}", get(|| async { Json(scaling_rule(EVIL)) }))
-        .route("/scaling/{rule}/decisions", get(|| async { Json(json!([scaling_rule(EVIL)["last_decision"]])) }))
-        .route("/scaling/{rule}/measurements", get(|| async { Json(json!([])) }))
-        .route("/scaling/{rule}/pause", post(|| async { Json(scaling_rule(EVIL)) }))
-        .route("/versions", get(|| async { ([(header::ETAG, "\"7\"")], Json(board())) }))
+        .route(
+            "/status/{id}/logs",
+            get(|| async { format!("started\n\u{1b}[31m{EVIL}\u{1b}[0m\n") }),
+        )
+        .route(
+            "/scaling",
+            get(|| async { Json(json!({ "rules": [scaling_rule(EVIL)], "problems": [] })) }),
+        )
+        .route(
+            "/scaling/{rule}",
+            get(|| async { Json(scaling_rule(EVIL)) }),
+        )
+        .route(
+            "/scaling/{rule}/decisions",
+            get(|| async { Json(json!([scaling_rule(EVIL)["last_decision"]])) }),
+        )
+        .route(
+            "/scaling/{rule}/measurements",
+            get(|| async { Json(json!([])) }),
+        )
+        .route(
+            "/scaling/{rule}/pause",
+            post(|| async { Json(scaling_rule(EVIL)) }),
+        )
+        .route(
+            "/versions",
+            get(|| async { ([(header::ETAG, "\"7\"")], Json(board())) }),
+        )
         .route("/versions/removed", get(|| async { StatusCode::NOT_FOUND }))
-        .route("/versions/{service}", get(|| async { Json(service_versions()) }))
-        .route("/versions/{service}/history", get(|| async { Json(json!([deployment()])) }))
+        .route(
+            "/versions/{service}",
+            get(|| async { Json(service_versions()) }),
+        )
+        .route(
+            "/versions/{service}/history",
+            get(|| async { Json(json!([deployment()])) }),
+        )
         .route("/yaml", post(taken))
         .route("/swj", post(taken))
         .route("/yaml/{id}", get(form).put(taken).delete(taken))
@@ -130,14 +181,31 @@ async fn taken() -> (StatusCode, Json<serde_json::Value>) {
     (StatusCode::ACCEPTED, Json(accepted()))
 }
 
-async fn record(State(asked): State<Asked>, request: Request, next: axum::middleware::Next) -> Response {
+async fn record(
+    State(asked): State<Asked>,
+    request: Request,
+    next: axum::middleware::Next,
+) -> Response {
     let (parts, body) = request.into_parts();
     let bytes = axum::body::to_bytes(body, 1 << 20).await.expect("small");
-    let token = parts.headers.get(header::AUTHORIZATION).map_or("", |v| v.to_str().expect("ascii")).to_owned();
-    let what = (parts.method.to_string(), parts.uri.to_string(), token.clone(), String::from_utf8_lossy(&bytes).into());
+    let token = parts
+        .headers
+        .get(header::AUTHORIZATION)
+        .map_or("", |v| v.to_str().expect("ascii"))
+        .to_owned();
+    let what = (
+        parts.method.to_string(),
+        parts.uri.to_string(),
+        token.clone(),
+        String::from_utf8_lossy(&bytes).into(),
+    );
     asked.lock().expect("alone").push(what);
     if !token.is_empty() && token != format!("Bearer {TOKEN}") {
-        return (StatusCode::UNAUTHORIZED, Json(json!({ "title": "Unauthorized" }))).into_response();
+        return (
+            StatusCode::UNAUTHORIZED,
+            Json(json!({ "title": "Unauthorized" })),
+        )
+            .into_response();
     }
     next.run(Request::from_parts(parts, bytes.into())).await
 }
@@ -151,24 +219,37 @@ async fn one(Path(id): Path<String>, request: Request) -> Response {
             }
             Json(task()).into_response()
         }
-        _ => (StatusCode::NOT_FOUND, Json(json!({ "detail": format!("there is no task `{id}`") }))).into_response(),
+        _ => (
+            StatusCode::NOT_FOUND,
+            Json(json!({ "detail": format!("there is no task `{id}`") })),
+        )
+            .into_response(),
     }
 }
 
 async fn form(request: Request) -> Response {
-    if request.uri().query().is_some_and(|q| q.contains("form=rendered")) {
+    if request
+        .uri()
+        .query()
+        .is_some_and(|q| q.contains("form=rendered"))
+    {
         let manifest = json!({ "apiVersion": "v1", "kind": "ConfigMap", "metadata": { "name": "settings" }, "data": { "evil": EVIL } });
-        let object = json!({ "manifest": manifest, "file": "settings.yaml", "document": 0, "line": 1 });
+        let object =
+            json!({ "manifest": manifest, "file": "settings.yaml", "document": 0, "line": 1 });
         return Json(json!({ "objects": [object] })).into_response();
     }
-    let content = format!("apiVersion: v1\nkind: ConfigMap\nmetadata:\n  name: settings\ndata:\n  evil: {EVIL:?}\n");
+    let content = format!(
+        "apiVersion: v1\nkind: ConfigMap\nmetadata:\n  name: settings\ndata:\n  evil: {EVIL:?}\n"
+    );
     Json(json!({ "files": [{ "name": "settings.yaml", "content": content }] })).into_response()
 }
 
 /// Returns a tenant's scaling rule, whose last decision was a step up for this reason.
 pub fn scaling_rule(reason: &str) -> serde_json::Value {
-    let (limits, workload) =
-        (json!({ "min": 2, "max": 20 }), json!({ "kind": "Deployment", "namespace": "shop", "name": "gateway" }));
+    let (limits, workload) = (
+        json!({ "min": 2, "max": 20 }),
+        json!({ "kind": "Deployment", "namespace": "shop", "name": "gateway" }),
+    );
     let reason = json!({ "cause": "metric", "text": reason });
     let decision = json!({
         "at": Timestamp::now(), "rule": "shop/gateway", "workload": workload, "applied": true, "from": 7, "to": 9,
@@ -208,7 +289,10 @@ fn explanation() -> serde_json::Value {
             "reason": reason, "message": if ready { "" } else { EVIL },
         })
     };
-    let pods = [pod("worker-5d4f-1", true, ""), pod("worker-5d4f-2", false, "CrashLoopBackOff")];
+    let pods = [
+        pod("worker-5d4f-1", true, ""),
+        pod("worker-5d4f-2", false, "CrashLoopBackOff"),
+    ];
     let object = json!({
         "namespace": "default", "api_version": "", "kind": "Deployment", "name": "worker", "health": "progressing",
         "pods": pods, "events": [],
@@ -228,8 +312,16 @@ pub fn task() -> TaskStatus {
 /// Returns the same task in its final state.
 fn done() -> TaskStatus {
     let mut facts = facts().to_vec();
-    let applied = FactBody::Applied { observed_version: 3, objects: vec![], kept: vec![], warnings: vec![] };
-    facts.push(Fact { body: applied, ..facts[6].clone() });
+    let applied = FactBody::Applied {
+        observed_version: 3,
+        objects: vec![],
+        kept: vec![],
+        warnings: vec![],
+    };
+    facts.push(Fact {
+        body: applied,
+        ..facts[6].clone()
+    });
     compute_status(&facts).expect("facts")
 }
 
@@ -244,13 +336,23 @@ fn facts() -> [Fact; 7] {
         body,
     };
     let object = |kind: &str, name: &str, health, reason: &str, message: &str| ObjectStatus {
-        object: ObjectRef { kind: kind.into(), name: name.into(), namespace: "default".into(), ..ObjectRef::default() },
+        object: ObjectRef {
+            kind: kind.into(),
+            name: name.into(),
+            namespace: "default".into(),
+            ..ObjectRef::default()
+        },
         health,
         reason: reason.into(),
         message: message.into(),
         since: Timestamp::from_millisecond(1_790_000_000_500).ok(),
     };
-    let warning = Problem { file: "worker.yaml".into(), line: 12, column: 7, ..Problem::warning("latest", EVIL) };
+    let warning = Problem {
+        file: "worker.yaml".into(),
+        line: 12,
+        column: 7,
+        ..Problem::warning("latest", EVIL)
+    };
     let submitted = |files| FactBody::Submitted {
         command: CommandKind::Apply,
         files,
@@ -264,14 +366,27 @@ fn facts() -> [Fact; 7] {
         object("Deployment", "worker", Health::Progressing, "", "ready 2/3"),
         object("Job", "joiner", Health::Degraded, "ImagePullBackOff", EVIL),
     ];
-    let applied = FactBody::Applied { observed_version: 1, objects: objects.clone(), kept: vec![], warnings: vec![] };
+    let applied = FactBody::Applied {
+        observed_version: 1,
+        objects: objects.clone(),
+        kept: vec![],
+        warnings: vec![],
+    };
     let added = vec!["added 1 HPA (worker, 3 to 15 pods, 70 % CPU)".into()];
     [
         fact(1, 0, submitted(2)),
         fact(1, 40, FactBody::ApplyStarted { objects: 2 }),
         fact(1, 3_400, applied),
         fact(2, 60_000, submitted(3)),
-        fact(2, 60_020, FactBody::Validated { objects: 3, warnings: vec![warning], added }),
+        fact(
+            2,
+            60_020,
+            FactBody::Validated {
+                objects: 3,
+                warnings: vec![warning],
+                added,
+            },
+        ),
         fact(2, 60_040, FactBody::ApplyStarted { objects: 3 }),
         fact(
             2,

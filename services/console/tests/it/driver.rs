@@ -50,23 +50,45 @@ impl Browser {
         let profile = tempfile::tempdir().expect("a folder");
         let mut command = Command::new("sh");
         // The browser reads commands from descriptor 3 and responds on 4.
-        command.args(["-c", "exec \"$0\" \"$@\" 3<&0 4>&1 </dev/null >&2"]).arg(program);
-        command.args(["--headless", "--no-sandbox", "--disable-gpu", "--no-first-run", "--disable-dev-shm-usage"]);
+        command
+            .args(["-c", "exec \"$0\" \"$@\" 3<&0 4>&1 </dev/null >&2"])
+            .arg(program);
+        command.args([
+            "--headless",
+            "--no-sandbox",
+            "--disable-gpu",
+            "--no-first-run",
+            "--disable-dev-shm-usage",
+        ]);
         command.args(["--remote-debugging-pipe", "--hide-scrollbars"]);
         command.arg(format!("--user-data-dir={}", profile.path().display()));
-        command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::null()).kill_on_drop(true);
+        command
+            .stdin(Stdio::piped())
+            .stdout(Stdio::piped())
+            .stderr(Stdio::null())
+            .kill_on_drop(true);
         let mut child = command.spawn().expect("started");
         let commands = child.stdin.take().expect("piped");
         let messages = BufReader::new(child.stdout.take().expect("piped"));
         let (session, sent, complaints) = (None, 0, vec![]);
-        let mut browser =
-            Self { _child: child, _profile: profile, commands, messages, session, sent, complaints, clicks: 0 };
+        let mut browser = Self {
+            _child: child,
+            _profile: profile,
+            commands,
+            messages,
+            session,
+            sent,
+            complaints,
+            clicks: 0,
+        };
         browser.open().await;
         Some(browser)
     }
 
     async fn open(&mut self) {
-        let target = self.call("Target.createTarget", json!({ "url": "about:blank" })).await;
+        let target = self
+            .call("Target.createTarget", json!({ "url": "about:blank" }))
+            .await;
         self.attach(&target).await;
     }
 
@@ -84,7 +106,8 @@ impl Browser {
     pub async fn open_private_tab(&mut self) {
         self.session = None;
         let context = self.call("Target.createBrowserContext", json!({})).await;
-        let blank = json!({ "url": "about:blank", "browserContextId": context["browserContextId"] });
+        let blank =
+            json!({ "url": "about:blank", "browserContextId": context["browserContextId"] });
         let target = self.call("Target.createTarget", blank).await;
         self.attach(&target).await;
     }
@@ -95,12 +118,21 @@ impl Browser {
         let began = Instant::now();
         loop {
             let all = self.call("Target.getTargets", json!({})).await;
-            let is_wanted = |target: &&Value| target["url"].as_str().is_some_and(|url| url.contains(part));
-            if let Some(target) = all["targetInfos"].as_array().expect("a list").iter().find(is_wanted) {
+            let is_wanted =
+                |target: &&Value| target["url"].as_str().is_some_and(|url| url.contains(part));
+            if let Some(target) = all["targetInfos"]
+                .as_array()
+                .expect("a list")
+                .iter()
+                .find(is_wanted)
+            {
                 testkit::assert_in_time("a new tab", began.elapsed(), STEP_TIMEOUT);
                 return self.attach(target).await;
             }
-            assert!(began.elapsed() < 2 * STEP_TIMEOUT, "no tab with {part}: {all}");
+            assert!(
+                began.elapsed() < 2 * STEP_TIMEOUT,
+                "no tab with {part}: {all}"
+            );
             sleep(LOOK).await;
         }
     }
@@ -122,14 +154,18 @@ impl Browser {
             "[...document.querySelectorAll('a, button, label')].find((one) => one.innerText.trim().startsWith({}))",
             json!(words)
         );
-        self.await_true(&format!("document.readyState === 'complete' && !!{element}")).await;
+        self.await_true(&format!(
+            "document.readyState === 'complete' && !!{element}"
+        ))
+        .await;
         let middle = format!(
             "((one) => {{ one.scrollIntoView({{ block: 'center' }}); const box = one.getBoundingClientRect(); \
              return [box.x + box.width / 2, box.y + box.height / 2]; }})({element})"
         );
         let at = self.value(&middle).await;
         for kind in ["mousePressed", "mouseReleased"] {
-            let event = json!({ "type": kind, "x": at[0], "y": at[1], "button": "left", "clickCount": 1 });
+            let event =
+                json!({ "type": kind, "x": at[0], "y": at[1], "button": "left", "clickCount": 1 });
             self.call("Input.dispatchMouseEvent", event).await;
         }
         self.clicks += 1;
@@ -149,7 +185,10 @@ impl Browser {
         if let Some(session) = &self.session {
             message["sessionId"] = session.clone().into();
         }
-        self.commands.write_all(format!("{message}\0").as_bytes()).await.expect("the browser reads");
+        self.commands
+            .write_all(format!("{message}\0").as_bytes())
+            .await
+            .expect("the browser reads");
         loop {
             let answer = self.message().await;
             if answer["id"] == self.sent {
@@ -161,16 +200,20 @@ impl Browser {
 
     async fn message(&mut self) -> Value {
         let mut bytes = Vec::new();
-        let read =
-            testkit::await_within("a message of the browser", STEP_TIMEOUT, self.messages.read_until(0, &mut bytes))
-                .await;
+        let read = testkit::await_within(
+            "a message of the browser",
+            STEP_TIMEOUT,
+            self.messages.read_until(0, &mut bytes),
+        )
+        .await;
         assert!(read.expect("read") > 1, "the browser ended");
         bytes.pop();
         serde_json::from_slice(&bytes).expect("JSON")
     }
 
     fn note(&mut self, event: &Value) {
-        let error = event["params"]["type"] == "error" || event["params"]["entry"]["level"] == "error";
+        let error =
+            event["params"]["type"] == "error" || event["params"]["entry"]["level"] == "error";
         if event["method"] == "Runtime.exceptionThrown" || error {
             self.complaints.push(event["params"].to_string());
         }
@@ -179,7 +222,10 @@ impl Browser {
     /// Opens an address, and waits until the page is loaded.
     pub async fn go(&mut self, address: &str) {
         self.call("Page.navigate", json!({ "url": address })).await;
-        self.await_true(&format!("document.readyState === 'complete' && location.href === '{address}'")).await;
+        self.await_true(&format!(
+            "document.readyState === 'complete' && location.href === '{address}'"
+        ))
+        .await;
     }
 
     /// Evaluates an expression in the page.
@@ -190,7 +236,8 @@ impl Browser {
 
     /// Evaluates an expression that returns a promise, and waits for its value.
     pub async fn await_value(&mut self, expression: &str) -> Value {
-        let asked = json!({ "expression": expression, "returnByValue": true, "awaitPromise": true });
+        let asked =
+            json!({ "expression": expression, "returnByValue": true, "awaitPromise": true });
         let answer = self.call("Runtime.evaluate", asked).await;
 
         assert!(answer["exceptionDetails"].is_null(), "{answer}");
@@ -202,7 +249,9 @@ impl Browser {
         let began = Instant::now();
         let asked = json!({ "expression": expression, "returnByValue": true });
         // The answer is an error if another page replaces this one meanwhile.
-        while self.send("Runtime.evaluate", asked.clone()).await["result"]["result"]["value"] != true {
+        while self.send("Runtime.evaluate", asked.clone()).await["result"]["result"]["value"]
+            != true
+        {
             if began.elapsed() >= 2 * STEP_TIMEOUT {
                 let page = self.value("document.documentElement.outerHTML").await;
                 panic!("never true: {expression}\n{page}");
@@ -245,14 +294,21 @@ impl Browser {
 
     /// Returns the text that readers see.
     pub async fn text(&mut self) -> String {
-        self.value("document.body.innerText").await.as_str().expect("a text").to_owned()
+        self.value("document.body.innerText")
+            .await
+            .as_str()
+            .expect("a text")
+            .to_owned()
     }
 
     /// Takes a screenshot of the page if `MAREA_SCREENSHOTS` names a folder.
     pub async fn picture_on_request(&mut self, width: u32, name: &str) {
-        let Some(folder) = std::env::var_os("MAREA_SCREENSHOTS").map(PathBuf::from) else { return };
+        let Some(folder) = std::env::var_os("MAREA_SCREENSHOTS").map(PathBuf::from) else {
+            return;
+        };
         std::fs::create_dir_all(&folder).expect("made");
-        self.picture(width, false, &folder.join(format!("{name}.png"))).await;
+        self.picture(width, false, &folder.join(format!("{name}.png")))
+            .await;
     }
 
     /// Takes a screenshot of the page.
@@ -268,6 +324,8 @@ impl Browser {
         self.resize(width).await;
         let whole = json!({ "format": "png", "captureBeyondViewport": true });
         let picture = self.call("Page.captureScreenshot", whole).await;
-        STANDARD.decode(picture["data"].as_str().expect("a picture")).expect("base64")
+        STANDARD
+            .decode(picture["data"].as_str().expect("a picture"))
+            .expect("base64")
     }
 }

@@ -29,12 +29,23 @@ async fn send(page: &str, path: &str, body: &'static str) -> Response {
 async fn an_error_page_reloads_by_itself_unless_it_answers_a_form() {
     let page = start_without_api().await;
     let (status, text) = pages::get(&page, "/autoscaling/shop%2Fgateway").await;
-    assert!(status == 502 && text.contains("http-equiv=\"refresh\""), "{text}");
+    assert!(
+        status == 502 && text.contains("http-equiv=\"refresh\""),
+        "{text}"
+    );
     for action in ["pause", "resume"] {
-        let answer = send(&page, &format!("/autoscaling/shop%2Fgateway/{action}"), "hours=0").await;
+        let answer = send(
+            &page,
+            &format!("/autoscaling/shop%2Fgateway/{action}"),
+            "hours=0",
+        )
+        .await;
         assert_eq!(answer.status(), 502);
         let text = answer.text().await.expect("text");
-        assert!(text.contains("not responding") && !text.contains("http-equiv=\"refresh\""), "{action}: {text}");
+        assert!(
+            text.contains("not responding") && !text.contains("http-equiv=\"refresh\""),
+            "{action}: {text}"
+        );
     }
 }
 
@@ -42,15 +53,28 @@ async fn an_error_page_reloads_by_itself_unless_it_answers_a_form() {
 async fn a_typed_ballot_can_be_sent_again_if_its_contest_cannot_be_read() {
     let refusing = serve(Router::new().fallback(|| async { StatusCode::UNAUTHORIZED })).await;
     let refusing = serve(page(refusing, CancellationToken::new())).await;
-    for (page, status, reason) in
-        [(start_without_api().await, 503, "Marea's API is not responding"), (refusing, 401, "your token has expired")]
-    {
-        let answer = send(&page, "/standings/bands/vote", "id=abc&name=&name.other=Alux+Nahual&rank=5").await;
+    for (page, status, reason) in [
+        (
+            start_without_api().await,
+            503,
+            "Marea's API is not responding",
+        ),
+        (refusing, 401, "your token has expired"),
+    ] {
+        let answer = send(
+            &page,
+            "/standings/bands/vote",
+            "id=abc&name=&name.other=Alux+Nahual&rank=5",
+        )
+        .await;
         assert_eq!(answer.status(), status);
         let text = answer.text().await.expect("text");
-        for part in
-            [reason, "name=\"id\" value=\"abc\"", "name=\"name\" value=\"Alux Nahual\"", "name=\"rank\" value=\"5\""]
-        {
+        for part in [
+            reason,
+            "name=\"id\" value=\"abc\"",
+            "name=\"name\" value=\"Alux Nahual\"",
+            "name=\"rank\" value=\"5\"",
+        ] {
             assert!(text.contains(part), "{part}: {text}");
         }
     }
@@ -62,28 +86,46 @@ async fn files_that_are_sent_again_after_an_unconfirmed_request_create_one_task(
     let seen = keys.clone();
     let submit = async move |uri: Uri, headers: HeaderMap| {
         let mut seen = seen.lock().expect("alone");
-        if uri.query().is_some_and(|query| query.contains("dry_run=true")) {
+        if uri
+            .query()
+            .is_some_and(|query| query.contains("dry_run=true"))
+        {
             // The first request has created the objects of its task.
-            let conflict = (!seen.is_empty()).then(|| Problem::error("conflict", "another task has this object"));
-            return Json(json!({ "objects": [], "problems": Vec::from_iter(conflict) })).into_response();
+            let conflict = (!seen.is_empty())
+                .then(|| Problem::error("conflict", "another task has this object"));
+            return Json(json!({ "objects": [], "problems": Vec::from_iter(conflict) }))
+                .into_response();
         }
         seen.push(headers["idempotency-key"].clone());
         if seen.len() == 1 {
             return StatusCode::SERVICE_UNAVAILABLE.into_response();
         }
-        let accepted = json!({ "id": ID, "name": "task-1", "revision": 1, "state": "PENDING", "links": {} });
+        let accepted =
+            json!({ "id": ID, "name": "task-1", "revision": 1, "state": "PENDING", "links": {} });
         (StatusCode::ACCEPTED, Json(accepted)).into_response()
     };
-    let page = serve(page(serve(Router::new().route("/yaml", post(submit))).await, CancellationToken::new())).await;
+    let page = serve(page(
+        serve(Router::new().route("/yaml", post(submit))).await,
+        CancellationToken::new(),
+    ))
+    .await;
     let (_, mut text) = pages::get(&page, "/upload").await;
     for status in [503, 303] {
         let mut form = multipart::Form::new().text("text", "kind: Pod");
         for name in ["key", "checked_key"] {
-            let value =
-                text.split_once(&format!("name=\"{name}\" value=\"")).and_then(|(_, rest)| rest.split('"').next());
-            form = value.into_iter().fold(form, |form, value| form.text(name, value.to_owned()));
+            let value = text
+                .split_once(&format!("name=\"{name}\" value=\""))
+                .and_then(|(_, rest)| rest.split('"').next());
+            form = value
+                .into_iter()
+                .fold(form, |form, value| form.text(name, value.to_owned()));
         }
-        let answer = browserless().post(format!("{page}/upload")).multipart(form).send().await.expect("answered");
+        let answer = browserless()
+            .post(format!("{page}/upload"))
+            .multipart(form)
+            .send()
+            .await
+            .expect("answered");
         assert_eq!(answer.status(), status);
         text = answer.text().await.expect("text");
     }

@@ -28,10 +28,18 @@ const SEARCH_TIMEOUT: Duration = Duration::from_secs(2);
 async fn start(permits: Arc<Semaphore>) -> (String, Arc<AtomicUsize>) {
     let searches = Arc::new(AtomicUsize::new(0));
     let counter = searches.clone();
-    let failed =
-        TaskStatus { id: TaskId::new(), name: "old-failure".parse().expect("a name"), state: State::Failed, ..task() };
+    let failed = TaskStatus {
+        id: TaskId::new(),
+        name: "old-failure".parse().expect("a name"),
+        state: State::Failed,
+        ..task()
+    };
     let list = async move |request: Request| {
-        if request.uri().query().is_some_and(|query| query.contains("state=")) {
+        if request
+            .uri()
+            .query()
+            .is_some_and(|query| query.contains("state="))
+        {
             counter.fetch_add(1, Ordering::Relaxed);
             drop(permits.acquire().await);
             return Json(json!({ "tasks": [failed], "next": null }));
@@ -39,7 +47,10 @@ async fn start(permits: Arc<Semaphore>) -> (String, Arc<AtomicUsize>) {
         Json(json!({ "tasks": [task()], "next": "more" }))
     };
     let api = Router::new().route("/status", get(list));
-    (serve(page(serve(api).await, CancellationToken::new())).await, searches)
+    (
+        serve(page(serve(api).await, CancellationToken::new())).await,
+        searches,
+    )
 }
 
 #[tokio::test]
@@ -63,15 +74,27 @@ async fn a_slow_search_for_older_tasks_continues_until_the_open_overview_shows_t
     let (page, searches) = start(permits.clone()).await;
     for path in ["/", "/changes/overview"] {
         let (_, text) = pages::get_once(&page, path).await;
-        assert!(text.contains("swj-demo") && !text.contains("old-failure"), "{path}: {text}");
-        assert!(text.contains("Some older tasks could not be checked"), "{path}: {text}");
+        assert!(
+            text.contains("swj-demo") && !text.contains("old-failure"),
+            "{path}: {text}"
+        );
+        assert!(
+            text.contains("Some older tasks could not be checked"),
+            "{path}: {text}"
+        );
     }
     permits.add_permits(1);
     let is_shown = || async {
         let (_, live) = pages::get_once(&page, "/changes/overview").await;
-        if live.contains("old-failure") { Ok(()) } else { Err(live) }
+        if live.contains("old-failure") {
+            Ok(())
+        } else {
+            Err(live)
+        }
     };
-    until("the older task is shown", Duration::from_secs(20), is_shown).await.expect("found");
+    until("the older task is shown", Duration::from_secs(20), is_shown)
+        .await
+        .expect("found");
     assert_eq!(searches.load(Ordering::Relaxed), 5, "one for each state");
 }
 
@@ -79,11 +102,20 @@ async fn a_slow_search_for_older_tasks_continues_until_the_open_overview_shows_t
 async fn a_degraded_task_is_found_behind_newer_healthy_ones() {
     let list = async |request: Request| {
         let query = request.uri().query().unwrap_or_default();
-        let healthy = TaskStatus { state: State::Done, health: Health::Healthy, ..task() };
+        let healthy = TaskStatus {
+            state: State::Done,
+            health: Health::Healthy,
+            ..task()
+        };
 
         if query.contains("state=DONE") && query.contains("cursor=more") {
             let name = "old-shop".parse().expect("a name");
-            let degraded = TaskStatus { id: TaskId::new(), name, health: Health::Degraded, ..healthy };
+            let degraded = TaskStatus {
+                id: TaskId::new(),
+                name,
+                health: Health::Degraded,
+                ..healthy
+            };
             Json(json!({ "tasks": [degraded], "next": null }))
         } else {
             Json(json!({ "tasks": [healthy], "next": "more" }))
@@ -94,7 +126,17 @@ async fn a_degraded_task_is_found_behind_newer_healthy_ones() {
 
     let is_shown = || async {
         let (_, live) = pages::get_once(&page, "/changes/overview").await;
-        if live.contains("Task old-shop") { Ok(()) } else { Err(live) }
+        if live.contains("Task old-shop") {
+            Ok(())
+        } else {
+            Err(live)
+        }
     };
-    until("the degraded task is shown", Duration::from_secs(20), is_shown).await.expect("found");
+    until(
+        "the degraded task is shown",
+        Duration::from_secs(20),
+        is_shown,
+    )
+    .await
+    .expect("found");
 }

@@ -49,20 +49,34 @@ fn interface() -> Router {
     Router::new()
         .route("/status", get(list_tasks))
         .route("/status/{id}", get(|| async { Json(task(1_000, 500)) }))
-        .route("/status/{id}/logs", get(|| async { random_lines(0, 2_000) }))
+        .route(
+            "/status/{id}/logs",
+            get(|| async { random_lines(0, 2_000) }),
+        )
         .route("/yaml/{id}", get(respond_with_manifests))
-        .route("/contests", get(|| async { Json((0..2_000).map(contest).collect::<Vec<_>>()) }))
+        .route(
+            "/contests",
+            get(|| async { Json((0..2_000).map(contest).collect::<Vec<_>>()) }),
+        )
         .route("/contests/{contest}", get(|| async { Json(contest(0)) }))
         .route("/contests/{contest}/standings", get(respond_with_standings))
         .route("/contests/{contest}/audit", get(|| async { Json(audit()) }))
-        .route("/scaling", get(|| async { Json(json!({ "rules": scaling_rules(), "problems": [] })) }))
+        .route(
+            "/scaling",
+            get(|| async { Json(json!({ "rules": scaling_rules(), "problems": [] })) }),
+        )
         .route("/versions", get(|| async { Json(board()) }))
         .route("/versions/{service}", get(|| async { Json(service()) }))
-        .route("/versions/{service}/history", get(|| async { Json(deployments()) }))
+        .route(
+            "/versions/{service}/history",
+            get(|| async { Json(deployments()) }),
+        )
 }
 
 fn random_lines(seed: u64, number: u64) -> String {
-    (0..number).map(|line| random_text(seed * number + line, 999) + "\n").collect()
+    (0..number)
+        .map(|line| random_text(seed * number + line, 999) + "\n")
+        .collect()
 }
 
 /// Returns a task with this number of revisions and objects.
@@ -77,7 +91,11 @@ fn task(revisions: u32, objects: u64) -> TaskStatus {
         body,
     };
     let object = |number| ObjectStatus {
-        object: ObjectRef { kind: "Deployment".into(), name: format!("web-{number}"), ..ObjectRef::default() },
+        object: ObjectRef {
+            kind: "Deployment".into(),
+            name: format!("web-{number}"),
+            ..ObjectRef::default()
+        },
         health: Health::Degraded,
         reason: "Failed".into(),
         message: random_text(number, 60),
@@ -85,7 +103,11 @@ fn task(revisions: u32, objects: u64) -> TaskStatus {
     };
     let objects: Vec<_> = (0..objects).map(object).collect();
     let facts = (1..=revisions).flat_map(|revision| {
-        let objects = if revision == revisions { objects.clone() } else { vec![] };
+        let objects = if revision == revisions {
+            objects.clone()
+        } else {
+            vec![]
+        };
         let submitted = FactBody::Submitted {
             command: CommandKind::Apply,
             files: 1,
@@ -94,7 +116,12 @@ fn task(revisions: u32, objects: u64) -> TaskStatus {
             take_over: false,
             context: Box::default(),
         };
-        let applied = FactBody::Applied { observed_version: 1, objects, kept: vec![], warnings: vec![] };
+        let applied = FactBody::Applied {
+            observed_version: 1,
+            objects,
+            kept: vec![],
+            warnings: vec![],
+        };
         [fact(revision, submitted), fact(revision, applied)]
     });
     compute_status(&facts.collect::<Vec<_>>()).expect("facts")
@@ -119,14 +146,18 @@ async fn list_tasks(Query(asked): QueryMap) -> Json<Value> {
 }
 
 async fn respond_with_manifests(Query(asked): QueryMap) -> Json<Value> {
-    let revision = asked.get("revision").and_then(|revision| revision.parse().ok()).unwrap_or_default();
+    let revision = asked
+        .get("revision")
+        .and_then(|revision| revision.parse().ok())
+        .unwrap_or_default();
     let text = random_lines(revision, 1_000);
     if asked.get("form").map(String::as_str) != Some("rendered") {
         return Json(json!({ "files": [{ "name": "data.yaml", "content": text }] }));
     }
-    let manifest =
-        json!({ "apiVersion": "v1", "kind": "ConfigMap", "metadata": { "name": "data" }, "data": { "a": text } });
-    Json(json!({ "objects": [{ "manifest": manifest, "file": "data.yaml", "document": 0, "line": 1 }] }))
+    let manifest = json!({ "apiVersion": "v1", "kind": "ConfigMap", "metadata": { "name": "data" }, "data": { "a": text } });
+    Json(
+        json!({ "objects": [{ "manifest": manifest, "file": "data.yaml", "document": 0, "line": 1 }] }),
+    )
 }
 
 fn definition() -> Value {
@@ -141,13 +172,33 @@ fn contest(number: usize) -> Value {
 
 async fn respond_with_standings(Query(asked): QueryMap) -> Json<Standings> {
     let votes = |number| (format!("bands\u{1f}{}", random_text(number, 40)), 1);
-    let counts =
-        Counts { totals: Totals { counted: 10_000, ..Totals::default() }, counters: (0..10_000).map(votes).collect() };
-    let status = StandingsStatus { settled: true, version: 1, ..StandingsStatus::new(ContestState::Open) };
+    let counts = Counts {
+        totals: Totals {
+            counted: 10_000,
+            ..Totals::default()
+        },
+        counters: (0..10_000).map(votes).collect(),
+    };
+    let status = StandingsStatus {
+        settled: true,
+        version: 1,
+        ..StandingsStatus::new(ContestState::Open)
+    };
     let top = asked.get("top").and_then(|top| top.parse().ok());
-    let offset = asked.get("offset").map_or(0, |offset| offset.parse().expect("a number"));
+    let offset = asked
+        .get("offset")
+        .map_or(0, |offset| offset.parse().expect("a number"));
     let definition = Definition::parse(&definition().to_string()).expect("a contest");
-    Json(Standings::rank(&definition, &counts, status, StandingsFilter { top, offset, ..StandingsFilter::default() }))
+    Json(Standings::rank(
+        &definition,
+        &counts,
+        status,
+        StandingsFilter {
+            top,
+            offset,
+            ..StandingsFilter::default()
+        },
+    ))
 }
 
 fn audit() -> Audit {
@@ -168,7 +219,11 @@ fn audit() -> Audit {
         "bands",
         &producers,
         Totals::default(),
-        AuditContext { now: Timestamp::now(), complete: true, ..Default::default() },
+        AuditContext {
+            now: Timestamp::now(),
+            complete: true,
+            ..Default::default()
+        },
     )
 }
 
@@ -185,7 +240,10 @@ fn board() -> Value {
     let names = ["dev", "test", "pre", "pro", "edge"];
     let environments = names.map(|name| json!({ "name": name, "watched": true }));
     let row = |service: u64| {
-        let cells: BTreeMap<_, _> = names.into_iter().map(|name| (name, cell(service))).collect();
+        let cells: BTreeMap<_, _> = names
+            .into_iter()
+            .map(|name| (name, cell(service)))
+            .collect();
         json!({ "name": format!("service-{service:04}"), "cells": cells })
     };
     json!({ "environments": environments, "services": (0..500).map(row).collect::<Vec<_>>() })
@@ -193,8 +251,7 @@ fn board() -> Value {
 
 fn cell(seed: u64) -> Value {
     let changes = format!("https://git.example.org/compare/{}", random_text(seed, 40));
-    let behind =
-        json!({ "environment": "dev", "releases": 2, "days": 3, "since": Timestamp::now(), "changes": changes });
+    let behind = json!({ "environment": "dev", "releases": 2, "days": 3, "since": Timestamp::now(), "changes": changes });
     json!({
         "version": random_text(seed, 12), "letter": "A", "state": "ready", "by": random_text(seed, 12),
         "at": Timestamp::now(), "behind": behind,
@@ -220,7 +277,15 @@ async fn every_page_of_a_large_installation_has_less_than_100_kb() {
     let server = serve(interface()).await;
     let page = serve(page(server, CancellationToken::new())).await;
     let task = |path: &str| format!("/tasks/{ID}{path}");
-    let of_task = ["", "?objects=all", "/history", "/manifests", "/manifests?page=9", "/logs", "/diff?from=1&to=2"];
+    let of_task = [
+        "",
+        "?objects=all",
+        "/history",
+        "/manifests",
+        "/manifests?page=9",
+        "/logs",
+        "/diff?from=1&to=2",
+    ];
     let others = [
         "/",
         "/tasks",
@@ -233,11 +298,20 @@ async fn every_page_of_a_large_installation_has_less_than_100_kb() {
         "/releases",
         "/releases/service-0001",
     ];
-    for path in of_task.map(task).into_iter().chain(others.map(str::to_owned)) {
-        let request = browserless().get(format!("{page}{path}")).header("accept-encoding", "gzip");
+    for path in of_task
+        .map(task)
+        .into_iter()
+        .chain(others.map(str::to_owned))
+    {
+        let request = browserless()
+            .get(format!("{page}{path}"))
+            .header("accept-encoding", "gzip");
         let response = request.send().await.expect("answered");
         assert_eq!(
-            (response.status().as_u16(), response.headers().contains_key("content-encoding")),
+            (
+                response.status().as_u16(),
+                response.headers().contains_key("content-encoding")
+            ),
             (200, true),
             "{path}"
         );
@@ -253,8 +327,25 @@ async fn the_overview_has_old_tasks_that_need_attention() {
     let page = serve(page(server, CancellationToken::new())).await;
     // The page does not wait for a slow search.
     let probe = || async {
-        let overview = browserless().get(&page).send().await.expect("answered").text().await.expect("text");
-        if overview.contains(OLD_FAILURE) { Ok(()) } else { Err(overview) }
+        let overview = browserless()
+            .get(&page)
+            .send()
+            .await
+            .expect("answered")
+            .text()
+            .await
+            .expect("text");
+        if overview.contains(OLD_FAILURE) {
+            Ok(())
+        } else {
+            Err(overview)
+        }
     };
-    testkit::until("the old task is shown", std::time::Duration::from_secs(60), probe).await.expect("in time");
+    testkit::until(
+        "the old task is shown",
+        std::time::Duration::from_secs(60),
+        probe,
+    )
+    .await
+    .expect("in time");
 }

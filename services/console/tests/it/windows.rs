@@ -16,7 +16,11 @@ const WINDOWS: [(&str, u32); 2] = [("desktop", 1280), ("phone", 360)];
 const LOADS: usize = 7;
 /// Longest time until a page is visible, in milliseconds. Tests without optimization run next to others, which take
 /// most of that time.
-const MAX_FIRST_PAINT: f64 = if cfg!(debug_assertions) { 3_000.0 } else { 100.0 };
+const MAX_FIRST_PAINT: f64 = if cfg!(debug_assertions) {
+    3_000.0
+} else {
+    100.0
+};
 
 /// Returns true if no name of a service covers a corner of the frame around the table.
 const IS_FRAME_VISIBLE: &str = "(() => {
@@ -32,7 +36,12 @@ const IS_EXAMPLE_VISIBLE: &str = "(() => {
 })()";
 
 /// Opens a page, and checks that it fits the window and contains these texts.
-async fn check_page(browser: &mut Browser, address: &str, (window, width): (&str, u32), texts: &[&str]) {
+async fn check_page(
+    browser: &mut Browser,
+    address: &str,
+    (window, width): (&str, u32),
+    texts: &[&str],
+) {
     browser.go(address).await;
     browser.resize(width).await;
     let page = browser.text().await;
@@ -45,19 +54,42 @@ async fn check_page(browser: &mut Browser, address: &str, (window, width): (&str
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "servers"]
 async fn the_board_shows_a_rollout_of_sixty_services_and_its_end() {
-    let Some(mut browser) = Browser::start().await else { return };
+    let Some(mut browser) = Browser::start().await else {
+        return;
+    };
     let shop = Shop::start().await;
     for window in WINDOWS {
         shop.finish_rollouts(20);
-        let texts =
-            ["60 services, 1 problem", "2 of 3 ready: the image cannot be pulled", "no node has room for a pod"];
-        check_page(&mut browser, &format!("{}/releases", shop.page), window, &texts).await;
-        assert_eq!(browser.value("document.querySelectorAll('#versions tbody tr').length").await, SERVICES);
-        assert_eq!(browser.text().await.matches("rolling out 1 of 3").count(), 5);
-        browser.picture_on_request(window.1, &format!("versions-{}", window.0)).await;
+        let texts = [
+            "60 services, 1 problem",
+            "2 of 3 ready: the image cannot be pulled",
+            "no node has room for a pod",
+        ];
+        check_page(
+            &mut browser,
+            &format!("{}/releases", shop.page),
+            window,
+            &texts,
+        )
+        .await;
+        assert_eq!(
+            browser
+                .value("document.querySelectorAll('#versions tbody tr').length")
+                .await,
+            SERVICES
+        );
+        assert_eq!(
+            browser.text().await.matches("rolling out 1 of 3").count(),
+            5
+        );
+        browser
+            .picture_on_request(window.1, &format!("versions-{}", window.0))
+            .await;
         browser.await_true("window.same = true").await;
         shop.finish_rollouts(SERVICES);
-        browser.await_true("window.same && !document.body.innerText.includes('rolling out')").await;
+        browser
+            .await_true("window.same && !document.body.innerText.includes('rolling out')")
+            .await;
     }
     assert_eq!(browser.complaints, Vec::<String>::new());
 }
@@ -65,7 +97,9 @@ async fn the_board_shows_a_rollout_of_sixty_services_and_its_end() {
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "servers"]
 async fn the_board_has_a_whole_frame_and_a_readable_example_of_a_search() {
-    let Some(mut browser) = Browser::start().await else { return };
+    let Some(mut browser) = Browser::start().await else {
+        return;
+    };
     let shop = Shop::start().await;
     for (window, width) in WINDOWS {
         browser.go(&format!("{}/releases", shop.page)).await;
@@ -78,15 +112,28 @@ async fn the_board_has_a_whole_frame_and_a_readable_example_of_a_search() {
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "servers"]
 async fn the_page_of_a_service_shows_its_workloads_and_its_history() {
-    let Some(mut browser) = Browser::start().await else { return };
+    let Some(mut browser) = Browser::start().await else {
+        return;
+    };
     let shop = Shop::start().await;
     for window in WINDOWS {
         let address = format!("{}/releases/order-notification-gateway-03", shop.page);
-        let texts = ["2 of 3 ready: the image cannot be pulled", "Deployment shop/order", "rollback", "Ada Lovelace"];
+        let texts = [
+            "2 of 3 ready: the image cannot be pulled",
+            "Deployment shop/order",
+            "rollback",
+            "Ada Lovelace",
+        ];
         check_page(&mut browser, &address, window, &texts).await;
         let environments = "[...document.querySelectorAll('.environments dt')].map((name) => name.textContent).join()";
-        assert_eq!(browser.value(environments).await, "DEV,PRE,PRO", "in the order of the board");
-        browser.picture_on_request(window.1, &format!("service-{}", window.0)).await;
+        assert_eq!(
+            browser.value(environments).await,
+            "DEV,PRE,PRO",
+            "in the order of the board"
+        );
+        browser
+            .picture_on_request(window.1, &format!("service-{}", window.0))
+            .await;
     }
     assert_eq!(browser.complaints, Vec::<String>::new());
 }
@@ -94,7 +141,9 @@ async fn the_page_of_a_service_shows_its_workloads_and_its_history() {
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "servers"]
 async fn the_overview_names_what_needs_attention() {
-    let Some(mut browser) = Browser::start().await else { return };
+    let Some(mut browser) = Browser::start().await else {
+        return;
+    };
     let shop = Shop::start().await;
     for window in WINDOWS {
         let texts = [
@@ -105,7 +154,9 @@ async fn the_overview_names_what_needs_attention() {
             "Marea's services",
         ];
         check_page(&mut browser, &format!("{}/", shop.page), window, &texts).await;
-        browser.picture_on_request(window.1, &format!("overview-{}", window.0)).await;
+        browser
+            .picture_on_request(window.1, &format!("overview-{}", window.0))
+            .await;
     }
     assert_eq!(browser.complaints, Vec::<String>::new());
 }
@@ -113,7 +164,9 @@ async fn the_overview_names_what_needs_attention() {
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "servers"]
 async fn the_page_of_a_task_names_its_broken_image_before_anything_else() {
-    let Some(mut browser) = Browser::start().await else { return };
+    let Some(mut browser) = Browser::start().await else {
+        return;
+    };
     let shop = Shop::start().await;
     for window in WINDOWS {
         let texts = [
@@ -121,10 +174,26 @@ async fn the_page_of_a_task_names_its_broken_image_before_anything_else() {
             "1 of 2 pods healthy",
             "checkout-7d4b-2",
         ];
-        check_page(&mut browser, &format!("{}/tasks/{ID}", shop.page), window, &texts).await;
-        let bottom = browser.value("document.querySelector('#reason').getBoundingClientRect().bottom").await;
-        assert!(bottom.as_f64().is_some_and(|bottom| bottom < f64::from(WINDOW_HEIGHT)), "{}: {bottom}", window.0);
-        browser.picture_on_request(window.1, &format!("broken-image-{}", window.0)).await;
+        check_page(
+            &mut browser,
+            &format!("{}/tasks/{ID}", shop.page),
+            window,
+            &texts,
+        )
+        .await;
+        let bottom = browser
+            .value("document.querySelector('#reason').getBoundingClientRect().bottom")
+            .await;
+        assert!(
+            bottom
+                .as_f64()
+                .is_some_and(|bottom| bottom < f64::from(WINDOW_HEIGHT)),
+            "{}: {bottom}",
+            window.0
+        );
+        browser
+            .picture_on_request(window.1, &format!("broken-image-{}", window.0))
+            .await;
     }
     assert_eq!(browser.complaints, Vec::<String>::new());
 }
@@ -132,12 +201,16 @@ async fn the_page_of_a_task_names_its_broken_image_before_anything_else() {
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "servers"]
 async fn the_decisions_of_a_scaling_rule_fit_on_a_phone() {
-    let Some(mut browser) = Browser::start().await else { return };
+    let Some(mut browser) = Browser::start().await else {
+        return;
+    };
     let (page, _) = start().await;
     for window in WINDOWS {
         let address = format!("{page}/autoscaling/shop%2Fgateway");
         check_page(&mut browser, &address, window, &["7 → 9", "Newest first"]).await;
-        browser.picture_on_request(window.1, &format!("rule-{}", window.0)).await;
+        browser
+            .picture_on_request(window.1, &format!("rule-{}", window.0))
+            .await;
     }
     assert_eq!(browser.complaints, Vec::<String>::new());
 }
@@ -145,10 +218,16 @@ async fn the_decisions_of_a_scaling_rule_fit_on_a_phone() {
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "servers"]
 async fn pages_are_visible_at_once() {
-    let Some(mut browser) = Browser::start().await else { return };
+    let Some(mut browser) = Browser::start().await else {
+        return;
+    };
     let shop = Shop::start().await;
     let paint = "performance.getEntriesByName('first-contentful-paint')[0]?.startTime";
-    for path in ["/".to_owned(), "/releases".to_owned(), format!("/tasks/{ID}")] {
+    for path in [
+        "/".to_owned(),
+        "/releases".to_owned(),
+        format!("/tasks/{ID}"),
+    ] {
         let mut times = vec![];
         for _ in 0..LOADS {
             browser.go(&format!("{}{path}", shop.page)).await;
@@ -157,6 +236,10 @@ async fn pages_are_visible_at_once() {
         }
         times.sort_by(f64::total_cmp);
         println!("{path}: first paint after {:.0} ms", times[LOADS / 2]);
-        assert!(times[LOADS / 2] < MAX_FIRST_PAINT, "{}{path}: {times:?}", testkit::TIMED_OUT);
+        assert!(
+            times[LOADS / 2] < MAX_FIRST_PAINT,
+            "{}{path}: {times:?}",
+            testkit::TIMED_OUT
+        );
     }
 }

@@ -47,13 +47,25 @@ pub async fn read_audit_log(
     caller.require_scope(Scope::Admin)?;
     let limit = limit.unwrap_or(DEFAULT_LIMIT);
     if !(1..=MAX_LIMIT).contains(&limit) {
-        return Err(HttpError::invalid_parameter("limit", "expected a number from 1 to 1000"));
+        return Err(HttpError::invalid_parameter(
+            "limit",
+            "expected a number from 1 to 1000",
+        ));
     }
     if !cursor.as_deref().is_none_or(is_cursor) {
-        return Err(HttpError::invalid_parameter("cursor", "expected `next` of the previous page"));
+        return Err(HttpError::invalid_parameter(
+            "cursor",
+            "expected `next` of the previous page",
+        ));
     }
 
-    Ok(Json(service.context.records.read_audit_log(cursor.as_deref(), limit).await?))
+    Ok(Json(
+        service
+            .context
+            .records
+            .read_audit_log(cursor.as_deref(), limit)
+            .await?,
+    ))
 }
 
 fn is_cursor(text: &str) -> bool {
@@ -62,14 +74,28 @@ fn is_cursor(text: &str) -> bool {
 
 /// Returns the settings in which two versions of a tenant differ: `max_tasks: 10 → 20`.
 pub fn describe_differences(before: &Tenant, after: &Tenant) -> String {
-    let [before, after] = [before, after].map(|tenant| serde_json::to_value(tenant).unwrap_or_default());
-    let keys: BTreeSet<_> =
-        [&before, &after].into_iter().filter_map(|t| t.as_object()).flat_map(|t| t.keys()).collect();
+    let [before, after] =
+        [before, after].map(|tenant| serde_json::to_value(tenant).unwrap_or_default());
+    let keys: BTreeSet<_> = [&before, &after]
+        .into_iter()
+        .filter_map(|t| t.as_object())
+        .flat_map(|t| t.keys())
+        .collect();
     let changed = keys.into_iter().filter(|key| before[key] != after[key]);
-    let lines = changed.map(|key| format!("{key}: {} → {}", show_value(&before[key]), show_value(&after[key])));
+    let lines = changed.map(|key| {
+        format!(
+            "{key}: {} → {}",
+            show_value(&before[key]),
+            show_value(&after[key])
+        )
+    });
     lines.collect::<Vec<_>>().join("; ")
 }
 
 fn show_value(value: &serde_json::Value) -> String {
-    if value.is_null() { "not set".to_owned() } else { value.to_string() }
+    if value.is_null() {
+        "not set".to_owned()
+    } else {
+        value.to_string()
+    }
 }

@@ -32,9 +32,23 @@ pub struct DeadLetterQuery {
 }
 
 fn show_letter(letter: messaging::DeadLetter) -> DeadLetter {
-    let messaging::DeadLetter { id, kind, queue, reason, time, body } = letter;
+    let messaging::DeadLetter {
+        id,
+        kind,
+        queue,
+        reason,
+        time,
+        body,
+    } = letter;
     let body = format_batch(&kind, &body).unwrap_or(body);
-    DeadLetter { id, kind, queue, reason, time, body }
+    DeadLetter {
+        id,
+        kind,
+        queue,
+        reason,
+        time,
+        body,
+    }
 }
 
 /// Returns a batch of ballots as JSON; `None` if the message has another type or is damaged.
@@ -119,9 +133,16 @@ pub async fn requeue_dead_letter(
 }
 
 /// Logs a change of a dead letter. Returns 204, or 404 if the dead letter was not found.
-fn log_change(found: bool, id: &str, caller: &Caller, event: &str) -> Result<StatusCode, HttpError> {
+fn log_change(
+    found: bool,
+    id: &str,
+    caller: &Caller,
+    event: &str,
+) -> Result<StatusCode, HttpError> {
     if !found {
-        return Err(HttpError::not_found("dead letter not found; GET /dead-letters lists them"));
+        return Err(HttpError::not_found(
+            "dead letter not found; GET /dead-letters lists them",
+        ));
     }
     tracing::info!(message.id = id, actor = caller.actor, "{event}");
     Ok(StatusCode::NO_CONTENT)

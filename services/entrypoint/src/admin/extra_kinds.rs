@@ -30,9 +30,15 @@ impl EntrypointService {
 
         let KindDefinitions { kinds, problems } = self.look_up_kinds(&tenant).await?;
         if !problems.is_empty() {
-            return Err(HttpError::unprocessable("invalid-tenant", "the tenant is not valid").with_problems(problems));
+            return Err(
+                HttpError::unprocessable("invalid-tenant", "the tenant is not valid")
+                    .with_problems(problems),
+            );
         }
-        Ok(Tenant { extra_kinds: kinds, ..tenant })
+        Ok(Tenant {
+            extra_kinds: kinds,
+            ..tenant
+        })
     }
 
     async fn look_up_kinds(&self, tenant: &Tenant) -> Result<KindDefinitions, HttpError> {
@@ -41,14 +47,18 @@ impl EntrypointService {
             return Err(cluster_unavailable());
         }
 
-        let body = to_bytes(response.into_body(), MAX_RESPONSE_BYTES).await.map_err(|_| cluster_unavailable())?;
+        let body = to_bytes(response.into_body(), MAX_RESPONSE_BYTES)
+            .await
+            .map_err(|_| cluster_unavailable())?;
         serde_json::from_slice(&body).map_err(|_| cluster_unavailable())
     }
 }
 
 /// Compares the extra kinds, and the settings that their definitions depend on.
 fn has_same_kinds(before: &Tenant, after: &Tenant) -> bool {
-    before.extra_kinds == after.extra_kinds && before.namespaces == after.namespaces && before.policy == after.policy
+    before.extra_kinds == after.extra_kinds
+        && before.namespaces == after.namespaces
+        && before.policy == after.policy
 }
 
 fn cluster_unavailable() -> HttpError {

@@ -37,10 +37,18 @@ impl From<Refusal> for HttpError {
 impl EntrypointService {
     /// Writes a tenant if no other tenant owns its namespaces. Returns true if the tenant existed before. It gets what
     /// deleted tenants have left only if `inherit_tasks` is true.
-    pub async fn write_tenant(&self, tenant: &Tenant, inherit_tasks: bool) -> Result<bool, HttpError> {
+    pub async fn write_tenant(
+        &self,
+        tenant: &Tenant,
+        inherit_tasks: bool,
+    ) -> Result<bool, HttpError> {
         let before = self.read_namespaces(&tenant.name).await?;
         let old_namespaces = before.as_deref().unwrap_or_default();
-        if tenant.namespaces.iter().any(|namespace| !old_namespaces.contains(namespace)) {
+        if tenant
+            .namespaces
+            .iter()
+            .any(|namespace| !old_namespaces.contains(namespace))
+        {
             self.retire_missing_tenants().await?;
         }
 
@@ -56,14 +64,24 @@ impl EntrypointService {
         self.verify_claims(tenant).await?;
 
         self.adopt_remains(&tenant.name).await?;
-        self.release_namespaces(&tenant.name, old_namespaces.iter().filter(|n| !tenant.namespaces.contains(n))).await?;
+        self.release_namespaces(
+            &tenant.name,
+            old_namespaces
+                .iter()
+                .filter(|n| !tenant.namespaces.contains(n)),
+        )
+        .await?;
         Ok(before.is_some())
     }
 
     /// Separates a new tenant from a deleted one of the same name. Deletes the tokens that the deleted tenant has left.
     /// Unless `inherit_tasks` is true, also deletes the histories of its services, and refuses the name if it has left
     /// tasks, usage or contests.
-    async fn prepare_creation(&self, name: &TenantName, inherit_tasks: bool) -> Result<(), HttpError> {
+    async fn prepare_creation(
+        &self,
+        name: &TenantName,
+        inherit_tasks: bool,
+    ) -> Result<(), HttpError> {
         let records = &self.context.records;
         let (deleted, remains, kept, tokens, histories) = tokio::try_join!(
             records.read_deleted_tenant(name),
@@ -79,12 +97,18 @@ impl EntrypointService {
             return Ok(());
         }
         if deleted.is_some_and(|deleted| deleted.is_purging) {
-            let detail = format!("the deleted tenant `{name}` is being purged; try again when that has finished");
+            let detail = format!(
+                "the deleted tenant `{name}` is being purged; try again when that has finished"
+            );
             return Err(HttpError::conflict("tenant-name-used", detail));
         }
 
         if !inherit_tasks {
-            if remains.tasks > 0 || remains.usage_days > 0 || !remains.contests.is_empty() || !kept.is_empty() {
+            if remains.tasks > 0
+                || remains.usage_days > 0
+                || !remains.contests.is_empty()
+                || !kept.is_empty()
+            {
                 return Err(name_used_error(name));
             }
             // `versions` deletes them only if it runs while the tenant does not exist.
@@ -102,8 +126,13 @@ impl EntrypointService {
     }
 
     /// Deletes a tenant with its tokens, and releases its namespaces.
-    pub async fn delete_tenant(&self, name: &TenantName, namespaces: &[String]) -> Result<(), HttpError> {
-        self.delete_tokens(&self.context.records.list_tokens_of(name).await?).await?;
+    pub async fn delete_tenant(
+        &self,
+        name: &TenantName,
+        namespaces: &[String],
+    ) -> Result<(), HttpError> {
+        self.delete_tokens(&self.context.records.list_tokens_of(name).await?)
+            .await?;
         self.context.records.delete_receivers(name).await?;
         for namespace in namespaces {
             self.context.records.add_scaling_erasure(namespace).await?;
@@ -115,10 +144,15 @@ impl EntrypointService {
 
     /// Returns the namespaces of a tenant; `None` if there is no such tenant. If the tenant's record is invalid,
     /// returns the namespaces that it has claimed, so that an administrator can replace or delete the tenant.
-    pub async fn read_namespaces(&self, name: &TenantName) -> Result<Option<Vec<String>>, blobs::Error> {
+    pub async fn read_namespaces(
+        &self,
+        name: &TenantName,
+    ) -> Result<Option<Vec<String>>, blobs::Error> {
         let records = &self.context.records;
         match records.read_tenant(name).await {
-            Err(blobs::Error::Corrupt { .. }) => Ok(Some(records.list_claimed_namespaces(name).await?)),
+            Err(blobs::Error::Corrupt { .. }) => {
+                Ok(Some(records.list_claimed_namespaces(name).await?))
+            }
             tenant => Ok(tenant?.map(|tenant| tenant.namespaces)),
         }
     }
@@ -130,7 +164,10 @@ impl EntrypointService {
         let records = &self.context.records;
         let mut claimed = Vec::new();
         for namespace in &tenant.namespaces {
-            let refusal = match records.claim_namespace(namespace, &tenant.name, Timestamp::now()).await {
+            let refusal = match records
+                .claim_namespace(namespace, &tenant.name, Timestamp::now())
+                .await
+            {
                 Ok(NamespaceClaim::Kept) => continue,
                 Ok(NamespaceClaim::Claimed) => {
                     claimed.push(namespace);
@@ -140,7 +177,9 @@ impl EntrypointService {
                 Ok(NamespaceClaim::BeingClaimed(owner)) => being_claimed_refusal(namespace, &owner),
                 Err(error) => error.into(),
             };
-            self.release_namespaces(&tenant.name, claimed.into_iter()).await.map_err(Refusal::Failed)?;
+            self.release_namespaces(&tenant.name, claimed.into_iter())
+                .await
+                .map_err(Refusal::Failed)?;
             return Err(refusal);
         }
 
@@ -151,10 +190,15 @@ impl EntrypointService {
     /// version stored have no claims.
     async fn check_other_tenants(&self, tenant: &Tenant) -> Result<(), Refusal> {
         let records = &self.context.records;
-        let names = records.list_tenant_changes().await?.into_iter().map(|(name, _)| name);
+        let names = records
+            .list_tenant_changes()
+            .await?
+            .into_iter()
+            .map(|(name, _)| name);
         let valid = records.list_tenants().await?;
         let mut others = valid.iter().filter(|other| other.name != tenant.name);
-        let shared = others.find_map(|t| Some((t, tenant.namespaces.iter().find(|n| t.owns_namespace(n))?)));
+        let shared =
+            others.find_map(|t| Some((t, tenant.namespaces.iter().find(|n| t.owns_namespace(n))?)));
         if let Some((owner, namespace)) = shared {
             return Err(taken_refusal(namespace, &owner.name));
         }
@@ -169,9 +213,15 @@ impl EntrypointService {
     }
 
     /// Checks that `tenant` takes no namespace of a tenant whose record is invalid.
-    async fn check_invalid_tenant(&self, invalid: &TenantName, tenant: &Tenant) -> Result<(), Refusal> {
+    async fn check_invalid_tenant(
+        &self,
+        invalid: &TenantName,
+        tenant: &Tenant,
+    ) -> Result<(), Refusal> {
         // The tenant may have been deleted in the meantime.
-        let Some(owned) = self.read_namespaces(invalid).await? else { return Ok(()) };
+        let Some(owned) = self.read_namespaces(invalid).await? else {
+            return Ok(());
+        };
 
         for namespace in &tenant.namespaces {
             if owned.contains(namespace) {
@@ -179,7 +229,11 @@ impl EntrypointService {
             }
             // If the invalid tenant has no claims, its namespaces are unknown: it may have any that `tenant` has not
             // claimed.
-            let holder = self.context.records.find_namespace_holder(namespace).await?;
+            let holder = self
+                .context
+                .records
+                .find_namespace_holder(namespace)
+                .await?;
             if owned.is_empty() && holder.as_ref() != Some(&tenant.name) {
                 return Err(unknown_owner_refusal(namespace, invalid));
             }
@@ -218,7 +272,10 @@ impl EntrypointService {
         namespaces: impl Iterator<Item = &String>,
     ) -> Result<(), HttpError> {
         for namespace in namespaces {
-            self.context.records.release_namespace(namespace, tenant).await?;
+            self.context
+                .records
+                .release_namespace(namespace, tenant)
+                .await?;
         }
         Ok(())
     }
@@ -258,5 +315,8 @@ fn unknown_owner_refusal(namespace: &str, invalid: &TenantName) -> Refusal {
 
 fn create_refusal(namespace: &str, detail: String) -> Refusal {
     let problem = Problem::error("namespace_taken", detail.clone()).at("namespaces");
-    Refusal::Taken(namespace.to_owned(), HttpError::conflict("namespace-taken", detail).with_problems(vec![problem]))
+    Refusal::Taken(
+        namespace.to_owned(),
+        HttpError::conflict("namespace-taken", detail).with_problems(vec![problem]),
+    )
 }

@@ -22,7 +22,8 @@ use task_model::{
 };
 
 use crate::{
-    EntrypointService, purge::find_kept_objects, reserved_tenants::is_reserved_tenant, visible::tenant_not_found,
+    EntrypointService, purge::find_kept_objects, reserved_tenants::is_reserved_tenant,
+    visible::tenant_not_found,
 };
 
 /// Number of tasks that are read at the same time.
@@ -51,19 +52,29 @@ pub async fn list_remains(
     let mut kept = Vec::new();
     if deleted {
         service.retire_missing_tenants().await?;
-        records.read_deleted_tenant(&name).await?.ok_or_else(|| tenant_not_found(&name))?;
+        records
+            .read_deleted_tenant(&name)
+            .await?
+            .ok_or_else(|| tenant_not_found(&name))?;
     } else {
         kept = service.search_kept_objects(&name).await?;
     }
 
     kept.extend(records.list_kept_objects(&name).await?);
     let objects = service.describe_left_objects(&name, kept).await?;
-    Ok(Json(TenantRemains { deleted, objects, ..service.count_remains(&name).await? }))
+    Ok(Json(TenantRemains {
+        deleted,
+        objects,
+        ..service.count_remains(&name).await?
+    }))
 }
 
 impl EntrypointService {
     /// Returns what a tenant has in the records, which is everything but its objects.
-    pub(super) async fn count_remains(&self, name: &TenantName) -> Result<TenantRemains, blobs::Error> {
+    pub(super) async fn count_remains(
+        &self,
+        name: &TenantName,
+    ) -> Result<TenantRemains, blobs::Error> {
         let records = &self.context.records;
         let (catalog, tasks, usage_days, versions, receivers) = tokio::try_join!(
             self.catalog.read(),
@@ -74,7 +85,10 @@ impl EntrypointService {
         )?;
 
         Ok(TenantRemains {
-            contests: catalog.list_owned(name).map(|contest| contest.name.clone()).collect(),
+            contests: catalog
+                .list_owned(name)
+                .map(|contest| contest.name.clone())
+                .collect(),
             tasks: tasks.len() as u64,
             usage_days: usage_days as u64,
             version_records: versions.len() as u64,
@@ -84,12 +98,31 @@ impl EntrypointService {
     }
 
     /// Reads from all tasks of a tenant which objects they have left.
-    async fn search_kept_objects(&self, tenant: &TenantName) -> Result<Vec<KeptObjects>, blobs::Error> {
+    async fn search_kept_objects(
+        &self,
+        tenant: &TenantName,
+    ) -> Result<Vec<KeptObjects>, blobs::Error> {
         let records = &self.context.records;
-        let reads = stream::iter(records.list_tasks(tenant, None, usize::MAX).await?).map(|id| async move {
-            find_kept_objects(&History::read(records, &TaskKey { tenant: tenant.clone(), id }).await?).await
-        });
-        reads.buffer_unordered(CONCURRENT_READS).try_filter_map(futures::future::ok).try_collect().await
+        let reads = stream::iter(records.list_tasks(tenant, None, usize::MAX).await?).map(
+            |id| async move {
+                find_kept_objects(
+                    &History::read(
+                        records,
+                        &TaskKey {
+                            tenant: tenant.clone(),
+                            id,
+                        },
+                    )
+                    .await?,
+                )
+                .await
+            },
+        );
+        reads
+            .buffer_unordered(CONCURRENT_READS)
+            .try_filter_map(futures::future::ok)
+            .try_collect()
+            .await
     }
 
     /// Asks the clusters which of the objects exist, and lists them as unknown without an answer.
@@ -115,7 +148,11 @@ impl EntrypointService {
             }
 
             for object in kept.objects {
-                left.insert(LeftObject { object, target: kept.target.clone(), state: LeftState::Unknown });
+                left.insert(LeftObject {
+                    object,
+                    target: kept.target.clone(),
+                    state: LeftState::Unknown,
+                });
             }
         }
 
@@ -133,12 +170,22 @@ impl EntrypointService {
         others.retain(|other| other.name != *tenant);
 
         let handed_over = kept.iter().filter(|one| one.is_handed_over);
-        let handed_over: BTreeSet<_> =
-            handed_over.flat_map(|one| one.objects.iter().map(|object| (one.target.clone(), object.clone()))).collect();
+        let handed_over: BTreeSet<_> = handed_over
+            .flat_map(|one| {
+                one.objects
+                    .iter()
+                    .map(|object| (one.target.clone(), object.clone()))
+            })
+            .collect();
         for one in &mut kept {
-            one.objects
-                .retain(|object| one.is_handed_over || !handed_over.contains(&(one.target.clone(), object.clone())));
-            one.objects.retain(|object| !others.iter().any(|other| other.namespaces.contains(&object.namespace)));
+            one.objects.retain(|object| {
+                one.is_handed_over || !handed_over.contains(&(one.target.clone(), object.clone()))
+            });
+            one.objects.retain(|object| {
+                !others
+                    .iter()
+                    .any(|other| other.namespaces.contains(&object.namespace))
+            });
         }
 
         kept.retain(|one| !one.objects.is_empty());
@@ -150,7 +197,11 @@ impl EntrypointService {
         kept: &KeptObjects,
         deletes: bool,
     ) -> Result<Vec<LeftObject>, HttpError> {
-        let path = if deletes { "/internal/left-objects/deletion" } else { "/internal/left-objects" };
+        let path = if deletes {
+            "/internal/left-objects/deletion"
+        } else {
+            "/internal/left-objects"
+        };
         bootstrap::read_answer(self.applier.post(path, kept).await?).await
     }
 
@@ -158,7 +209,10 @@ impl EntrypointService {
     pub(super) async fn retire_tenant(&self, name: &TenantName) -> Result<(), HttpError> {
         let records = &self.context.records;
         let catalog = self.catalog.read().await?;
-        for contest in catalog.list_owned(name).filter(|contest| !contest.is_orphaned) {
+        for contest in catalog
+            .list_owned(name)
+            .filter(|contest| !contest.is_orphaned)
+        {
             self.close_contest(contest, &catalog).await?;
         }
         self.set_orphaned(name, true).await?;
@@ -186,7 +240,13 @@ impl EntrypointService {
         }
 
         let catalog = self.catalog.read().await?;
-        names.extend(catalog.by_name.values().filter(|contest| !contest.is_orphaned).map(|one| one.tenant.clone()));
+        names.extend(
+            catalog
+                .by_name
+                .values()
+                .filter(|contest| !contest.is_orphaned)
+                .map(|one| one.tenant.clone()),
+        );
 
         for name in names.iter().filter(|name| !is_reserved_tenant(name)) {
             if self.read_namespaces(name).await?.is_none() {
@@ -203,10 +263,19 @@ impl EntrypointService {
         self.context.records.forget_deleted_tenant(name).await
     }
 
-    async fn set_orphaned(&self, tenant: &TenantName, is_orphaned: bool) -> Result<(), blobs::Error> {
+    async fn set_orphaned(
+        &self,
+        tenant: &TenantName,
+        is_orphaned: bool,
+    ) -> Result<(), blobs::Error> {
         let find_change = |catalog: &Catalog| {
-            let contest = catalog.list_owned(tenant).find(|contest| contest.is_orphaned != is_orphaned)?;
-            Some(CatalogChange::Organized(OrganizedContest { is_orphaned, ..contest.clone() }))
+            let contest = catalog
+                .list_owned(tenant)
+                .find(|contest| contest.is_orphaned != is_orphaned)?;
+            Some(CatalogChange::Organized(OrganizedContest {
+                is_orphaned,
+                ..contest.clone()
+            }))
         };
         while find_change(&*self.catalog.read().await?).is_some() {
             self.catalog.change(find_change).await?;
@@ -214,10 +283,23 @@ impl EntrypointService {
         Ok(())
     }
 
-    async fn close_contest(&self, contest: &OrganizedContest, catalog: &Catalog) -> Result<(), blobs::Error> {
-        let records = self.context.contest_records().in_edition(catalog.find_edition(&contest.name));
-        let Some(revision) = records.read_current_revision(&contest.name).await? else { return Ok(()) };
-        let period = records.read_definition(&contest.name, revision).await?.map(|one| one.open).unwrap_or_default();
+    async fn close_contest(
+        &self,
+        contest: &OrganizedContest,
+        catalog: &Catalog,
+    ) -> Result<(), blobs::Error> {
+        let records = self
+            .context
+            .contest_records()
+            .in_edition(catalog.find_edition(&contest.name));
+        let Some(revision) = records.read_current_revision(&contest.name).await? else {
+            return Ok(());
+        };
+        let period = records
+            .read_definition(&contest.name, revision)
+            .await?
+            .map(|one| one.open)
+            .unwrap_or_default();
 
         let close = |gate: &mut Gate| {
             let now = Timestamp::now();
@@ -225,7 +307,9 @@ impl EntrypointService {
                 return Err(());
             }
             // A command at the start of the schedule overrides that start.
-            let times = [now].into_iter().chain(period.from.filter(|from| *from > now));
+            let times = [now]
+                .into_iter()
+                .chain(period.from.filter(|from| *from > now));
             gate.steps = times.map(|at| GateStep { open: false, at }).collect();
             Ok(())
         };
@@ -237,19 +321,28 @@ impl EntrypointService {
     }
 
     /// Fails if a namespace that is new to a tenant has objects of a deleted one.
-    pub(super) async fn check_left_objects(&self, tenant: &Tenant, before: &[String]) -> Result<(), HttpError> {
+    pub(super) async fn check_left_objects(
+        &self,
+        tenant: &Tenant,
+        before: &[String],
+    ) -> Result<(), HttpError> {
         let records = &self.context.records;
         for deleted in records.list_deleted_tenants().await? {
             let mut kept = records.list_kept_objects(&deleted.name).await?;
             for one in &mut kept {
                 one.objects.retain(|object| {
-                    tenant.namespaces.contains(&object.namespace) && !before.contains(&object.namespace)
+                    tenant.namespaces.contains(&object.namespace)
+                        && !before.contains(&object.namespace)
                 });
             }
             let left = self.describe_left_objects(&deleted.name, kept).await?;
             let Some(first) = left.first() else { continue };
 
-            let named: Vec<String> = left.iter().take(MAX_NAMED_OBJECTS).map(|one| one.object.to_string()).collect();
+            let named: Vec<String> = left
+                .iter()
+                .take(MAX_NAMED_OBJECTS)
+                .map(|one| one.object.to_string())
+                .collect();
             let detail = format!(
                 "the deleted tenant `{name}` has left {} in the namespace `{}`; remove that with `marea tenant delete \
                  {name} --purge`, or let this tenant have it: `?inherit_tasks=true`, or `--inherit-tasks` on the \

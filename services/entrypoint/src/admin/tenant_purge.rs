@@ -71,25 +71,46 @@ pub async fn purge_tenant(
     caller.require_scope(Scope::Admin)?;
     let records = &service.context.records;
     if service.read_namespaces(&name).await?.is_some() {
-        return Err(HttpError::conflict("not-deleted", format!("tenant `{name}` exists; delete it first")));
+        return Err(HttpError::conflict(
+            "not-deleted",
+            format!("tenant `{name}` exists; delete it first"),
+        ));
     }
 
     if records.read_deleted_tenant(&name).await?.is_none() {
         service.retire_missing_tenants().await?;
     }
-    let deleted = records.read_deleted_tenant(&name).await?.ok_or_else(|| tenant_not_found(&name))?;
+    let deleted = records
+        .read_deleted_tenant(&name)
+        .await?
+        .ok_or_else(|| tenant_not_found(&name))?;
 
     if !deleted.is_purging {
-        records.add_audit_entry(&caller.describe_change("tenant.purged", name.as_str(), "")).await?;
-        records.put_deleted_tenant(&DeletedTenant { is_purging: true, ..deleted }).await?;
+        records
+            .add_audit_entry(&caller.describe_change("tenant.purged", name.as_str(), ""))
+            .await?;
+        records
+            .put_deleted_tenant(&DeletedTenant {
+                is_purging: true,
+                ..deleted
+            })
+            .await?;
     }
 
-    let waiting_for = match tokio::time::timeout(RESPONSE_TIME, Box::pin(service.continue_purge(&name))).await {
-        Ok(Ok(waiting_for)) => waiting_for,
-        Ok(Err(error)) => Some(format!("a server: {}", error.detail())),
-        Err(_elapsed) => Some("the removal of its records".to_owned()),
-    };
-    Ok((if waiting_for.is_some() { StatusCode::ACCEPTED } else { StatusCode::OK }, Json(PurgeProgress { waiting_for })))
+    let waiting_for =
+        match tokio::time::timeout(RESPONSE_TIME, Box::pin(service.continue_purge(&name))).await {
+            Ok(Ok(waiting_for)) => waiting_for,
+            Ok(Err(error)) => Some(format!("a server: {}", error.detail())),
+            Err(_elapsed) => Some("the removal of its records".to_owned()),
+        };
+    Ok((
+        if waiting_for.is_some() {
+            StatusCode::ACCEPTED
+        } else {
+            StatusCode::OK
+        },
+        Json(PurgeProgress { waiting_for }),
+    ))
 }
 
 impl EntrypointService {
@@ -101,7 +122,9 @@ impl EntrypointService {
 
         Periodic::every("tenant_purge", SEARCH_INTERVAL)
             .run_in_turn(turn, shutdown, || async {
-                let retirement = retired.get_or_try_init(|| Box::pin(self.retire_missing_tenants())).await;
+                let retirement = retired
+                    .get_or_try_init(|| Box::pin(self.retire_missing_tenants()))
+                    .await;
                 self.continue_purges(&watch).await?;
                 retirement.map(drop)
             })
@@ -109,7 +132,9 @@ impl EntrypointService {
     }
 
     async fn continue_purges(&self, watch: &ChangeWatch) -> Result<(), HttpError> {
-        let Some(started) = watch.begin_read().await? else { return Ok(()) };
+        let Some(started) = watch.begin_read().await? else {
+            return Ok(());
+        };
         let mut purging = self.context.records.list_deleted_tenants().await?;
         purging.retain(|tenant| tenant.is_purging);
         if purging.is_empty() {
@@ -131,12 +156,19 @@ impl EntrypointService {
     /// Returns the record of a tenant that is being purged. Each step checks it, because another replica may have
     /// finished, and a new tenant may have the name.
     async fn read_purging(&self, name: &TenantName) -> Result<Option<DeletedTenant>, blobs::Error> {
-        Ok(self.context.records.read_deleted_tenant(name).await?.filter(|deleted| deleted.is_purging))
+        Ok(self
+            .context
+            .records
+            .read_deleted_tenant(name)
+            .await?
+            .filter(|deleted| deleted.is_purging))
     }
 
     /// Returns what the purge waits for; `None` when it has finished.
     async fn continue_purge(&self, name: &TenantName) -> Result<Option<String>, HttpError> {
-        let Some(deleted) = self.read_purging(name).await? else { return Ok(None) };
+        let Some(deleted) = self.read_purging(name).await? else {
+            return Ok(None);
+        };
         if Timestamp::now() < deleted.deleted + TOKEN_CACHE_TIME {
             return Ok(Some("all services to refuse its tokens".to_owned()));
         }
@@ -153,11 +185,17 @@ impl EntrypointService {
             return Ok(Some("tally to erase its contests".to_owned()));
         }
         let erasures = self.context.records.list_scaling_erasures().await?;
-        if erasures.iter().any(|(_, asked)| Timestamp::now() < *asked + AUTOSCALER_TIME) {
+        if erasures
+            .iter()
+            .any(|(_, asked)| Timestamp::now() < *asked + AUTOSCALER_TIME)
+        {
             return Ok(Some("the autoscaler to erase its history".to_owned()));
         }
 
-        self.context.bus.delete_dead_letters(&|letter| is_about_tenant(letter, name)).await?;
+        self.context
+            .bus
+            .delete_dead_letters(&|letter| is_about_tenant(letter, name))
+            .await?;
         if self.read_purging(name).await?.is_some() {
             self.delete_uploads(name).await?;
             self.context.records.erase_tenant(name).await?;
@@ -176,16 +214,27 @@ impl EntrypointService {
                 self.context.records.put_deleted_tenant(&deleted).await?;
             }
 
-            let id = self.catalog.last().find_edition(&contest.name).qualify(&contest.name);
+            let id = self
+                .catalog
+                .last()
+                .find_edition(&contest.name)
+                .qualify(&contest.name);
             self.catalog
                 .change(|catalog: &Catalog| {
                     let is_unchanged = catalog.by_name.get(&contest.name) == Some(&contest);
-                    is_unchanged.then(|| CatalogChange::Event(CatalogEvent::Deleted(NameDigest::of(&contest.name))))
+                    is_unchanged.then(|| {
+                        CatalogChange::Event(CatalogEvent::Deleted(NameDigest::of(&contest.name)))
+                    })
                 })
                 .await?;
 
             let revision = contest.revision.map(|revision| revision.to_string());
-            let logged = LoggedContest { id, name: &contest.name, owner: Some(&name), revision };
+            let logged = LoggedContest {
+                id,
+                name: &contest.name,
+                owner: Some(&name),
+                revision,
+            };
             logged.log_state("entrypoint", "deleted", "tenant purged", None);
         }
         Ok(deleted.had_contests)
@@ -203,7 +252,13 @@ impl EntrypointService {
             }
 
             after = ids.last().copied();
-            let keys = ids.into_iter().map(|id| TaskKey { tenant: tenant.clone(), id }).collect();
+            let keys = ids
+                .into_iter()
+                .map(|id| TaskKey {
+                    tenant: tenant.clone(),
+                    id,
+                })
+                .collect();
             for key in purge_tasks(&self.context, keys).await? {
                 if let Some(last) = History::read(records, &key).await?.last_command().await? {
                     self.delete_for_server(&last, "purge").await?;
@@ -217,32 +272,53 @@ impl EntrypointService {
     async fn delete_kept_objects(&self, tenant: &TenantName) -> Result<Option<String>, HttpError> {
         let kept = self.context.records.list_kept_objects(tenant).await?;
         let mut existing = None;
-        for kept in self.drop_inherited(tenant, kept).await?.iter().filter(|kept| !kept.is_handed_over) {
+        for kept in self
+            .drop_inherited(tenant, kept)
+            .await?
+            .iter()
+            .filter(|kept| !kept.is_handed_over)
+        {
             if self.read_purging(tenant).await?.is_some() {
                 let left = self.find_left_objects(kept, true).await?;
                 // It may have contained scaling rules.
-                for one in left.iter().filter(|one| one.state == LeftState::Kept && one.object.kind == "ConfigMap") {
-                    self.context.records.add_scaling_erasure(&one.object.namespace).await?;
+                for one in left
+                    .iter()
+                    .filter(|one| one.state == LeftState::Kept && one.object.kind == "ConfigMap")
+                {
+                    self.context
+                        .records
+                        .add_scaling_erasure(&one.object.namespace)
+                        .await?;
                 }
                 existing = existing.or(left.into_iter().find(|one| one.state == LeftState::Kept));
             }
         }
 
-        Ok(existing.map(|left| format!("{} in the namespace {}", left.object, left.object.namespace)))
+        Ok(existing
+            .map(|left| format!("{} in the namespace {}", left.object, left.object.namespace)))
     }
 
     pub(super) async fn delete_uploads(&self, tenant: &TenantName) -> Result<(), HttpError> {
         let path = ["uploads", tenant.as_str()];
-        bootstrap::read_answer(self.applier.call_storage(Method::DELETE, &path, &[], Default::default()).await?).await
+        bootstrap::read_answer(
+            self.applier
+                .call_storage(Method::DELETE, &path, &[], Default::default())
+                .await?,
+        )
+        .await
     }
 }
 
 /// Returns true for a fact, a step or an event of the tenant.
 fn is_about_tenant(letter: &DeadLetter, tenant: &TenantName) -> bool {
     fn names_tenant(value: &Value, tenant: &str) -> bool {
-        let Some(fields) = value.as_object() else { return false };
+        let Some(fields) = value.as_object() else {
+            return false;
+        };
         fields.get("tenant").is_some_and(|name| name == tenant)
             || fields.values().any(|inner| names_tenant(inner, tenant))
     }
-    letter.decode_data::<Value>().is_some_and(|data| names_tenant(&data, tenant.as_str()))
+    letter
+        .decode_data::<Value>()
+        .is_some_and(|data| names_tenant(&data, tenant.as_str()))
 }

@@ -32,18 +32,31 @@ pub async fn read_use(
 ) -> Result<Json<TenantUse>, HttpError> {
     caller.require_scope(Scope::Admin)?;
 
-    let tenant = service.context.records.read_tenant(&name).await?.ok_or_else(|| tenant_not_found(&name))?;
+    let tenant = service
+        .context
+        .records
+        .read_tenant(&name)
+        .await?
+        .ok_or_else(|| tenant_not_found(&name))?;
     let (tasks, month) = tokio::try_join!(service.count_tasks(&name), service.report_month(&name))?;
     let (namespaces, cluster_problem) = match service.read_namespace_states(&tenant).await {
         Ok(namespaces) => (namespaces, None),
         Err(error) => (vec![], Some(error.detail().to_owned())),
     };
 
-    Ok(Json(TenantUse { tasks: tasks as u64, month, namespaces, cluster_problem }))
+    Ok(Json(TenantUse {
+        tasks: tasks as u64,
+        month,
+        namespaces,
+        cluster_problem,
+    }))
 }
 
 impl EntrypointService {
-    async fn read_namespace_states(&self, tenant: &Tenant) -> Result<Vec<NamespaceState>, HttpError> {
+    async fn read_namespace_states(
+        &self,
+        tenant: &Tenant,
+    ) -> Result<Vec<NamespaceState>, HttpError> {
         bootstrap::read_answer(self.applier.post("/internal/namespaces", tenant).await?).await
     }
 }

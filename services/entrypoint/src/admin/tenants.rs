@@ -77,7 +77,13 @@ pub async fn get_tenant(
     Query(NoParameters {}): Query<NoParameters>,
 ) -> Result<Json<Tenant>, HttpError> {
     caller.require_scope(Scope::Admin)?;
-    service.context.records.read_tenant(&name).await?.map(Json).ok_or_else(|| tenant_not_found(&name))
+    service
+        .context
+        .records
+        .read_tenant(&name)
+        .await?
+        .map(Json)
+        .ok_or_else(|| tenant_not_found(&name))
 }
 
 /// Create or update a tenant
@@ -109,7 +115,10 @@ pub async fn put_tenant(
     caller.require_scope(Scope::Admin)?;
     check_tenant(&name, &tenant)?;
     if tenant.monthly_budget.is_some_and(|budget| budget > 0) && service.prices.is_empty() {
-        let problem = problem_at("monthly_budget", "a budget needs prices; give entrypoint the setting `prices`");
+        let problem = problem_at(
+            "monthly_budget",
+            "a budget needs prices; give entrypoint the setting `prices`",
+        );
         return Err(invalid_tenant(vec![problem]));
     }
 
@@ -128,11 +137,24 @@ pub async fn put_tenant(
             Some(before) => describe_differences(&before, &tenant),
             None => serde_json::to_string(&tenant).unwrap_or_default(),
         };
-        let action = if existed { "tenant.changed" } else { "tenant.created" };
-        caller.record_change(records, action, name.as_str(), &detail).await;
+        let action = if existed {
+            "tenant.changed"
+        } else {
+            "tenant.created"
+        };
+        caller
+            .record_change(records, action, name.as_str(), &detail)
+            .await;
     }
 
-    Ok((if existed { StatusCode::OK } else { StatusCode::CREATED }, Json(tenant)))
+    Ok((
+        if existed {
+            StatusCode::OK
+        } else {
+            StatusCode::CREATED
+        },
+        Json(tenant),
+    ))
 }
 
 /// Delete a tenant
@@ -157,12 +179,19 @@ pub async fn delete_tenant(
     Query(NoParameters {}): Query<NoParameters>,
 ) -> Result<StatusCode, HttpError> {
     caller.require_scope(Scope::Admin)?;
-    let namespaces = service.read_namespaces(&name).await?.ok_or_else(|| tenant_not_found(&name))?;
+    let namespaces = service
+        .read_namespaces(&name)
+        .await?
+        .ok_or_else(|| tenant_not_found(&name))?;
 
     service.known_tasks.relist_repeated(&name);
     let mut tasks = service.list_task_names(&name, MAX_NAMED_TASKS + 1).await?;
     if !tasks.is_empty() {
-        let more = if tasks.len() > MAX_NAMED_TASKS { " and more" } else { "" };
+        let more = if tasks.len() > MAX_NAMED_TASKS {
+            " and more"
+        } else {
+            ""
+        };
         tasks.truncate(MAX_NAMED_TASKS);
         let detail = format!(
             "tenant `{name}` still has tasks, which may be finished runs: {}{more}; delete them first with `marea delete`, \
@@ -175,7 +204,14 @@ pub async fn delete_tenant(
     service.delete_tenant(&name, &namespaces).await?;
     service.context.access.refresh();
     tracing::info!(tenant = %name, actor = caller.actor, "tenant deleted");
-    caller.record_change(&service.context.records, "tenant.deleted", name.as_str(), "").await;
+    caller
+        .record_change(
+            &service.context.records,
+            "tenant.deleted",
+            name.as_str(),
+            "",
+        )
+        .await;
 
     Box::pin(service.retire_tenant(&name)).await?;
     if service.catalog.last().list_owned(&name).next().is_some() {
@@ -196,7 +232,10 @@ fn check_tenant(name: &TenantName, tenant: &Tenant) -> Result<(), HttpError> {
     }
     problems.extend(find_request_problems(&tenant.default_requests));
     if tenant.extra_kinds.len() > MAX_EXTRA_KINDS {
-        problems.push(problem_at("extra_kinds", format!("expected at most {MAX_EXTRA_KINDS}")));
+        problems.push(problem_at(
+            "extra_kinds",
+            format!("expected at most {MAX_EXTRA_KINDS}"),
+        ));
     }
 
     if problems.is_empty() {
@@ -212,10 +251,16 @@ fn invalid_tenant(problems: Vec<Problem>) -> HttpError {
 fn find_name_problems(name: &TenantName, tenant: &Tenant) -> Vec<Problem> {
     let mut problems = vec![];
     if tenant.name != *name {
-        problems.push(problem_at("name", format!("expected `{name}`, as in the path")));
+        problems.push(problem_at(
+            "name",
+            format!("expected `{name}`, as in the path"),
+        ));
     }
     if is_reserved_tenant(name) {
-        problems.push(problem_at("name", format!("`{name}` is reserved; choose another name")));
+        problems.push(problem_at(
+            "name",
+            format!("`{name}` is reserved; choose another name"),
+        ));
     }
     problems
 }
@@ -223,7 +268,10 @@ fn find_name_problems(name: &TenantName, tenant: &Tenant) -> Vec<Problem> {
 fn find_namespace_problems(tenant: &Tenant) -> Vec<Problem> {
     let mut problems = vec![];
     if tenant.namespaces.is_empty() {
-        problems.push(problem_at("namespaces", "expected at least one; the first is the default"));
+        problems.push(problem_at(
+            "namespaces",
+            "expected at least one; the first is the default",
+        ));
     }
     if tenant.every_namespace {
         let message = "only the local tenant of `marea up` may use every namespace; list the namespaces instead";
@@ -233,7 +281,10 @@ fn find_namespace_problems(tenant: &Tenant) -> Vec<Problem> {
     for namespace in &tenant.namespaces {
         if names::check_label(namespace).is_some() || namespace.starts_with("kube-") {
             let expected = "expected a valid namespace name that does not begin with `kube-`";
-            problems.push(problem_at("namespaces", format!("`{namespace}` is not allowed; {expected}")));
+            problems.push(problem_at(
+                "namespaces",
+                format!("`{namespace}` is not allowed; {expected}"),
+            ));
         }
     }
     problems
@@ -253,8 +304,12 @@ fn find_account_problem(tenant: &Tenant) -> Option<Problem> {
 /// Checks the requests that Marea adds to containers. The cluster would refuse every pod with an invalid one.
 fn find_request_problems(requests: &DefaultRequests) -> Vec<Problem> {
     let mut problems = vec![];
-    for (name, text, example) in [("cpu", &requests.cpu, "100m"), ("memory", &requests.memory, "128Mi")] {
-        let is_valid = text.is_empty() || Quantity::parse(text).is_some_and(|amount| !amount.is_negative());
+    for (name, text, example) in [
+        ("cpu", &requests.cpu, "100m"),
+        ("memory", &requests.memory, "128Mi"),
+    ] {
+        let is_valid =
+            text.is_empty() || Quantity::parse(text).is_some_and(|amount| !amount.is_negative());
         if !is_valid {
             let message = format!("`{text}` is not valid; expected for example {example}");
             problems.push(problem_at(&format!("default_requests.{name}"), message));

@@ -59,7 +59,10 @@ pub async fn list_tokens(
 
 /// Removes the hash, which no client needs.
 fn without_hash(token: Token) -> Token {
-    Token { hash: String::new(), ..token }
+    Token {
+        hash: String::new(),
+        ..token
+    }
 }
 
 /// Create a token
@@ -82,14 +85,21 @@ pub async fn create_token(
     Body(request): Body<TokenRequest>,
 ) -> Result<(StatusCode, Json<CreatedToken>), HttpError> {
     caller.require_scope(Scope::Admin)?;
-    let TokenRequest { tenant, scopes, expires, note } = request;
+    let TokenRequest {
+        tenant,
+        scopes,
+        expires,
+        note,
+    } = request;
 
     let access = &service.context.access;
     if access.find_tenant(&tenant).await?.is_none() {
         // Another replica may have created it a moment ago.
         access.refresh();
         if access.find_tenant(&tenant).await?.is_none() {
-            return Err(HttpError::not_found(format!("tenant `{tenant}` not found; create it first")));
+            return Err(HttpError::not_found(format!(
+                "tenant `{tenant}` not found; create it first"
+            )));
         }
     }
 
@@ -103,11 +113,38 @@ pub async fn create_token(
     service.context.records.put_token(&stored).await?;
     service.context.access.refresh();
     tracing::info!(token = stored.id, tenant = %stored.tenant, actor = caller.actor, "token created");
-    caller.record_change(&service.context.records, "token.created", &stored.id, &describe_token(&stored)).await;
+    caller
+        .record_change(
+            &service.context.records,
+            "token.created",
+            &stored.id,
+            &describe_token(&stored),
+        )
+        .await;
 
-    let Token { id, hash: _, person: _, tenant, scopes, expires, created, note } = stored;
+    let Token {
+        id,
+        hash: _,
+        person: _,
+        tenant,
+        scopes,
+        expires,
+        created,
+        note,
+    } = stored;
     let token = token.expose().to_owned();
-    Ok((StatusCode::CREATED, Json(CreatedToken { token, id, tenant, scopes, expires, created, note })))
+    Ok((
+        StatusCode::CREATED,
+        Json(CreatedToken {
+            token,
+            id,
+            tenant,
+            scopes,
+            expires,
+            created,
+            note,
+        }),
+    ))
 }
 
 /// Revoke a token
@@ -133,15 +170,18 @@ pub async fn revoke_token(
     let detail = match records.read_token(&id).await {
         // An invalid record can be deleted, too.
         Err(blobs::Error::Corrupt { .. }) => String::new(),
-        token => {
-            describe_token(&token?.ok_or_else(|| HttpError::not_found("token not found; GET /tokens lists them"))?)
-        }
+        token => describe_token(
+            &token?
+                .ok_or_else(|| HttpError::not_found("token not found; GET /tokens lists them"))?,
+        ),
     };
 
     records.revoke_token(&id).await?;
     service.context.access.refresh();
     tracing::info!(token = id, actor = caller.actor, "token revoked");
-    caller.record_change(records, "token.revoked", &id, &detail).await;
+    caller
+        .record_change(records, "token.revoked", &id, &detail)
+        .await;
     Ok(StatusCode::NO_CONTENT)
 }
 

@@ -33,7 +33,10 @@ const FILE_PARTS: [(&str, FileRole); 6] = [
 /// One command that runs for each piece, or a splitter, workers and a joiner.
 #[derive(ToSchema, Serialize)]
 #[serde(untagged)]
-#[expect(dead_code, reason = "only the schema is used; `read_computation` reads the body")]
+#[expect(
+    dead_code,
+    reason = "only the schema is used; `read_computation` reads the body"
+)]
 pub enum AnyComputation {
     Programs(Box<Computation>),
     Command(Box<CommandRun>),
@@ -41,7 +44,10 @@ pub enum AnyComputation {
 
 /// Computation with input files.
 #[derive(ToSchema)]
-#[expect(dead_code, reason = "only the schema is used; `read_computation` reads the parts")]
+#[expect(
+    dead_code,
+    reason = "only the schema is used; `read_computation` reads the parts"
+)]
 pub struct ComputationForm {
     /// The computation.
     computation: AnyComputation,
@@ -110,37 +116,63 @@ pub async fn read_computation(request: Request) -> Result<SentComputation, HttpE
     let mut files = vec![];
     let mut secrets = None;
 
-    while let Some(part) = parts.next_field().await.map_err(|e| malformed_multipart(&e))? {
+    while let Some(part) = parts
+        .next_field()
+        .await
+        .map_err(|e| malformed_multipart(&e))?
+    {
         let field = part.name().unwrap_or_default().to_owned();
         let file_name = part.file_name().map(str::to_owned);
         let content = part.bytes().await.map_err(|e| malformed_multipart(&e))?;
-        let role = FILE_PARTS.into_iter().find(|(name, _)| *name == field).map(|(_, role)| role);
+        let role = FILE_PARTS
+            .into_iter()
+            .find(|(name, _)| *name == field)
+            .map(|(_, role)| role);
         match role.zip(file_name) {
-            Some((role, path)) => files.push(AttachedFile { path, role, content: decode_list(role, content)? }),
+            Some((role, path)) => files.push(AttachedFile {
+                path,
+                role,
+                content: decode_list(role, content)?,
+            }),
             None if field == "computation" && json.is_none() => json = Some(content),
-            None if field == "secrets" && secrets.is_none() => secrets = Some(parse_secrets(&content)?),
+            None if field == "secrets" && secrets.is_none() => {
+                secrets = Some(parse_secrets(&content)?)
+            }
             None => return Err(unexpected_part(&field)),
         }
     }
 
     let json = json.ok_or_else(|| {
-        HttpError::bad_request("invalid-multipart", "the part `computation` is missing; send the computation as JSON")
+        HttpError::bad_request(
+            "invalid-multipart",
+            "the part `computation` is missing; send the computation as JSON",
+        )
     })?;
     parse_computation(Some(HeaderValue::from_static(JSON)), json, files, secrets).await
 }
 
 /// Leaves out the parser's message, which may quote a value.
 fn parse_secrets(json: &[u8]) -> Result<SecretValues, HttpError> {
-    let detail = "the part `secrets` is not valid; expected a JSON object with a text for each name";
+    let detail =
+        "the part `secrets` is not valid; expected a JSON object with a text for each name";
     serde_json::from_slice(json).map_err(|_| HttpError::bad_request("invalid-json", detail))
 }
 
 /// Converts a list of pieces or packages to UTF-8. Other files stay as they are.
 fn decode_list(role: FileRole, content: Bytes) -> Result<Bytes, HttpError> {
     match decode_text(&content) {
-        _ if !matches!(role, FileRole::Lines | FileRole::Rows | FileRole::Requirements) => Ok(content),
+        _ if !matches!(
+            role,
+            FileRole::Lines | FileRole::Rows | FileRole::Requirements
+        ) =>
+        {
+            Ok(content)
+        }
         Ok(text) => Ok(text.into_owned().into()),
-        Err(error) => Err(HttpError::bad_request("not-utf8", format!("a list cannot be read: {error}"))),
+        Err(error) => Err(HttpError::bad_request(
+            "not-utf8",
+            format!("a list cannot be read: {error}"),
+        )),
     }
 }
 
@@ -157,24 +189,42 @@ async fn parse_computation(
     }
 
     if !fields.contains_key("work")
-        && ["command", "commands", "shell", "call", "range", "each", "upload"]
-            .iter()
-            .any(|field| fields.contains_key(*field))
+        && [
+            "command", "commands", "shell", "call", "range", "each", "upload",
+        ]
+        .iter()
+        .any(|field| fields.contains_key(*field))
     {
         let Json(run) = Json::from_request(request, &()).await?;
-        return Ok(SentComputation::Command(Box::new(SentRun { run, files, secrets })));
+        return Ok(SentComputation::Command(Box::new(SentRun {
+            run,
+            files,
+            secrets,
+        })));
     }
 
     let Json(computation) = Json::from_request(request, &()).await?;
-    if let Some((name, _)) = FILE_PARTS[1..].iter().find(|(_, role)| files.iter().any(|file| file.role == *role)) {
+    if let Some((name, _)) = FILE_PARTS[1..]
+        .iter()
+        .find(|(_, role)| files.iter().any(|file| file.role == *role))
+    {
         return Err(unexpected_part(name));
     }
     if secrets.is_some() {
         return Err(unexpected_part("secrets"));
     }
 
-    let inputs = files.into_iter().map(|file| InputFile { name: file.path, content: file.content.into() }).collect();
-    Ok(SentComputation::Programs(Box::new(Computation { inputs, ..computation })))
+    let inputs = files
+        .into_iter()
+        .map(|file| InputFile {
+            name: file.path,
+            content: file.content.into(),
+        })
+        .collect();
+    Ok(SentComputation::Programs(Box::new(Computation {
+        inputs,
+        ..computation
+    })))
 }
 
 fn unexpected_part(name: &str) -> HttpError {

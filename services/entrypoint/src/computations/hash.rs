@@ -15,7 +15,8 @@ pub fn hash_sent_computation(sent: &SentComputation) -> String {
         // Without the secrets, because a stored hash would allow guessing them.
         SentComputation::Command(sent) => {
             let SentRun { run, files, .. } = &**sent;
-            let json = serde_json::to_vec(&(run, list_attached(files).0)).expect("a computation has only text as keys");
+            let json = serde_json::to_vec(&(run, list_attached(files).0))
+                .expect("a computation has only text as keys");
             hex::encode(Sha256::digest(json))
         }
     }

@@ -60,15 +60,28 @@ pub struct RerunQuery {
 impl RunQuery {
     /// Returns the options of the revision.
     pub fn revision_options(&self, targets: &[String]) -> Result<Options, HttpError> {
-        let base = parse_options(self.on_failure, self.ready_deadline.as_deref(), self.target.as_deref(), targets)?;
-        Ok(Options { delete_after_seconds: parse_lifetime(self.delete_after.as_deref())?, ..base })
+        let base = parse_options(
+            self.on_failure,
+            self.ready_deadline.as_deref(),
+            self.target.as_deref(),
+            targets,
+        )?;
+        Ok(Options {
+            delete_after_seconds: parse_lifetime(self.delete_after.as_deref())?,
+            ..base
+        })
     }
 }
 
 impl RerunQuery {
     /// Returns the options of the revision.
     pub fn revision_options(&self, targets: &[String]) -> Result<Options, HttpError> {
-        let base = parse_options(self.on_failure, self.ready_deadline.as_deref(), self.target.as_deref(), targets)?;
+        let base = parse_options(
+            self.on_failure,
+            self.ready_deadline.as_deref(),
+            self.target.as_deref(),
+            targets,
+        )?;
         let delete_after_seconds = parse_lifetime(self.delete_after.as_deref())?;
         Ok(Options {
             prune_volumes: self.prune_volumes,

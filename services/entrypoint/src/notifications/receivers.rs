@@ -57,7 +57,9 @@ async fn list_receivers(
     let mut receivers = records.list_receivers(&caller.tenant.name).await?;
 
     for receiver in &mut receivers {
-        receiver.last_attempt = records.read_last_attempt(&caller.tenant.name, &receiver.id).await?;
+        receiver.last_attempt = records
+            .read_last_attempt(&caller.tenant.name, &receiver.id)
+            .await?;
     }
 
     receivers.sort_by_key(|receiver| receiver.created);
@@ -95,36 +97,72 @@ async fn add_receiver(
         return Err(HttpError::unprocessable("host-not-allowed", refusal));
     }
     if request.note.len() > MAX_NOTE_BYTES {
-        return Err(HttpError::bad_request("invalid-json", format!("`note`: expected at most {MAX_NOTE_BYTES} bytes")));
+        return Err(HttpError::bad_request(
+            "invalid-json",
+            format!("`note`: expected at most {MAX_NOTE_BYTES} bytes"),
+        ));
     }
 
-    let host = headers.get(header::HOST).and_then(|host| host.to_str().ok()).unwrap_or("localhost");
-    let page_url = request.page_url.or_else(|| context.platform.find_public_url().map(str::to_owned));
-    let page_url = parse_address("page_url", &page_url.unwrap_or_else(|| format!("http://{host}")))?;
+    let host = headers
+        .get(header::HOST)
+        .and_then(|host| host.to_str().ok())
+        .unwrap_or("localhost");
+    let page_url = request
+        .page_url
+        .or_else(|| context.platform.find_public_url().map(str::to_owned));
+    let page_url = parse_address(
+        "page_url",
+        &page_url.unwrap_or_else(|| format!("http://{host}")),
+    )?;
 
     if context.records.list_receivers(tenant).await?.len() >= MAX_RECEIVERS {
-        let detail = format!("the tenant has {MAX_RECEIVERS} receivers, which is the limit; remove one");
+        let detail =
+            format!("the tenant has {MAX_RECEIVERS} receivers, which is the limit; remove one");
         return Err(HttpError::conflict("too-many-receivers", detail));
     }
 
-    let kinds = EventType::SUBSCRIBABLE.into_iter().chain([EventType::ReceiverTested]);
+    let kinds = EventType::SUBSCRIBABLE
+        .into_iter()
+        .chain([EventType::ReceiverTested]);
     let receiver = Receiver {
         id: TaskId::new().suffix(),
         origin: url.origin().ascii_serialization(),
         format: request.format,
         note: request.note,
-        events: kinds.filter(|kind| request.events.contains(kind)).map(|kind| kind.as_str().to_owned()).collect(),
+        events: kinds
+            .filter(|kind| request.events.contains(kind))
+            .map(|kind| kind.as_str().to_owned())
+            .collect(),
         page_url: page_url.origin().ascii_serialization() + page_url.path().trim_end_matches('/'),
         created: Timestamp::now(),
         last_attempt: None,
     };
-    let secret = ReceiverSecret { url: url.into(), key: tls::generate_secret() };
+    let secret = ReceiverSecret {
+        url: url.into(),
+        key: tls::generate_secret(),
+    };
 
-    context.records.put_receiver(tenant, &receiver, &secret).await?;
-    caller.record_change(&context.records, "receiver.added", &receiver.id, &receiver.origin).await;
+    context
+        .records
+        .put_receiver(tenant, &receiver, &secret)
+        .await?;
+    caller
+        .record_change(
+            &context.records,
+            "receiver.added",
+            &receiver.id,
+            &receiver.origin,
+        )
+        .await;
     tokio::time::sleep(RECEIVER_CACHE_TIME).await;
 
-    Ok((StatusCode::CREATED, Json(CreatedReceiver { receiver, key: format!("whsec_{}", secret.key) })))
+    Ok((
+        StatusCode::CREATED,
+        Json(CreatedReceiver {
+            receiver,
+            key: format!("whsec_{}", secret.key),
+        }),
+    ))
 }
 
 /// Remove a receiver
@@ -143,9 +181,14 @@ async fn remove_receiver(
 ) -> Result<StatusCode, HttpError> {
     caller.require_scope(Scope::Write)?;
     let records = &service.context.records;
-    let receiver = records.read_receiver(&caller.tenant.name, &id).await?.ok_or_else(receiver_not_found)?;
+    let receiver = records
+        .read_receiver(&caller.tenant.name, &id)
+        .await?
+        .ok_or_else(receiver_not_found)?;
     records.delete_receiver(&caller.tenant.name, &id).await?;
-    caller.record_change(records, "receiver.removed", &id, &receiver.origin).await;
+    caller
+        .record_change(records, "receiver.removed", &id, &receiver.origin)
+        .await;
     Ok(StatusCode::NO_CONTENT)
 }
 
@@ -171,15 +214,33 @@ async fn test_receiver(
 ) -> Result<Json<DeliveryAttempt>, HttpError> {
     caller.require_scope(Scope::Write)?;
     let tenant = &caller.tenant.name;
-    let receiver = service.context.records.read_receiver(tenant, &id).await?.ok_or_else(receiver_not_found)?;
+    let receiver = service
+        .context
+        .records
+        .read_receiver(tenant, &id)
+        .await?
+        .ok_or_else(receiver_not_found)?;
 
     let now = Timestamp::now();
-    let data = EventData { name: "Marea".to_owned(), ..EventData::default() };
-    let event = Event::new(EventType::ReceiverTested, tenant.clone(), &format!("{id}/{now}"), now, data);
+    let data = EventData {
+        name: "Marea".to_owned(),
+        ..EventData::default()
+    };
+    let event = Event::new(
+        EventType::ReceiverTested,
+        tenant.clone(),
+        &format!("{id}/{now}"),
+        now,
+        data,
+    );
 
     let attempt = service.sender.post_event(&receiver, &event, false).await?;
     attempt.map(Json).ok_or_else(|| {
-        HttpError::new(StatusCode::TOO_MANY_REQUESTS, "rate-limited", "other tests are running; try again")
+        HttpError::new(
+            StatusCode::TOO_MANY_REQUESTS,
+            "rate-limited",
+            "other tests are running; try again",
+        )
     })
 }
 
@@ -192,7 +253,9 @@ fn parse_address(field: &str, text: &str) -> Result<Url, HttpError> {
         return Ok(url);
     }
 
-    let detail = format!("`{field}`: expected an address with https:// or http://, of at most {MAX_URL_BYTES} bytes");
+    let detail = format!(
+        "`{field}`: expected an address with https:// or http://, of at most {MAX_URL_BYTES} bytes"
+    );
     Err(HttpError::bad_request("invalid-json", detail))
 }
 

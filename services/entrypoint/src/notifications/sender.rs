@@ -66,7 +66,10 @@ impl Sender {
     /// Returns the reason if an address may not be called.
     pub(super) fn find_refusal(&self, url: &Url) -> Option<String> {
         let host = url.host_str().unwrap_or_default();
-        let port = url.port().map(|port| format!(":{port}")).unwrap_or_default();
+        let port = url
+            .port()
+            .map(|port| format!(":{port}"))
+            .unwrap_or_default();
         (!self.hosts.iter().any(|pattern| pattern.allows(url)))
             .then(|| format!("the setting `notify_hosts` does not list {host}{port}; ask an administrator to add it"))
     }
@@ -79,30 +82,52 @@ impl Sender {
         event: &Event,
         is_late: bool,
     ) -> Result<Option<DeliveryAttempt>, blobs::Error> {
-        let last = self.records.read_last_attempt(&event.tenant, &receiver.id).await?;
+        let last = self
+            .records
+            .read_last_attempt(&event.tenant, &receiver.id)
+            .await?;
         match &last {
             _ if event.kind == EventType::ReceiverTested => {}
             Some(DeliveryAttempt { gone: true, .. }) => return Ok(last),
-            Some(DeliveryAttempt { paused_until: Some(end), .. }) if Timestamp::now() < *end => return Ok(None),
+            Some(DeliveryAttempt {
+                paused_until: Some(end),
+                ..
+            }) if Timestamp::now() < *end => return Ok(None),
             _ => {}
         }
 
         let is_failing = last.as_ref().is_some_and(|last| last.problem.is_some());
-        let Some(_turn) = self.take_turn(&receiver.id, is_failing) else { return Ok(None) };
-        let response = match self.records.read_receiver_secret(&event.tenant, &receiver.id).await? {
+        let Some(_turn) = self.take_turn(&receiver.id, is_failing) else {
+            return Ok(None);
+        };
+        let response = match self
+            .records
+            .read_receiver_secret(&event.tenant, &receiver.id)
+            .await?
+        {
             Some(secret) => self.send_request(receiver, &secret, event, is_late).await,
-            None => Err("its address cannot be decrypted; restore `secrets_key`, or add the receiver again".to_owned()),
+            None => Err(
+                "its address cannot be decrypted; restore `secrets_key`, or add the receiver again"
+                    .to_owned(),
+            ),
         };
 
         let mut attempt = match response {
             Ok(response) => judge_response(response.status(), response.headers(), Timestamp::now()),
-            Err(problem) => {
-                DeliveryAttempt { time: Timestamp::now(), problem: Some(problem), paused_until: None, gone: false }
-            }
+            Err(problem) => DeliveryAttempt {
+                time: Timestamp::now(),
+                problem: Some(problem),
+                paused_until: None,
+                gone: false,
+            },
         };
         attempt.gone |= attempt.problem.is_some() && last.as_ref().is_some_and(|last| last.gone);
 
-        let outcome = if attempt.problem.is_none() { "delivered" } else { "failed" };
+        let outcome = if attempt.problem.is_none() {
+            "delivered"
+        } else {
+            "failed"
+        };
         metrics::counter!("entrypoint_notifications_total", "outcome" => outcome).increment(1);
 
         if let Some(last) = last
@@ -114,7 +139,11 @@ impl Sender {
         }
 
         // The event must not be sent again only because this fails.
-        if let Err(error) = self.records.put_last_attempt(&event.tenant, &receiver.id, &attempt).await {
+        if let Err(error) = self
+            .records
+            .put_last_attempt(&event.tenant, &receiver.id, &attempt)
+            .await
+        {
             tracing::warn!(%error, receiver = receiver.id, "result of a notification not stored");
         }
         Ok(Some(attempt))
@@ -140,7 +169,11 @@ impl Sender {
             .entry(receiver.to_owned())
             .or_insert_with(|| Arc::new(Semaphore::new(MAX_REQUESTS_PER_RECEIVER as usize)))
             .clone()
-            .try_acquire_many_owned(if is_failing { MAX_REQUESTS_PER_RECEIVER } else { 1 })
+            .try_acquire_many_owned(if is_failing {
+                MAX_REQUESTS_PER_RECEIVER
+            } else {
+                1
+            })
             .ok()
     }
 
@@ -151,7 +184,8 @@ impl Sender {
         event: &Event,
         is_late: bool,
     ) -> Result<Response, String> {
-        let (Ok(url), Ok(key)) = (Url::parse(&secret.url), BASE64_STANDARD.decode(&secret.key)) else {
+        let (Ok(url), Ok(key)) = (Url::parse(&secret.url), BASE64_STANDARD.decode(&secret.key))
+        else {
             return Err("its record is damaged; add the receiver again".to_owned());
         };
 
@@ -166,13 +200,20 @@ impl Sender {
             .header(CONTENT_TYPE, media_type)
             .header("webhook-id", &event.id)
             .header("webhook-timestamp", second)
-            .header("webhook-signature", sign_body(&key, &event.id, second, &body));
+            .header(
+                "webhook-signature",
+                sign_body(&key, &event.id, second, &body),
+            );
         request.body(body).send().await.map_err(describe_failure)
     }
 
     fn provide_client(&self, url: &Url) -> Result<Client, String> {
         let is_local = url.host_str().is_some_and(is_loopback);
-        let client = if is_local { &self.local_client } else { &self.remote_client };
+        let client = if is_local {
+            &self.local_client
+        } else {
+            &self.remote_client
+        };
         client.get_or_init(|| build_client(is_local)).clone()
     }
 }
@@ -190,17 +231,39 @@ fn build_client(is_local: bool) -> Result<Client, String> {
     builder.build().map_err(describe_failure)
 }
 
-pub(super) fn judge_response(status: StatusCode, headers: &HeaderMap, time: Timestamp) -> DeliveryAttempt {
+pub(super) fn judge_response(
+    status: StatusCode,
+    headers: &HeaderMap,
+    time: Timestamp,
+) -> DeliveryAttempt {
     let problem = match status {
-        _ if status.is_success() => return DeliveryAttempt { time, problem: None, paused_until: None, gone: false },
-        _ if status.is_redirection() => format!("it answered {status}, and redirects are not followed"),
-        StatusCode::GONE => format!("it answered {status}, and gets no events until `marea notify test` succeeds"),
+        _ if status.is_success() => {
+            return DeliveryAttempt {
+                time,
+                problem: None,
+                paused_until: None,
+                gone: false,
+            };
+        }
+        _ if status.is_redirection() => {
+            format!("it answered {status}, and redirects are not followed")
+        }
+        StatusCode::GONE => {
+            format!("it answered {status}, and gets no events until `marea notify test` succeeds")
+        }
         _ => format!("it answered {status}"),
     };
 
-    let pause = headers.get(RETRY_AFTER).and_then(|header| parse_retry_after(header.to_str().ok()?, time));
+    let pause = headers
+        .get(RETRY_AFTER)
+        .and_then(|header| parse_retry_after(header.to_str().ok()?, time));
     let paused_until = pause.map(|pause| time + pause.min(MAX_PAUSE));
-    DeliveryAttempt { time, problem: Some(problem), paused_until, gone: status == StatusCode::GONE }
+    DeliveryAttempt {
+        time,
+        problem: Some(problem),
+        paused_until,
+        gone: status == StatusCode::GONE,
+    }
 }
 
 fn describe_failure(error: reqwest::Error) -> String {
@@ -210,5 +273,8 @@ fn describe_failure(error: reqwest::Error) -> String {
 
     let error = error.without_url();
     let cause = std::iter::successors(error.source(), |cause| (*cause).source()).last();
-    format!("it cannot be reached: {}", cause.map_or_else(|| error.to_string(), ToString::to_string))
+    format!(
+        "it cannot be reached: {}",
+        cause.map_or_else(|| error.to_string(), ToString::to_string)
+    )
 }

@@ -1,7 +1,10 @@
 use super::*;
 
 fn header(name: &'static str, value: &str) -> HeaderMap {
-    HeaderMap::from_iter([(header::HeaderName::from_static(name), value.parse().expect("value"))])
+    HeaderMap::from_iter([(
+        header::HeaderName::from_static(name),
+        value.parse().expect("value"),
+    )])
 }
 
 #[test]
@@ -26,7 +29,11 @@ fn a_deadline_is_a_duration_of_up_to_a_day() {
 fn if_match_accepts_a_revision_number() {
     assert_eq!(read_if_match(&HeaderMap::new()).ok(), Some(None));
     for (text, expected) in [("3", Some(3)), ("\"3\"", Some(3)), ("*", None)] {
-        assert_eq!(read_if_match(&header("if-match", text)).ok(), Some(expected), "{text}");
+        assert_eq!(
+            read_if_match(&header("if-match", text)).ok(),
+            Some(expected),
+            "{text}"
+        );
     }
     for bad in ["", "x", "+3", "\"3", "W/\"3\"", "99999999999"] {
         assert!(read_if_match(&header("if-match", bad)).is_err(), "{bad}");
@@ -35,7 +42,10 @@ fn if_match_accepts_a_revision_number() {
 
 #[test]
 fn an_invalid_idempotency_key_is_rejected() {
-    assert_eq!(read_idempotency_key(&header("idempotency-key", "a-1")).ok(), Some(Some("a-1")));
+    assert_eq!(
+        read_idempotency_key(&header("idempotency-key", "a-1")).ok(),
+        Some(Some("a-1"))
+    );
     for bad in [String::new(), "x".repeat(256), "a b".into()] {
         assert!(read_idempotency_key(&header("idempotency-key", &bad)).is_err());
     }

@@ -2,7 +2,11 @@ use super::*;
 
 fn list_tasks(count: usize, at: Instant) -> TenantTasks {
     let existing = (0..count).map(|_| TaskId::new()).collect();
-    TenantTasks { existing, listed_at: Some(at), ..TenantTasks::default() }
+    TenantTasks {
+        existing,
+        listed_at: Some(at),
+        ..TenantTasks::default()
+    }
 }
 
 #[test]

@@ -49,14 +49,23 @@ impl Claims<'_> {
     pub fn read_person(&self, subject: String) -> Person {
         let sources = [&self.id_token, &self.user_info];
         // People may choose their user names, so one alone could pass for somebody else.
-        let user = sources.iter().find_map(|claims| claims["preferred_username"].as_str()).unwrap_or("user");
+        let user = sources
+            .iter()
+            .find_map(|claims| claims["preferred_username"].as_str())
+            .unwrap_or("user");
         let user: String = user.chars().take(MAX_USER_NAME_CHARS).collect();
-        let name =
-            sources.into_iter().find_map(find_address).map_or_else(|| format!("{user} ({subject})"), str::to_owned);
+        let name = sources
+            .into_iter()
+            .find_map(find_address)
+            .map_or_else(|| format!("{user} ({subject})"), str::to_owned);
 
         Person {
             subject,
-            name: name.chars().filter(|c| !c.is_control()).take(MAX_NAME_CHARS).collect(),
+            name: name
+                .chars()
+                .filter(|c| !c.is_control())
+                .take(MAX_NAME_CHARS)
+                .collect(),
             membership: self.update_membership(&Membership::default()),
             has_too_many_groups: !self.id_token["_claim_names"][self.groups_claim].is_null(),
         }
@@ -64,7 +73,11 @@ impl Claims<'_> {
 
     /// Returns a person's groups and address. Without an ID token, `last` supplies what the user info does not cover.
     pub fn update_membership(&self, last: &Membership) -> Membership {
-        let mut member = if self.id_token.is_null() { last.clone() } else { Membership::default() };
+        let mut member = if self.id_token.is_null() {
+            last.clone()
+        } else {
+            Membership::default()
+        };
         if let Some(groups) = self.find_groups(&self.id_token) {
             member.groups = groups;
         } else if let Some(groups) = self.find_groups(&self.user_info) {
@@ -76,12 +89,22 @@ impl Claims<'_> {
         }
 
         // An address and its verification must come from the same source.
-        let source = if self.has_address() { &self.id_token } else { &self.user_info };
+        let source = if self.has_address() {
+            &self.id_token
+        } else {
+            &self.user_info
+        };
         if source["email"].is_string() {
             member.address = find_address(source).map(str::to_ascii_lowercase);
             let may_name_domain = self.issuer != GOOGLE || source["hd"].is_string();
-            let address = if may_name_domain { member.address.as_deref() } else { None };
-            member.domain = address.and_then(|address| address.rsplit_once('@')).map(|(_, domain)| domain.to_owned());
+            let address = if may_name_domain {
+                member.address.as_deref()
+            } else {
+                None
+            };
+            member.domain = address
+                .and_then(|address| address.rsplit_once('@'))
+                .map(|(_, domain)| domain.to_owned());
         }
 
         member
@@ -91,21 +114,36 @@ impl Claims<'_> {
     fn find_groups(&self, claims: &Value) -> Option<Vec<String>> {
         let groups = match claims.get(self.groups_claim) {
             Some(groups) => groups,
-            None => self.groups_claim.split('.').fold(claims, |value, key| &value[key]),
+            None => self
+                .groups_claim
+                .split('.')
+                .fold(claims, |value, key| &value[key]),
         };
         if groups.is_null() {
             return None;
         }
 
-        let groups = groups.as_array().map_or(std::slice::from_ref(groups), Vec::as_slice);
-        Some(groups.iter().filter_map(Value::as_str).map(str::to_owned).collect())
+        let groups = groups
+            .as_array()
+            .map_or(std::slice::from_ref(groups), Vec::as_slice);
+        Some(
+            groups
+                .iter()
+                .filter_map(Value::as_str)
+                .map(str::to_owned)
+                .collect(),
+        )
     }
 }
 
 /// Returns the email address, if it is verified.
 fn find_address(claims: &Value) -> Option<&str> {
     let is_verified = claims["email_verified"] == true || claims["email_verified"] == "true";
-    if is_verified { claims["email"].as_str() } else { None }
+    if is_verified {
+        claims["email"].as_str()
+    } else {
+        None
+    }
 }
 
 #[cfg(test)]

@@ -6,10 +6,11 @@ use axum::http::StatusCode;
 use base64::{Engine as _, engine::general_purpose::URL_SAFE_NO_PAD};
 use bootstrap::{HttpError, Secret};
 use openidconnect::{
-    AdditionalClaims, AdditionalProviderMetadata, AuthType, AuthorizationCode, ClientId, ClientSecret, CsrfToken,
-    DeviceAuthorizationUrl, EndpointMaybeSet, EndpointNotSet, EndpointSet, ErrorResponse, IssuerUrl, Nonce,
-    OAuth2TokenResponse as _, PkceCodeChallenge, PkceCodeVerifier, ProviderMetadata, RedirectUrl, RefreshToken,
-    RequestTokenError, Scope, SubjectIdentifier, TokenResponse as _, UserInfoError, core as oidc,
+    AdditionalClaims, AdditionalProviderMetadata, AuthType, AuthorizationCode, ClientId,
+    ClientSecret, CsrfToken, DeviceAuthorizationUrl, EndpointMaybeSet, EndpointNotSet, EndpointSet,
+    ErrorResponse, IssuerUrl, Nonce, OAuth2TokenResponse as _, PkceCodeChallenge, PkceCodeVerifier,
+    ProviderMetadata, RedirectUrl, RefreshToken, RequestTokenError, Scope, SubjectIdentifier,
+    TokenResponse as _, UserInfoError, core as oidc,
 };
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value, json};
@@ -65,8 +66,14 @@ type Metadata = ProviderMetadata<
     oidc::CoreResponseType,
     oidc::CoreSubjectIdentifierType,
 >;
-type Client =
-    oidc::CoreClient<EndpointSet, EndpointNotSet, EndpointNotSet, EndpointNotSet, EndpointSet, EndpointMaybeSet>;
+type Client = oidc::CoreClient<
+    EndpointSet,
+    EndpointNotSet,
+    EndpointNotSet,
+    EndpointNotSet,
+    EndpointSet,
+    EndpointMaybeSet,
+>;
 
 /// A login that the provider has completed.
 pub struct Completion {
@@ -108,13 +115,18 @@ pub fn refuse_login(reason: impl Into<String>) -> HttpError {
 }
 
 fn report_outage(error: &dyn Error) -> HttpError {
-    let causes: Vec<_> =
-        std::iter::successors(Some(error), |error| (*error).source()).map(ToString::to_string).collect();
+    let causes: Vec<_> = std::iter::successors(Some(error), |error| (*error).source())
+        .map(ToString::to_string)
+        .collect();
     tracing::warn!(error = causes.join(": "), "login provider not usable");
-    HttpError::unavailable("the login provider cannot be used at the moment; try again later, or use a token")
+    HttpError::unavailable(
+        "the login provider cannot be used at the moment; try again later, or use a token",
+    )
 }
 
-fn convert_error<T: ErrorResponse + Display + 'static>(error: RequestTokenError<std::io::Error, T>) -> HttpError {
+fn convert_error<T: ErrorResponse + Display + 'static>(
+    error: RequestTokenError<std::io::Error, T>,
+) -> HttpError {
     match error {
         RequestTokenError::ServerResponse(answer) => {
             tracing::warn!(%answer, "login refused by the provider");
@@ -130,7 +142,8 @@ fn derive_value(purpose: &str, verifier: &str) -> String {
 }
 
 fn parse_redirect(address: String) -> Result<RedirectUrl, HttpError> {
-    RedirectUrl::new(address).map_err(|_| HttpError::bad_request("invalid-json", "`redirect_uri`: expected a URL"))
+    RedirectUrl::new(address)
+        .map_err(|_| HttpError::bad_request("invalid-json", "`redirect_uri`: expected a URL"))
 }
 
 impl Provider {
@@ -152,39 +165,70 @@ impl Provider {
     pub async fn connect(&self) -> Result<Connection<'_>, HttpError> {
         let Ok(slot) = self.connections.try_acquire() else {
             let detail = "too many logins at a time; try again";
-            return Err(HttpError::new(StatusCode::TOO_MANY_REQUESTS, "rate-limited", detail));
+            return Err(HttpError::new(
+                StatusCode::TOO_MANY_REQUESTS,
+                "rate-limited",
+                detail,
+            ));
         };
 
         let metadata = Metadata::discover_async(self.issuer.clone(), &self.transport).await;
         let metadata = metadata.map_err(|error| report_outage(&error))?;
         let Some(token_endpoint) = metadata.token_endpoint().cloned() else {
-            return Err(report_outage(&std::io::Error::other("it has no token endpoint")));
+            return Err(report_outage(&std::io::Error::other(
+                "it has no token endpoint",
+            )));
         };
 
         let config = &self.config;
         let device_endpoint = match &config.oidc_device_url.0 {
             Some(named) => Some(DeviceAuthorizationUrl::from_url(named.url().clone())),
-            None => metadata.additional_metadata().device_authorization_endpoint.clone(),
+            None => metadata
+                .additional_metadata()
+                .device_authorization_endpoint
+                .clone(),
         };
         let create_client = |id: &String, secret: &Secret| {
-            let secret = (!secret.is_empty()).then(|| ClientSecret::new(secret.expose().to_owned()));
-            let client = oidc::CoreClient::from_provider_metadata(metadata.clone(), ClientId::new(id.clone()), secret);
-            let method = if config.oidc_secret_in_body { AuthType::RequestBody } else { AuthType::BasicAuth };
-            Box::new(client.set_token_uri(token_endpoint.clone()).set_auth_type(method))
+            let secret =
+                (!secret.is_empty()).then(|| ClientSecret::new(secret.expose().to_owned()));
+            let client = oidc::CoreClient::from_provider_metadata(
+                metadata.clone(),
+                ClientId::new(id.clone()),
+                secret,
+            );
+            let method = if config.oidc_secret_in_body {
+                AuthType::RequestBody
+            } else {
+                AuthType::BasicAuth
+            };
+            Box::new(
+                client
+                    .set_token_uri(token_endpoint.clone())
+                    .set_auth_type(method),
+            )
         };
 
         Ok(Connection {
             provider: self,
             client: create_client(&config.oidc_client_id, &config.oidc_client_secret),
-            device_client: (!config.oidc_device_client_id.is_empty())
-                .then(|| create_client(&config.oidc_device_client_id, &config.oidc_device_client_secret)),
+            device_client: (!config.oidc_device_client_id.is_empty()).then(|| {
+                create_client(
+                    &config.oidc_device_client_id,
+                    &config.oidc_device_client_secret,
+                )
+            }),
             device_endpoint,
             _slot: slot,
         })
     }
 
     fn list_scopes(&self) -> impl Iterator<Item = Scope> {
-        self.config.oidc_scopes.iter().filter(|name| *name != "openid").cloned().map(Scope::new)
+        self.config
+            .oidc_scopes
+            .iter()
+            .filter(|name| *name != "openid")
+            .cloned()
+            .map(Scope::new)
     }
 
     fn list_parameters(&self) -> impl Iterator<Item = (&String, &String)> {
@@ -200,12 +244,25 @@ impl Connection<'_> {
         let nonce = derive_value("nonce", &verifier);
 
         let flow = oidc::CoreAuthenticationFlow::AuthorizationCode;
-        let request = self.client.authorize_url(flow, || CsrfToken::new(state), || Nonce::new(nonce));
-        let request = request.add_scopes(self.provider.list_scopes()).set_pkce_challenge(challenge);
         let request =
-            self.provider.list_parameters().fold(request, |all, (name, value)| all.add_extra_param(name, value));
-        let (url, _, _) = request.set_redirect_uri(Cow::Owned(parse_redirect(redirect)?)).url();
-        Ok(BrowserLogin { url: url.into(), verifier })
+            self.client
+                .authorize_url(flow, || CsrfToken::new(state), || Nonce::new(nonce));
+        let request = request
+            .add_scopes(self.provider.list_scopes())
+            .set_pkce_challenge(challenge);
+        let request = self
+            .provider
+            .list_parameters()
+            .fold(request, |all, (name, value)| {
+                all.add_extra_param(name, value)
+            });
+        let (url, _, _) = request
+            .set_redirect_uri(Cow::Owned(parse_redirect(redirect)?))
+            .url();
+        Ok(BrowserLogin {
+            url: url.into(),
+            verifier,
+        })
     }
 
     pub async fn complete_in_browser(
@@ -216,36 +273,57 @@ impl Connection<'_> {
         redirect: String,
     ) -> Result<Completion, HttpError> {
         if state != derive_value("state", &verifier) {
-            return Err(refuse_login("this browser has not asked for this login; log in again"));
+            return Err(refuse_login(
+                "this browser has not asked for this login; log in again",
+            ));
         }
 
         let nonce = derive_value("nonce", &verifier);
         let request = self.client.exchange_code(AuthorizationCode::new(code));
         let request = request.set_pkce_verifier(PkceCodeVerifier::new(verifier));
         let request = request.set_redirect_uri(Cow::Owned(parse_redirect(redirect)?));
-        let tokens = request.request_async(&self.provider.transport).await.map_err(convert_error)?;
+        let tokens = request
+            .request_async(&self.provider.transport)
+            .await
+            .map_err(convert_error)?;
 
         self.complete_login(false, &tokens, Some(&nonce)).await
     }
 
     pub async fn begin_on_device(&self) -> Result<DeviceLogin, HttpError> {
         let Some(endpoint) = self.device_endpoint.clone() else {
-            return Err(refuse_login("the provider has no device flow; ask an administrator for a token"));
+            return Err(refuse_login(
+                "the provider has no device flow; ask an administrator for a token",
+            ));
         };
 
-        let client = Box::new(self.choose_client(true).clone().set_device_authorization_url(endpoint));
-        let request = client.exchange_device_code().add_scopes(self.provider.list_scopes());
-        let request =
-            self.provider.list_parameters().fold(request, |all, (name, value)| all.add_extra_param(name, value));
+        let client = Box::new(
+            self.choose_client(true)
+                .clone()
+                .set_device_authorization_url(endpoint),
+        );
+        let request = client
+            .exchange_device_code()
+            .add_scopes(self.provider.list_scopes());
+        let request = self
+            .provider
+            .list_parameters()
+            .fold(request, |all, (name, value)| {
+                all.add_extra_param(name, value)
+            });
         // Keycloak demands PKCE here, too, if the client has it. Other providers ignore these parameters.
         let (challenge, verifier) = PkceCodeChallenge::new_random_sha256();
         let request = request.add_extra_param("code_challenge", challenge.as_str());
         let request = request.add_extra_param("code_challenge_method", "S256");
 
-        let answer: oidc::CoreDeviceAuthorizationResponse =
-            request.request_async(&self.provider.transport).await.map_err(convert_error)?;
+        let answer: oidc::CoreDeviceAuthorizationResponse = request
+            .request_async(&self.provider.transport)
+            .await
+            .map_err(convert_error)?;
 
-        let complete = answer.verification_uri_complete().map(|url| url.secret().clone());
+        let complete = answer
+            .verification_uri_complete()
+            .map(|url| url.secret().clone());
         Ok(DeviceLogin {
             url: complete.unwrap_or_else(|| answer.verification_uri().to_string()),
             user_code: answer.user_code().secret().clone(),
@@ -257,18 +335,22 @@ impl Connection<'_> {
 
     /// Asks once whether the person has confirmed the login.
     pub async fn complete_on_device(&self, code: &str) -> Result<Completion, HttpError> {
-        let (verifier, code) = code.split_once('.').ok_or_else(|| refuse_login("this is not the code of a login"))?;
+        let (verifier, code) = code
+            .split_once('.')
+            .ok_or_else(|| refuse_login("this is not the code of a login"))?;
         // The library wants the provider's first answer, and uses only its code and its time limit.
-        let begun =
-            json!({"device_code": code, "user_code": "", "verification_uri": self.provider.issuer, "expires_in": 60});
-        let begun: oidc::CoreDeviceAuthorizationResponse = serde_json::from_value(begun).expect("it has all fields");
+        let begun = json!({"device_code": code, "user_code": "", "verification_uri": self.provider.issuer, "expires_in": 60});
+        let begun: oidc::CoreDeviceAuthorizationResponse =
+            serde_json::from_value(begun).expect("it has all fields");
 
         let would_wait = Notify::new();
         let wait = |_| {
             would_wait.notify_one();
             std::future::pending()
         };
-        let request = self.choose_client(true).exchange_device_access_token(&begun);
+        let request = self
+            .choose_client(true)
+            .exchange_device_access_token(&begun);
         let request = request.add_extra_param("code_verifier", verifier);
 
         let tokens = tokio::select! {
@@ -278,16 +360,26 @@ impl Connection<'_> {
             }
         };
 
-        self.complete_login(self.device_client.is_some(), &tokens, None).await
+        self.complete_login(self.device_client.is_some(), &tokens, None)
+            .await
     }
 
     /// Lets the provider confirm the person of a login again. The error is `login-refused` if the login has ended.
-    pub async fn confirm_person(&self, login: &Login, refresh: String) -> Result<Confirmation, HttpError> {
+    pub async fn confirm_person(
+        &self,
+        login: &Login,
+        refresh: String,
+    ) -> Result<Confirmation, HttpError> {
         let client = self.choose_client(login.has_device_client);
         let refresh = RefreshToken::new(refresh);
-        let tokens = client.exchange_refresh_token(&refresh).request_async(&self.provider.transport).await;
+        let tokens = client
+            .exchange_refresh_token(&refresh)
+            .request_async(&self.provider.transport)
+            .await;
         let tokens = tokens.map_err(|error| match &error {
-            RequestTokenError::ServerResponse(answer) if !CLIENT_ERRORS.contains(&answer.error().as_ref()) => {
+            RequestTokenError::ServerResponse(answer)
+                if !CLIENT_ERRORS.contains(&answer.error().as_ref()) =>
+            {
                 convert_error(error)
             }
             _ => report_outage(&error),
@@ -298,12 +390,17 @@ impl Connection<'_> {
             if !id_token.is_null() && id_token["sub"] != login.subject {
                 return Ok(None);
             }
-            let claims = self.add_user_info(id_token, &tokens, &login.subject, &login.membership).await?;
+            let claims = self
+                .add_user_info(id_token, &tokens, &login.subject, &login.membership)
+                .await?;
             Ok(Some(claims.update_membership(&login.membership)))
         };
 
         let refresh = tokens.refresh_token().map(|token| token.secret().clone());
-        Ok(Confirmation { membership: membership.await, refresh })
+        Ok(Confirmation {
+            membership: membership.await,
+            refresh,
+        })
     }
 
     fn choose_client(&self, is_device: bool) -> &Client {
@@ -320,9 +417,14 @@ impl Connection<'_> {
         nonce: Option<&str>,
     ) -> Result<Completion, HttpError> {
         let id_token = self.check_id_token(self.choose_client(has_device_client), tokens, nonce)?;
-        let subject = id_token["sub"].as_str().ok_or_else(|| refuse_login("the provider has sent no ID token"))?;
+        let subject = id_token["sub"]
+            .as_str()
+            .ok_or_else(|| refuse_login("the provider has sent no ID token"))?;
         let subject = subject.to_owned();
-        let person = self.add_user_info(id_token, tokens, &subject, &Membership::default()).await?.read_person(subject);
+        let person = self
+            .add_user_info(id_token, tokens, &subject, &Membership::default())
+            .await?
+            .read_person(subject);
 
         Ok(Completion {
             person,
@@ -338,7 +440,9 @@ impl Connection<'_> {
         tokens: &oidc::CoreTokenResponse,
         nonce: Option<&str>,
     ) -> Result<Value, HttpError> {
-        let Some(token) = tokens.id_token() else { return Ok(Value::Null) };
+        let Some(token) = tokens.id_token() else {
+            return Ok(Value::Null);
+        };
 
         let check_nonce = |found: Option<&Nonce>| match nonce {
             Some(nonce) if found.is_none_or(|found| found.secret() != nonce) => {
@@ -348,11 +452,19 @@ impl Connection<'_> {
         };
 
         let audiences = &self.provider.config.oidc_audiences;
-        let verifier = client.id_token_verifier().set_other_audience_verifier_fn(|found| audiences.contains(found));
+        let verifier = client
+            .id_token_verifier()
+            .set_other_audience_verifier_fn(|found| audiences.contains(found));
         let checked = token.claims(&verifier, check_nonce);
-        checked.map_err(|error| refuse_login(format!("the provider's ID token is not valid: {error}")))?;
+        checked.map_err(|error| {
+            refuse_login(format!("the provider's ID token is not valid: {error}"))
+        })?;
 
-        let payload = token.to_string().split('.').nth(1).and_then(|payload| URL_SAFE_NO_PAD.decode(payload).ok());
+        let payload = token
+            .to_string()
+            .split('.')
+            .nth(1)
+            .and_then(|payload| URL_SAFE_NO_PAD.decode(payload).ok());
         Ok(serde_json::from_slice(&payload.unwrap_or_default()).unwrap_or_default())
     }
 
@@ -365,8 +477,18 @@ impl Connection<'_> {
         subject: &str,
         last: &Membership,
     ) -> Result<Claims<'_>, HttpError> {
-        let Provider { issuer, config, transport, .. } = self.provider;
-        let claims = Claims { issuer, groups_claim: &config.oidc_groups_claim, id_token, user_info: Value::Null };
+        let Provider {
+            issuer,
+            config,
+            transport,
+            ..
+        } = self.provider;
+        let claims = Claims {
+            issuer,
+            groups_claim: &config.oidc_groups_claim,
+            id_token,
+            user_info: Value::Null,
+        };
 
         let has_all_claims = config.oidc_groups.iter().all(|rule| match rule.group() {
             Some(_) => claims.has_groups(),
@@ -376,12 +498,22 @@ impl Connection<'_> {
             return Ok(claims);
         }
 
-        let request =
-            self.client.user_info(tokens.access_token().clone(), Some(SubjectIdentifier::new(subject.into())));
-        let Ok(request) = request else { return Ok(claims) };
+        let request = self.client.user_info(
+            tokens.access_token().clone(),
+            Some(SubjectIdentifier::new(subject.into())),
+        );
+        let Ok(request) = request else {
+            return Ok(claims);
+        };
 
-        match request.request_async::<OtherClaims, _, oidc::CoreGenderClaim>(transport).await {
-            Ok(info) => Ok(Claims { user_info: json!(info), ..claims }),
+        match request
+            .request_async::<OtherClaims, _, oidc::CoreGenderClaim>(transport)
+            .await
+        {
+            Ok(info) => Ok(Claims {
+                user_info: json!(info),
+                ..claims
+            }),
             Err(error @ UserInfoError::Request(_)) => Err(report_outage(&error)),
             Err(error) if claims.needs_user_info(last) => Err(report_outage(&error)),
             Err(error) => {

@@ -41,18 +41,30 @@ pub async fn renew_regularly(sessions: Option<Sessions>, shutdown: CancellationT
         stop.cancel();
     };
 
-    let renewing = Periodic::every("logins", pause).retry_within(pause).run_in_turn(turn, &stop, || async {
-        let _running = round.lock().await;
-        sessions.run_round(pause, &shutdown).await
-    });
+    let renewing = Periodic::every("logins", pause)
+        .retry_within(pause)
+        .run_in_turn(turn, &stop, || async {
+            let _running = round.lock().await;
+            sessions.run_round(pause, &shutdown).await
+        });
     tokio::join!(stopping, renewing);
 }
 
 impl Sessions {
     /// Renews logins under a lease of the round. Turns may overlap, and a provider may accept a refresh token only once.
-    async fn run_round(&self, time: Duration, shutdown: &CancellationToken) -> Result<(), HttpError> {
+    async fn run_round(
+        &self,
+        time: Duration,
+        shutdown: &CancellationToken,
+    ) -> Result<(), HttpError> {
         let states = &self.context.states;
-        let lease = states.acquire_lease(&ServiceLease::Logins.key(), self.context.service, time + FINISH_TIME).await;
+        let lease = states
+            .acquire_lease(
+                &ServiceLease::Logins.key(),
+                self.context.service,
+                time + FINISH_TIME,
+            )
+            .await;
         // Without the state store, replicas may renew a login twice, which is better than not at all.
         if matches!(lease, Ok(None)) {
             return Ok(());
@@ -66,13 +78,19 @@ impl Sessions {
         renewed
     }
 
-    async fn renew_logins(&self, deadline: Instant, shutdown: &CancellationToken) -> Result<(), HttpError> {
+    async fn renew_logins(
+        &self,
+        deadline: Instant,
+        shutdown: &CancellationToken,
+    ) -> Result<(), HttpError> {
         let due = self.list_due_logins().await?;
         if due.is_empty() {
             return Ok(());
         }
 
-        let Some(connection) = shutdown.run_until_cancelled(self.provider.connect()).await else { return Ok(()) };
+        let Some(connection) = shutdown.run_until_cancelled(self.provider.connect()).await else {
+            return Ok(());
+        };
         let connection = connection?;
 
         // The first ones are always confirmed, however slow the provider is.
@@ -101,7 +119,8 @@ impl Sessions {
             *count += 1;
             if login.ends <= now || *count > MAX_LOGINS {
                 self.end_login(&login, "it is too old").await?;
-            } else if login.sealed_refresh.is_some() && login.confirmed + self.check_time / 3 <= now {
+            } else if login.sealed_refresh.is_some() && login.confirmed + self.check_time / 3 <= now
+            {
                 due.push(login);
             }
         }
@@ -110,27 +129,46 @@ impl Sessions {
         Ok(due)
     }
 
-    async fn renew_login(&self, connection: &Connection<'_>, login: Login) -> Result<(), HttpError> {
+    async fn renew_login(
+        &self,
+        connection: &Connection<'_>,
+        login: Login,
+    ) -> Result<(), HttpError> {
         let records = &self.context.records;
         let keys = self.derive_keys(&login.token);
-        let unsealed =
-            login.sealed_refresh.as_deref().and_then(|sealed| keys.iter().find_map(|key| key.unseal(sealed)));
+        let unsealed = login
+            .sealed_refresh
+            .as_deref()
+            .and_then(|sealed| keys.iter().find_map(|key| key.unseal(sealed)));
         let Some(refresh) = unsealed.and_then(|bytes| String::from_utf8(bytes).ok()) else {
-            return self.end_login(&login, "the administrator's token has changed").await;
+            return self
+                .end_login(&login, "the administrator's token has changed")
+                .await;
         };
 
         let confirmed = Timestamp::now();
-        let Confirmation { membership, refresh: next } = match connection.confirm_person(&login, refresh.clone()).await
-        {
-            Err(error) if error.code() == "login-refused" => return self.end_login(&login, error.detail()).await,
+        let Confirmation {
+            membership,
+            refresh: next,
+        } = match connection.confirm_person(&login, refresh.clone()).await {
+            Err(error) if error.code() == "login-refused" => {
+                return self.end_login(&login, error.detail()).await;
+            }
             answer => answer?,
         };
 
         // Also without a new one, so that a rotation of the key reaches every login.
         let sealed_refresh = Some(keys[0].seal(next.unwrap_or(refresh).into_bytes()));
-        let login = Login { sealed_refresh, ..login };
+        let login = Login {
+            sealed_refresh,
+            ..login
+        };
         let login = match membership {
-            Ok(Some(membership)) => Login { confirmed, membership, ..login },
+            Ok(Some(membership)) => Login {
+                confirmed,
+                membership,
+                ..login
+            },
             Ok(None) => return self.end_login(&login, "the person has changed").await,
             // The keys may have rotated during this round, so an invalid ID token only fails this attempt.
             Err(error) => {
@@ -147,11 +185,19 @@ impl Sessions {
 
         let scopes = collect_scopes(&self.rules, &login.membership, &token.tenant);
         if scopes.is_empty() {
-            return self.end_login(&login, "no rule admits the person to the tenant any more").await;
+            return self
+                .end_login(&login, "no rule admits the person to the tenant any more")
+                .await;
         }
 
         let expires = Some(login.ends.min(confirmed + self.check_time));
-        records.put_token(&Token { scopes, expires, ..token }).await?;
+        records
+            .put_token(&Token {
+                scopes,
+                expires,
+                ..token
+            })
+            .await?;
         if !records.has_login(&login.token).await? {
             return self.end_login(&login, "it was revoked meanwhile").await;
         }

@@ -23,9 +23,14 @@ enum People {
 
 impl People {
     fn parse(text: &str) -> Option<Self> {
-        match text.split_once(':').map(|(kind, name)| (kind, name.trim().to_ascii_lowercase())) {
+        match text
+            .split_once(':')
+            .map(|(kind, name)| (kind, name.trim().to_ascii_lowercase()))
+        {
             Some(("email", address)) => {
-                let is_valid = address.split_once('@').is_some_and(|(user, host)| !user.is_empty() && is_domain(host));
+                let is_valid = address
+                    .split_once('@')
+                    .is_some_and(|(user, host)| !user.is_empty() && is_domain(host));
                 is_valid.then_some(Self::Address(address))
             }
             Some(("domain", domain)) => is_domain(&domain).then_some(Self::Domain(domain)),
@@ -73,10 +78,16 @@ fn parse_rule(text: &str) -> Option<GroupRule> {
     let (people, rights) = text.rsplit_once('=')?;
     let (tenant, scopes) = rights.split_once(':')?;
 
-    let scopes = scopes.split('+').map(|name| serde_json::from_value(name.trim().into()).ok());
+    let scopes = scopes
+        .split('+')
+        .map(|name| serde_json::from_value(name.trim().into()).ok());
     let tenant = tenant.trim().parse().ok()?;
     let scopes = scopes.collect::<Option<_>>()?;
-    Some(GroupRule { people: People::parse(people.trim())?, tenant, scopes })
+    Some(GroupRule {
+        people: People::parse(people.trim())?,
+        tenant,
+        scopes,
+    })
 }
 
 impl fmt::Display for GroupRule {
@@ -86,7 +97,12 @@ impl fmt::Display for GroupRule {
             People::Address(name) => ("email:", name),
             People::Domain(name) => ("domain:", name),
         };
-        write!(f, "{kind}{name}={}:{}", self.tenant, Scope::join(&self.scopes).replace(',', "+"))
+        write!(
+            f,
+            "{kind}{name}={}:{}",
+            self.tenant,
+            Scope::join(&self.scopes).replace(',', "+")
+        )
     }
 }
 
@@ -116,20 +132,33 @@ impl GroupRule {
     }
 
     fn list_scopes(&self) -> BTreeSet<Scope> {
-        if self.has_tenant_admin() { TENANT_SCOPES.into() } else { self.scopes.clone() }
+        if self.has_tenant_admin() {
+            TENANT_SCOPES.into()
+        } else {
+            self.scopes.clone()
+        }
     }
 }
 
 /// Returns the tenants that a person may act for, in the order of the rules.
 pub fn list_tenants<'a>(rules: &'a [GroupRule], member: &Membership) -> Vec<&'a TenantName> {
     let mut seen = BTreeSet::new();
-    let tenants = rules.iter().filter(|rule| rule.people.contains(member)).map(|rule| &rule.tenant);
+    let tenants = rules
+        .iter()
+        .filter(|rule| rule.people.contains(member))
+        .map(|rule| &rule.tenant);
     tenants.filter(|tenant| seen.insert(*tenant)).collect()
 }
 
 /// Returns the scopes that a person has in a tenant.
-pub fn collect_scopes(rules: &[GroupRule], member: &Membership, tenant: &TenantName) -> BTreeSet<Scope> {
-    let rules = rules.iter().filter(|rule| rule.tenant == *tenant && rule.people.contains(member));
+pub fn collect_scopes(
+    rules: &[GroupRule],
+    member: &Membership,
+    tenant: &TenantName,
+) -> BTreeSet<Scope> {
+    let rules = rules
+        .iter()
+        .filter(|rule| rule.tenant == *tenant && rule.people.contains(member));
     rules.flat_map(GroupRule::list_scopes).collect()
 }
 
@@ -140,29 +169,50 @@ pub fn explain_refusal(
     wanted: Option<&TenantName>,
     allowed: &[TenantName],
 ) -> String {
-    let Person { name, membership: Membership { groups, address, .. }, .. } = person;
+    let Person {
+        name,
+        membership: Membership {
+            groups, address, ..
+        },
+        ..
+    } = person;
     if let Some(wanted) = wanted
         && !allowed.is_empty()
     {
         let allowed: Vec<_> = allowed.iter().map(TenantName::as_str).collect();
-        return format!("{name} may not act for tenant `{wanted}`, only for {}", allowed.join(", "));
+        return format!(
+            "{name} may not act for tenant `{wanted}`, only for {}",
+            allowed.join(", ")
+        );
     }
 
     let names_addresses = rules.iter().any(|rule| rule.group().is_none());
     let mut reasons = vec![];
     if person.has_too_many_groups {
-        reasons.push(format!("{name} has too many groups for the provider to name them"));
+        reasons.push(format!(
+            "{name} has too many groups for the provider to name them"
+        ));
     } else if !groups.is_empty() {
-        reasons.push(format!("no group of {name} ({}) belongs to a tenant", groups.join(", ")));
+        reasons.push(format!(
+            "no group of {name} ({}) belongs to a tenant",
+            groups.join(", ")
+        ));
     } else if !names_addresses || rules.iter().any(|rule| rule.group().is_some()) {
         reasons.push(format!("the provider names no group for {name}"));
     }
 
     match address {
-        Some(address) if names_addresses => reasons.push(format!("no rule admits the account of {address}")),
-        None if names_addresses => reasons.push(format!("the provider has not verified an address of {name}")),
+        Some(address) if names_addresses => {
+            reasons.push(format!("no rule admits the account of {address}"))
+        }
+        None if names_addresses => reasons.push(format!(
+            "the provider has not verified an address of {name}"
+        )),
         _ => {}
     }
 
-    format!("{}; ask an administrator for access", reasons.join(", and "))
+    format!(
+        "{}; ask an administrator for access",
+        reasons.join(", and ")
+    )
 }

@@ -52,7 +52,10 @@ fn is_safe_address(issuer: &IssuerUrl) -> bool {
 
 impl From<ProviderUrl> for String {
     fn from(address: ProviderUrl) -> Self {
-        address.0.map(|url| url.as_str().to_owned()).unwrap_or_default()
+        address
+            .0
+            .map(|url| url.as_str().to_owned())
+            .unwrap_or_default()
     }
 }
 
@@ -100,7 +103,9 @@ fn list_warnings(config: &Config, allows_missing_tokens: bool) -> Vec<String> {
     };
     let mut warnings: Vec<_> = useless.into_iter().map(str::to_owned).collect();
     if config.oidc_device_client_id.is_empty() && !config.oidc_device_client_secret.is_empty() {
-        warnings.push("`oidc_device_client_secret` has no effect without `oidc_device_client_id`".to_owned());
+        warnings.push(
+            "`oidc_device_client_secret` has no effect without `oidc_device_client_id`".to_owned(),
+        );
     }
 
     let has_keycloak_groups =
@@ -113,11 +118,18 @@ fn list_warnings(config: &Config, allows_missing_tokens: bool) -> Vec<String> {
             ));
         }
         if rule.has_domain_of_admins() {
-            warnings.push(format!("the rule `{rule}` makes everybody in that domain an administrator of all tenants"));
+            warnings.push(format!(
+                "the rule `{rule}` makes everybody in that domain an administrator of all tenants"
+            ));
         }
         // Google's groups have addresses as names, and some providers pass them on.
-        if rule.group().is_some_and(|group| group.contains('@') && !group.starts_with('/')) {
-            warnings.push(format!("the rule `{rule}` names a group; for a person's address, write `email:{rule}`"));
+        if rule
+            .group()
+            .is_some_and(|group| group.contains('@') && !group.starts_with('/'))
+        {
+            warnings.push(format!(
+                "the rule `{rule}` names a group; for a person's address, write `email:{rule}`"
+            ));
         } else if has_keycloak_groups && rule.group().is_some_and(|group| !group.starts_with('/')) {
             warnings.push(format!(
                 "the rule `{rule}` also admits subgroups of that name in Keycloak; turn on \"Full group path\" there, \

@@ -17,11 +17,19 @@ pub struct Transport(reqwest::Result<reqwest::Client>);
 impl Transport {
     pub fn new() -> Self {
         bootstrap::install_tls();
-        Self(reqwest::Client::builder().redirect(Policy::none()).timeout(TIMEOUT).build())
+        Self(
+            reqwest::Client::builder()
+                .redirect(Policy::none())
+                .timeout(TIMEOUT)
+                .build(),
+        )
     }
 
     async fn send_request(&self, request: HttpRequest) -> io::Result<HttpResponse> {
-        let client = self.0.as_ref().map_err(|error| io::Error::other(error.to_string()))?;
+        let client = self
+            .0
+            .as_ref()
+            .map_err(|error| io::Error::other(error.to_string()))?;
         let request = request.try_into().map_err(io::Error::other)?;
         let mut answer = client.execute(request).await.map_err(io::Error::other)?;
 
@@ -31,7 +39,8 @@ impl Transport {
         }
 
         let mut response = HttpResponse::default();
-        (*response.status_mut(), *response.headers_mut()) = (answer.status(), answer.headers().clone());
+        (*response.status_mut(), *response.headers_mut()) =
+            (answer.status(), answer.headers().clone());
         while let Some(chunk) = answer.chunk().await.map_err(io::Error::other)? {
             response.body_mut().extend_from_slice(&chunk);
             if response.body().len() > MAX_RESPONSE_BYTES {

@@ -27,7 +27,9 @@ impl EntrypointService {
     /// Returns 403 if the tenant has a budget and has used it.
     pub(crate) async fn check_budget(&self, tenant: &Tenant) -> Result<(), HttpError> {
         let spent = self.describe_spent_budget(tenant).await?;
-        spent.map_or(Ok(()), |spent| Err(refuse_work(&spent, "start tasks and runs")))
+        spent.map_or(Ok(()), |spent| {
+            Err(refuse_work(&spent, "start tasks and runs"))
+        })
     }
 
     /// Returns 403 if the tenant has used its budget, and these files add Jobs to a task or raise its requests.
@@ -39,22 +41,40 @@ impl EntrypointService {
         files: &[SourceFile],
         options: &Options,
     ) -> Result<(), HttpError> {
-        let Some(spent) = self.describe_spent_budget(tenant).await? else { return Ok(()) };
+        let Some(spent) = self.describe_spent_budget(tenant).await? else {
+            return Ok(());
+        };
 
         let live = history.live_below(Revision::MAX).await?;
-        let occasion = if live.is_some() { Occasion::Upgrade } else { Occasion::Install };
+        let occasion = if live.is_some() {
+            Occasion::Upgrade
+        } else {
+            Occasion::Install
+        };
         let tenant = tenant.clone();
         let earlier = history.read_placed_below(Revision::MAX, options).await?;
-        let placement = Placement { namespace: options.namespace.clone(), earlier };
-        let rendering =
-            process_files(files.to_vec(), move |files| render_placed(&files, &tenant, task, occasion, &placement))
-                .await;
+        let placement = Placement {
+            namespace: options.namespace.clone(),
+            earlier,
+        };
+        let rendering = process_files(files.to_vec(), move |files| {
+            render_placed(&files, &tenant, task, occasion, &placement)
+        })
+        .await;
         // `yaml-manager` rejects files with errors.
-        let Some(next) = rendering.rendered else { return Ok(()) };
+        let Some(next) = rendering.rendered else {
+            return Ok(());
+        };
 
         let mut growth = list_growth(&Rendered::default(), &next);
         // The last accepted revision may be on its way, or need only a correction to become live.
-        for revision in history.accepted_below(Revision::MAX).first().copied().into_iter().chain(live) {
+        for revision in history
+            .accepted_below(Revision::MAX)
+            .first()
+            .copied()
+            .into_iter()
+            .chain(live)
+        {
             if let Some(earlier) = history.rendered(revision).await?
                 && !growth.is_empty()
             {
@@ -62,21 +82,41 @@ impl EntrypointService {
             }
         }
 
-        let Some(first) = growth.first() else { return Ok(()) };
-        let refusal = refuse_work(&spent, &format!("add Jobs or raise requests, as this revision does: {first}"));
-        Err(refusal.with_problems(growth.into_iter().map(|text| Problem::error("budget_exceeded", text)).collect()))
+        let Some(first) = growth.first() else {
+            return Ok(());
+        };
+        let refusal = refuse_work(
+            &spent,
+            &format!("add Jobs or raise requests, as this revision does: {first}"),
+        );
+        Err(refusal.with_problems(
+            growth
+                .into_iter()
+                .map(|text| Problem::error("budget_exceeded", text))
+                .collect(),
+        ))
     }
 
     /// Returns the beginning of a refusal if the tenant has a budget and has used it.
     async fn describe_spent_budget(&self, tenant: &Tenant) -> Result<Option<String>, HttpError> {
-        let Some(budget) = tenant.monthly_budget else { return Ok(None) };
+        let Some(budget) = tenant.monthly_budget else {
+            return Ok(None);
+        };
 
         let known = self.known_costs.0.lock().get(&tenant.name).copied();
         let cost = match known.filter(|(read_at, _)| read_at.elapsed() < COST_AGE) {
             Some((_, cost)) => cost,
             None => {
-                let cost = self.report_month(&tenant.name).await?.total.cost.unwrap_or_default();
-                self.known_costs.0.lock().insert(tenant.name.clone(), (Instant::now(), cost));
+                let cost = self
+                    .report_month(&tenant.name)
+                    .await?
+                    .total
+                    .cost
+                    .unwrap_or_default();
+                self.known_costs
+                    .0
+                    .lock()
+                    .insert(tenant.name.clone(), (Instant::now(), cost));
                 cost
             }
         };
@@ -86,12 +126,16 @@ impl EntrypointService {
         }
         let cost = format_cost(cost, &self.currency);
         let budget = format_cost(budget as f64, &self.currency);
-        Ok(Some(format!("tenant `{}` has used {cost} of its monthly budget of {budget}", tenant.name)))
+        Ok(Some(format!(
+            "tenant `{}` has used {cost} of its monthly budget of {budget}",
+            tenant.name
+        )))
     }
 }
 
 fn refuse_work(spent: &str, work: &str) -> HttpError {
-    let detail =
-        format!("{spent}, so it cannot {work}; ask an administrator for a higher budget, or wait for the next month");
+    let detail = format!(
+        "{spent}, so it cannot {work}; ask an administrator for a higher budget, or wait for the next month"
+    );
     HttpError::new(StatusCode::FORBIDDEN, "budget-exceeded", detail)
 }

@@ -53,7 +53,11 @@ pub struct Meter {
 
 impl Meter {
     pub fn new(records: Records) -> Self {
-        Self { records, known_days: Mutex::default(), known_deletion: Mutex::default() }
+        Self {
+            records,
+            known_days: Mutex::default(),
+            known_deletion: Mutex::default(),
+        }
     }
 
     /// Calls `visit` for each share of one tenant, or of all, from the first day to the last.
@@ -70,8 +74,13 @@ impl Meter {
         }
 
         let now = Timestamp::now();
-        let days: Vec<_> = from.series(1.day()).take_while(|day| *day <= to.min(find_day(now))).collect();
-        let mut read = stream::iter(days).map(|day| self.read_day(day, tenant, now)).buffered(CONCURRENT_DAYS);
+        let days: Vec<_> = from
+            .series(1.day())
+            .take_while(|day| *day <= to.min(find_day(now)))
+            .collect();
+        let mut read = stream::iter(days)
+            .map(|day| self.read_day(day, tenant, now))
+            .buffered(CONCURRENT_DAYS);
         while let Some(shares) = read.try_next().await? {
             shares.iter().for_each(&mut visit);
         }
@@ -89,7 +98,8 @@ impl Meter {
             return Ok(known.clone());
         }
 
-        let shares: Arc<[Share]> = sum_pods(day, self.records.read_usage(day, tenant).await?, now).into();
+        let shares: Arc<[Share]> =
+            sum_pods(day, self.records.read_usage(day, tenant).await?, now).into();
         // One more day, for a page that is written late.
         if (find_day(now) - day).get_days() > USAGE_BACKFILL_DAYS + 1 {
             let mut known = self.known_days.lock();
@@ -105,12 +115,39 @@ impl Meter {
 
 fn sum_pods(day: Date, pods: Vec<PodUsage>, now: Timestamp) -> Vec<Share> {
     let mut by_revision = BTreeMap::new();
-    for PodUsage { tenant, task, name, revision, person, reserved, is_spot, from, until, end, uid: _ } in pods {
-        let is_running = end == PodEnd::Open && day == find_day(now) && until < now && now < until + FRESH_AGE;
-        let time = if is_running { now } else { until }.duration_since(from).as_secs_f64().max(0.0) / 3_600.0;
+    for PodUsage {
+        tenant,
+        task,
+        name,
+        revision,
+        person,
+        reserved,
+        is_spot,
+        from,
+        until,
+        end,
+        uid: _,
+    } in pods
+    {
+        let is_running =
+            end == PodEnd::Open && day == find_day(now) && until < now && now < until + FRESH_AGE;
+        let time = if is_running { now } else { until }
+            .duration_since(from)
+            .as_secs_f64()
+            .max(0.0)
+            / 3_600.0;
 
         let (hours, spot_hours) = Default::default();
-        let share = Share { day, tenant, person, task, name, revision, hours, spot_hours };
+        let share = Share {
+            day,
+            tenant,
+            person,
+            task,
+            name,
+            revision,
+            hours,
+            spot_hours,
+        };
         let share = by_revision.entry((task, revision)).or_insert(share);
         share.hours.add_times(reserved, time);
         if is_spot {

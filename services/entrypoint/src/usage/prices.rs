@@ -6,7 +6,14 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use task_model::api::{Reserved, UsageRow};
 
-const NAMES: [&str; 6] = ["cpu", "memory", "gpu", "spot_cpu", "spot_memory", "spot_gpu"];
+const NAMES: [&str; 6] = [
+    "cpu",
+    "memory",
+    "gpu",
+    "spot_cpu",
+    "spot_memory",
+    "spot_gpu",
+];
 /// Highest price. Sums of such prices stay finite.
 const MAX_PRICE: f64 = 1e9;
 
@@ -22,12 +29,19 @@ impl TryFrom<BTreeMap<String, Value>> for Prices {
         let mut prices = BTreeMap::new();
         for (name, value) in given {
             if !NAMES.contains(&name.as_str()) {
-                return Err(format!("`{name}` has no price; expected {}", NAMES.join(", ")));
+                return Err(format!(
+                    "`{name}` has no price; expected {}",
+                    NAMES.join(", ")
+                ));
             }
 
-            let number = value.as_f64().or_else(|| value.as_str()?.trim().parse().ok());
+            let number = value
+                .as_f64()
+                .or_else(|| value.as_str()?.trim().parse().ok());
             let Some(price) = number.filter(|number| (0.0..=MAX_PRICE).contains(number)) else {
-                return Err(format!("`{name}`: expected a number from 0 to 1000000000, such as 0.03"));
+                return Err(format!(
+                    "`{name}`: expected a number from 0 to 1000000000, such as 0.03"
+                ));
             };
             prices.insert(name, price);
         }
@@ -45,9 +59,15 @@ impl Prices {
     pub(crate) fn compute_cost(&self, row: &UsageRow) -> Option<f64> {
         let cost = |name: &str, select: fn(&Reserved) -> f64| {
             let steady = self.0.get(name).copied().unwrap_or_default();
-            let spot = self.0.get(&format!("spot_{name}")).copied().unwrap_or(steady);
-            (select(&row.hours) - select(&row.spot_hours)).max(0.0) * steady + select(&row.spot_hours) * spot
+            let spot = self
+                .0
+                .get(&format!("spot_{name}"))
+                .copied()
+                .unwrap_or(steady);
+            (select(&row.hours) - select(&row.spot_hours)).max(0.0) * steady
+                + select(&row.spot_hours) * spot
         };
-        (!self.is_empty()).then(|| cost("cpu", |r| r.cpu) + cost("memory", |r| r.gib) + cost("gpu", |r| r.gpu))
+        (!self.is_empty())
+            .then(|| cost("cpu", |r| r.cpu) + cost("memory", |r| r.gib) + cost("gpu", |r| r.gpu))
     }
 }

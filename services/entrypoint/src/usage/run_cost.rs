@@ -12,17 +12,25 @@ const WIND_DOWN_TIME: SignedDuration = SignedDuration::from_hours(1);
 
 impl EntrypointService {
     /// Returns what the pods of the run's latest revision have reserved; `None` if nothing is known.
-    pub(crate) async fn read_run_cost(&self, run: &FoundRun, status: &RunStatus) -> Option<RunCost> {
-        let duration = SignedDuration::try_from_secs_f64(status.seconds).ok()?.checked_add(WIND_DOWN_TIME)?;
+    pub(crate) async fn read_run_cost(
+        &self,
+        run: &FoundRun,
+        status: &RunStatus,
+    ) -> Option<RunCost> {
+        let duration = SignedDuration::try_from_secs_f64(status.seconds)
+            .ok()?
+            .checked_add(WIND_DOWN_TIME)?;
         let from = find_day(status.started());
         let to = find_day(status.started().checked_add(duration).ok()?);
 
         let mut row = UsageRow::default();
-        let visiting = self.meter.visit_shares(Some(&run.key.tenant), from, to, |share| {
-            if share.task == run.key.id && share.revision == run.revision {
-                share.add_to(&mut row);
-            }
-        });
+        let visiting = self
+            .meter
+            .visit_shares(Some(&run.key.tenant), from, to, |share| {
+                if share.task == run.key.id && share.revision == run.revision {
+                    share.add_to(&mut row);
+                }
+            });
         if let Err(error) = visiting.await {
             // The outcome of the run matters more.
             tracing::warn!(%error, task.id = %run.key.id, "cost of a run not read");

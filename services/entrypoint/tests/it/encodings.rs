@@ -4,14 +4,20 @@ use reqwest::multipart::{Form, Part};
 
 use crate::harness::{Harness, send};
 
-const TEXT: &str = "apiVersion: v1\nkind: ConfigMap\nmetadata: {name: greeting}\ndata: {text: Buenos días}\n";
+const TEXT: &str =
+    "apiVersion: v1\nkind: ConfigMap\nmetadata: {name: greeting}\ndata: {text: Buenos días}\n";
 
 #[tokio::test]
 async fn utf_16_is_accepted_as_a_body_or_part_and_returned_as_utf_8() {
     let harness = Harness::new().await;
-    let bytes = format!("\u{feff}{TEXT}").encode_utf16().flat_map(u16::to_le_bytes).collect::<Vec<_>>();
+    let bytes = format!("\u{feff}{TEXT}")
+        .encode_utf16()
+        .flat_map(u16::to_le_bytes)
+        .collect::<Vec<_>>();
     let post = || harness.http.post(format!("{}/yaml", harness.url));
-    let raw = post().header("content-type", "application/yaml").body(bytes.clone());
+    let raw = post()
+        .header("content-type", "application/yaml")
+        .body(bytes.clone());
     let form = Form::new().part("files", Part::bytes(bytes.clone()).file_name("a.yaml"));
     let multipart = post().multipart(form);
     for request in [raw, multipart] {

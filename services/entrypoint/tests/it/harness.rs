@@ -90,16 +90,31 @@ impl Blobs for FaultyBlobs {
         limit: usize,
     ) -> Result<Vec<blobs::BlobEntry>, blobs::Error> {
         self.count_read(prefix);
-        if self.refused_prefix.lock().as_ref().is_some_and(|refused| prefix.starts_with(refused)) {
-            return Err(blobs::Error::Unavailable("the test refuses lists of this prefix".to_owned()));
+        if self
+            .refused_prefix
+            .lock()
+            .as_ref()
+            .is_some_and(|refused| prefix.starts_with(refused))
+        {
+            return Err(blobs::Error::Unavailable(
+                "the test refuses lists of this prefix".to_owned(),
+            ));
         }
-        let delay = self.delayed_prefix.lock().take_if(|(delayed, _)| prefix.starts_with(*delayed));
+        let delay = self
+            .delayed_prefix
+            .lock()
+            .take_if(|(delayed, _)| prefix.starts_with(*delayed));
         if let Some((_, barrier)) = delay {
             barrier.wait().await;
             barrier.wait().await;
         }
-        let (mut entries, added_age) = (self.inner.list(prefix, after, limit).await?, *self.added_age.lock());
-        entries.iter_mut().for_each(|entry| entry.modified -= added_age);
+        let (mut entries, added_age) = (
+            self.inner.list(prefix, after, limit).await?,
+            *self.added_age.lock(),
+        );
+        entries
+            .iter_mut()
+            .for_each(|entry| entry.modified -= added_age);
         self.listed.fetch_add(entries.len(), Ordering::SeqCst);
         Ok(entries)
     }
@@ -151,7 +166,8 @@ impl Harness {
         bootstrap::install_tls();
         let database = Database::open_temporary().expect("a database in memory");
         let inner = EmbeddedBlobs::open(database.clone()).await.expect("tables");
-        let (refused_prefix, delayed_prefix, added_age, listed, task_reads, has_late_answers) = Default::default();
+        let (refused_prefix, delayed_prefix, added_age, listed, task_reads, has_late_answers) =
+            Default::default();
         let blobs = Arc::new(FaultyBlobs {
             inner,
             refused_prefix,
@@ -162,7 +178,11 @@ impl Harness {
             has_late_answers,
         });
         let records = Records::new(blobs.clone());
-        let states = Arc::new(EmbeddedStateStore::open(database.clone()).await.expect("tables"));
+        let states = Arc::new(
+            EmbeddedStateStore::open(database.clone())
+                .await
+                .expect("tables"),
+        );
         let bus = RecordingBus::new(Arc::new(EmbeddedBus::open(database).await.expect("tables")));
         let access = match options.tokens {
             true => Access::require_tokens(records.clone(), &Secret::default()),
@@ -170,27 +190,64 @@ impl Harness {
         };
         let mut context = Context::new("entrypoint", bus.clone(), records, states, access);
         context.internal_token = "internal".into();
-        context.platform = Arc::new(Platform { task_redis: options.task_redis, ..Platform::default() });
-        let targets = options.targets.into_iter().map(|name| (name, String::new())).collect();
-        let config = entrypoint::Config { applier_url: options.applier_url, targets, ..options.config };
+        context.platform = Arc::new(Platform {
+            task_redis: options.task_redis,
+            ..Platform::default()
+        });
+        let targets = options
+            .targets
+            .into_iter()
+            .map(|name| (name, String::new()))
+            .collect();
+        let config = entrypoint::Config {
+            applier_url: options.applier_url,
+            targets,
+            ..options.config
+        };
         let routes = entrypoint::routes(&context, &config);
-        let router = App { bodies: options.bodies, ..App::default() }.build(&context, routes);
+        let router = App {
+            bodies: options.bodies,
+            ..App::default()
+        }
+        .build(&context, routes);
         let listener = TcpListener::bind("127.0.0.1:0").await.expect("a free port");
         let address = listener.local_addr().expect("bound");
         let stop = CancellationToken::new();
         tokio::spawn(Server::default().serve(listener, router, stop.clone()));
-        let background = entrypoint::Config { listen: None, sweep_seconds: 0, ..config };
+        let background = entrypoint::Config {
+            listen: None,
+            sweep_seconds: 0,
+            ..config
+        };
         tokio::spawn(entrypoint::run(context.clone(), background, stop.clone()));
-        let http = Client::builder().no_proxy().tls_certs_only([]).build().expect("a client");
-        Self { url: format!("http://{address}"), address, http, context, bus, blobs, stop }
+        let http = Client::builder()
+            .no_proxy()
+            .tls_certs_only([])
+            .build()
+            .expect("a client");
+        Self {
+            url: format!("http://{address}"),
+            address,
+            http,
+            context,
+            bus,
+            blobs,
+            stop,
+        }
     }
 
     pub fn post(&self, query: &str, body: impl Into<reqwest::Body>) -> RequestBuilder {
-        self.http.post(format!("{}/yaml{query}", self.url)).header("content-type", "application/yaml").body(body)
+        self.http
+            .post(format!("{}/yaml{query}", self.url))
+            .header("content-type", "application/yaml")
+            .body(body)
     }
 
     pub fn put(&self, id: &str, query: &str, body: impl Into<reqwest::Body>) -> RequestBuilder {
-        self.http.put(format!("{}/yaml/{id}{query}", self.url)).header("content-type", "application/yaml").body(body)
+        self.http
+            .put(format!("{}/yaml/{id}{query}", self.url))
+            .header("content-type", "application/yaml")
+            .body(body)
     }
 
     pub fn get(&self, path: &str) -> RequestBuilder {
@@ -211,7 +268,12 @@ impl Harness {
     /// Returns the number of stored tasks of the local tenant.
     pub async fn count_tasks(&self) -> usize {
         let local = "local".parse().expect("label");
-        self.context.records.list_tasks(&local, None, 1000).await.expect("listed").len()
+        self.context
+            .records
+            .list_tasks(&local, None, 1000)
+            .await
+            .expect("listed")
+            .len()
     }
 
     /// Creates a tenant with a token and returns both.
@@ -223,9 +285,18 @@ impl Harness {
             every_namespace: false,
             ..Tenant::local()
         };
-        self.context.records.put_tenant(&record).await.expect("stored");
-        let (token, secret) = issue_token(tenant.clone(), scopes.iter().copied(), None, String::new());
-        self.context.records.put_token(&token).await.expect("stored");
+        self.context
+            .records
+            .put_tenant(&record)
+            .await
+            .expect("stored");
+        let (token, secret) =
+            issue_token(tenant.clone(), scopes.iter().copied(), None, String::new());
+        self.context
+            .records
+            .put_token(&token)
+            .await
+            .expect("stored");
         (tenant, secret.expose().to_owned())
     }
 
@@ -233,7 +304,10 @@ impl Harness {
     pub async fn subscribe_to_facts(&self) -> mpsc::UnboundedReceiver<Fact> {
         let (sender, facts) = mpsc::unbounded_channel();
         let (bus, stop) = (self.bus.clone(), self.stop.clone());
-        tokio::spawn(async move { bus.consume(&STATUS_WORKER, Arc::new(FactListener(sender)), stop).await });
+        tokio::spawn(async move {
+            bus.consume(&STATUS_WORKER, Arc::new(FactListener(sender)), stop)
+                .await
+        });
         facts
     }
 }
@@ -244,12 +318,17 @@ struct FactListener(mpsc::UnboundedSender<Fact>);
 impl Handler for FactListener {
     async fn handle(&self, delivery: Delivery) -> Result<(), HandlerError> {
         let fact = delivery.message.decode_data().map_err(HandlerError::fail)?;
-        self.0.send(fact).map_err(|_| HandlerError::retry("the test ended"))
+        self.0
+            .send(fact)
+            .map_err(|_| HandlerError::retry("the test ended"))
     }
 }
 
 pub async fn next_fact(facts: &mut mpsc::UnboundedReceiver<Fact>) -> Fact {
-    tokio::time::timeout(HANG_TIMEOUT, facts.recv()).await.expect("published in time").expect("a fact")
+    tokio::time::timeout(HANG_TIMEOUT, facts.recv())
+        .await
+        .expect("published in time")
+        .expect("a fact")
 }
 
 /// Sends a request. Returns the status and the body, as text if the body is not JSON.
@@ -257,15 +336,25 @@ pub async fn send(request: RequestBuilder) -> (u16, Value) {
     let began = Instant::now();
     let (status, body) = read_response(request.send().await.expect("answered")).await;
     if body["type"] == "urn:marea:problem:outcome-unknown" {
-        assert_in_time("the confirmation of the bus", began.elapsed(), CONFIRM_TIMEOUT);
+        assert_in_time(
+            "the confirmation of the bus",
+            began.elapsed(),
+            CONFIRM_TIMEOUT,
+        );
     }
     (status, body)
 }
 
 pub async fn read_response(response: Response) -> (u16, Value) {
     let status = response.status().as_u16();
-    let problem = response.headers().get("content-type").is_some_and(|t| t == "application/problem+json");
+    let problem = response
+        .headers()
+        .get("content-type")
+        .is_some_and(|t| t == "application/problem+json");
     let text = response.text().await.expect("a body");
     assert_eq!(problem, status >= 400, "{status}: {text}");
-    (status, serde_json::from_str(&text).unwrap_or(Value::String(text)))
+    (
+        status,
+        serde_json::from_str(&text).unwrap_or(Value::String(text)),
+    )
 }

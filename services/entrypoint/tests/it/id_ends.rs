@@ -8,8 +8,13 @@ use crate::harness::{CONFIG_MAP, Harness, send};
 /// Stores a task whose id has the given end.
 async fn store_task(harness: &Harness, end: &str) {
     let id = TaskId::new().to_string();
-    let task = format!("{}{end}", &id[..id.len() - end.len()]).parse::<TaskId>().expect("a UUID");
-    let sources = vec![SourceFile { name: "a.yaml".into(), content: CONFIG_MAP.into() }];
+    let task = format!("{}{end}", &id[..id.len() - end.len()])
+        .parse::<TaskId>()
+        .expect("a UUID");
+    let sources = vec![SourceFile {
+        name: "a.yaml".into(),
+        content: CONFIG_MAP.into(),
+    }];
     let command = Command {
         tenant: "local".parse().expect("a label"),
         task,
@@ -23,20 +28,42 @@ async fn store_task(harness: &Harness, end: &str) {
         idempotency: None,
         no_rotation_since: None,
     };
-    assert!(harness.context.records.create_command(&command).await.expect("stored"));
+    assert!(
+        harness
+            .context
+            .records
+            .create_command(&command)
+            .await
+            .expect("stored")
+    );
 }
 
 #[tokio::test]
 async fn a_word_that_could_be_a_name_never_deletes_a_task_by_the_end_of_its_id() {
     let harness = Harness::new().await;
-    for word in ["cafe", "db01", "decade", "task-2024", "task-202412", "db-0002"] {
+    for word in [
+        "cafe",
+        "db01",
+        "decade",
+        "task-2024",
+        "task-202412",
+        "db-0002",
+    ] {
         store_task(&harness, &word.trim_start_matches("task-").replace('-', "")).await;
-        assert_eq!(send(harness.get(&format!("/yaml/{word}"))).await.0, 200, "reading {word}");
+        assert_eq!(
+            send(harness.get(&format!("/yaml/{word}"))).await.0,
+            200,
+            "reading {word}"
+        );
         let (status, body) = send(harness.delete(&format!("/yaml/{word}"))).await;
         assert_eq!(status, 404, "deleting {word}: {body}");
     }
     for end in ["4be1", "a77d0f"] {
         store_task(&harness, end).await;
-        assert_eq!(send(harness.delete(&format!("/yaml/{end}"))).await.0, 202, "{end}");
+        assert_eq!(
+            send(harness.delete(&format!("/yaml/{end}"))).await.0,
+            202,
+            "{end}"
+        );
     }
 }

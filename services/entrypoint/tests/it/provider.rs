@@ -41,9 +41,18 @@ type Fields = BTreeMap<String, String>;
 impl Behavior {
     fn record_request(&mut self, headers: &HeaderMap, mut fields: Fields) {
         if let Some(value) = headers.get(header::AUTHORIZATION) {
-            fields.insert("authorization".to_owned(), value.to_str().expect("text").to_owned());
+            fields.insert(
+                "authorization".to_owned(),
+                value.to_str().expect("text").to_owned(),
+            );
         }
-        self.requests.insert(fields.get("grant_type").map_or("device", String::as_str).to_owned(), fields);
+        self.requests.insert(
+            fields
+                .get("grant_type")
+                .map_or("device", String::as_str)
+                .to_owned(),
+            fields,
+        );
     }
 }
 
@@ -58,10 +67,18 @@ impl Provider {
     pub async fn start() -> Self {
         let listener = TcpListener::bind("127.0.0.1:0").await.expect("a free port");
         let issuer = format!("http://{}", listener.local_addr().expect("bound"));
-        let provider = Self(Arc::new(Mutex::new(Behavior { issuer, ..Behavior::default() })));
-        let routes = Router::new().route("/.well-known/openid-configuration", get(describe_provider));
-        let routes = routes.route("/keys", get(list_keys)).route("/token", post(issue_tokens));
-        let routes = routes.route("/device", post(begin_on_device)).route("/user", get(describe_user));
+        let provider = Self(Arc::new(Mutex::new(Behavior {
+            issuer,
+            ..Behavior::default()
+        })));
+        let routes =
+            Router::new().route("/.well-known/openid-configuration", get(describe_provider));
+        let routes = routes
+            .route("/keys", get(list_keys))
+            .route("/token", post(issue_tokens));
+        let routes = routes
+            .route("/device", post(begin_on_device))
+            .route("/user", get(describe_user));
         tokio::spawn(axum::serve(listener, routes.with_state(provider.clone())).into_future());
         provider
     }
@@ -94,12 +111,22 @@ async fn begin_on_device(
     Form(fields): Form<Fields>,
 ) -> Json<Value> {
     provider.0.lock().record_request(&headers, fields);
-    Json(json!({"device_code": "code", "user_code": "AB-CD", "verification_url": provider.issuer(), "expires_in": 60}))
+    Json(
+        json!({"device_code": "code", "user_code": "AB-CD", "verification_url": provider.issuer(), "expires_in": 60}),
+    )
 }
 
 async fn describe_user(State(provider): State<Provider>) -> Json<Value> {
     let mut claims = json!({"sub": "1"});
-    claims.as_object_mut().expect("a map").extend(provider.0.lock().user_info.as_object().cloned().unwrap_or_default());
+    claims.as_object_mut().expect("a map").extend(
+        provider
+            .0
+            .lock()
+            .user_info
+            .as_object()
+            .cloned()
+            .unwrap_or_default(),
+    );
     Json(claims)
 }
 
@@ -112,18 +139,31 @@ async fn issue_tokens(
     let has_id_token = !behavior.omits_id_token || fields["grant_type"] != "refresh_token";
     behavior.record_request(&headers, fields);
     if let Some((status, error)) = behavior.error {
-        return (StatusCode::from_u16(status).expect("a status"), Json(json!({ "error": error })));
+        return (
+            StatusCode::from_u16(status).expect("a status"),
+            Json(json!({ "error": error })),
+        );
     }
     let now = Timestamp::now().as_second();
     let mut claims = json!({
         "iss": behavior.issuer, "aud": "marea", "sub": "1", "iat": now, "exp": now + 60,
         "preferred_username": "user-a", "email": "other@example.org", "groups": ["team-a"],
     });
-    claims.as_object_mut().expect("a map").extend(behavior.claims.as_object().cloned().unwrap_or_default());
-    claims.as_object_mut().expect("a map").retain(|_, value| !value.is_null());
-    let signed = [json!({"alg": "EdDSA"}), claims].map(|part| URL_SAFE_NO_PAD.encode(part.to_string())).join(".");
-    let token =
-        format!("{signed}.{}", URL_SAFE_NO_PAD.encode(create_key(behavior.signing_key).sign(signed.as_bytes())));
+    claims
+        .as_object_mut()
+        .expect("a map")
+        .extend(behavior.claims.as_object().cloned().unwrap_or_default());
+    claims
+        .as_object_mut()
+        .expect("a map")
+        .retain(|_, value| !value.is_null());
+    let signed = [json!({"alg": "EdDSA"}), claims]
+        .map(|part| URL_SAFE_NO_PAD.encode(part.to_string()))
+        .join(".");
+    let token = format!(
+        "{signed}.{}",
+        URL_SAFE_NO_PAD.encode(create_key(behavior.signing_key).sign(signed.as_bytes()))
+    );
     let token = has_id_token.then_some(token);
     let tokens = json!({"access_token": "a", "token_type": "Bearer", "refresh_token": "long-lived", "id_token": token});
     (StatusCode::OK, Json(tokens))

@@ -50,31 +50,54 @@ impl ActiveContests {
 
     /// Returns true if any process has accepted a ballot in a round.
     pub(crate) async fn has_ballots(&self, log_name: &str) -> Result<bool, blobs::Error> {
-        if self.batch_numbers.lock().get(log_name).is_some_and(|numbers| numbers.has_batches()) {
+        if self
+            .batch_numbers
+            .lock()
+            .get(log_name)
+            .is_some_and(|numbers| numbers.has_batches())
+        {
             return Ok(true);
         }
 
         let mut accepted = AcceptedBallots::default();
-        self.records.follow_accepted(log_name, &mut accepted).await?;
+        self.records
+            .follow_accepted(log_name, &mut accepted)
+            .await?;
         Ok(accepted.list_counts().iter().any(|count| count.ballots > 0))
     }
 
     /// Stores the counts once more, after the last confirm.
     pub async fn store_last_counts(&self) {
         if timeout(LAST_STORE_TIMEOUT, self.store_counts()).await != Ok(true) {
-            tracing::error!("last counts of accepted ballots not stored; a loss of these ballots would go unnoticed");
+            tracing::error!(
+                "last counts of accepted ballots not stored; a loss of these ballots would go unnoticed"
+            );
         }
     }
 
     /// Returns true if all counts are stored.
     async fn store_counts(&self) -> bool {
-        let writes: Vec<_> = self.list_lagging(Duration::ZERO).into_iter().map(|one| self.store_count(one)).collect();
-        let results: Vec<_> = stream::iter(writes).buffer_unordered(CONCURRENT_CALLS).collect().await;
+        let writes: Vec<_> = self
+            .list_lagging(Duration::ZERO)
+            .into_iter()
+            .map(|one| self.store_count(one))
+            .collect();
+        let results: Vec<_> = stream::iter(writes)
+            .buffer_unordered(CONCURRENT_CALLS)
+            .collect()
+            .await;
         let failure = results.into_iter().find_map(Result::err);
 
-        match (&failure, self.are_counts_failing.swap(failure.is_some(), Ordering::Relaxed)) {
+        match (
+            &failure,
+            self.are_counts_failing
+                .swap(failure.is_some(), Ordering::Relaxed),
+        ) {
             (Some(error), false) => {
-                tracing::warn!(error, "cannot store the number of accepted ballots; standings do not settle meanwhile");
+                tracing::warn!(
+                    error,
+                    "cannot store the number of accepted ballots; standings do not settle meanwhile"
+                );
             }
             (None, true) => tracing::info!("the number of accepted ballots is stored again"),
             _ => {}
@@ -83,24 +106,50 @@ impl ActiveContests {
         failure.is_none()
     }
 
-    async fn store_count(&self, (log_name, numbers): (String, Arc<BatchNumbers>)) -> Result<(), String> {
-        let Some(count) = numbers.take_unstored_count(self.commit.producer) else { return Ok(()) };
-        let stored = timeout(STORE_TIMEOUT, self.records.put_accepted(&log_name, &count, CountSource::Producer)).await;
-        stored.map_err(|_| format!("no response within {STORE_TIMEOUT:?}"))?.map_err(|error| error.to_string())?;
+    async fn store_count(
+        &self,
+        (log_name, numbers): (String, Arc<BatchNumbers>),
+    ) -> Result<(), String> {
+        let Some(count) = numbers.take_unstored_count(self.commit.producer) else {
+            return Ok(());
+        };
+        let stored = timeout(
+            STORE_TIMEOUT,
+            self.records
+                .put_accepted(&log_name, &count, CountSource::Producer),
+        )
+        .await;
+        stored
+            .map_err(|_| format!("no response within {STORE_TIMEOUT:?}"))?
+            .map_err(|error| error.to_string())?;
         numbers.note_count_stored();
         Ok(())
     }
 
     async fn report_lagging_counts(&self) {
-        let lag = self.batch_numbers.lock().values().map(|numbers| numbers.measure_count_lag()).max();
+        let lag = self
+            .batch_numbers
+            .lock()
+            .values()
+            .map(|numbers| numbers.measure_count_lag())
+            .max();
         metrics::gauge!("ingest_accepted_count_lag_seconds").set(lag.unwrap_or_default());
-        join_all(self.list_lagging(MAX_LAG).into_iter().map(|(name, _)| self.commit.report_unstored_count(name))).await;
+        join_all(
+            self.list_lagging(MAX_LAG)
+                .into_iter()
+                .map(|(name, _)| self.commit.report_unstored_count(name)),
+        )
+        .await;
     }
 
     /// Returns the contests whose stored counts lag by more than `limit`, by log name.
     fn list_lagging(&self, limit: Duration) -> Vec<(String, Arc<BatchNumbers>)> {
         let all = self.batch_numbers.lock();
-        let lagging = all.iter().filter(|(_, numbers)| numbers.measure_count_lag() > limit);
-        lagging.map(|(name, numbers)| (name.clone(), numbers.clone())).collect()
+        let lagging = all
+            .iter()
+            .filter(|(_, numbers)| numbers.measure_count_lag() > limit);
+        lagging
+            .map(|(name, numbers)| (name.clone(), numbers.clone()))
+            .collect()
     }
 }

@@ -16,7 +16,11 @@ const LAST_BEATS_TIMEOUT: Duration = Duration::from_secs(3);
 impl ActiveContests {
     /// Runs separately, because beats must not wait for the store.
     pub(super) async fn beat_regularly(&self, shutdown: &CancellationToken) {
-        while shutdown.run_until_cancelled(tokio::time::sleep(REFRESH_INTERVAL)).await.is_some() {
+        while shutdown
+            .run_until_cancelled(tokio::time::sleep(REFRESH_INTERVAL))
+            .await
+            .is_some()
+        {
             self.publish_beats();
 
             for contest in self.contests.load().values() {
@@ -27,8 +31,15 @@ impl ActiveContests {
                 contest.voter_limit.forget_idle_keys();
             }
 
-            let unconfirmed = self.batch_numbers.lock().values().map(|numbers| numbers.count_unconfirmed()).sum();
-            self.commit.meters.set_gauges(&self.commit.backpressure, unconfirmed);
+            let unconfirmed = self
+                .batch_numbers
+                .lock()
+                .values()
+                .map(|numbers| numbers.count_unconfirmed())
+                .sum();
+            self.commit
+                .meters
+                .set_gauges(&self.commit.backpressure, unconfirmed);
         }
     }
 
@@ -36,21 +47,32 @@ impl ActiveContests {
     fn first_lanes(&self) -> Vec<Arc<Lane>> {
         let contests = self.contests.load_full();
         let removed = self.removed.lock();
-        contests.values().chain(removed.values()).filter_map(|contest| contest.lanes.first().cloned()).collect()
+        contests
+            .values()
+            .chain(removed.values())
+            .filter_map(|contest| contest.lanes.first().cloned())
+            .collect()
     }
 
     fn publish_beats(&self) {
         for lane in self.first_lanes() {
-            self.commit.spawn_tracked(async move { lane.publish_beat(BEAT_PAUSE, false).await });
+            self.commit
+                .spawn_tracked(async move { lane.publish_beat(BEAT_PAUSE, false).await });
         }
     }
 
     /// Announces for every contest that this process will send no more batches.
     pub async fn publish_last_beats(&self) {
         let lanes = self.first_lanes();
-        let beats = futures::future::join_all(lanes.iter().map(|lane| lane.publish_beat(BEAT_PAUSE, true)));
-        if tokio::time::timeout(LAST_BEATS_TIMEOUT, beats).await.is_err() {
-            tracing::warn!("last beats not confirmed; the audit settles only after the queues are empty");
+        let beats =
+            futures::future::join_all(lanes.iter().map(|lane| lane.publish_beat(BEAT_PAUSE, true)));
+        if tokio::time::timeout(LAST_BEATS_TIMEOUT, beats)
+            .await
+            .is_err()
+        {
+            tracing::warn!(
+                "last beats not confirmed; the audit settles only after the queues are empty"
+            );
         }
     }
 }

@@ -69,7 +69,11 @@ impl KnownGate {
     fn new(numbered: NumberedGate, definition: &Definition, now: Timestamp) -> Self {
         let state = numbered.gate.state_at(&definition.open, now);
         let valid_until = numbered.gate.next_change(&definition.open, now);
-        Self { numbered, state, valid_until }
+        Self {
+            numbered,
+            state,
+            valid_until,
+        }
     }
 }
 
@@ -83,24 +87,40 @@ impl ActiveContest {
         batch_numbers: &Arc<BatchNumbers>,
         contests: &ActiveContests,
     ) -> Self {
-        let ActiveContests { commit, draw_key, .. } = contests;
+        let ActiveContests {
+            commit, draw_key, ..
+        } = contests;
         let round = gate.gate.round;
         let edition = gate.gate.edition;
         let log_name = gate.gate.name_log(&definition.name);
 
-        let earlier = contests.find_contest(&definition.name).filter(|earlier| earlier.log_name() == log_name);
-        let spent_codes = earlier.map(|earlier| earlier.spent_codes.clone()).unwrap_or_default();
+        let earlier = contests
+            .find_contest(&definition.name)
+            .filter(|earlier| earlier.log_name() == log_name);
+        let spent_codes = earlier
+            .map(|earlier| earlier.spent_codes.clone())
+            .unwrap_or_default();
 
         let lanes_ended = CancellationToken::new();
         let lanes = definition.lanes.iter().map(|lane| {
             let group = topology::find_group(&lane.group).expect("`check_settings` has found it");
             let header = batch_header(&definition, &log_name, lane.words.clone());
-            Lane::new(commit, batch_numbers, &lane.key, group, header, &lanes_ended)
+            Lane::new(
+                commit,
+                batch_numbers,
+                &lane.key,
+                group,
+                header,
+                &lanes_ended,
+            )
         });
         let lanes = lanes.collect();
 
         let gate = ArcSwap::from_pointee(KnownGate::new(gate, &definition, Timestamp::now()));
-        let signer = Signer::new(draw_key.expose().as_bytes(), &edition.qualify(&definition.name));
+        let signer = Signer::new(
+            draw_key.expose().as_bytes(),
+            &edition.qualify(&definition.name),
+        );
         let [ballot_limit, identity_limit] = [definition.address_limit(); 2].map(RateLimit::new);
         let voter_limit = RateLimit::new(find_voter_limit(&definition));
         let gate_read_at = read_at.as_millisecond().into();
@@ -125,7 +145,8 @@ impl ActiveContest {
 
     /// Returns the name of its round in batches.
     pub fn log_name(&self) -> String {
-        self.round.name_log(&self.edition.qualify(&self.definition.name))
+        self.round
+            .name_log(&self.edition.qualify(&self.definition.name))
     }
 
     /// Returns the text by which cookies tell its round from all others at its address.
@@ -154,16 +175,30 @@ impl ActiveContest {
     }
 
     /// Logs a new state.
-    pub(crate) fn log_state(&self, state: ContestState, cause: &str, request: Option<LoggedRequest<'_>>) {
+    pub(crate) fn log_state(
+        &self,
+        state: ContestState,
+        cause: &str,
+        request: Option<LoggedRequest<'_>>,
+    ) {
         let name = &self.definition.name;
         let revision = Some(self.definition.revision().to_string());
-        let logged = LoggedContest { id: self.edition.qualify(name), name, owner: self.owner.as_ref(), revision };
+        let logged = LoggedContest {
+            id: self.edition.qualify(name),
+            name,
+            owner: self.owner.as_ref(),
+            revision,
+        };
         logged.log_state("ingest", state.as_str(), cause, request);
     }
 
     /// Returns when the contest opens or closes by itself.
     pub fn find_planned_change(&self) -> Option<Timestamp> {
-        self.gate.load().numbered.gate.find_planned_change(&self.definition.open, Timestamp::now())
+        self.gate
+            .load()
+            .numbered
+            .gate
+            .find_planned_change(&self.definition.open, Timestamp::now())
     }
 
     /// Applies a change of the gate, unless a later one is known.
@@ -172,7 +207,11 @@ impl ActiveContest {
             if known.numbered.number >= changed.number {
                 return known.clone();
             }
-            Arc::new(KnownGate::new(changed.clone(), &self.definition, Timestamp::now()))
+            Arc::new(KnownGate::new(
+                changed.clone(),
+                &self.definition,
+                Timestamp::now(),
+            ))
         });
     }
 
@@ -188,7 +227,8 @@ impl ActiveContest {
 
     /// Records a successful read of the gate that began at this time.
     pub fn note_gate_read(&self, began: Timestamp) {
-        self.gate_read_at.store(began.as_millisecond(), Ordering::Relaxed);
+        self.gate_read_at
+            .store(began.as_millisecond(), Ordering::Relaxed);
     }
 
     /// Ends the lanes once they are empty, because the contest was removed, or has a new revision or round.

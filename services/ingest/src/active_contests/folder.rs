@@ -56,8 +56,16 @@ pub(super) struct FolderContents {
 impl ContestFolder {
     /// Creates a folder; `samples` adds the sample contests.
     pub(super) fn new(path: Option<PathBuf>, samples: bool) -> Self {
-        let samples = if samples { samples::all().into() } else { vec![] };
-        Self { path, samples, files: BTreeMap::new() }
+        let samples = if samples {
+            samples::all().into()
+        } else {
+            vec![]
+        };
+        Self {
+            path,
+            samples,
+            files: BTreeMap::new(),
+        }
     }
 
     /// Reads all definitions; invalid files keep their last valid one.
@@ -66,7 +74,10 @@ impl ContestFolder {
         if let Some(path) = self.path.clone()
             && let Err(error) = self.read_files(&path)
         {
-            read.problems.insert(path.display().to_string(), format!("the folder cannot be read: {error}"));
+            read.problems.insert(
+                path.display().to_string(),
+                format!("the folder cannot be read: {error}"),
+            );
             read.unreadable = true;
         }
 
@@ -75,7 +86,10 @@ impl ContestFolder {
             // If songs.yaml and songs.yml exist, the second is ignored. Otherwise it could replace the first, and the
             // public log could show fields that the first lists under `hidden`.
             if !names.insert(file_stem(name)) {
-                let problem = format!("ignored because {}.yaml exists too; remove one of them", file_stem(name));
+                let problem = format!(
+                    "ignored because {}.yaml exists too; remove one of them",
+                    file_stem(name)
+                );
                 read.problems.insert(name.clone(), problem);
                 continue;
             }
@@ -88,13 +102,19 @@ impl ContestFolder {
             }
 
             let contest = file_stem(name);
-            if file.valid.is_none() && !file.uses_stored && contests::definition::is_contest_name(contest) {
+            if file.valid.is_none()
+                && !file.uses_stored
+                && contests::definition::is_contest_name(contest)
+            {
                 read.never_valid.push(contest.to_owned());
             }
         }
 
         for sample in &self.samples {
-            let has_file = read.definitions.iter().any(|definition| definition.name == sample.name);
+            let has_file = read
+                .definitions
+                .iter()
+                .any(|definition| definition.name == sample.name);
             if !has_file && !read.never_valid.contains(&sample.name) {
                 read.definitions.push(sample.clone());
             }
@@ -105,34 +125,58 @@ impl ContestFolder {
 
     /// Applies the stored definition to a contest whose file is invalid. Returns the definition that applies now: the
     /// stored one, else a sample, else none.
-    pub(super) fn use_stored(&mut self, contest: &str, stored: Option<Definition>) -> Option<Definition> {
-        let file = self.files.iter_mut().find(|(name, _)| file_stem(name) == contest);
+    pub(super) fn use_stored(
+        &mut self,
+        contest: &str,
+        stored: Option<Definition>,
+    ) -> Option<Definition> {
+        let file = self
+            .files
+            .iter_mut()
+            .find(|(name, _)| file_stem(name) == contest);
         if let Some((name, file)) = file {
             file.uses_stored = true;
             if stored.is_some() {
-                tracing::warn!(file = name, "contest file invalid; using the stored definition");
+                tracing::warn!(
+                    file = name,
+                    "contest file invalid; using the stored definition"
+                );
             }
             file.valid.clone_from(&stored);
         }
 
-        stored.or_else(|| self.samples.iter().find(|sample| sample.name == contest).cloned())
+        stored.or_else(|| {
+            self.samples
+                .iter()
+                .find(|sample| sample.name == contest)
+                .cloned()
+        })
     }
 
     fn read_files(&mut self, folder: &Path) -> io::Result<()> {
         let mut found = BTreeMap::new();
         for entry in fs::read_dir(folder)? {
             let path = entry?.path();
-            let Some(name) = path.file_name().and_then(|name| name.to_str()) else { continue };
-            let is_yaml = path.extension().is_some_and(|extension| extension == "yaml" || extension == "yml");
+            let Some(name) = path.file_name().and_then(|name| name.to_str()) else {
+                continue;
+            };
+            let is_yaml = path
+                .extension()
+                .is_some_and(|extension| extension == "yaml" || extension == "yml");
             // Editors and macOS create hidden files next to the real ones, such as `.#songs.yaml` and `._songs.yaml`.
             if is_yaml && !name.starts_with('.') {
                 found.insert(name.to_owned(), read_file(&path));
             }
         }
 
-        self.files.retain(|name, file| found.contains_key(name) || !std::mem::replace(&mut file.absent, true));
+        self.files.retain(|name, file| {
+            found.contains_key(name) || !std::mem::replace(&mut file.absent, true)
+        });
         for (name, content) in found {
-            self.files.entry(name.clone()).or_default().update_content(&name, content);
+            self.files
+                .entry(name.clone())
+                .or_default()
+                .update_content(&name, content);
         }
 
         Ok(())
@@ -151,9 +195,14 @@ fn read_file(path: &Path) -> Result<String, String> {
 
     let mut bytes = Vec::new();
     let file = fs::File::open(path).map_err(|e| e.to_string())?;
-    file.take(MAX_READ_BYTES + 1).read_to_end(&mut bytes).map_err(|e| e.to_string())?;
+    file.take(MAX_READ_BYTES + 1)
+        .read_to_end(&mut bytes)
+        .map_err(|e| e.to_string())?;
     if bytes.len() as u64 > MAX_READ_BYTES {
-        return Err(format!("the file has {} bytes; expected at most {MAX_FILE_BYTES}", metadata.len()));
+        return Err(format!(
+            "the file has {} bytes; expected at most {MAX_FILE_BYTES}",
+            metadata.len()
+        ));
     }
 
     let text = encoding::decode_text(&bytes).map_err(|e| format!("line {}: {e}", e.line))?;
@@ -182,20 +231,41 @@ impl ContestFile {
 
 fn parse_definition(name: &str, text: &str) -> Result<Definition, String> {
     let definition = Definition::parse(text).map_err(|problems| {
-        problems.iter().take(MAX_NAMED_PROBLEMS).map(describe_problem).collect::<Vec<_>>().join("; ")
+        problems
+            .iter()
+            .take(MAX_NAMED_PROBLEMS)
+            .map(describe_problem)
+            .collect::<Vec<_>>()
+            .join("; ")
     })?;
 
     if definition.name != file_stem(name) {
-        return Err(format!("the file of the contest `{0}` must be named {0}.yaml", definition.name));
+        return Err(format!(
+            "the file of the contest `{0}` must be named {0}.yaml",
+            definition.name
+        ));
     }
     Ok(definition)
 }
 
 /// Returns the message with its line and field, if the problem has them.
 fn describe_problem(problem: &Problem) -> String {
-    let Problem { line, field, message, .. } = problem;
-    let line = if *line > 0 { format!("line {line}: ") } else { String::new() };
-    let field = if field.is_empty() { String::new() } else { format!("{field}: ") };
+    let Problem {
+        line,
+        field,
+        message,
+        ..
+    } = problem;
+    let line = if *line > 0 {
+        format!("line {line}: ")
+    } else {
+        String::new()
+    };
+    let field = if field.is_empty() {
+        String::new()
+    } else {
+        format!("{field}: ")
+    };
     format!("{line}{field}{message}")
 }
 

@@ -65,13 +65,16 @@ impl Default for GateReads {
 impl GateReads {
     /// Returns the time since the start of the last completed attempt, even if it failed.
     fn attempt_age(&self) -> Duration {
-        self.created.elapsed().saturating_sub(Duration::from_millis(self.began.load(Ordering::Relaxed)))
+        self.created
+            .elapsed()
+            .saturating_sub(Duration::from_millis(self.began.load(Ordering::Relaxed)))
     }
 
     /// Records the end of an attempt that began at this time.
     fn record_attempt(&self, began: Instant) {
         let millis = began.duration_since(self.created).as_millis();
-        self.began.store(u64::try_from(millis).unwrap_or(u64::MAX), Ordering::Relaxed);
+        self.began
+            .store(u64::try_from(millis).unwrap_or(u64::MAX), Ordering::Relaxed);
         self.has_completed.store(true, Ordering::Release);
     }
 
@@ -101,7 +104,9 @@ impl ActiveContests {
             if began.duration_since(last_began) >= MAX_ATTEMPT_AGE {
                 resumed_at = Some(Timestamp::now());
                 if self.gates.has_completed_attempt() {
-                    tracing::warn!("gates not read for {MAX_ATTEMPT_AGE:?}; refusing ballots until all are read again");
+                    tracing::warn!(
+                        "gates not read for {MAX_ATTEMPT_AGE:?}; refusing ballots until all are read again"
+                    );
                 }
             }
             last_began = began;
@@ -113,7 +118,10 @@ impl ActiveContests {
                 (read, failure)
             } else {
                 // The gates do not wait for a catalog that is slow.
-                tokio::join!(self.read_catalog(last_read.as_ref()), self.read_gates(None, deadline))
+                tokio::join!(
+                    self.read_catalog(last_read.as_ref()),
+                    self.read_gates(None, deadline)
+                )
             };
             last_read = read;
 
@@ -123,7 +131,9 @@ impl ActiveContests {
                 resumed_at = None;
                 self.gates.record_attempt(began);
             }
-            self.gates.outages.record_result("gates", failure.as_deref());
+            self.gates
+                .outages
+                .record_result("gates", failure.as_deref());
             self.measure_gates();
         }
     }
@@ -145,24 +155,32 @@ impl ActiveContests {
     }
 
     fn oldest_gate_read_at(&self) -> Option<Timestamp> {
-        self.contests.load().values().map(|contest| contest.gate_read_at()).min()
+        self.contests
+            .load()
+            .values()
+            .map(|contest| contest.gate_read_at())
+            .min()
     }
 
     /// Returns true if every gate was read at this time or later.
     fn were_gates_read_since(&self, time: Timestamp) -> bool {
         // The times of reads have no fractions of a millisecond.
-        self.oldest_gate_read_at().is_none_or(|read_at| read_at.as_millisecond() >= time.as_millisecond())
+        self.oldest_gate_read_at()
+            .is_none_or(|read_at| read_at.as_millisecond() >= time.as_millisecond())
     }
 
     fn measure_gates(&self) {
-        let age = self.oldest_gate_read_at().map_or(0.0, |at| Timestamp::now().duration_since(at).as_secs_f64());
+        let age = self
+            .oldest_gate_read_at()
+            .map_or(0.0, |at| Timestamp::now().duration_since(at).as_secs_f64());
         metrics::gauge!("ingest_gates_age_seconds").set(age);
     }
 
     /// Reads the catalog, and starts a refresh of the contests if they may have changed since the `last` read.
     async fn read_catalog(&self, last: Option<&CatalogRead>) -> Option<CatalogRead> {
         let began = Timestamp::now();
-        let Ok(Ok(catalog)) = tokio::time::timeout(CATALOG_TIMEOUT, self.catalog.read()).await else {
+        let Ok(Ok(catalog)) = tokio::time::timeout(CATALOG_TIMEOUT, self.catalog.read()).await
+        else {
             // The refresh waits longer for the catalog, and reports its errors.
             if last.is_some() {
                 self.refresh_due.notify_one();
@@ -182,7 +200,9 @@ impl ActiveContests {
         for contest in self.contests.load().values() {
             // A contest that is taking ballots does not rely on notices, which costs little beside its other requests.
             if let Some(CatalogRead { catalog, began }) = read
-                && self.find_version(catalog, contest).is_same_as(*contest.gate_version.lock())
+                && self
+                    .find_version(catalog, contest)
+                    .is_same_as(*contest.gate_version.lock())
                 && self.is_idle(&contest.log_name())
             {
                 contest.note_gate_read(*began);
@@ -210,7 +230,9 @@ impl ActiveContests {
                 return;
             }
             let began = Timestamp::now();
-            let Err(error) = self.read_gate(&contest, began).await else { return };
+            let Err(error) = self.read_gate(&contest, began).await else {
+                return;
+            };
             match error {
                 // Nobody can read this command, so the one before it stays in force everywhere.
                 blobs::Error::Corrupt { .. } => contest.note_gate_read(began),
@@ -225,12 +247,17 @@ impl ActiveContests {
     }
 
     /// Applies the new commands of a gate. `began` is the time at which this read begins.
-    async fn read_gate(&self, contest: &ActiveContest, began: Timestamp) -> Result<(), blobs::Error> {
+    async fn read_gate(
+        &self,
+        contest: &ActiveContest,
+        began: Timestamp,
+    ) -> Result<(), blobs::Error> {
         let records = self.records.in_edition(contest.edition);
         let version = self.find_version(&self.catalog.last(), contest);
 
         loop {
-            let read = records.read_next_gate(&contest.definition.name, contest.known_gate().number);
+            let read =
+                records.read_next_gate(&contest.definition.name, contest.known_gate().number);
             match tokio::time::timeout(READ_TIMEOUT, read).await {
                 // Applied at once, because a slow store may not return the next change before the attempt ends.
                 Ok(Ok(Some(changed))) => contest.set_gate(&changed),
@@ -240,7 +267,11 @@ impl ActiveContests {
                     return Ok(());
                 }
                 Ok(Err(error)) => return Err(error),
-                Err(_elapsed) => return Err(blobs::Error::Unavailable(format!("no response within {READ_TIMEOUT:?}"))),
+                Err(_elapsed) => {
+                    return Err(blobs::Error::Unavailable(format!(
+                        "no response within {READ_TIMEOUT:?}"
+                    )));
+                }
             }
         }
     }

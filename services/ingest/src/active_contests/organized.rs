@@ -12,7 +12,8 @@ use bootstrap::{
 };
 use contest_records::{Catalog, CatalogChange, ContestRecords, OrganizedContest, Rest};
 use contests::{
-    Definition, definition::is_contest_name, edition::parse_stored_name, gate::ContestState, round::parse_log_name,
+    Definition, definition::is_contest_name, edition::parse_stored_name, gate::ContestState,
+    round::parse_log_name,
 };
 use futures::{StreamExt as _, stream};
 use http::StatusCode;
@@ -52,13 +53,20 @@ pub(super) type OwnedDefinition = (Definition, Option<TenantName>);
 
 /// Returns the error for a contest with these problems.
 pub(crate) fn refuse_contest(problems: Vec<Problem>) -> HttpError {
-    HttpError::unprocessable("invalid-contest", "the contest is invalid; `errors` lists the problems")
-        .with_problems(problems)
+    HttpError::unprocessable(
+        "invalid-contest",
+        "the contest is invalid; `errors` lists the problems",
+    )
+    .with_problems(problems)
 }
 
 impl ActiveContests {
     /// Reads the changes of the catalog. Returns false if some may be missing.
-    pub(super) async fn follow_catalog(&self, max_age: Duration, problems: &mut RefreshProblems) -> bool {
+    pub(super) async fn follow_catalog(
+        &self,
+        max_age: Duration,
+        problems: &mut RefreshProblems,
+    ) -> bool {
         match self.catalog.read_recent(max_age).await {
             Err(blobs::Error::Unavailable(reason)) => drop(problems.outage.get_or_insert(reason)),
             Err(error) => problems.add("contests of organizers".to_owned(), error.into()),
@@ -71,8 +79,10 @@ impl ActiveContests {
     /// loading can take longer than its organizer's request waits.
     pub(super) fn is_about_to_load(&self, name: &str) -> bool {
         let catalog = self.catalog.last();
-        let is_in_force =
-            catalog.by_name.get(name).is_some_and(|contest| contest.revision.is_some() && !contest.is_orphaned);
+        let is_in_force = catalog
+            .by_name
+            .get(name)
+            .is_some_and(|contest| contest.revision.is_some() && !contest.is_orphaned);
         is_in_force && !self.problems.lock().contains_key(name)
     }
 
@@ -80,7 +90,10 @@ impl ActiveContests {
     pub(super) async fn wait_for_new_contest(&self, name: &str) {
         let mut refreshes = self.loaded.subscribe();
         while self.is_loaded() && self.look_up(name).err() == Some(ContestAbsence::Loading) {
-            refreshes.changed().await.expect("the sender is a field of self");
+            refreshes
+                .changed()
+                .await
+                .expect("the sender is a field of self");
         }
     }
 
@@ -105,16 +118,23 @@ impl ActiveContests {
             let name = &definition.name;
             let is_taken = catalog.by_name.contains_key(name);
             if is_taken {
-                let problem = format!("ignored because an organizer has created `{name}`; choose another name");
+                let problem = format!(
+                    "ignored because an organizer has created `{name}`; choose another name"
+                );
                 problems.texts.insert(format!("{name}.yaml"), problem);
             }
             !is_taken && is_needed(name, definition.revision())
         });
 
-        let owned = catalog.by_name.values().filter(|contest| !contest.is_orphaned);
+        let owned = catalog
+            .by_name
+            .values()
+            .filter(|contest| !contest.is_orphaned);
         let in_force = owned.filter_map(|contest| Some((contest.revision?, contest)));
         let wanted = in_force.filter(|(revision, contest)| is_needed(&contest.name, *revision));
-        let wanted: Vec<_> = wanted.map(|(revision, contest)| (revision, contest.clone())).collect();
+        let wanted: Vec<_> = wanted
+            .map(|(revision, contest)| (revision, contest.clone()))
+            .collect();
 
         let reads = stream::iter(wanted).map(async |(revision, contest)| {
             let active = self.find_in_edition(&contest.name, catalog);
@@ -128,14 +148,16 @@ impl ActiveContests {
             (contest, read)
         });
 
-        for (OrganizedContest { name, tenant, .. }, read) in reads.buffered(CONCURRENT_CALLS).collect::<Vec<_>>().await
+        for (OrganizedContest { name, tenant, .. }, read) in
+            reads.buffered(CONCURRENT_CALLS).collect::<Vec<_>>().await
         {
             let definition = read.unwrap_or_else(|error| {
                 problems.add(name.clone(), error.into());
                 if let Some(rest) = catalog.find_rest(&name) {
                     resting.insert(name.clone(), *rest);
                 }
-                self.find_in_edition(&name, catalog).map(|last| last.definition.clone())
+                self.find_in_edition(&name, catalog)
+                    .map(|last| last.definition.clone())
             });
             if let Some(definition) = definition {
                 definitions.push((definition, Some(tenant)));
@@ -167,17 +189,30 @@ impl ActiveContests {
 
         let name = &after.name;
         // The refresh has not loaded the contest if the store has failed since the change.
-        let loaded = self.find_contest(name).map_or("unknown", |contest| contest.current_state().as_str());
+        let loaded = self
+            .find_contest(name)
+            .map_or("unknown", |contest| contest.current_state().as_str());
         let (state, cause) = match (before, after.revision) {
             (_, None) => (ContestState::Withdrawn.as_str(), "withdrawn by request"),
             (None, _) => (loaded, "created"),
             _ => (loaded, "definition stored"),
         };
 
-        let revision = after.revision.or_else(|| before.as_ref()?.revision).map(|revision| revision.to_string());
+        let revision = after
+            .revision
+            .or_else(|| before.as_ref()?.revision)
+            .map(|revision| revision.to_string());
         let id = self.catalog.last().find_edition(name).qualify(name);
-        let request = LoggedRequest { actor: &change.caller.actor, traceparent: change.traceparent };
-        let logged = LoggedContest { id, name, owner: Some(&after.tenant), revision };
+        let request = LoggedRequest {
+            actor: &change.caller.actor,
+            traceparent: change.traceparent,
+        };
+        let logged = LoggedContest {
+            id,
+            name,
+            owner: Some(&after.tenant),
+            revision,
+        };
         logged.log_state("ingest", state, cause, Some(request));
     }
 
@@ -191,7 +226,9 @@ impl ActiveContests {
         for _ in 0..MAX_ATTEMPTS {
             let known = self.catalog.read().await?;
             let records = self.records.in_edition(known.find_edition(name));
-            let tenant = self.check_owner(&known, name, definition.is_some(), change).await?;
+            let tenant = self
+                .check_owner(&known, name, definition.is_some(), change)
+                .await?;
 
             let current = known.by_name.get(name).and_then(|contest| contest.revision);
             // A repeated request finds its own revision.
@@ -201,22 +238,42 @@ impl ActiveContests {
                     .is_some_and(|expected| current.is_some_and(|own| own.to_string() != expected))
             {
                 let detail = format!("`{name}` was changed in the meantime; read it again");
-                return Err(HttpError::new(StatusCode::PRECONDITION_FAILED, "contest-edited", detail));
+                return Err(HttpError::new(
+                    StatusCode::PRECONDITION_FAILED,
+                    "contest-edited",
+                    detail,
+                ));
             }
 
             if let Some(definition) = definition {
-                self.check_and_store(&records, definition, change.is_dry_run).await?;
+                self.check_and_store(&records, definition, change.is_dry_run)
+                    .await?;
             }
 
             let revision = definition.map(Definition::revision);
-            let changed = OrganizedContest { name: name.to_owned(), tenant, revision, is_orphaned: false };
+            let changed = OrganizedContest {
+                name: name.to_owned(),
+                tenant,
+                revision,
+                is_orphaned: false,
+            };
             let is_done = change.is_dry_run || known.by_name.get(name) == Some(&changed);
-            if is_done || self.catalog.try_change(&known, CatalogChange::Organized(changed.clone())).await? {
-                return Ok(StoredChange { before: known.by_name.get(name).cloned(), after: changed });
+            if is_done
+                || self
+                    .catalog
+                    .try_change(&known, CatalogChange::Organized(changed.clone()))
+                    .await?
+            {
+                return Ok(StoredChange {
+                    before: known.by_name.get(name).cloned(),
+                    after: changed,
+                });
             }
         }
 
-        Err(HttpError::unavailable("others are changing contests; try again"))
+        Err(HttpError::unavailable(
+            "others are changing contests; try again",
+        ))
     }
 
     /// Returns the tenant that owns the name after the change.
@@ -225,21 +282,42 @@ impl ActiveContests {
         known: &Catalog,
         name: &str,
         is_put: bool,
-        ContestChange { caller, must_be_new, .. }: ContestChange<'_>,
+        ContestChange {
+            caller,
+            must_be_new,
+            ..
+        }: ContestChange<'_>,
     ) -> Result<TenantName, HttpError> {
-        let taken = |owner: &str| HttpError::conflict("name-taken", format!("the name `{name}` belongs to {owner}"));
+        let taken = |owner: &str| {
+            HttpError::conflict(
+                "name-taken",
+                format!("the name `{name}` belongs to {owner}"),
+            )
+        };
         let records = self.records.in_edition(known.find_edition(name));
 
         let tenant = match known.by_name.get(name) {
-            Some(contest) if !caller.may_manage(Some(&contest.tenant)) => return Err(taken("another tenant")),
-            Some(contest) if contest.is_orphaned => return Err(taken("a deleted tenant; delete the contest first")),
+            Some(contest) if !caller.may_manage(Some(&contest.tenant)) => {
+                return Err(taken("another tenant"));
+            }
+            Some(contest) if contest.is_orphaned => {
+                return Err(taken("a deleted tenant; delete the contest first"));
+            }
             Some(_) if must_be_new => return Err(taken("an existing contest")),
             Some(contest) => contest.tenant.clone(),
-            None if is_contest_name(name) && records.read_current_revision(name).await?.is_some() => {
-                return Err(taken("a contest file, so only that file can change the contest"));
+            None if is_contest_name(name)
+                && records.read_current_revision(name).await?.is_some() =>
+            {
+                return Err(taken(
+                    "a contest file, so only that file can change the contest",
+                ));
             }
             None if is_put => caller.tenant.name.clone(),
-            None => return Err(HttpError::not_found("there is no such contest; GET /contests lists all")),
+            None => {
+                return Err(HttpError::not_found(
+                    "there is no such contest; GET /contests lists all",
+                ));
+            }
         };
 
         let others = known.list_owned(&tenant).filter(|other| other.name != name);
@@ -247,16 +325,26 @@ impl ActiveContests {
             let detail = format!(
                 "a tenant has at most {MAX_TENANT_NAMES} contests, including closed and withdrawn ones; delete one first"
             );
-            return Err(HttpError::new(StatusCode::FORBIDDEN, "quota-exceeded", detail));
+            return Err(HttpError::new(
+                StatusCode::FORBIDDEN,
+                "quota-exceeded",
+                detail,
+            ));
         }
 
-        let active = others.filter(|other| other.revision.is_some() && known.find_rest(&other.name).is_none()).count();
+        let active = others
+            .filter(|other| other.revision.is_some() && known.find_rest(&other.name).is_none())
+            .count();
         if is_put && active >= MAX_TENANT_CONTESTS {
             let detail = format!(
                 "a tenant has at most {MAX_TENANT_CONTESTS} contests that have not ended; withdraw one, or close one and \
                  wait two minutes"
             );
-            return Err(HttpError::new(StatusCode::FORBIDDEN, "quota-exceeded", detail));
+            return Err(HttpError::new(
+                StatusCode::FORBIDDEN,
+                "quota-exceeded",
+                detail,
+            ));
         }
 
         Ok(tenant)
@@ -269,12 +357,17 @@ impl ActiveContests {
         definition: &Definition,
         is_dry_run: bool,
     ) -> Result<(), HttpError> {
-        self.check_settings(definition).map_err(refuse_as_impossible)?;
+        self.check_settings(definition)
+            .map_err(refuse_as_impossible)?;
 
         let checked = async {
             self.note_first_ballots().await?;
             records.check_definition(definition).await?;
-            if is_dry_run { Ok(()) } else { records.store_revision(definition).await }
+            if is_dry_run {
+                Ok(())
+            } else {
+                records.store_revision(definition).await
+            }
         };
         checked.await.map_err(|error| match error {
             blobs::Error::Refused(message) => refuse_as_impossible(message),
@@ -287,13 +380,20 @@ impl ActiveContests {
         let voted: BTreeSet<String> = {
             let numbers = self.batch_numbers.lock();
             let noted = self.with_noted_ballots.lock();
-            let new = numbers.iter().filter(|(name, numbers)| numbers.has_batches() && !noted.contains(*name));
+            let new = numbers
+                .iter()
+                .filter(|(name, numbers)| numbers.has_batches() && !noted.contains(*name));
             new.map(|(name, _)| name.clone()).collect()
         };
 
         for name in voted {
-            if let Some((contest, edition)) = parse_log_name(&name).and_then(|(stored, _)| parse_stored_name(stored)) {
-                self.records.in_edition(edition).note_first_ballot(contest).await?;
+            if let Some((contest, edition)) =
+                parse_log_name(&name).and_then(|(stored, _)| parse_stored_name(stored))
+            {
+                self.records
+                    .in_edition(edition)
+                    .note_first_ballot(contest)
+                    .await?;
             }
             self.with_noted_ballots.lock().insert(name);
         }

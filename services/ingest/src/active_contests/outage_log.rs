@@ -12,7 +12,10 @@ impl OutageLog {
         let had_failed = self.0.swap(failure.is_some(), Ordering::Relaxed);
         match failure {
             Some(reason) if !had_failed => {
-                tracing::warn!(reason, "{kind} cannot be read or stored; using the last known ones");
+                tracing::warn!(
+                    reason,
+                    "{kind} cannot be read or stored; using the last known ones"
+                );
             }
             None if had_failed => tracing::info!("{kind} can be read and stored again"),
             _ => {}

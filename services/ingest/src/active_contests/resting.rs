@@ -44,7 +44,9 @@ impl RestingContests {
 
     pub(super) fn replace(&self, all: BTreeMap<String, Rest>) {
         *self.unloaded.lock() = all;
-        self.requested.lock().retain(|_, at| at.elapsed() < LOADED_TIME);
+        self.requested
+            .lock()
+            .retain(|_, at| at.elapsed() < LOADED_TIME);
     }
 }
 
@@ -56,7 +58,8 @@ impl ActiveContests {
             return;
         }
         if !self.resting.contains(name) {
-            let _elapsed = tokio::time::timeout(LOAD_TIMEOUT, Box::pin(self.wait_for_new_contest(name))).await;
+            let _elapsed =
+                tokio::time::timeout(LOAD_TIMEOUT, Box::pin(self.wait_for_new_contest(name))).await;
             return;
         }
 
@@ -64,7 +67,9 @@ impl ActiveContests {
         self.keep_loaded(name);
         let load = async {
             let mut last_began = self.resting.loading.lock().await;
-            if last_began.is_none_or(|began| began < asked) && !self.contests.load().contains_key(name) {
+            if last_began.is_none_or(|began| began < asked)
+                && !self.contests.load().contains_key(name)
+            {
                 *last_began = Some(Instant::now());
                 self.refresh_contests().await;
             }
@@ -74,38 +79,58 @@ impl ActiveContests {
 
     /// Keeps a contest loaded for a while, even if it comes to rest.
     pub fn keep_loaded(&self, name: &str) {
-        self.resting.requested.lock().insert(name.to_owned(), Instant::now());
+        self.resting
+            .requested
+            .lock()
+            .insert(name.to_owned(), Instant::now());
     }
 
     /// Returns the resting contests with a public page that are not loaded, each with true for a jury.
     pub fn list_resting_public(&self) -> Vec<(String, bool)> {
         let unloaded = self.resting.unloaded.lock();
-        unloaded.iter().filter(|(_, rest)| rest.has_audience).map(|(name, rest)| (name.clone(), rest.is_jury)).collect()
+        unloaded
+            .iter()
+            .filter(|(_, rest)| rest.has_audience)
+            .map(|(name, rest)| (name.clone(), rest.is_jury))
+            .collect()
     }
 
     /// Returns the rest of a contest with this revision if it need not be loaded.
-    pub(super) fn find_unused_rest(&self, name: &str, revision: ContestRevision, catalog: &Catalog) -> Option<Rest> {
-        let rest = catalog.find_rest(name).filter(|rest| rest.revision == Some(revision))?;
+    pub(super) fn find_unused_rest(
+        &self,
+        name: &str,
+        revision: ContestRevision,
+        catalog: &Catalog,
+    ) -> Option<Rest> {
+        let rest = catalog
+            .find_rest(name)
+            .filter(|rest| rest.revision == Some(revision))?;
         if self.resting.requested.lock().contains_key(name) {
             return None;
         }
 
         let contest = self.find_contest(name);
-        let is_needed =
-            contest.is_some_and(|contest| has_changed(&contest, rest) || !self.is_idle(&contest.log_name()));
+        let is_needed = contest.is_some_and(|contest| {
+            has_changed(&contest, rest) || !self.is_idle(&contest.log_name())
+        });
         if is_needed { None } else { Some(*rest) }
     }
 
     /// Returns true if this process has nothing left to send or store for a round.
     pub(super) fn is_idle(&self, log_name: &str) -> bool {
-        self.batch_numbers.lock().get(log_name).is_none_or(|numbers| numbers.is_idle())
+        self.batch_numbers
+            .lock()
+            .get(log_name)
+            .is_none_or(|numbers| numbers.is_idle())
     }
 
     /// Records in the catalog which loaded contests have changed since they came to rest.
     pub(super) async fn wake_changed_contests(&self) -> Result<(), blobs::Error> {
         for (name, contest) in self.contests.load_full().iter() {
             let decide = |catalog: &Catalog| {
-                let is_outdated = catalog.find_rest(name).is_some_and(|rest| has_changed(contest, rest));
+                let is_outdated = catalog
+                    .find_rest(name)
+                    .is_some_and(|rest| has_changed(contest, rest));
                 is_outdated.then(|| CatalogChange::Event(CatalogEvent::Woken(NameDigest::of(name))))
             };
             if decide(&self.catalog.last()).is_some() {
@@ -117,8 +142,12 @@ impl ActiveContests {
 
     /// Stops reporting on the rounds of deleted contests, which would leave records of them.
     pub(super) fn drop_deleted(&self, catalog: &Catalog) {
-        self.batch_numbers.lock().retain(|log_name, _| !catalog.is_deleted(log_name));
-        self.with_noted_ballots.lock().retain(|log_name| !catalog.is_deleted(log_name));
+        self.batch_numbers
+            .lock()
+            .retain(|log_name, _| !catalog.is_deleted(log_name));
+        self.with_noted_ballots
+            .lock()
+            .retain(|log_name| !catalog.is_deleted(log_name));
     }
 }
 

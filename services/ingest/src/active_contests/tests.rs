@@ -8,7 +8,11 @@ use super::*;
 use crate::group_commit::BatchSettings;
 
 async fn open_store() -> Arc<dyn Blobs> {
-    Arc::new(EmbeddedBlobs::open(Database::open_temporary().unwrap()).await.unwrap())
+    Arc::new(
+        EmbeddedBlobs::open(Database::open_temporary().unwrap())
+            .await
+            .unwrap(),
+    )
 }
 
 async fn create_with_samples() -> ActiveContests {
@@ -19,15 +23,29 @@ async fn create_in_store(store: Arc<dyn Blobs>) -> ActiveContests {
     let database = Database::open_temporary().unwrap();
     let records = ContestRecords::new(store);
     let bus = Arc::new(EmbeddedBus::open(database).await.unwrap());
-    let settings = BatchSettings { in_flight: 1, votes_queues: 1, other_queues: 1, slots: 1 };
-    ActiveContests::new(records, Arc::new(GroupCommit::new(bus, settings)), None, true, "key".into())
+    let settings = BatchSettings {
+        in_flight: 1,
+        votes_queues: 1,
+        other_queues: 1,
+        slots: 1,
+    };
+    ActiveContests::new(
+        records,
+        Arc::new(GroupCommit::new(bus, settings)),
+        None,
+        true,
+        "key".into(),
+    )
 }
 
 #[tokio::test]
 async fn a_process_is_ready_only_once_it_follows_the_gates() {
     let contests = create_with_samples().await;
     contests.refresh_contests().await;
-    assert_eq!(contests.check_ready().unwrap_err(), "the contests are still loading");
+    assert_eq!(
+        contests.check_ready().unwrap_err(),
+        "the contests are still loading"
+    );
     let shutdown = CancellationToken::new();
     tokio::select! {
         () = contests.follow_gates(&shutdown) => panic!("it ended without a shutdown"),
@@ -38,9 +56,15 @@ async fn a_process_is_ready_only_once_it_follows_the_gates() {
 #[tokio::test]
 async fn a_contest_that_is_loaded_in_the_middle_of_a_lookup_is_not_missing() {
     let contests = create_with_samples().await;
-    assert_eq!(contests.look_up("bands").err(), Some(ContestAbsence::Loading));
+    assert_eq!(
+        contests.look_up("bands").err(),
+        Some(ContestAbsence::Loading)
+    );
     contests.refresh_contests().await;
-    assert_eq!(contests.look_up("absent").err(), Some(ContestAbsence::Missing));
+    assert_eq!(
+        contests.look_up("absent").err(),
+        Some(ContestAbsence::Missing)
+    );
 
     // Repeats the end of the first refresh, while a lookup waits for the flag.
     let in_force = contests.contests.swap(Arc::default());
@@ -65,12 +89,26 @@ async fn a_contest_that_another_replica_has_just_created_is_not_missing() {
     contests.refresh_contests().await;
 
     let revision = Some(contests::samples::bands().revision());
-    let created =
-        OrganizedContest { name: "gala".into(), tenant: "shop".parse().unwrap(), revision, is_orphaned: false };
-    let withdrawn = OrganizedContest { revision: None, ..created.clone() };
-    for (contest, absence) in [(created, ContestAbsence::Loading), (withdrawn, ContestAbsence::Missing)] {
+    let created = OrganizedContest {
+        name: "gala".into(),
+        tenant: "shop".parse().unwrap(),
+        revision,
+        is_orphaned: false,
+    };
+    let withdrawn = OrganizedContest {
+        revision: None,
+        ..created.clone()
+    };
+    for (contest, absence) in [
+        (created, ContestAbsence::Loading),
+        (withdrawn, ContestAbsence::Missing),
+    ] {
         assert!(
-            contests.catalog.try_change(&contests.catalog.last(), CatalogChange::Organized(contest)).await.unwrap()
+            contests
+                .catalog
+                .try_change(&contests.catalog.last(), CatalogChange::Organized(contest))
+                .await
+                .unwrap()
         );
         assert_eq!(contests.look_up("gala").err(), Some(absence));
     }
@@ -85,9 +123,17 @@ async fn a_request_waits_for_a_contest_that_another_replica_has_just_created() {
     let (definition, _) = Definition::parse_with_warnings(file).unwrap();
     contests.records.store_revision(&definition).await.unwrap();
     let revision = Some(definition.revision());
-    let created =
-        OrganizedContest { name: "gala".into(), tenant: "shop".parse().unwrap(), revision, is_orphaned: false };
-    contests.catalog.change(|_| Some(CatalogChange::Organized(created.clone()))).await.unwrap();
+    let created = OrganizedContest {
+        name: "gala".into(),
+        tenant: "shop".parse().unwrap(),
+        revision,
+        is_orphaned: false,
+    };
+    contests
+        .catalog
+        .change(|_| Some(CatalogChange::Organized(created.clone())))
+        .await
+        .unwrap();
 
     let mut request = Box::pin(contests.wake_contest("gala"));
     assert!(request.as_mut().now_or_never().is_none());
@@ -102,8 +148,16 @@ async fn a_request_waits_for_a_contest_that_another_replica_has_just_created() {
 async fn wait_for_gate(contests: &ActiveContests) -> u32 {
     let asked = Timestamp::now();
     let contest = contests.look_up("bands").unwrap();
-    let is_checked = async || if contest.gate_read_at() > asked { Ok(()) } else { Err("not yet") };
-    testkit::until("the gate is checked", testkit::HANG_TIMEOUT, is_checked).await.unwrap();
+    let is_checked = async || {
+        if contest.gate_read_at() > asked {
+            Ok(())
+        } else {
+            Err("not yet")
+        }
+    };
+    testkit::until("the gate is checked", testkit::HANG_TIMEOUT, is_checked)
+        .await
+        .unwrap();
     contest.known_gate().number
 }
 
@@ -116,7 +170,10 @@ async fn quiet_gates_are_not_read_and_the_next_check_finds_every_command() {
 
     let commands = async {
         wait_for_gate(&contests).await;
-        ContestRecords::new(store.clone()).change_gate("bands", |_| Ok::<_, ()>(())).await.unwrap();
+        ContestRecords::new(store.clone())
+            .change_gate("bands", |_| Ok::<_, ()>(()))
+            .await
+            .unwrap();
         assert_eq!(wait_for_gate(&contests).await, 1);
 
         let reads_only_catalog = async || {
@@ -128,15 +185,34 @@ async fn quiet_gates_are_not_read_and_the_next_check_finds_every_command() {
                 _ => Err(format!("{requests:?}")),
             }
         };
-        testkit::until("a check is one read", testkit::HANG_TIMEOUT, reads_only_catalog).await.unwrap();
+        testkit::until(
+            "a check is one read",
+            testkit::HANG_TIMEOUT,
+            reads_only_catalog,
+        )
+        .await
+        .unwrap();
 
         let crashing = ContestRecords::new(RecordedBlobs::with_write_limit(store.clone(), 2));
-        crashing.change_gate("bands", |_| Ok::<_, ()>(())).await.unwrap();
+        crashing
+            .change_gate("bands", |_| Ok::<_, ()>(()))
+            .await
+            .unwrap();
         assert_eq!(wait_for_gate(&contests).await, 2);
 
-        let changes = store.list("_organized/", None, usize::MAX).await.unwrap().len();
-        store.put(&format!("_organized/{:08}", changes + 1), "damaged".into()).await.unwrap();
-        ContestRecords::new(store.clone()).change_gate("bands", |_| Ok::<_, ()>(())).await.unwrap();
+        let changes = store
+            .list("_organized/", None, usize::MAX)
+            .await
+            .unwrap()
+            .len();
+        store
+            .put(&format!("_organized/{:08}", changes + 1), "damaged".into())
+            .await
+            .unwrap();
+        ContestRecords::new(store.clone())
+            .change_gate("bands", |_| Ok::<_, ()>(()))
+            .await
+            .unwrap();
         assert_eq!(wait_for_gate(&contests).await, 3);
     };
 

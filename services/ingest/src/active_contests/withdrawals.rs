@@ -61,14 +61,21 @@ pub(super) struct Withdrawals {
 impl Withdrawals {
     /// Returns true if this process knows the contest with this stored name to be marked.
     pub(super) fn is_withdrawn(&self, stored_name: &str) -> bool {
-        matches!(self.find_mark(stored_name), Some(Mark::Withdrawing | Mark::Withdrawn))
+        matches!(
+            self.find_mark(stored_name),
+            Some(Mark::Withdrawing | Mark::Withdrawn)
+        )
     }
 
     /// Removes marks from contests that are present and marks the others, except those `in_doubt`.
     pub(super) async fn update_marks(
         &self,
         records: &ContestRecords,
-        PresentContests { in_force, resting, catalog }: PresentContests<'_>,
+        PresentContests {
+            in_force,
+            resting,
+            catalog,
+        }: PresentContests<'_>,
         in_doubt: impl Fn(&str) -> bool,
     ) -> Result<(), Error> {
         if self.marks.lock().is_none() {
@@ -88,29 +95,50 @@ impl Withdrawals {
         if let Some(marks) = self.marks.lock().as_mut() {
             marks.retain(|name, _| !catalog.is_deleted(name));
         }
-        self.versions.lock().retain(|name, _| in_force.contains(name));
+        self.versions
+            .lock()
+            .retain(|name, _| in_force.contains(name));
 
         let restore = async |name: &String| {
             let edition = catalog.find_edition(name);
-            if records.in_edition(edition).read_withdrawal(name).await?.is_some() {
+            if records
+                .in_edition(edition)
+                .read_withdrawal(name)
+                .await?
+                .is_some()
+            {
                 records.in_edition(edition).restore_contest(name).await?;
             }
             self.set_mark(&edition.qualify(name), Mark::Absent);
-            self.versions.lock().insert(name.clone(), catalog.find_version(name));
+            self.versions
+                .lock()
+                .insert(name.clone(), catalog.find_version(name));
             Ok::<_, Error>(())
         };
 
         let withdraw = async |name: &String| {
             let edition = catalog.find_edition(name);
             self.set_mark(&edition.qualify(name), Mark::Withdrawing);
-            records.in_edition(edition).withdraw_contest(name, Timestamp::now()).await?;
+            records
+                .in_edition(edition)
+                .withdraw_contest(name, Timestamp::now())
+                .await?;
 
             match catalog.by_name.get(name) {
                 Some(contest) if contest.is_orphaned => {
                     let revision = contest.revision.map(|revision| revision.to_string());
-                    let logged =
-                        LoggedContest { id: edition.qualify(name), name, owner: Some(&contest.tenant), revision };
-                    logged.log_state("ingest", ContestState::Withdrawn.as_str(), "tenant deleted", None);
+                    let logged = LoggedContest {
+                        id: edition.qualify(name),
+                        name,
+                        owner: Some(&contest.tenant),
+                        revision,
+                    };
+                    logged.log_state(
+                        "ingest",
+                        ContestState::Withdrawn.as_str(),
+                        "tenant deleted",
+                        None,
+                    );
                 }
                 // The organizer's request has logged it.
                 Some(_) => {}
@@ -122,21 +150,39 @@ impl Withdrawals {
         };
 
         let checks_others = self.begin_check_of_others();
-        let may_have_mark =
-            |name: &&String| self.find_mark(&catalog.find_edition(name).qualify(name)) != Some(Mark::Absent);
+        let may_have_mark = |name: &&String| {
+            self.find_mark(&catalog.find_edition(name).qualify(name)) != Some(Mark::Absent)
+        };
         let loaded = in_force.iter().filter(|name| {
-            (checks_others && self.has_changed(name, catalog.find_version(name))) || may_have_mark(name)
+            (checks_others && self.has_changed(name, catalog.find_version(name)))
+                || may_have_mark(name)
         });
-        let restored: Vec<String> = loaded.chain(resting.iter().filter(may_have_mark)).cloned().collect();
-        stream::iter(&restored).map(restore).buffer_unordered(CONCURRENT_CALLS).try_collect::<()>().await?;
+        let restored: Vec<String> = loaded
+            .chain(resting.iter().filter(may_have_mark))
+            .cloned()
+            .collect();
+        stream::iter(&restored)
+            .map(restore)
+            .buffer_unordered(CONCURRENT_CALLS)
+            .try_collect::<()>()
+            .await?;
 
         let mut withdrawn = self.list_unmarked();
-        withdrawn.retain(|name| !in_force.contains(name) && !resting.contains(name) && !in_doubt(name));
-        stream::iter(&withdrawn).map(withdraw).buffer_unordered(CONCURRENT_CALLS).try_collect::<()>().await
+        withdrawn
+            .retain(|name| !in_force.contains(name) && !resting.contains(name) && !in_doubt(name));
+        stream::iter(&withdrawn)
+            .map(withdraw)
+            .buffer_unordered(CONCURRENT_CALLS)
+            .try_collect::<()>()
+            .await
     }
 
     fn has_changed(&self, name: &str, version: RecordsVersion) -> bool {
-        !self.versions.lock().get(name).is_some_and(|read| version.is_same_as(*read))
+        !self
+            .versions
+            .lock()
+            .get(name)
+            .is_some_and(|read| version.is_same_as(*read))
     }
 
     /// Returns true at intervals, when the marks of changed contests must be read, because other processes may have
@@ -154,8 +200,13 @@ impl Withdrawals {
     /// Returns the names of the stored contests that this process does not know to be marked.
     fn list_unmarked(&self) -> Vec<String> {
         let marks = self.marks.lock();
-        let unmarked = marks.iter().flatten().filter(|(_, mark)| **mark != Mark::Withdrawn);
-        unmarked.map(|(name, _)| strip_round(name).to_owned()).collect()
+        let unmarked = marks
+            .iter()
+            .flatten()
+            .filter(|(_, mark)| **mark != Mark::Withdrawn);
+        unmarked
+            .map(|(name, _)| strip_round(name).to_owned())
+            .collect()
     }
 
     fn find_mark(&self, stored_name: &str) -> Option<Mark> {
@@ -163,6 +214,9 @@ impl Withdrawals {
     }
 
     fn set_mark(&self, name: &str, mark: Mark) {
-        self.marks.lock().get_or_insert_default().insert(name.to_owned(), mark);
+        self.marks
+            .lock()
+            .get_or_insert_default()
+            .insert(name.to_owned(), mark);
     }
 }

@@ -75,19 +75,27 @@ impl Backpressure {
 impl IncompleteUpload {
     /// Starts with zero bytes.
     pub fn new(backpressure: &Arc<Backpressure>) -> Self {
-        Self { backpressure: backpressure.clone(), bytes: 0 }
+        Self {
+            backpressure: backpressure.clone(),
+            bytes: 0,
+        }
     }
 
     /// Adds received bytes. Returns `false` if the budget is used up and the sender must be refused.
     pub fn add_bytes(&mut self, bytes: usize) -> bool {
-        let before = self.backpressure.incomplete_bytes.fetch_add(bytes, Ordering::Relaxed);
+        let before = self
+            .backpressure
+            .incomplete_bytes
+            .fetch_add(bytes, Ordering::Relaxed);
         self.bytes += bytes;
         self.bytes <= ALWAYS_ACCEPTED_BYTES || before + bytes <= MAX_INCOMPLETE_BYTES
     }
 
     /// Releases all bytes, because the data is complete.
     pub fn release_bytes(&mut self) {
-        self.backpressure.incomplete_bytes.fetch_sub(std::mem::take(&mut self.bytes), Ordering::Relaxed);
+        self.backpressure
+            .incomplete_bytes
+            .fetch_sub(std::mem::take(&mut self.bytes), Ordering::Relaxed);
     }
 }
 

@@ -10,7 +10,8 @@ use super::{BatchOutcome, BatchTicket, pacer::FULL_BATCH_BALLOTS};
 mod tests;
 
 /// Maximum number of bytes of segments per batch.
-pub(super) const MAX_SEGMENTS_BYTES: usize = contests::batch::MAX_BYTES - contests::batch::MAX_HEADER_BYTES;
+pub(super) const MAX_SEGMENTS_BYTES: usize =
+    contests::batch::MAX_BYTES - contests::batch::MAX_HEADER_BYTES;
 
 /// Ballots that will form one batch.
 pub(super) struct BufferedBatch {
@@ -63,13 +64,26 @@ impl BatchBuffer {
         let was_empty = self.batches.is_empty();
         let now = Instant::now();
         let was_full = self.is_next_full();
-        if self.batches.back().is_none_or(|open| open.segments.len() + estimated_bytes > MAX_SEGMENTS_BYTES) {
+        if self
+            .batches
+            .back()
+            .is_none_or(|open| open.segments.len() + estimated_bytes > MAX_SEGMENTS_BYTES)
+        {
             let segments = Vec::with_capacity(estimated_bytes.max(1 << 10));
             let ticket = Arc::default();
-            self.batches.push_back(BufferedBatch { ticket, segments, ballots: 0, since: now, last_arrival: now });
+            self.batches.push_back(BufferedBatch {
+                ticket,
+                segments,
+                ballots: 0,
+                since: now,
+                last_arrival: now,
+            });
         }
 
-        let open = self.batches.back_mut().expect("a batch was added if there was none");
+        let open = self
+            .batches
+            .back_mut()
+            .expect("a batch was added if there was none");
         let before = open.segments.len();
         write(&mut open.segments);
 
@@ -84,19 +98,31 @@ impl BatchBuffer {
                 since: now,
                 last_arrival: now,
             });
-            return Some(AddedBallots { ticket, bytes, wakes_driver: !was_full });
+            return Some(AddedBallots {
+                ticket,
+                bytes,
+                wakes_driver: !was_full,
+            });
         }
 
         open.ballots += ballots;
         open.last_arrival = now;
         let ticket = open.ticket.clone();
         let bytes = open.segments.len() - before;
-        Some(AddedBallots { ticket, bytes, wakes_driver: was_empty || (!was_full && self.is_next_full()) })
+        Some(AddedBallots {
+            ticket,
+            bytes,
+            wakes_driver: was_empty || (!was_full && self.is_next_full()),
+        })
     }
 
     /// Returns true if holding the next batch back would gain nothing.
     pub(super) fn is_next_full(&self) -> bool {
-        self.batches.len() > 1 || self.batches.front().is_some_and(|next| next.ballots >= FULL_BATCH_BALLOTS)
+        self.batches.len() > 1
+            || self
+                .batches
+                .front()
+                .is_some_and(|next| next.ballots >= FULL_BATCH_BALLOTS)
     }
 
     /// Removes the next batch.

@@ -61,7 +61,11 @@ impl BatchNumbers {
 
         state.reported = state.confirmed_up_to;
         state.last_at = Some(Instant::now());
-        HeaderNumbers { number: state.last, cumulative: state.ballots, confirmed: state.confirmed_up_to }
+        HeaderNumbers {
+            number: state.last,
+            cumulative: state.ballots,
+            confirmed: state.confirmed_up_to,
+        }
     }
 
     /// Records the confirm of a batch with this number of ballots.
@@ -103,7 +107,10 @@ impl BatchNumbers {
     /// Returns the age of the oldest accepted ballot that the stored count lacks.
     pub fn measure_count_lag(&self) -> Duration {
         let state = self.0.lock();
-        state.storing_since.or(state.uncounted_since).map_or(Duration::ZERO, |since| since.elapsed())
+        state
+            .storing_since
+            .or(state.uncounted_since)
+            .map_or(Duration::ZERO, |since| since.elapsed())
     }
 
     /// Returns true if the last ballots are confirmed, no batch has reported that yet, and none was sent for
@@ -119,7 +126,9 @@ impl BatchNumbers {
     pub fn is_idle(&self) -> bool {
         let state = self.0.lock();
         let is_stored = state.storing_since.or(state.uncounted_since).is_none();
-        is_stored && state.confirmed_up_to == state.last && state.last_with_ballots <= state.reported
+        is_stored
+            && state.confirmed_up_to == state.last
+            && state.last_with_ballots <= state.reported
     }
 
     /// Returns true if there was any batch.

@@ -45,35 +45,61 @@ pub(super) struct QueueChoice {
 impl CircuitBreaker {
     /// Chooses the queue with the index `turn % queues`, or the next one that is not silent. `queues` is the number of
     /// queues. If all are silent, none is skipped.
-    pub(super) fn choose_queue(&self, group: &'static str, queues: usize, turn: usize) -> QueueChoice {
+    pub(super) fn choose_queue(
+        &self,
+        group: &'static str,
+        queues: usize,
+        turn: usize,
+    ) -> QueueChoice {
         let first = turn % queues;
         let mut silent = self.next_probes.lock();
         if silent.is_empty() {
-            return QueueChoice { index: first, has_alternative: queues > 1, probe: None };
+            return QueueChoice {
+                index: first,
+                has_alternative: queues > 1,
+                probe: None,
+            };
         }
 
         let in_turn = (0..queues).map(|n| (turn + n) % queues);
         let mut working = in_turn.filter(|&index| !silent.contains_key(&QueueId { group, index }));
         let Some(index) = working.next() else {
-            return QueueChoice { index: first, has_alternative: false, probe: None };
+            return QueueChoice {
+                index: first,
+                has_alternative: false,
+                probe: None,
+            };
         };
         let has_alternative = working.next().is_some();
 
         let now = Instant::now();
-        let due = silent.get_mut(&QueueId { group, index: first }).filter(|next_probe| **next_probe <= now);
+        let due = silent
+            .get_mut(&QueueId {
+                group,
+                index: first,
+            })
+            .filter(|next_probe| **next_probe <= now);
         let probe = due.map(|next_probe| {
             *next_probe = now + SKIP_TIME;
             first
         });
 
-        QueueChoice { index, has_alternative, probe }
+        QueueChoice {
+            index,
+            has_alternative,
+            probe,
+        }
     }
 
     /// Records a missing confirm.
     pub(super) fn record_silence(&self, group: &'static str, index: usize) {
         let queue = QueueId { group, index };
         let now = Instant::now();
-        let was_working = self.next_probes.lock().insert(queue, now + SKIP_TIME).is_none();
+        let was_working = self
+            .next_probes
+            .lock()
+            .insert(queue, now + SKIP_TIME)
+            .is_none();
         if was_working && self.should_warn(queue, now) {
             tracing::warn!(
                 queue = group,
@@ -93,7 +119,9 @@ impl CircuitBreaker {
 
     fn should_warn(&self, queue: QueueId, now: Instant) -> bool {
         let mut last_warnings = self.last_warnings.lock();
-        let is_due = last_warnings.get(&queue).is_none_or(|at| now.duration_since(*at) >= WARNING_INTERVAL);
+        let is_due = last_warnings
+            .get(&queue)
+            .is_none_or(|at| now.duration_since(*at) >= WARNING_INTERVAL);
         if is_due {
             last_warnings.insert(queue, now);
         }

@@ -52,7 +52,11 @@ impl Lane {
         Arc::new(Self {
             commit: commit.clone(),
             batch_numbers: batch_numbers.clone(),
-            address: LaneAddress { key: key.into(), group, header },
+            address: LaneAddress {
+                key: key.into(),
+                group,
+                header,
+            },
             buffer: Mutex::default(),
             arrived: Notify::new(),
             has_driver: AtomicBool::new(false),
@@ -67,13 +71,17 @@ impl Lane {
         ballots: u32,
         write: impl FnOnce(&mut Vec<u8>),
     ) -> Option<Arc<BatchTicket>> {
-        let added = self.buffer.lock().add_ballots(estimated_bytes, ballots, write)?;
+        let added = self
+            .buffer
+            .lock()
+            .add_ballots(estimated_bytes, ballots, write)?;
         self.commit.backpressure.add_unconfirmed(added.bytes);
 
         if added.wakes_driver {
             self.arrived.notify_one();
             if !self.has_driver.swap(true, Ordering::Relaxed) {
-                self.commit.spawn_tracked(LaneDriver::new(self.clone()).publish_batches());
+                self.commit
+                    .spawn_tracked(LaneDriver::new(self.clone()).publish_batches());
             }
         }
 
@@ -83,14 +91,20 @@ impl Lane {
     /// Publishes a beat if tally does not know yet that the last ballots are confirmed, and no batch was sent for
     /// `quiet`. If `last` is true, publishes this process's last beat, unless the contest never had a batch.
     pub async fn publish_beat(&self, quiet: Duration, last: bool) {
-        let is_needed = if last { self.batch_numbers.has_batches() } else { self.batch_numbers.needs_beat(quiet) };
+        let is_needed = if last {
+            self.batch_numbers.has_batches()
+        } else {
+            self.batch_numbers.needs_beat(quiet)
+        };
         if !is_needed {
             return;
         }
 
         let numbers = self.batch_numbers.number_next_batch(0);
         let turn = Turn::by_number(rand::random_range(0..usize::from(u16::MAX)));
-        let batch = self.commit.prepare_batch(&self.address, numbers, 0, &[], last, turn);
+        let batch = self
+            .commit
+            .prepare_batch(&self.address, numbers, 0, &[], last, turn);
         self.commit.publish_until_confirmed(&batch, turn).await;
         self.batch_numbers.record_confirm(batch.number, 0);
     }
@@ -121,7 +135,13 @@ impl LaneDriver {
     fn new(lane: Arc<Lane>) -> Self {
         let turn = rand::random_range(0..usize::from(u16::MAX));
         let pacer = Pacer::new(Instant::now());
-        Self { lane, unconfirmed: Vec::new(), publishing: FuturesUnordered::new(), turn, pacer }
+        Self {
+            lane,
+            unconfirmed: Vec::new(),
+            publishing: FuturesUnordered::new(),
+            turn,
+            pacer,
+        }
     }
 
     async fn publish_batches(mut self) {
@@ -159,14 +179,19 @@ impl LaneDriver {
                 return None;
             }
 
-            let held_until = if ending || buffer.is_next_full() { None } else { self.pacer.hold_until(since) };
+            let held_until = if ending || buffer.is_next_full() {
+                None
+            } else {
+                self.pacer.hold_until(since)
+            };
             if held_until.is_some_and(|until| until > now) {
                 return held_until;
             }
 
             let next = buffer.take_next()?;
             drop(buffer);
-            self.pacer.record_batch(next.ballots, next.last_arrival, now);
+            self.pacer
+                .record_batch(next.ballots, next.last_arrival, now);
             let turn = self.choose_turn(held_until.is_some());
             self.publish_batch(next, turn);
         }
@@ -183,7 +208,13 @@ impl LaneDriver {
     }
 
     fn publish_batch(&mut self, buffered: BufferedBatch, turn: Turn) {
-        let BufferedBatch { ticket, segments, ballots, since, .. } = buffered;
+        let BufferedBatch {
+            ticket,
+            segments,
+            ballots,
+            since,
+            ..
+        } = buffered;
         let lane = &self.lane;
         let commit = self.lane.commit.clone();
         let numbers = lane.batch_numbers.number_next_batch(ballots);
@@ -192,7 +223,14 @@ impl LaneDriver {
 
         let number = batch.number;
         let bytes = segments.len();
-        self.unconfirmed.push(UnconfirmedBatch { number, ticket, ballots, bytes, since, overdue: false });
+        self.unconfirmed.push(UnconfirmedBatch {
+            number,
+            ticket,
+            ballots,
+            bytes,
+            since,
+            overdue: false,
+        });
         self.publishing.push(Box::pin(async move {
             commit.publish_until_confirmed(&batch, turn).await;
             number
@@ -200,8 +238,13 @@ impl LaneDriver {
     }
 
     fn confirm_batch(&mut self, number: u64) {
-        let at = self.unconfirmed.iter().position(|batch| batch.number == number);
-        let batch = self.unconfirmed.swap_remove(at.expect("a confirm belongs to an unconfirmed batch"));
+        let at = self
+            .unconfirmed
+            .iter()
+            .position(|batch| batch.number == number);
+        let batch = self
+            .unconfirmed
+            .swap_remove(at.expect("a confirm belongs to an unconfirmed batch"));
 
         let commit = &self.lane.commit;
         commit.backpressure.release_unconfirmed(batch.bytes);
@@ -211,24 +254,35 @@ impl LaneDriver {
             commit.meters.accepted.increment(batch.ballots.into());
         }
 
-        self.lane.batch_numbers.record_confirm(number, batch.ballots);
+        self.lane
+            .batch_numbers
+            .record_confirm(number, batch.ballots);
         batch.ticket.resolve(BatchOutcome::Confirmed);
         commit.meters.confirm_seconds.record(batch.since.elapsed());
     }
 
     /// Returns the time at which the next batch is overdue.
     fn next_deadline(&self) -> Option<Instant> {
-        let unconfirmed = self.unconfirmed.iter().filter(|batch| !batch.overdue).map(|batch| batch.since);
+        let unconfirmed = self
+            .unconfirmed
+            .iter()
+            .filter(|batch| !batch.overdue)
+            .map(|batch| batch.since);
         let buffer = self.lane.buffer.lock().oldest_arrival();
-        unconfirmed.chain(buffer).min().map(|since| since + MAX_ANSWER_DELAY)
+        unconfirmed
+            .chain(buffer)
+            .min()
+            .map(|since| since + MAX_ANSWER_DELAY)
     }
 
     /// Answers the requests whose batches are overdue. Also refuses all ballots of the lane that still wait, even new
     /// ones. Clients can safely send these again, even without ids, because they were never published.
     fn expire_overdue(&mut self) {
         let commit = &self.lane.commit;
-        for batch in
-            self.unconfirmed.iter_mut().filter(|batch| !batch.overdue && batch.since.elapsed() >= MAX_ANSWER_DELAY)
+        for batch in self
+            .unconfirmed
+            .iter_mut()
+            .filter(|batch| !batch.overdue && batch.since.elapsed() >= MAX_ANSWER_DELAY)
         {
             batch.overdue = true;
             commit.backpressure.note_overdue();

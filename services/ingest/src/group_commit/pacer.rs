@@ -85,13 +85,21 @@ pub(super) struct Pacer {
 
 impl Pacer {
     pub(super) fn new(now: Instant) -> Self {
-        let phase = Phase::Measuring { minimum: MIN_MEASUREMENT };
-        Self { phase, sample: Sample::starting(now), last_hold: Duration::ZERO, starved_batches: 0 }
+        let phase = Phase::Measuring {
+            minimum: MIN_MEASUREMENT,
+        };
+        Self {
+            phase,
+            sample: Sample::starting(now),
+            last_hold: Duration::ZERO,
+            starved_batches: 0,
+        }
     }
 
     /// Returns the time until which a batch that is not full is held back. `since` is the arrival of its first ballot.
     pub(super) fn hold_until(&self, since: Instant) -> Option<Instant> {
-        let is_holding = !matches!(self.phase, Phase::Measuring { .. }) && since < self.sample.end + MAX_SILENCE;
+        let is_holding =
+            !matches!(self.phase, Phase::Measuring { .. }) && since < self.sample.end + MAX_SILENCE;
         is_holding.then(|| since + HOLD_TIME)
     }
 
@@ -106,8 +114,13 @@ impl Pacer {
         self.sample.ballots += u64::from(ballots);
         self.sample.batches += 1;
 
-        let is_starved = now >= last_arrival + HOLD_TIME / 2 && !matches!(self.phase, Phase::Measuring { .. });
-        self.starved_batches = if is_starved { self.starved_batches + 1 } else { 0 };
+        let is_starved =
+            now >= last_arrival + HOLD_TIME / 2 && !matches!(self.phase, Phase::Measuring { .. });
+        self.starved_batches = if is_starved {
+            self.starved_batches + 1
+        } else {
+            0
+        };
 
         let next = match self.phase {
             Phase::Measuring { minimum } => self.end_measurement(minimum),
@@ -129,25 +142,41 @@ impl Pacer {
             return None;
         }
 
-        let is_useless =
-            measured.rate() < MIN_RATE || measured.ballots >= u64::from(FULL_BATCH_BALLOTS) * measured.batches;
-        Some(if is_useless { Phase::Measuring { minimum: MIN_MEASUREMENT } } else { Phase::Trying { measured } })
+        let is_useless = measured.rate() < MIN_RATE
+            || measured.ballots >= u64::from(FULL_BATCH_BALLOTS) * measured.batches;
+        Some(if is_useless {
+            Phase::Measuring {
+                minimum: MIN_MEASUREMENT,
+            }
+        } else {
+            Phase::Trying { measured }
+        })
     }
 
     fn end_trial(&self, measured: Sample) -> Option<Phase> {
         let tried = self.sample;
         let deviations = tried.count_deviations_from(measured);
         let is_complete = tried.duration() >= measured.duration();
-        let tolerated = if is_complete { SUSPECT_DEVIATIONS } else { CERTAIN_DEVIATIONS };
+        let tolerated = if is_complete {
+            SUSPECT_DEVIATIONS
+        } else {
+            CERTAIN_DEVIATIONS
+        };
 
         if deviations < -tolerated || self.do_all_clients_wait(measured) {
-            return Some(Phase::Measuring { minimum: (measured.duration() * PHASE_GROWTH).min(MAX_PHASE) });
+            return Some(Phase::Measuring {
+                minimum: (measured.duration() * PHASE_GROWTH).min(MAX_PHASE),
+            });
         }
         if deviations > CERTAIN_DEVIATIONS && tried.rate() > MAX_GAIN * measured.rate() {
-            return Some(Phase::Measuring { minimum: MIN_MEASUREMENT });
+            return Some(Phase::Measuring {
+                minimum: MIN_MEASUREMENT,
+            });
         }
 
-        let limit = (tried.duration() * FIRST_HOLD_FACTOR).max(self.last_hold * PHASE_GROWTH).min(MAX_PHASE);
+        let limit = (tried.duration() * FIRST_HOLD_FACTOR)
+            .max(self.last_hold * PHASE_GROWTH)
+            .min(MAX_PHASE);
         is_complete.then_some(Phase::Holding { tried, limit })
     }
 
@@ -157,7 +186,9 @@ impl Pacer {
 
         let has_changed = held.count_deviations_from(tried).abs() > CERTAIN_DEVIATIONS;
         if has_changed || self.do_all_clients_wait(tried) || self.last_hold >= limit {
-            return Some(Phase::Measuring { minimum: MIN_MEASUREMENT.max(self.last_hold / MEASUREMENT_DIVISOR) });
+            return Some(Phase::Measuring {
+                minimum: MIN_MEASUREMENT.max(self.last_hold / MEASUREMENT_DIVISOR),
+            });
         }
 
         // A new sample, because a long one would hide a change.
@@ -172,7 +203,12 @@ impl Pacer {
 
 impl Sample {
     fn starting(now: Instant) -> Self {
-        Self { start: now, end: now, ballots: 0, batches: 0 }
+        Self {
+            start: now,
+            end: now,
+            ballots: 0,
+            batches: 0,
+        }
     }
 
     fn duration(self) -> Duration {
@@ -191,7 +227,8 @@ impl Sample {
             return 0.0;
         }
         let rate = other.rate();
-        let variance = |sample: Self| (rate + rate * rate * JITTER_SECONDS) / sample.duration().as_secs_f64();
+        let variance =
+            |sample: Self| (rate + rate * rate * JITTER_SECONDS) / sample.duration().as_secs_f64();
         (self.rate() - rate) / (variance(self) + variance(other)).sqrt()
     }
 }

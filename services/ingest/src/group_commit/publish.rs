@@ -13,10 +13,13 @@ use messaging::{
 use tokio::time::timeout;
 use uuid::Uuid;
 
-use super::{GroupCommit, batch_numbers::HeaderNumbers, circuit_breaker::QueueChoice, signals::create_probe};
+use super::{
+    GroupCommit, batch_numbers::HeaderNumbers, circuit_breaker::QueueChoice, signals::create_probe,
+};
 
 /// Pauses between attempts after an error.
-const RETRY_BACKOFF: Backoff = Backoff::new(Duration::from_millis(20), Duration::from_millis(500)).with_jitter();
+const RETRY_BACKOFF: Backoff =
+    Backoff::new(Duration::from_millis(20), Duration::from_millis(500)).with_jitter();
 
 /// Time without a confirm after which the next queue gets the batch too. Short enough that its confirm can arrive
 /// before the batch is overdue.
@@ -39,15 +42,22 @@ pub(super) struct Turn {
 impl Turn {
     /// Returns the turn of a lane's batch with this running number.
     pub(super) fn by_number(number: usize) -> Self {
-        Self { queue: number, slot: number / BATCHES_PER_SLOT }
+        Self {
+            queue: number,
+            slot: number / BATCHES_PER_SLOT,
+        }
     }
 
     /// Returns the turn that all replicas have for a routing key at a time. So the few batches that tally counts
     /// together need one acknowledgement and one call to Redis. Clocks that differ only cost more of these.
     pub(super) fn by_time(key: &str, now: Timestamp) -> Self {
-        let periods = usize::try_from(now.as_millisecond() / SHARED_TURN_MILLIS).unwrap_or_default();
+        let periods =
+            usize::try_from(now.as_millisecond() / SHARED_TURN_MILLIS).unwrap_or_default();
         let turn = periods + key.bytes().map(usize::from).sum::<usize>();
-        Self { queue: turn, slot: turn }
+        Self {
+            queue: turn,
+            slot: turn,
+        }
     }
 }
 
@@ -80,7 +90,11 @@ impl GroupCommit {
     ) -> OutgoingBatch {
         let now = Timestamp::now();
         let now = Timestamp::from_millisecond(now.as_millisecond()).unwrap_or(now);
-        let HeaderNumbers { number, cumulative, confirmed } = numbers;
+        let HeaderNumbers {
+            number,
+            cumulative,
+            confirmed,
+        } = numbers;
         let slot = turn.slot % usize::from(self.settings.slots.max(1));
 
         let header = BatchHeader {
@@ -99,8 +113,19 @@ impl GroupCommit {
         // `concat` allocates only once, unlike `format!` with a constant at the start.
         let subject = [SUBJECT_PREFIX, &header.contest].concat();
         let body = header.encode(segments);
-        let message = Message::binary(batch::EVENT_TYPE, header.batch.to_string(), &subject, now, body.into());
-        OutgoingBatch { number, key: address.key.clone(), group: address.group, message }
+        let message = Message::binary(
+            batch::EVENT_TYPE,
+            header.batch.to_string(),
+            &subject,
+            now,
+            body.into(),
+        );
+        OutgoingBatch {
+            number,
+            key: address.key.clone(),
+            group: address.group,
+            message,
+        }
     }
 
     /// Publishes a batch until it is confirmed, first to the queue whose turn it is. If that queue is silent, the next
@@ -113,14 +138,21 @@ impl GroupCommit {
         self.meters.messages.increment(1);
 
         for turn in turn.queue.. {
-            let QueueChoice { index, has_alternative, probe } =
-                self.circuit_breaker.choose_queue(group.name, queues, turn);
+            let QueueChoice {
+                index,
+                has_alternative,
+                probe,
+            } = self.circuit_breaker.choose_queue(group.name, queues, turn);
             if let Some(probe) = probe {
                 self.probe_queue(batch, probe);
             }
 
             attempts.push(self.publish_to(batch, index));
-            let wait_time = if has_alternative { NEXT_QUEUE_TIMEOUT } else { Duration::MAX };
+            let wait_time = if has_alternative {
+                NEXT_QUEUE_TIMEOUT
+            } else {
+                Duration::MAX
+            };
             let failed = match timeout(wait_time, wait_for_first_confirm(&mut attempts)).await {
                 Ok(Ok(index)) => return self.circuit_breaker.record_confirm(group.name, index),
                 Ok(Err(error)) => Some(error),
@@ -144,7 +176,10 @@ impl GroupCommit {
 
     /// Publishes a batch to the queue with this index, and returns the index when the queue has confirmed.
     async fn publish_to(&self, batch: &OutgoingBatch, index: usize) -> Result<usize, PublishError> {
-        let published = self.bus.publish(&batch.route_to(index), batch.message.clone()).await;
+        let published = self
+            .bus
+            .publish(&batch.route_to(index), batch.message.clone())
+            .await;
         if matches!(published, Err(PublishError::Unknown)) {
             self.circuit_breaker.record_silence(batch.group.name, index);
         }
@@ -171,29 +206,43 @@ impl GroupCommit {
     /// Creates the queues of all groups, so that no vote has to wait for them, and restores them from then on.
     pub async fn create_queues(&self) -> Result<(), BrokerError> {
         for group in topology::ballot_groups() {
-            self.bus.declare_queues(group, self.queue_count(group)).await?;
-            self.bus.keep_queues(group, self.queue_count(group), create_probe);
+            self.bus
+                .declare_queues(group, self.queue_count(group))
+                .await?;
+            self.bus
+                .keep_queues(group, self.queue_count(group), create_probe);
         }
         Ok(())
     }
 
     pub(super) fn queue_count(&self, group: &QueueSet) -> usize {
         let votes = *group == topology::VOTES;
-        let queues = if votes { self.settings.votes_queues } else { self.settings.other_queues };
+        let queues = if votes {
+            self.settings.votes_queues
+        } else {
+            self.settings.other_queues
+        };
         // Some buses have a single queue per group. There, a copy for the next queue would go to the same one, which
         // would not confirm it any sooner.
-        self.bus.limit_group_queues(queues.clamp(1, topology::MAX_GROUP_QUEUES))
+        self.bus
+            .limit_group_queues(queues.clamp(1, topology::MAX_GROUP_QUEUES))
     }
 }
 
 impl OutgoingBatch {
     fn route_to(&self, index: usize) -> Route {
-        Route::Ballots { key: self.key.clone(), group: self.group, index }
+        Route::Ballots {
+            key: self.key.clone(),
+            group: self.group,
+            index,
+        }
     }
 }
 
 /// Returns the first queue that confirms, or the last error if none does.
-async fn wait_for_first_confirm<F>(attempts: &mut FuturesUnordered<F>) -> Result<usize, PublishError>
+async fn wait_for_first_confirm<F>(
+    attempts: &mut FuturesUnordered<F>,
+) -> Result<usize, PublishError>
 where
     F: Future<Output = Result<usize, PublishError>>,
 {

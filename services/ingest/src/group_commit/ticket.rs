@@ -61,7 +61,10 @@ impl BatchTicket {
 
     /// Waits for the result.
     pub fn wait(self: Arc<Self>) -> TicketWait {
-        TicketWait { ticket: self, position: None }
+        TicketWait {
+            ticket: self,
+            position: None,
+        }
     }
 
     fn read_outcome(&self) -> Option<BatchOutcome> {

@@ -45,10 +45,25 @@ impl Interface for Ingest {
         let peer = find_peer(&request);
         let message = request.into_inner();
 
-        let admitted = self.admit_message(&headers, peer, &message, &MessageNames::from_message(&message)).await?;
+        let admitted = self
+            .admit_message(
+                &headers,
+                peer,
+                &message,
+                &MessageNames::from_message(&message),
+            )
+            .await?;
         let result = match message.ballots.as_slice() {
-            [ballot] => self.cast_single_ballot(&admitted, &message.voter, ballot).await?,
-            _ => self.collect_ballots(admitted, &message).await.wait_for_results().await,
+            [ballot] => {
+                self.cast_single_ballot(&admitted, &message.voter, ballot)
+                    .await?
+            }
+            _ => {
+                self.collect_ballots(admitted, &message)
+                    .await
+                    .wait_for_results()
+                    .await
+            }
         };
 
         if result.ids.is_none()
@@ -57,7 +72,10 @@ impl Interface for Ingest {
             if is_rate_limited(&result.rejected) {
                 return Err(Status::resource_exhausted(&first.message));
             }
-            return Err(Status::invalid_argument(format!("no ballot is valid: {}", format_for_status(first))));
+            return Err(Status::invalid_argument(format!(
+                "no ballot is valid: {}",
+                format_for_status(first)
+            )));
         }
 
         to_reply(result).map(Response::new)
@@ -66,7 +84,10 @@ impl Interface for Ingest {
     type CastStreamStream = Replies;
 
     /// Casts the ballots of a stream's messages, and replies to each message when its ballots are confirmed.
-    async fn cast_stream(&self, request: Request<Streaming<CastRequest>>) -> Result<Response<Replies>, Status> {
+    async fn cast_stream(
+        &self,
+        request: Request<Streaming<CastRequest>>,
+    ) -> Result<Response<Replies>, Status> {
         let headers = Arc::new(keep_credentials(&request.metadata().clone().into_headers()));
         let ingest = self.clone();
         let names = MessageNames::default();
@@ -81,7 +102,9 @@ impl Interface for Ingest {
                     Ok(None) => None,
                     Ok(Some(message)) => {
                         names.update_from(&message);
-                        let collected = ingest.cast_streamed_message(&headers, peer, &message, &names).await;
+                        let collected = ingest
+                            .cast_streamed_message(&headers, peer, &message, &names)
+                            .await;
                         let next = collected.is_ok().then_some((messages, names));
                         Some((collected, next))
                     }
@@ -90,9 +113,13 @@ impl Interface for Ingest {
             }
         });
 
-        let replies = collected.map(|collected| async move { to_reply(collected?.wait_for_results().await) });
+        let replies =
+            collected.map(|collected| async move { to_reply(collected?.wait_for_results().await) });
         let replies = replies.buffered(MAX_UNCONFIRMED_MESSAGES);
-        Ok(Response::new(Box::pin(end_after_failure(self.clone(), replies))))
+        Ok(Response::new(Box::pin(end_after_failure(
+            self.clone(),
+            replies,
+        ))))
     }
 }
 
@@ -109,15 +136,25 @@ impl Ingest {
             return Err(to_status(Refusal::NotAccepted));
         }
         if message.ballots.is_empty() || message.ballots.len() > MAX_BALLOTS {
-            return Err(Status::invalid_argument(format!("expected 1 to {MAX_BALLOTS} ballots in a message")));
+            return Err(Status::invalid_argument(format!(
+                "expected 1 to {MAX_BALLOTS} ballots in a message"
+            )));
         }
 
-        let admitted = self.admit_caller(names.contest(), None, headers, peer).await;
+        let admitted = self
+            .admit_caller(names.contest(), None, headers, peer)
+            .await;
         let admitted = admitted.inspect_err(|refusal| self.count_refusal(refusal));
         let AdmittedCaller { contest, sender } = admitted.map_err(to_status)?;
 
-        let positions = names.find_positions(&contest.definition).map_err(Status::invalid_argument)?;
-        Ok(AdmittedMessage { contest, sender, positions })
+        let positions = names
+            .find_positions(&contest.definition)
+            .map_err(Status::invalid_argument)?;
+        Ok(AdmittedMessage {
+            contest,
+            sender,
+            positions,
+        })
     }
 
     /// Casts the only ballot of a message and waits for its batch.
@@ -127,12 +164,18 @@ impl Ingest {
         voter: &str,
         ballot: &proto::Ballot,
     ) -> Result<CastResult, Status> {
-        let AdmittedMessage { contest, sender, positions } = message;
+        let AdmittedMessage {
+            contest,
+            sender,
+            positions,
+        } = message;
         let mut result = CastResult::default();
 
         let checked = read_ballot(&contest.definition, positions, voter, ballot);
         let added = match checked.and_then(|valid| contest.admit_ballot(sender, valid)) {
-            Ok(valid) => self.add_single_ballot(contest, &sender.tenant, ballot.encoded_len(), valid),
+            Ok(valid) => {
+                self.add_single_ballot(contest, &sender.tenant, ballot.encoded_len(), valid)
+            }
             Err(faults) => {
                 self.count_faults(&faults);
                 result.add_rejection(0, faults);
@@ -147,8 +190,16 @@ impl Ingest {
     }
 
     /// Adds the ballots of a message to their lanes, without waiting for the results.
-    async fn collect_ballots(&self, admitted: AdmittedMessage, message: &CastRequest) -> BallotCollector {
-        let AdmittedMessage { contest, sender, positions } = admitted;
+    async fn collect_ballots(
+        &self,
+        admitted: AdmittedMessage,
+        message: &CastRequest,
+    ) -> BallotCollector {
+        let AdmittedMessage {
+            contest,
+            sender,
+            positions,
+        } = admitted;
         let mut collector = BallotCollector::new(self, contest.clone(), sender);
 
         for (position, ballot) in (0..).zip(&message.ballots) {
@@ -184,7 +235,10 @@ where
         let has_ended = std::mem::replace(failed, reply.is_err());
         if !has_ended {
             let code = reply.as_ref().err().map_or(Code::Ok, Status::code);
-            ingest.0.requests.count_message(GrpcMethod::CastStream, code);
+            ingest
+                .0
+                .requests
+                .count_message(GrpcMethod::CastStream, code);
         }
         futures::future::ready(if has_ended { None } else { Some(reply) })
     })

@@ -46,12 +46,22 @@ impl<B> LimitedBody<B> {
         let deadline = ArrivalDeadline::start();
         let framing = Framing::default();
         let upload = IncompleteUpload::new(backpressure);
-        Self { body, framing, upload, too_slow_at: deadline.instant(), deadline, timer: None }
+        Self {
+            body,
+            framing,
+            upload,
+            too_slow_at: deadline.instant(),
+            deadline,
+            timer: None,
+        }
     }
 
     fn record_data(&mut self, data: &[u8]) -> Result<(), Status> {
         let was_between_messages = self.framing.is_between_messages();
-        let FramingProgress { has_completed, incomplete_bytes } = self.framing.process_data(data);
+        let FramingProgress {
+            has_completed,
+            incomplete_bytes,
+        } = self.framing.process_data(data);
         if has_completed {
             self.upload.release_bytes();
         }
@@ -67,12 +77,18 @@ impl<B> LimitedBody<B> {
         }
 
         self.too_slow_at = self.deadline.instant();
-        if self.upload.add_bytes(incomplete_bytes) { Ok(()) } else { Err(to_status(Refusal::NotAccepted)) }
+        if self.upload.add_bytes(incomplete_bytes) {
+            Ok(())
+        } else {
+            Err(to_status(Refusal::NotAccepted))
+        }
     }
 
     fn is_late(&mut self, context: &mut Context<'_>) -> bool {
         let too_slow_at = self.too_slow_at;
-        let timer = self.timer.get_or_insert_with(|| Box::pin(sleep_until(too_slow_at)));
+        let timer = self
+            .timer
+            .get_or_insert_with(|| Box::pin(sleep_until(too_slow_at)));
         if timer.deadline() != too_slow_at {
             timer.as_mut().reset(too_slow_at);
         }
@@ -87,16 +103,23 @@ where
     type Data = Bytes;
     type Error = Status;
 
-    fn poll_frame(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Option<Result<Frame<Bytes>, Status>>> {
+    fn poll_frame(
+        mut self: Pin<&mut Self>,
+        context: &mut Context<'_>,
+    ) -> Poll<Option<Result<Frame<Bytes>, Status>>> {
         let frame = match Pin::new(&mut self.body).poll_frame(context) {
             Poll::Ready(Some(Ok(frame))) => frame,
-            Poll::Ready(Some(Err(error))) => return Poll::Ready(Some(Err(Status::from_error(error.into())))),
+            Poll::Ready(Some(Err(error))) => {
+                return Poll::Ready(Some(Err(Status::from_error(error.into()))));
+            }
             Poll::Ready(None) => return Poll::Ready(None),
             Poll::Pending if self.is_late(context) => return Poll::Ready(Some(Err(too_slow()))),
             Poll::Pending => return Poll::Pending,
         };
 
-        let recorded = frame.data_ref().map_or(Ok(()), |data| self.record_data(data));
+        let recorded = frame
+            .data_ref()
+            .map_or(Ok(()), |data| self.record_data(data));
         Poll::Ready(Some(recorded.map(|()| frame)))
     }
 
@@ -142,9 +165,16 @@ impl Framing {
     }
 
     fn process_data(&mut self, mut data: &[u8]) -> FramingProgress {
-        let mut progress = FramingProgress { has_completed: false, incomplete_bytes: 0 };
+        let mut progress = FramingProgress {
+            has_completed: false,
+            incomplete_bytes: 0,
+        };
         while !data.is_empty() {
-            let missing = if self.has_prefix() { self.missing_bytes } else { PREFIX_BYTES - self.prefix_bytes };
+            let missing = if self.has_prefix() {
+                self.missing_bytes
+            } else {
+                PREFIX_BYTES - self.prefix_bytes
+            };
             let (part, rest) = data.split_at(missing.min(data.len()));
             data = rest;
             progress.incomplete_bytes += part.len();
@@ -152,7 +182,10 @@ impl Framing {
 
             if self.has_prefix() && self.missing_bytes == 0 {
                 self.prefix_bytes = 0;
-                progress = FramingProgress { has_completed: true, incomplete_bytes: 0 };
+                progress = FramingProgress {
+                    has_completed: true,
+                    incomplete_bytes: 0,
+                };
             }
         }
 

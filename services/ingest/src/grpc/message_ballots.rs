@@ -15,7 +15,10 @@ pub(super) struct MessageNames {
 
 impl MessageNames {
     pub(super) fn from_message(message: &CastRequest) -> Self {
-        Self { contest: message.contest.clone(), fields: message.fields.clone() }
+        Self {
+            contest: message.contest.clone(),
+            fields: message.fields.clone(),
+        }
     }
 
     /// Takes over the names of a stream's next message.
@@ -37,8 +40,9 @@ impl MessageNames {
         let mut positions = Vec::with_capacity(self.fields.len());
         for name in &self.fields {
             let shown: String = name.chars().take(40).collect();
-            let position =
-                definition.guess_position(name).ok_or_else(|| format!("the contest has no field `{shown}`"))?;
+            let position = definition
+                .guess_position(name)
+                .ok_or_else(|| format!("the contest has no field `{shown}`"))?;
             if positions.contains(&position) {
                 return Err(format!("the field `{shown}` is listed twice"));
             }
@@ -56,8 +60,15 @@ pub(super) fn read_ballot<'a>(
     ballot: &'a proto::Ballot,
 ) -> BallotResult<'a> {
     if ballot.values.len() != positions.len() {
-        let message = format!("expected {} values, one per field that the message names", positions.len());
-        return Err(vec![BallotFault { field: String::new(), code: "wrong_count", message }]);
+        let message = format!(
+            "expected {} values, one per field that the message names",
+            positions.len()
+        );
+        return Err(vec![BallotFault {
+            field: String::new(),
+            code: "wrong_count",
+            message,
+        }]);
     }
 
     let mut values = vec![FieldValue::Missing; definition.fields.len()];
@@ -69,6 +80,10 @@ pub(super) fn read_ballot<'a>(
         };
     }
 
-    let voter = if ballot.voter.is_empty() { voter } else { &ballot.voter };
+    let voter = if ballot.voter.is_empty() {
+        voter
+    } else {
+        &ballot.voter
+    };
     definition.check_values(&ballot.id, voter, values)
 }

@@ -30,20 +30,35 @@ impl Ingest {
         headers: &HeaderMap,
         peer: Peer,
     ) -> Result<AdmittedRequest, Refusal> {
-        let AdmittedCaller { contest, sender } = self.admit_caller(&target.contest, target.kind, headers, peer).await?;
+        let AdmittedCaller { contest, sender } = self
+            .admit_caller(&target.contest, target.kind, headers, peer)
+            .await?;
         target.check_further_path(&contest.definition)?;
-        Ok(AdmittedRequest { contest, sender, voter: read_voter(headers)? })
+        Ok(AdmittedRequest {
+            contest,
+            sender,
+            voter: read_voter(headers)?,
+        })
     }
 }
 
 /// Returns the default voter from the header `X-Voter`.
 fn read_voter(headers: &HeaderMap) -> Result<Option<String>, Refusal> {
-    let Some(header) = single_header(headers, "x-voter")? else { return Ok(None) };
-    let text = std::str::from_utf8(header.as_bytes()).map_err(|_| invalid_voter("expected UTF-8"))?;
-    let voter = contests::ballot::parse_voter(text).map_err(|fault| invalid_voter(&fault.message))?;
+    let Some(header) = single_header(headers, "x-voter")? else {
+        return Ok(None);
+    };
+    let text =
+        std::str::from_utf8(header.as_bytes()).map_err(|_| invalid_voter("expected UTF-8"))?;
+    let voter =
+        contests::ballot::parse_voter(text).map_err(|fault| invalid_voter(&fault.message))?;
     Ok(voter.map(str::to_owned))
 }
 
 fn invalid_voter(why: &str) -> Refusal {
-    HttpError::new(StatusCode::BAD_REQUEST, "invalid-voter", format!("the header X-Voter: {why}")).into()
+    HttpError::new(
+        StatusCode::BAD_REQUEST,
+        "invalid-voter",
+        format!("the header X-Voter: {why}"),
+    )
+    .into()
 }

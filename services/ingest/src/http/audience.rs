@@ -4,7 +4,9 @@ mod ballot;
 mod sheet;
 mod visit;
 
-use audience::{Answers, Notice, Page, Sheet, Texts, has_sheet, show_choice_of_contests, vote_path};
+use audience::{
+    Answers, Notice, Page, Sheet, Texts, has_sheet, show_choice_of_contests, vote_path,
+};
 use axum::{
     Extension, Router,
     body::Body,
@@ -23,13 +25,20 @@ const MAX_FORM_BYTES: usize = 400 << 10;
 
 /// Returns the public routes.
 pub fn audience_routes(ingest: &Ingest) -> Router {
-    Router::new().route("/vote/{contest}", get(show_form).post(cast_form)).with_state(ingest.clone())
+    Router::new()
+        .route("/vote/{contest}", get(show_form).post(cast_form))
+        .with_state(ingest.clone())
 }
 
 impl Ingest {
     /// Returns the names of the contests that have an audience.
     pub fn list_public_names(&self) -> Vec<String> {
-        self.0.contests.list_public_contests().iter().map(|contest| contest.definition.name.clone()).collect()
+        self.0
+            .contests
+            .list_public_contests()
+            .iter()
+            .map(|contest| contest.definition.name.clone())
+            .collect()
     }
 
     /// Returns the start page of a listener for phones: the open contests, or a redirect if there is only one.
@@ -37,18 +46,28 @@ impl Ingest {
         let mut all = self.0.contests.list_public_contests();
         let resting = self.0.contests.list_resting_public();
         // The audience of another contest must not be led into a jury that asks for no code.
-        if all.iter().any(|contest| !contest.definition.voters.is_jury) || resting.iter().any(|(_, is_jury)| !is_jury) {
+        if all.iter().any(|contest| !contest.definition.voters.is_jury)
+            || resting.iter().any(|(_, is_jury)| !is_jury)
+        {
             all.retain(|contest| !contest.definition.has_open_jury());
         }
 
-        let open = all.iter().filter(|contest| contest.current_state() == ContestState::Open);
-        match open.map(|contest| &contest.definition).collect::<Vec<_>>().as_slice() {
+        let open = all
+            .iter()
+            .filter(|contest| contest.current_state() == ContestState::Open);
+        match open
+            .map(|contest| &contest.definition)
+            .collect::<Vec<_>>()
+            .as_slice()
+        {
             [only] => Redirect::to(&vote_path(&only.name)).into_response(),
             // Its page says whether it has ended, and leads to the results.
             [] if all.len() == 1 && resting.is_empty() => {
                 Redirect::to(&vote_path(&all[0].definition.name)).into_response()
             }
-            [] if all.is_empty() && resting.len() == 1 => Redirect::to(&vote_path(&resting[0].0)).into_response(),
+            [] if all.is_empty() && resting.len() == 1 => {
+                Redirect::to(&vote_path(&resting[0].0)).into_response()
+            }
             open => show_choice_of_contests(Texts::for_request(headers), open).into_response(),
         }
     }
@@ -73,7 +92,11 @@ async fn show_form(
     let visit = Visit::begin(&ingest, &name, peer, &headers, None).map_err(keep_link_valid)?;
 
     let parameters = Answers::parse(query.unwrap_or_default().as_bytes());
-    let show = if has_sheet(&visit.contest.definition) { sheet::open } else { ballot::show_form };
+    let show = if has_sheet(&visit.contest.definition) {
+        sheet::open
+    } else {
+        ballot::show_form
+    };
     Ok(show(&visit, &parameters))
 }
 
@@ -88,7 +111,11 @@ async fn cast_form(
     let body = axum::body::to_bytes(body, MAX_FORM_BYTES).await;
     let answers = body.as_deref().map(Answers::parse).unwrap_or_default();
 
-    ingest.0.contests.wake_contest(&name.to_ascii_lowercase()).await;
+    ingest
+        .0
+        .contests
+        .wake_contest(&name.to_ascii_lowercase())
+        .await;
     let visit = Visit::begin(&ingest, &name, peer, &headers, Some(&answers))?;
     let Ok(body) = body else {
         return Ok(ballot::show_again(
@@ -110,5 +137,9 @@ async fn cast_form(
 
 /// Replaces the status of a contest that is not open, because that is no error for a link.
 fn keep_link_valid(page: Page) -> Page {
-    if page.status == StatusCode::CONFLICT { page.with_status(StatusCode::OK) } else { page }
+    if page.status == StatusCode::CONFLICT {
+        page.with_status(StatusCode::OK)
+    } else {
+        page
+    }
 }

@@ -19,7 +19,8 @@ use crate::{
     refusal::Refusal,
 };
 
-const EXPECTED_TYPES: &str = "expected `Content-Type: application/json`, or `application/x-ndjson` for a stream";
+const EXPECTED_TYPES: &str =
+    "expected `Content-Type: application/json`, or `application/x-ndjson` for a stream";
 
 /// Maximum size of a body that is not a stream, in bytes.
 const MAX_BODY_BYTES: usize = 4 << 20;
@@ -40,31 +41,49 @@ pub(super) enum Format {
 impl Format {
     /// Returns the format that the media type names.
     pub(super) fn from_headers(headers: &HeaderMap) -> Result<Self, Refusal> {
-        let value = headers.get(header::CONTENT_TYPE).map_or(&b""[..], |v| v.as_bytes());
-        if headers.get(header::CONTENT_ENCODING).is_some_and(|e| e != "identity") {
+        let value = headers
+            .get(header::CONTENT_TYPE)
+            .map_or(&b""[..], |v| v.as_bytes());
+        if headers
+            .get(header::CONTENT_ENCODING)
+            .is_some_and(|e| e != "identity")
+        {
             return Err(unsupported_media_type("expected an uncompressed body"));
         }
         if value == b"application/json" {
             return Ok(Self::Json);
         }
 
-        let text = std::str::from_utf8(value).unwrap_or_default().to_ascii_lowercase();
+        let text = std::str::from_utf8(value)
+            .unwrap_or_default()
+            .to_ascii_lowercase();
         let (essence, parameters) = text.split_once(';').unwrap_or((&text, ""));
-        if parameters.contains("charset") && !["utf-8", "utf8"].iter().any(|name| parameters.contains(name)) {
+        if parameters.contains("charset")
+            && !["utf-8", "utf8"]
+                .iter()
+                .any(|name| parameters.contains(name))
+        {
             return Err(unsupported_media_type("expected UTF-8"));
         }
 
         match essence.trim() {
             "application/json" => Ok(Self::Json),
             "application/x-ndjson" | "application/ndjson" | "application/jsonl" => Ok(Self::Lines),
-            _ if is_form(headers) => Err(unsupported_media_type(&format!("{EXPECTED_TYPES}; {CURL_HINT}"))),
+            _ if is_form(headers) => Err(unsupported_media_type(&format!(
+                "{EXPECTED_TYPES}; {CURL_HINT}"
+            ))),
             _ => Err(unsupported_media_type(EXPECTED_TYPES)),
         }
     }
 }
 
 fn unsupported_media_type(detail: &str) -> Refusal {
-    HttpError::new(StatusCode::UNSUPPORTED_MEDIA_TYPE, "unsupported-media-type", detail).into()
+    HttpError::new(
+        StatusCode::UNSUPPORTED_MEDIA_TYPE,
+        "unsupported-media-type",
+        detail,
+    )
+    .into()
 }
 
 /// A complete body.
@@ -77,7 +96,10 @@ pub(super) struct WholeBody {
 impl WholeBody {
     /// Creates a body that was complete at the first read.
     fn new(body: Bytes) -> Result<Self, Refusal> {
-        Ok(Self { json: convert_to_utf8(body)?, upload: None })
+        Ok(Self {
+            json: convert_to_utf8(body)?,
+            upload: None,
+        })
     }
 
     /// Returns the body without a byte-order mark. UTF-16 with such a mark was converted to UTF-8; any other body is
@@ -101,7 +123,10 @@ pub(super) async fn read_whole_body<B>(
 where
     B: HttpBody<Data = Bytes> + Unpin + Send + 'static,
 {
-    let length = head.headers.get(header::CONTENT_LENGTH).and_then(|v| v.to_str().ok()?.parse::<usize>().ok());
+    let length = head
+        .headers
+        .get(header::CONTENT_LENGTH)
+        .and_then(|v| v.to_str().ok()?.parse::<usize>().ok());
     if length.is_some_and(|length| length > MAX_BODY_BYTES) {
         discard_body(head, body);
         return Err(too_large());
@@ -118,11 +143,20 @@ where
     if body.is_end_stream() {
         return WholeBody::new(first);
     }
-    Box::pin(read_pieces(first, body, IncompleteUpload::new(backpressure))).await
+    Box::pin(read_pieces(
+        first,
+        body,
+        IncompleteUpload::new(backpressure),
+    ))
+    .await
 }
 
 /// Reads a body in pieces. Memory grows with the received bytes, not with the announced length.
-async fn read_pieces<B>(first: Bytes, mut body: B, mut upload: IncompleteUpload) -> Result<WholeBody, Refusal>
+async fn read_pieces<B>(
+    first: Bytes,
+    mut body: B,
+    mut upload: IncompleteUpload,
+) -> Result<WholeBody, Refusal>
 where
     B: HttpBody<Data = Bytes> + Unpin + Send + 'static,
 {
@@ -143,10 +177,15 @@ where
 
         deadline.record_bytes(data.len());
         all.extend_from_slice(&data);
-        next = timeout_at(deadline.instant().min(end), read_piece(&mut body)).await.map_err(|_| too_slow())??;
+        next = timeout_at(deadline.instant().min(end), read_piece(&mut body))
+            .await
+            .map_err(|_| too_slow())??;
     }
 
-    Ok(WholeBody { json: convert_to_utf8(all.into())?, upload: Some(upload) })
+    Ok(WholeBody {
+        json: convert_to_utf8(all.into())?,
+        upload: Some(upload),
+    })
 }
 
 /// Returns the next piece of a stream; `None` at its end.
@@ -156,7 +195,9 @@ where
 {
     match read_piece(body).now_or_never() {
         Some(piece) => piece,
-        None => timeout(IDLE_TIMEOUT, read_piece(body)).await.map_err(|_| too_slow())?,
+        None => timeout(IDLE_TIMEOUT, read_piece(body))
+            .await
+            .map_err(|_| too_slow())?,
     }
 }
 
@@ -188,7 +229,8 @@ pub(super) fn too_slow() -> Refusal {
 }
 
 fn too_large() -> Refusal {
-    let detail =
-        format!("the body is larger than {MAX_BODY_BYTES} bytes; send more as NDJSON (`application/x-ndjson`)");
+    let detail = format!(
+        "the body is larger than {MAX_BODY_BYTES} bytes; send more as NDJSON (`application/x-ndjson`)"
+    );
     HttpError::new(StatusCode::PAYLOAD_TOO_LARGE, "too-large", detail).into()
 }

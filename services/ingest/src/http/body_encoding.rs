@@ -74,20 +74,39 @@ impl StreamEncoding {
         };
 
         if let Some((encoding, mark)) = Encoding::for_bom(&start) {
-            *self = if encoding == UTF_8 { Self::Utf8 } else { Self::Utf16(Box::new(encoding.new_decoder())) };
-            let rest = if encoding == UTF_8 { start.slice(mark..) } else { start };
+            *self = if encoding == UTF_8 {
+                Self::Utf8
+            } else {
+                Self::Utf16(Box::new(encoding.new_decoder()))
+            };
+            let rest = if encoding == UTF_8 {
+                start.slice(mark..)
+            } else {
+                start
+            };
             return self.decode_piece(rest);
         }
 
-        let is_part =
-            start.len() < MARK_BYTES && [&b"\xef\xbb"[..], b"\xff", b"\xfe"].iter().any(|m| m.starts_with(&start));
-        *self = if is_part { Self::PartialMark(start.to_vec()) } else { Self::Utf8 };
+        let is_part = start.len() < MARK_BYTES
+            && [&b"\xef\xbb"[..], b"\xff", b"\xfe"]
+                .iter()
+                .any(|m| m.starts_with(&start));
+        *self = if is_part {
+            Self::PartialMark(start.to_vec())
+        } else {
+            Self::Utf8
+        };
         Ok(if is_part { Bytes::new() } else { start })
     }
 }
 
 fn convert_utf16(decoder: &mut Decoder, piece: &[u8], last: bool) -> Result<Bytes, Refusal> {
-    let mut text = vec![0; decoder.max_utf8_buffer_length_without_replacement(piece.len()).unwrap_or_default()];
+    let mut text = vec![
+        0;
+        decoder
+            .max_utf8_buffer_length_without_replacement(piece.len())
+            .unwrap_or_default()
+    ];
     let (result, _, written) = decoder.decode_to_utf8_without_replacement(piece, &mut text, last);
     if matches!(result, DecoderResult::Malformed(..)) {
         let detail = "the stream started as UTF-16 but has invalid characters; send it as UTF-8";

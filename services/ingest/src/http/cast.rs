@@ -33,15 +33,24 @@ use crate::{
 impl Ingest {
     /// Answers a request that casts ballots. The head is boxed, because the future of each async function has room for
     /// its own copy of the arguments.
-    pub(crate) async fn cast_over_http<B>(&self, target: CastTarget, peer: Peer, head: Box<Parts>, body: B) -> Response
+    pub(crate) async fn cast_over_http<B>(
+        &self,
+        target: CastTarget,
+        peer: Peer,
+        head: Box<Parts>,
+        body: B,
+    ) -> Response
     where
         B: HttpBody<Data = Bytes> + Unpin + Send + 'static,
     {
         let origin = head.headers.get(header::ORIGIN).cloned();
-        let mut response = self.accept_ballots(target, peer, head, body).await.unwrap_or_else(|refusal| {
-            self.count_refusal(&refusal);
-            refusal.into_response()
-        });
+        let mut response = self
+            .accept_ballots(target, peer, head, body)
+            .await
+            .unwrap_or_else(|refusal| {
+                self.count_refusal(&refusal);
+                refusal.into_response()
+            });
 
         self.0.requests.count_response(response.status());
         if let Some(origin) = origin {
@@ -85,7 +94,11 @@ impl Ingest {
         drop(head);
 
         match body.json().iter().find(|b| !b.is_ascii_whitespace()) {
-            None => Err(HttpError::bad_request("empty-body", "expected a ballot, or an array of ballots").into()),
+            None => Err(HttpError::bad_request(
+                "empty-body",
+                "expected a ballot, or an array of ballots",
+            )
+            .into()),
             Some(b'[') => Box::pin(self.cast_array(admitted, body)).await,
             Some(_) => self.cast_single(&admitted, body).await,
         }
@@ -107,14 +120,32 @@ impl Ingest {
     fn check_head(&self, headers: &HeaderMap, uri: &Uri) -> Result<(), Refusal> {
         single_header(headers, &header::HOST)?;
         self.check_origin(headers, uri)?;
-        if self.0.commit.backpressure.accepts_requests() { Ok(()) } else { Err(Refusal::NotAccepted) }
+        if self.0.commit.backpressure.accepts_requests() {
+            Ok(())
+        } else {
+            Err(Refusal::NotAccepted)
+        }
     }
 
-    async fn cast_single(&self, request: &AdmittedRequest, body: WholeBody) -> Result<Response, Refusal> {
-        let AdmittedRequest { contest, sender, voter } = request;
+    async fn cast_single(
+        &self,
+        request: &AdmittedRequest,
+        body: WholeBody,
+    ) -> Result<Response, Refusal> {
+        let AdmittedRequest {
+            contest,
+            sender,
+            voter,
+        } = request;
         let UnconfirmedBallot { id, ticket } = {
-            let parsed = contest.definition.parse_ballot(body.json(), voter.as_deref());
-            let parsed = parsed.and_then(|ballot| contest.admit_ballot(sender, ballot).map_err(BallotError::Invalid));
+            let parsed = contest
+                .definition
+                .parse_ballot(body.json(), voter.as_deref());
+            let parsed = parsed.and_then(|ballot| {
+                contest
+                    .admit_ballot(sender, ballot)
+                    .map_err(BallotError::Invalid)
+            });
             let ballot = parsed.map_err(|error| match error {
                 BallotError::Json(error) => Refusal::from(BodyError::from(error)),
                 BallotError::Invalid(faults) => {
@@ -131,20 +162,39 @@ impl Ingest {
             BatchOutcome::Confirmed => Ok(response::respond_to_single(&id)),
             BatchOutcome::Unknown => {
                 let ids = Some(IdRange::one(id));
-                Err(Refusal::OutcomeUnknown(PartialResult { ids, ..PartialResult::default() }))
+                Err(Refusal::OutcomeUnknown(PartialResult {
+                    ids,
+                    ..PartialResult::default()
+                }))
             }
             BatchOutcome::NotAccepted => Err(Refusal::NotAccepted),
         }
     }
 
-    async fn cast_array(&self, request: AdmittedRequest, body: WholeBody) -> Result<Response, Refusal> {
-        let AdmittedRequest { contest, sender, voter } = request;
+    async fn cast_array(
+        &self,
+        request: AdmittedRequest,
+        body: WholeBody,
+    ) -> Result<Response, Refusal> {
+        let AdmittedRequest {
+            contest,
+            sender,
+            voter,
+        } = request;
         let mut collector = BallotCollector::new(self, contest.clone(), sender);
         // The ballots borrow the body, which is dropped before the wait below, because `collector` has copied them.
         {
-            let ballots = contest.definition.parse_ballots(body.json(), voter.as_deref(), MAX_ARRAY_BALLOTS)?;
+            let ballots = contest.definition.parse_ballots(
+                body.json(),
+                voter.as_deref(),
+                MAX_ARRAY_BALLOTS,
+            )?;
             if ballots.is_empty() {
-                return Err(HttpError::unprocessable("empty-array", "expected at least one ballot").into());
+                return Err(HttpError::unprocessable(
+                    "empty-array",
+                    "expected at least one ballot",
+                )
+                .into());
             }
 
             // An array that is not UTF-8 is refused as a whole. Otherwise, of an array in Latin-1, only the ballots
@@ -152,7 +202,10 @@ impl Ingest {
             if ballots.iter().any(Result::is_err)
                 && let Some(error) = encoding_error(body.json())
             {
-                return Err(encoding_refusal(&error, &format!("line {}, column {}", error.line, error.column)));
+                return Err(encoding_refusal(
+                    &error,
+                    &format!("line {}, column {}", error.line, error.column),
+                ));
             }
 
             for (position, ballot) in (0..).zip(ballots) {

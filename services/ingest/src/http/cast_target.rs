@@ -32,9 +32,18 @@ impl CastTarget {
     /// Parses `/votes[/<contest>[/…]]`, `/scores[/<contest>[/…]]` or `/contests/<contest>/ballots`.
     fn parse_path(path: &str, votes_contest: &str, scores_contest: &str) -> Option<Self> {
         let (kind, contest) = match path.as_bytes().get(1)? {
-            b'v' => (Some(ContestKind::Votes), parse_short_path(path, "/votes", votes_contest)?),
-            b's' => (Some(ContestKind::Scores), parse_short_path(path, "/scores", scores_contest)?),
-            b'c' => (None, path.strip_prefix("/contests/")?.strip_suffix("/ballots")?),
+            b'v' => (
+                Some(ContestKind::Votes),
+                parse_short_path(path, "/votes", votes_contest)?,
+            ),
+            b's' => (
+                Some(ContestKind::Scores),
+                parse_short_path(path, "/scores", scores_contest)?,
+            ),
+            b'c' => (
+                None,
+                path.strip_prefix("/contests/")?.strip_suffix("/ballots")?,
+            ),
             _ => return None,
         };
 
@@ -43,16 +52,27 @@ impl CastTarget {
             Some(parts) => parts,
             None => (contest, ""),
         };
-        (!contest.is_empty()).then(|| Self { contest: contest.into(), kind, further_path: further_path.into() })
+        (!contest.is_empty()).then(|| Self {
+            contest: contest.into(),
+            kind,
+            further_path: further_path.into(),
+        })
     }
 
     /// Refuses a further path by which the sender may mean something: another route, or a value of the ballot.
     pub(super) fn check_further_path(&self, definition: &Definition) -> Result<(), HttpError> {
         let refuse = |detail: String| Err(HttpError::bad_request("invalid-path", detail));
-        for segment in self.further_path.split('/').filter(|segment| !segment.is_empty()) {
+        for segment in self
+            .further_path
+            .split('/')
+            .filter(|segment| !segment.is_empty())
+        {
             let segment = percent_decode_str(segment).decode_utf8_lossy();
             if segment == "." || segment == ".." || segment.contains(['/', '\\']) {
-                return refuse("the path has a dot segment or an encoded slash; end it with the contest".to_owned());
+                return refuse(
+                    "the path has a dot segment or an encoded slash; end it with the contest"
+                        .to_owned(),
+                );
             }
 
             for field in definition.fields.iter().filter(|field| field.draw) {
@@ -72,5 +92,9 @@ impl CastTarget {
 /// Returns the contest that follows a prefix, or the default one if nothing follows.
 fn parse_short_path<'a>(path: &'a str, prefix: &str, default: &'a str) -> Option<&'a str> {
     let rest = path.strip_prefix(prefix)?;
-    if rest.is_empty() { Some(default) } else { rest.strip_prefix('/') }
+    if rest.is_empty() {
+        Some(default)
+    } else {
+        rest.strip_prefix('/')
+    }
 }

@@ -16,7 +16,10 @@ pub fn answer_preflight(guard: &Guard, headers: &HeaderMap) -> Option<Response> 
     headers.insert(header::ACCESS_CONTROL_ALLOW_ORIGIN, origin.clone());
     for (name, value) in [
         (header::ACCESS_CONTROL_ALLOW_METHODS, "POST"),
-        (header::ACCESS_CONTROL_ALLOW_HEADERS, "authorization, content-type, x-voter"),
+        (
+            header::ACCESS_CONTROL_ALLOW_HEADERS,
+            "authorization, content-type, x-voter",
+        ),
         (header::ACCESS_CONTROL_MAX_AGE, "600"),
         (header::VARY, "origin"),
     ] {
@@ -35,7 +38,10 @@ pub(super) fn allow_origin(guard: &Guard, origin: HeaderValue, response: &mut Re
     headers.append(header::VARY, HeaderValue::from_static("origin"));
     if may_read(guard, &origin) {
         headers.insert(header::ACCESS_CONTROL_ALLOW_ORIGIN, origin);
-        headers.insert(header::ACCESS_CONTROL_EXPOSE_HEADERS, HeaderValue::from_static("retry-after"));
+        headers.insert(
+            header::ACCESS_CONTROL_EXPOSE_HEADERS,
+            HeaderValue::from_static("retry-after"),
+        );
     }
 }
 

@@ -61,12 +61,18 @@ pub(super) async fn put_gate(
     let now = Timestamp::now();
     // A time in the past becomes now, because ballots accepted until now count. If a close took effect in the past,
     // standings could also become final while other processes still accept ballots.
-    let step = GateStep { open: command.open, at: command.at.unwrap_or(now).max(now) };
+    let step = GateStep {
+        open: command.open,
+        at: command.at.unwrap_or(now).max(now),
+    };
 
     let records = &ingest.0.contests.records.in_edition(contest.edition);
     let known = contest.known_gate();
     // A failure of this read proves that nothing was written.
-    let later = records.read_gate_after(&name, known.number).await.map_err(|error| gate_not_changed(&name, error))?;
+    let later = records
+        .read_gate_after(&name, known.number)
+        .await
+        .map_err(|error| gate_not_changed(&name, error))?;
     let current = later.unwrap_or(known);
 
     let rules = contest.definition.voters;
@@ -82,51 +88,95 @@ pub(super) async fn put_gate(
     // If a command has already closed the contest, another one is not stored, because final standings would stop being
     // final for some seconds. If only the schedule closed it, the command is stored, because the schedule may be
     // extended.
-    let changes_nothing = !step.open && current.gate.is_closed_by_command(&contest.definition.open, now);
-    let changed = if changes_nothing { current.clone() } else { store_command(records, &name, step).await? };
+    let changes_nothing = !step.open
+        && current
+            .gate
+            .is_closed_by_command(&contest.definition.open, now);
+    let changed = if changes_nothing {
+        current.clone()
+    } else {
+        store_command(records, &name, step).await?
+    };
     contest.set_gate(&changed);
 
     if !changes_nothing {
-        let [before, after] = [&current, &changed].map(|known| known.gate.state_at(&contest.definition.open, now));
+        let [before, after] =
+            [&current, &changed].map(|known| known.gate.state_at(&contest.definition.open, now));
         if before == after {
             tracing::info!(contest = name, open = step.open, at = %step.at, actor = caller.actor, "contest gate changed");
         } else {
-            let request = LoggedRequest { actor: &caller.actor, traceparent: &trace::request_traceparent(&headers) };
+            let request = LoggedRequest {
+                actor: &caller.actor,
+                traceparent: &trace::request_traceparent(&headers),
+            };
             contest.log_state(after, "gate changed", Some(request));
         }
 
-        let action = if step.open { "contest.opened" } else { "contest.closed" };
-        caller.record_change(&ingest.0.context.records, action, &name, &format!("from {:.0}", step.at)).await;
+        let action = if step.open {
+            "contest.opened"
+        } else {
+            "contest.closed"
+        };
+        caller
+            .record_change(
+                &ingest.0.context.records,
+                action,
+                &name,
+                &format!("from {:.0}", step.at),
+            )
+            .await;
     }
 
     // Responds only when every process knows the command, because the client may use any of them next.
     tokio::time::sleep(PROPAGATION_TIME).await;
 
-    let planned = current.gate.steps.into_iter().filter(|earlier| earlier.at > now);
+    let planned = current
+        .gate
+        .steps
+        .into_iter()
+        .filter(|earlier| earlier.at > now);
     let state = contest.current_state();
     let closed_from = if step.open { now } else { step.at };
-    let next_opening = changed.gate.next_opening(&contest.definition.open, closed_from);
+    let next_opening = changed
+        .gate
+        .next_opening(&contest.definition.open, closed_from);
     Ok(Json(GateChange {
         contest: name,
         state,
-        removed_steps: planned.filter(|earlier| !changed.gate.steps.contains(earlier)).collect(),
-        opens_at: if step.open && state == ContestState::Open { None } else { next_opening },
+        removed_steps: planned
+            .filter(|earlier| !changed.gate.steps.contains(earlier))
+            .collect(),
+        opens_at: if step.open && state == ContestState::Open {
+            None
+        } else {
+            next_opening
+        },
         gate: changed.gate,
     }))
 }
 
 /// Stores a command and returns the resulting gate.
-async fn store_command(records: &ContestRecords, contest: &str, step: GateStep) -> Result<NumberedGate, HttpError> {
-    let changed = records.change_gate(contest, |gate| gate.add_command(step, Timestamp::now())).await;
+async fn store_command(
+    records: &ContestRecords,
+    contest: &str,
+    step: GateStep,
+) -> Result<NumberedGate, HttpError> {
+    let changed = records
+        .change_gate(contest, |gate| gate.add_command(step, Timestamp::now()))
+        .await;
     changed.map_err(|error| match error {
-        GateChangeError::Refused(too_many) => HttpError::conflict("too-many-changes", too_many.to_string()),
+        GateChangeError::Refused(too_many) => {
+            HttpError::conflict("too-many-changes", too_many.to_string())
+        }
         GateChangeError::Store(error) => gate_change_unknown(contest, error),
     })
 }
 
 /// Returns the error for a store that failed before anything was written.
 fn gate_not_changed(contest: &str, error: blobs::Error) -> HttpError {
-    let blobs::Error::Unavailable(reason) = error else { return error.into() };
+    let blobs::Error::Unavailable(reason) = error else {
+        return error.into();
+    };
     tracing::warn!(contest, reason, "contest gate not changed");
     HttpError::unavailable(format!(
         "the gate of `{contest}` was not changed, because blob storage does not answer and other processes could not \
@@ -136,7 +186,9 @@ fn gate_not_changed(contest: &str, error: blobs::Error) -> HttpError {
 
 /// Returns the error for a store that failed while the change was written.
 pub(super) fn gate_change_unknown(contest: &str, error: blobs::Error) -> HttpError {
-    let blobs::Error::Unavailable(reason) = error else { return error.into() };
+    let blobs::Error::Unavailable(reason) = error else {
+        return error.into();
+    };
     tracing::warn!(contest, reason, "contest gate may or may not have changed");
     let detail = format!(
         "blob storage did not confirm the change of `{contest}` in time, so it may or may not apply; send it again, \

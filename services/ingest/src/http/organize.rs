@@ -84,19 +84,28 @@ pub(super) async fn put_contest(
 ) -> Result<Json<StoredContest>, HttpError> {
     caller.require_organizer()?;
 
-    let expected =
-        request.headers().get(header::IF_MATCH).map(|tag| String::from_utf8_lossy(tag.as_bytes()).into_owned());
-    let expected_revision = expected.as_deref().map(|tag| tag.trim_matches('"')).filter(|tag| *tag != "*");
+    let expected = request
+        .headers()
+        .get(header::IF_MATCH)
+        .map(|tag| String::from_utf8_lossy(tag.as_bytes()).into_owned());
+    let expected_revision = expected
+        .as_deref()
+        .map(|tag| tag.trim_matches('"'))
+        .filter(|tag| *tag != "*");
     let traceparent = &trace::request_traceparent(request.headers());
 
     let existing = ingest.load_contest(&name).await?;
-    let (mut definition, mut warnings) = read_definition(&existing, &name, options.create, request).await?;
+    let (mut definition, mut warnings) =
+        read_definition(&existing, &name, options.create, request).await?;
 
     // A sender that names the revision knows its edits.
     if expected_revision.is_none()
         && let Ok(existing) = &existing
     {
-        if let Some(kept) = definition.keep_edited_texts(&existing.definition).map_err(refuse_contest)? {
+        if let Some(kept) = definition
+            .keep_edited_texts(&existing.definition)
+            .map_err(refuse_contest)?
+        {
             definition = kept;
             let message = "earlier renames stay, and so do removals of typed texts; `marea contest rename` and `add-choice` take them back";
             warnings.push(Problem::warning("edits_kept", message).at("fields"));
@@ -116,19 +125,37 @@ pub(super) async fn put_contest(
     if let Ok(existing) = existing {
         let left_out = definition.warn_about_earlier_ballots(&existing.definition);
         // The change is stored, so a failure must not hide the warnings.
-        if !left_out.is_empty() && ingest.0.contests.has_ballots(&existing.log_name()).await.unwrap_or(true) {
+        if !left_out.is_empty()
+            && ingest
+                .0
+                .contests
+                .has_ballots(&existing.log_name())
+                .await
+                .unwrap_or(true)
+        {
             warnings.extend(left_out);
         }
     }
 
     if !options.dry_run {
-        let action = if created { "contest.created" } else { "contest.changed" };
+        let action = if created {
+            "contest.created"
+        } else {
+            "contest.changed"
+        };
         let detail = format!("revision {}", definition.revision());
-        caller.record_change(&ingest.0.context.records, action, &name, &detail).await;
+        caller
+            .record_change(&ingest.0.context.records, action, &name, &detail)
+            .await;
         tokio::time::sleep(PROPAGATION_TIME).await;
     }
 
-    Ok(Json(StoredContest { contest: name, revision: definition.revision().to_string(), created, warnings }))
+    Ok(Json(StoredContest {
+        contest: name,
+        revision: definition.revision().to_string(),
+        created,
+        warnings,
+    }))
 }
 
 async fn read_definition(
@@ -138,10 +165,23 @@ async fn read_definition(
     request: Request,
 ) -> Result<(Definition, Vec<Problem>), HttpError> {
     let is_template = has_media_type(request.headers(), &["application/json"]);
-    if !is_template && !has_media_type(request.headers(), &["application/yaml", "application/x-yaml", "text/yaml"]) {
+    if !is_template
+        && !has_media_type(
+            request.headers(),
+            &["application/yaml", "application/x-yaml", "text/yaml"],
+        )
+    {
         let expected = "expected a file as application/yaml, or the answers for a template as application/json";
-        let detail = if is_form(request.headers()) { format!("{expected}; {CURL_HINT}") } else { expected.to_owned() };
-        return Err(HttpError::new(StatusCode::UNSUPPORTED_MEDIA_TYPE, "unsupported-media-type", detail));
+        let detail = if is_form(request.headers()) {
+            format!("{expected}; {CURL_HINT}")
+        } else {
+            expected.to_owned()
+        };
+        return Err(HttpError::new(
+            StatusCode::UNSUPPORTED_MEDIA_TYPE,
+            "unsupported-media-type",
+            detail,
+        ));
     }
 
     let body = read_body(request).await?;
@@ -151,15 +191,20 @@ async fn read_definition(
 
     let parsed = if is_template {
         let answers = serde_json::from_str::<TemplateAnswers>(text);
-        let mut answers = answers.map_err(|error| HttpError::bad_request("invalid-json", error.to_string()))?;
+        let mut answers =
+            answers.map_err(|error| HttpError::bad_request("invalid-json", error.to_string()))?;
         match existing {
             _ if must_be_new => {}
             Ok(existing) => answers.keep_rules_of(&existing.definition),
             // The contest may exist, and would lose its rules.
-            Err(ContestAbsence::Loading) => return Err(explain_absence(name, ContestAbsence::Loading)),
+            Err(ContestAbsence::Loading) => {
+                return Err(explain_absence(name, ContestAbsence::Loading));
+            }
             Err(_) => {}
         }
-        answers.to_definition(name).map(|definition| (definition, vec![]))
+        answers
+            .to_definition(name)
+            .map(|definition| (definition, vec![]))
     } else {
         Definition::parse_with_warnings(text)
     };
@@ -173,8 +218,13 @@ async fn read_definition(
     };
 
     if definition.name != name {
-        let message = format!("the file defines `{}`, so send it to that name", definition.name);
-        return Err(refuse_contest(vec![Problem::error("contradiction", message).at("name")]));
+        let message = format!(
+            "the file defines `{}`, so send it to that name",
+            definition.name
+        );
+        return Err(refuse_contest(vec![
+            Problem::error("contradiction", message).at("name"),
+        ]));
     }
 
     Ok((definition, warnings))
@@ -205,11 +255,18 @@ pub(super) async fn withdraw_contest(
     caller.require_organizer()?;
 
     let traceparent = &trace::request_traceparent(&headers);
-    let change =
-        ContestChange { caller: &caller, traceparent, is_dry_run: false, must_be_new: false, expected_revision: None };
+    let change = ContestChange {
+        caller: &caller,
+        traceparent,
+        is_dry_run: false,
+        must_be_new: false,
+        expected_revision: None,
+    };
     Box::pin(ingest.0.contests.organize(&name, None, change)).await?;
 
-    caller.record_change(&ingest.0.context.records, "contest.withdrawn", &name, "").await;
+    caller
+        .record_change(&ingest.0.context.records, "contest.withdrawn", &name, "")
+        .await;
     tokio::time::sleep(PROPAGATION_TIME).await;
     Ok(StatusCode::NO_CONTENT)
 }
@@ -244,13 +301,20 @@ pub(super) async fn list_codes(
     let contest = ingest.find_managed_contest(&name, &caller).await?;
 
     let from = from.unwrap_or(1);
-    if contest.definition.audience.is_none_or(|audience| audience.voters != VoterProof::Code) {
+    if contest
+        .definition
+        .audience
+        .is_none_or(|audience| audience.voters != VoterProof::Code)
+    {
         return Err(HttpError::not_found(format!(
             "`{name}` has no codes, because its `audience.voters` is not `code`"
         )));
     }
     if !(1..=MAX_LISTED_CODES).contains(&count) {
-        return Err(HttpError::invalid_parameter("count", format!("expected 1 to {MAX_LISTED_CODES}")));
+        return Err(HttpError::invalid_parameter(
+            "count",
+            format!("expected 1 to {MAX_LISTED_CODES}"),
+        ));
     }
     if !(1..=audience::MAX_CODES + 1 - count).contains(&from) {
         return Err(HttpError::invalid_parameter(
@@ -259,10 +323,25 @@ pub(super) async fn list_codes(
         ));
     }
 
-    tracing::info!(contest = name, from, count, actor = caller.actor, "codes listed");
-    let codes = (from..from + count).map(|number| contest.signer.create_code(number)).collect();
+    tracing::info!(
+        contest = name,
+        from,
+        count,
+        actor = caller.actor,
+        "codes listed"
+    );
+    let codes = (from..from + count)
+        .map(|number| contest.signer.create_code(number))
+        .collect();
     let public_url = ingest.find_public_url();
-    Ok(([("cache-control", "no-store")], Json(Codes { from, codes, public_url })))
+    Ok((
+        [("cache-control", "no-store")],
+        Json(Codes {
+            from,
+            codes,
+            public_url,
+        }),
+    ))
 }
 
 /// List problems of contest files
@@ -278,5 +357,7 @@ pub(super) async fn list_file_problems(
     Query(NoParameters {}): Query<NoParameters>,
 ) -> Result<Json<ContestFiles>, HttpError> {
     caller.require_scope(Scope::Admin)?;
-    Ok(Json(ContestFiles { problems: ingest.0.contests.list_problems() }))
+    Ok(Json(ContestFiles {
+        problems: ingest.0.contests.list_problems(),
+    }))
 }

@@ -19,7 +19,11 @@ use crate::{
 
 impl From<IdRange> for Ids {
     fn from(IdRange { first, last }: IdRange) -> Self {
-        if first == last { Self::One([first]) } else { Self::Range { first, last } }
+        if first == last {
+            Self::One([first])
+        } else {
+            Self::Range { first, last }
+        }
     }
 }
 
@@ -47,7 +51,10 @@ pub struct BallotProblem {
     accepted: u64,
 }
 
-#[expect(clippy::trivially_copy_pass_by_ref, reason = "serde passes a reference")]
+#[expect(
+    clippy::trivially_copy_pass_by_ref,
+    reason = "serde passes a reference"
+)]
 fn is_zero(n: &u64) -> bool {
     *n == 0
 }
@@ -66,8 +73,17 @@ impl BallotProblem {
     }
 
     fn with_ballots(self, ballots: PartialResult) -> Self {
-        let PartialResult { ids, accepted, rejected } = ballots;
-        Self { ids: ids.map(Ids::from), accepted, errors: rejected, ..self }
+        let PartialResult {
+            ids,
+            accepted,
+            rejected,
+        } = ballots;
+        Self {
+            ids: ids.map(Ids::from),
+            accepted,
+            errors: rejected,
+            ..self
+        }
     }
 
     /// Describes a refusal. Returns the error of a [`Refusal::Other`] unchanged, because `HttpError` has its own
@@ -81,7 +97,8 @@ impl BallotProblem {
             Refusal::OutcomeUnknown(ballots) => {
                 let detail = "the broker did not confirm in time, so the ballots may or may not count; send them again \
                               with the given `ids`, which cannot count twice. `errors` lists invalid ballots";
-                Self::new(StatusCode::SERVICE_UNAVAILABLE, "outcome-unknown", detail).with_ballots(ballots)
+                Self::new(StatusCode::SERVICE_UNAVAILABLE, "outcome-unknown", detail)
+                    .with_ballots(ballots)
             }
             Refusal::Ended(error, ballots) => {
                 let before = match ballots.accepted {
@@ -96,7 +113,11 @@ impl BallotProblem {
                 Self::new(error.status(), error.code(), &detail).with_ballots(ballots)
             }
             Refusal::NoneValid(errors) if is_rate_limited(&errors) => {
-                let problem = Self::new(StatusCode::TOO_MANY_REQUESTS, "rate-limited", &errors[0].message);
+                let problem = Self::new(
+                    StatusCode::TOO_MANY_REQUESTS,
+                    "rate-limited",
+                    &errors[0].message,
+                );
                 Self { errors, ..problem }
             }
             Refusal::NoneValid(errors) => {
@@ -116,12 +137,18 @@ impl IntoResponse for Refusal {
             Err(error) => return error.into_response(),
         };
 
-        let status = StatusCode::from_u16(problem.status).expect("the problem was created with a valid status");
+        let status = StatusCode::from_u16(problem.status)
+            .expect("the problem was created with a valid status");
         let body = serde_json::to_vec(&problem).expect("a problem has string keys only");
         let mut response = create_response(status, "application/problem+json", body);
 
-        if matches!(status, StatusCode::SERVICE_UNAVAILABLE | StatusCode::TOO_MANY_REQUESTS) {
-            response.headers_mut().insert(header::RETRY_AFTER, HeaderValue::from_static("1"));
+        if matches!(
+            status,
+            StatusCode::SERVICE_UNAVAILABLE | StatusCode::TOO_MANY_REQUESTS
+        ) {
+            response
+                .headers_mut()
+                .insert(header::RETRY_AFTER, HeaderValue::from_static("1"));
         }
         response
     }
@@ -154,11 +181,28 @@ pub(super) fn respond_with_result(result: CastResult) -> Result<Response, Refusa
         BatchOutcome::Confirmed => {}
     }
 
-    let CastResult { accepted, ids, rejected, rejections, .. } = result;
-    let Some(ids) = ids.map(Ids::from) else { return Err(Refusal::NoneValid(rejected)) };
-    let body = CastAnswer { accepted, ids, rejected, rejections };
+    let CastResult {
+        accepted,
+        ids,
+        rejected,
+        rejections,
+        ..
+    } = result;
+    let Some(ids) = ids.map(Ids::from) else {
+        return Err(Refusal::NoneValid(rejected));
+    };
+    let body = CastAnswer {
+        accepted,
+        ids,
+        rejected,
+        rejections,
+    };
     let body = serde_json::to_vec(&body).expect("a response has string keys only");
-    Ok(create_response(StatusCode::ACCEPTED, "application/json", body))
+    Ok(create_response(
+        StatusCode::ACCEPTED,
+        "application/json",
+        body,
+    ))
 }
 
 /// Returns the refusal of a stream that ended early, with the result of the ballots before it.
@@ -173,6 +217,8 @@ pub(super) fn create_stream_refusal(error: HttpError, result: CastResult) -> Ref
 fn create_response(status: StatusCode, kind: &'static str, body: Vec<u8>) -> Response {
     let mut response = Response::new(Body::from(body));
     *response.status_mut() = status;
-    response.headers_mut().insert(header::CONTENT_TYPE, HeaderValue::from_static(kind));
+    response
+        .headers_mut()
+        .insert(header::CONTENT_TYPE, HeaderValue::from_static(kind));
     response
 }

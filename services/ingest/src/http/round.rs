@@ -65,13 +65,30 @@ pub(super) async fn put_round(
     match records.change_gate(&name, start).await {
         Ok(changed) => {
             contest.set_gate(&changed);
-            let request = LoggedRequest { actor: &caller.actor, traceparent: &trace::request_traceparent(&headers) };
-            contest.log_state(contest.current_state(), &format!("cleared for round {round}"), Some(request));
-            caller.record_change(&ingest.0.context.records, "contest.cleared", &name, &format!("round {round}")).await;
+            let request = LoggedRequest {
+                actor: &caller.actor,
+                traceparent: &trace::request_traceparent(&headers),
+            };
+            contest.log_state(
+                contest.current_state(),
+                &format!("cleared for round {round}"),
+                Some(request),
+            );
+            caller
+                .record_change(
+                    &ingest.0.context.records,
+                    "contest.cleared",
+                    &name,
+                    &format!("round {round}"),
+                )
+                .await;
         }
         Err(GateChangeError::Refused(current)) if current == round => {}
         Err(GateChangeError::Refused(current)) => {
-            let detail = format!("`{name}` is in round {current}, so the next one is {}", current.next());
+            let detail = format!(
+                "`{name}` is in round {current}, so the next one is {}",
+                current.next()
+            );
             return Err(HttpError::conflict("wrong-round", detail));
         }
         Err(GateChangeError::Store(error)) => return Err(gate_change_unknown(&name, error)),
@@ -83,5 +100,11 @@ pub(super) async fn put_round(
 
     let contest = ingest.find_managed_contest(&name, &caller).await?;
     let gate = contest.known_gate().gate;
-    Ok(Json(GateChange { contest: name, state: contest.current_state(), gate, removed_steps: vec![], opens_at: None }))
+    Ok(Json(GateChange {
+        contest: name,
+        state: contest.current_state(),
+        gate,
+        removed_steps: vec![],
+        opens_at: None,
+    }))
 }

@@ -13,7 +13,8 @@ use utoipa_axum::{router::OpenApiRouter, routes};
 
 use super::{audience_routes, gate, organize, response::BallotProblem, round, strike};
 use crate::{
-    active_contests::ContestAbsence, admission::explain_absence, refusal::Refusal, service::Ingest, voters::Peer,
+    active_contests::ContestAbsence, admission::explain_absence, refusal::Refusal, service::Ingest,
+    voters::Peer,
 };
 
 /// Schemas of response bodies that `IntoResponses` does not add.
@@ -92,7 +93,9 @@ async fn cast_ballots(ingest: Ingest, request: Request) -> Response {
         Some(target) => {
             let (head, body) = request.into_parts();
             let peer = head.extensions.get::<Peer>().copied().unwrap_or_default();
-            ingest.cast_over_http(target, peer, Box::new(head), body).await
+            ingest
+                .cast_over_http(target, peer, Box::new(head), body)
+                .await
         }
         // The name of the contest is empty, as in /contests//ballots.
         None => Refusal::from(explain_absence("", ContestAbsence::Missing)).into_response(),

@@ -27,7 +27,8 @@ use super::{
     response,
 };
 use crate::{
-    ballot_collector::BallotCollector, group_commit::IncompleteUpload, refusal::Refusal, service::Ingest, voters::Peer,
+    ballot_collector::BallotCollector, group_commit::IncompleteUpload, refusal::Refusal,
+    service::Ingest, voters::Peer,
 };
 
 /// Byte-order mark of UTF-8.
@@ -100,12 +101,25 @@ async fn wait_for_memory(ingest: &Ingest) -> bool {
 
 impl<'a> BallotStream<'a> {
     fn new(ingest: &'a Ingest, request: AdmittedRequest, token: Option<HeaderValue>) -> Self {
-        let collector = BallotCollector::new(ingest, request.contest.clone(), request.sender.clone());
+        let collector =
+            BallotCollector::new(ingest, request.contest.clone(), request.sender.clone());
         let line = IncompleteLine::new(IncompleteUpload::new(&ingest.0.commit.backpressure));
-        let credentials = token.map(|token| (header::AUTHORIZATION, token)).into_iter().collect();
+        let credentials = token
+            .map(|token| (header::AUTHORIZATION, token))
+            .into_iter()
+            .collect();
         let encoding = StreamEncoding::default();
         let admitted_at = Instant::now();
-        Self { ingest, collector, request, credentials, admitted_at, encoding, line, position: 0 }
+        Self {
+            ingest,
+            collector,
+            request,
+            credentials,
+            admitted_at,
+            encoding,
+            line,
+            position: 0,
+        }
     }
 
     /// Casts the ballots until the stream ends. An error ends it early.
@@ -146,9 +160,16 @@ impl<'a> BallotStream<'a> {
         }
 
         let contest = &self.request.contest.definition.name;
-        let admitted = self.ingest.admit_caller(contest, None, &self.credentials, Peer::default()).await?;
+        let admitted = self
+            .ingest
+            .admit_caller(contest, None, &self.credentials, Peer::default())
+            .await?;
         if admitted.sender.tenant != self.request.sender.tenant {
-            return Err(HttpError::conflict("token-changed", "the token now belongs to another tenant").into());
+            return Err(HttpError::conflict(
+                "token-changed",
+                "the token now belongs to another tenant",
+            )
+            .into());
         }
 
         self.admitted_at = Instant::now();
@@ -157,13 +178,18 @@ impl<'a> BallotStream<'a> {
 
     /// Continues with the contest's current revision, if it accepts ballots.
     fn follow_contest(&mut self) -> Result<(), Refusal> {
-        let current = self.ingest.find_open_contest(&self.request.contest.definition.name, None)?;
+        let current = self
+            .ingest
+            .find_open_contest(&self.request.contest.definition.name, None)?;
         if Arc::ptr_eq(&current, &self.request.contest) {
             return Ok(());
         }
 
         if current.definition.tokens && self.request.sender.tenant.is_empty() {
-            let detail = format!("the contest `{}` now requires a token", current.definition.name);
+            let detail = format!(
+                "the contest `{}` now requires a token",
+                current.definition.name
+            );
             return Err(HttpError::conflict("contest-changed", detail).into());
         }
 
@@ -186,12 +212,17 @@ impl<'a> BallotStream<'a> {
 
             if self.position == u32::MAX {
                 return Err(too_large(
-                    "expected at most 4,294,967,295 lines per request; send the rest in another".to_owned(),
+                    "expected at most 4,294,967,295 lines per request; send the rest in another"
+                        .to_owned(),
                 ));
             }
         }
 
-        if data.is_empty() { Ok(()) } else { self.line.add_part(data) }
+        if data.is_empty() {
+            Ok(())
+        } else {
+            self.line.add_part(data)
+        }
     }
 
     /// Casts the line that arrived in parts, if there is one.
@@ -200,7 +231,10 @@ impl<'a> BallotStream<'a> {
             EndedLine::NotStarted => Ok(()),
             EndedLine::Complete(line) => self.cast_line(&line),
             EndedLine::TooLong => {
-                self.reject_line("line_too_long", format!("expected at most {MAX_LINE_BYTES} bytes per line"));
+                self.reject_line(
+                    "line_too_long",
+                    format!("expected at most {MAX_LINE_BYTES} bytes per line"),
+                );
                 Ok(())
             }
         }
@@ -228,7 +262,9 @@ impl<'a> BallotStream<'a> {
                 return Ok(());
             }
             Err(BallotError::Invalid(faults)) => faults,
-            Err(BallotError::Json(JsonError { column, message, .. })) => {
+            Err(BallotError::Json(JsonError {
+                column, message, ..
+            })) => {
                 let mut message = format!("{message} (column {column})");
                 if self.position == 0 && line.windows(2).any(|pair| pair == b"}{") {
                     message = format!("{message}; {CURL_HINT}");
@@ -240,7 +276,10 @@ impl<'a> BallotStream<'a> {
         if let Some(error) = encoding_error(line) {
             self.reject_line("invalid_json", error.to_string());
             // `position` counts from 0 and was already incremented, so it equals the line number.
-            return Err(encoding_refusal(&error, &format!("line {}, column {}", self.position, error.column)));
+            return Err(encoding_refusal(
+                &error,
+                &format!("line {}, column {}", self.position, error.column),
+            ));
         }
 
         self.collector.reject_ballot(self.position, faults);
@@ -249,12 +288,17 @@ impl<'a> BallotStream<'a> {
     }
 
     fn reject_line(&mut self, code: &'static str, message: String) {
-        self.collector.reject_ballot(self.position, vec![line_fault(code, message)]);
+        self.collector
+            .reject_ballot(self.position, vec![line_fault(code, message)]);
         self.position = self.position.saturating_add(1);
     }
 }
 
 /// Returns a problem of a whole line.
 fn line_fault(code: &'static str, message: String) -> BallotFault {
-    BallotFault { field: String::new(), code, message }
+    BallotFault {
+        field: String::new(),
+        code,
+        message,
+    }
 }

@@ -51,28 +51,53 @@ pub(super) async fn post_strike(
 ) -> Result<(StatusCode, Json<CastAnswer>), HttpError> {
     let contest = ingest.find_managed_contest(&name, &caller).await?;
     if command.round.is_some_and(|round| round != contest.round) {
-        let detail = format!("`{name}` is in round {}; only its ballots can be struck", contest.round);
+        let detail = format!(
+            "`{name}` is in round {}; only its ballots can be struck",
+            contest.round
+        );
         return Err(HttpError::conflict("wrong-round", detail));
     }
 
     let entry = command.to_entry(&contest.definition);
-    let entry = entry
-        .map_err(|fault| HttpError::bad_request("invalid-json", format!("`{}`: {}", fault.field, fault.message)))?;
+    let entry = entry.map_err(|fault| {
+        HttpError::bad_request(
+            "invalid-json",
+            format!("`{}`: {}", fault.field, fault.message),
+        )
+    })?;
 
-    let added =
-        ingest.add_single_ballot(&contest, command.tenant(), ENTRY_BYTES, entry).map_err(|_| unconfirmed_entry())?;
+    let added = ingest
+        .add_single_ballot(&contest, command.tenant(), ENTRY_BYTES, entry)
+        .map_err(|_| unconfirmed_entry())?;
     if added.ticket.wait().await != BatchOutcome::Confirmed {
         return Err(unconfirmed_entry());
     }
 
-    let action = if command.undo { "contest.restored" } else { "contest.struck" };
-    let detail = format!("{}, entry {}", command.describe_subject(&contest.definition), added.id);
-    caller.record_change(&ingest.0.context.records, action, &name, &detail).await;
+    let action = if command.undo {
+        "contest.restored"
+    } else {
+        "contest.struck"
+    };
+    let detail = format!(
+        "{}, entry {}",
+        command.describe_subject(&contest.definition),
+        added.id
+    );
+    caller
+        .record_change(&ingest.0.context.records, action, &name, &detail)
+        .await;
 
-    let answer = CastAnswer { accepted: 1, ids: Ids::One([added.id]), rejected: vec![], rejections: 0 };
+    let answer = CastAnswer {
+        accepted: 1,
+        ids: Ids::One([added.id]),
+        rejected: vec![],
+        rejections: 0,
+    };
     Ok((StatusCode::ACCEPTED, Json(answer)))
 }
 
 fn unconfirmed_entry() -> HttpError {
-    HttpError::unavailable("the broker has not confirmed the entry; send it again, unless the log has it")
+    HttpError::unavailable(
+        "the broker has not confirmed the entry; send it again, unless the log has it",
+    )
 }

@@ -40,27 +40,56 @@ fn encode_frame(message: &[u8]) -> Vec<u8> {
 }
 
 /// Calls a method with these bytes, then ends the body or stalls. Returns the status.
-async fn call_with_bytes(channel: &Channel, method: &str, bytes: Vec<u8>, is_complete: bool) -> Code {
+async fn call_with_bytes(
+    channel: &Channel,
+    method: &str,
+    bytes: Vec<u8>,
+    is_complete: bool,
+) -> Code {
     let pieces: Vec<_> = bytes.chunks(16 << 10).map(Bytes::copy_from_slice).collect();
     let frames = stream::iter(pieces).map(|piece| Ok::<_, tonic::Status>(Frame::data(piece)));
-    let rest = stream::once(async move { if is_complete { None } else { std::future::pending().await } });
-    let body = tonic::body::Body::new(StreamBody::new(frames.chain(rest.filter_map(futures::future::ready))));
+    let rest = stream::once(async move {
+        if is_complete {
+            None
+        } else {
+            std::future::pending().await
+        }
+    });
+    let body = tonic::body::Body::new(StreamBody::new(
+        frames.chain(rest.filter_map(futures::future::ready)),
+    ));
     let request = Request::post(format!("http://localhost/marea.ingest.v1.Ingest/{method}"))
         .header("content-type", "application/grpc")
         .header("te", "trailers");
-    let response = channel.clone().oneshot(request.body(body).unwrap()).await.unwrap();
+    let response = channel
+        .clone()
+        .oneshot(request.body(body).unwrap())
+        .await
+        .unwrap();
     let head = response.headers().clone();
-    let trailers = response.into_body().collect().await.map(|body| body.trailers().cloned().unwrap_or_default());
-    read_code(&head).or_else(|| read_code(&trailers.unwrap_or_default())).expect("a status")
+    let trailers = response
+        .into_body()
+        .collect()
+        .await
+        .map(|body| body.trailers().cloned().unwrap_or_default());
+    read_code(&head)
+        .or_else(|| read_code(&trailers.unwrap_or_default()))
+        .expect("a status")
 }
 
 fn read_code(headers: &HeaderMap) -> Option<Code> {
-    headers.get("grpc-status").map(|status| Code::from_bytes(status.as_bytes()))
+    headers
+        .get("grpc-status")
+        .map(|status| Code::from_bytes(status.as_bytes()))
 }
 
 async fn text_that_is_not_utf_8_is_an_invalid_argument(environment: Environment) {
     let (harness, mut client) = start_client(environment).await;
-    let channel = Channel::from_shared(harness.url.clone()).unwrap().connect().await.unwrap();
+    let channel = Channel::from_shared(harness.url.clone())
+        .unwrap()
+        .connect()
+        .await
+        .unwrap();
     let mut message = request(vec![ballot("good", 5), ballot("zzzz", 5)]).encode_to_vec();
     let at = message.windows(4).position(|part| part == b"zzzz").unwrap();
     message[at..at + 4].fill(0xff);
@@ -81,9 +110,18 @@ async fn text_that_is_not_utf_8_is_an_invalid_argument(environment: Environment)
             "{method}"
         );
     }
-    assert_eq!(cast_in_time(&mut client, request(vec![ballot("good", 5)])).await.accepted, 1);
+    assert_eq!(
+        cast_in_time(&mut client, request(vec![ballot("good", 5)]))
+            .await
+            .accepted,
+        1
+    );
     harness.received.wait_for_name("good", 1).await;
-    assert_eq!(harness.received.count_name("good"), 1, "no ballot of an invalid message counts");
+    assert_eq!(
+        harness.received.count_name("good"),
+        1,
+        "no ballot of an invalid message counts"
+    );
 }
 
 async fn stalled_messages_are_ended_and_block_no_votes(environment: Environment) {
@@ -110,20 +148,42 @@ async fn stalled_messages_are_ended_and_block_no_votes(environment: Environment)
         assert_eq!(harness.vote_despite_stalls("quick").await, 202);
         tokio::time::sleep(Duration::from_millis(20)).await;
     }
-    let codes: Vec<_> = join_all(calls).await.into_iter().map(Result::unwrap).collect();
+    let codes: Vec<_> = join_all(calls)
+        .await
+        .into_iter()
+        .map(Result::unwrap)
+        .collect();
     let count = |wanted| codes.iter().filter(|code| **code == wanted).count();
     let (slow, refused) = (count(Code::Aborted), count(Code::Unavailable));
     assert_eq!(slow + refused, all, "{codes:?}");
-    assert!((1..=18).contains(&slow), "{slow} messages of 900 KiB were held, {refused} refused");
+    assert!(
+        (1..=18).contains(&slow),
+        "{slow} messages of 900 KiB were held, {refused} refused"
+    );
 }
 
 async fn calls_beyond_the_limit_of_a_connection_wait(environment: Environment) {
     let (harness, _client) = start_client(environment).await;
-    let channel = Channel::from_shared(harness.url.clone()).unwrap().connect().await.unwrap();
+    let channel = Channel::from_shared(harness.url.clone())
+        .unwrap()
+        .connect()
+        .await
+        .unwrap();
     // The client learns the server's limit of streams from its first answer.
-    assert_eq!(call_with_bytes(&channel, "Cast", encode_frame(b""), true).await, Code::InvalidArgument);
+    assert_eq!(
+        call_with_bytes(&channel, "Cast", encode_frame(b""), true).await,
+        Code::InvalidArgument
+    );
     let (started, incomplete) = (Instant::now(), encode_frame(&[0; 1_000])[..500].to_vec());
     let calls = (0..40).map(|_| call_with_bytes(&channel, "Cast", incomplete.clone(), false));
-    assert!(join_all(calls).await.iter().all(|code| *code == Code::Aborted));
-    assert!(started.elapsed() > 2 * MIN_STALL_DURATION, "the last calls started after the first ones ended");
+    assert!(
+        join_all(calls)
+            .await
+            .iter()
+            .all(|code| *code == Code::Aborted)
+    );
+    assert!(
+        started.elapsed() > 2 * MIN_STALL_DURATION,
+        "the last calls started after the first ones ended"
+    );
 }

@@ -27,7 +27,10 @@ const VOTERS: usize = 32;
 
 async fn start_harness(broker: &testkit::RabbitMq) -> Arc<Harness> {
     let urls = (0..broker.nodes()).map(|node| broker.url(node)).collect();
-    let config = Config { urls, ..Config::new("") };
+    let config = Config {
+        urls,
+        ..Config::new("")
+    };
     let bus: Arc<dyn Bus> = Arc::new(RabbitMqBus::connect_for(config, &[&VOTES]).await.unwrap());
     Arc::new(Harness::with_groups(bus, vec![&VOTES], HarnessOptions::default()).await)
 }
@@ -64,16 +67,24 @@ async fn wait_for_more(responses: &Responses) {
     let before = responses.accepted.lock().len();
     let more = testkit::until("more votes are accepted", TIMEOUT, async || {
         let now = responses.accepted.lock().len();
-        if now > before + 100 { Ok(()) } else { Err(format!("{before}, then {now}")) }
+        if now > before + 100 {
+            Ok(())
+        } else {
+            Err(format!("{before}, then {now}"))
+        }
     });
     more.await.unwrap();
 }
 
 /// Casts votes during `disturb`, then checks that every acknowledged one arrived exactly once.
-async fn check_acknowledged_votes(harness: Arc<Harness>, disturb: impl AsyncFnOnce(&Responses)) -> Arc<Responses> {
+async fn check_acknowledged_votes(
+    harness: Arc<Harness>,
+    disturb: impl AsyncFnOnce(&Responses),
+) -> Arc<Responses> {
     let responses = Arc::new(Responses::default());
-    let voters: Vec<_> =
-        (0..VOTERS).map(|_| tokio::spawn(cast_repeatedly(harness.clone(), responses.clone()))).collect();
+    let voters: Vec<_> = (0..VOTERS)
+        .map(|_| tokio::spawn(cast_repeatedly(harness.clone(), responses.clone())))
+        .collect();
     wait_for_more(&responses).await;
     disturb(&responses).await;
     wait_for_more(&responses).await;
@@ -91,7 +102,11 @@ async fn wait_for_refusal(responses: &Responses) {
     // A stall may have caused earlier refusals.
     let before = responses.not_accepted.load(Ordering::SeqCst);
     let refused = testkit::until("a vote is refused", TIMEOUT, async || {
-        if responses.not_accepted.load(Ordering::SeqCst) > before { Ok(()) } else { Err("none yet") }
+        if responses.not_accepted.load(Ordering::SeqCst) > before {
+            Ok(())
+        } else {
+            Err("none yet")
+        }
     });
     refused.await.unwrap();
 }
@@ -99,7 +114,9 @@ async fn wait_for_refusal(responses: &Responses) {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 #[ignore = "servers"]
 async fn a_paused_broker_is_reported_at_once_and_no_ballot_is_lost() {
-    let Some(broker) = testkit::RabbitMq::start(1).await else { return };
+    let Some(broker) = testkit::RabbitMq::start(1).await else {
+        return;
+    };
     let harness = start_harness(&broker).await;
     let responses = check_acknowledged_votes(harness, async |responses| {
         broker.pause(0);
@@ -108,18 +125,28 @@ async fn a_paused_broker_is_reported_at_once_and_no_ballot_is_lost() {
         assert!(!responses.unknown.lock().is_empty());
         // Longer than a silent connection stays open.
         tokio::time::sleep(Duration::from_secs(8)).await;
-        assert_eq!(responses.accepted.lock().len(), accepted, "nothing is accepted while the broker is silent");
+        assert_eq!(
+            responses.accepted.lock().len(),
+            accepted,
+            "nothing is accepted while the broker is silent"
+        );
         broker.resume(0);
     })
     .await;
     // The outcome is unknown only for ballots in flight when the broker paused, and for a few later attempts.
-    assert!(responses.unknown.lock().len() < 20 * VOTERS, "{}", responses.unknown.lock().len());
+    assert!(
+        responses.unknown.lock().len() < 20 * VOTERS,
+        "{}",
+        responses.unknown.lock().len()
+    );
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 #[ignore = "servers"]
 async fn no_ballot_is_lost_when_a_node_dies_or_the_quorum_is_lost() {
-    let Some(broker) = testkit::RabbitMq::start(3).await else { return };
+    let Some(broker) = testkit::RabbitMq::start(3).await else {
+        return;
+    };
     let harness = start_harness(&broker).await;
     check_acknowledged_votes(harness, async |responses| {
         broker.kill(0);
@@ -146,8 +173,14 @@ struct ResponseCounts {
 }
 
 /// Casts votes on one connection until `is_over`.
-async fn cast_on_connection(address: String, is_over: Arc<AtomicBool>, counts: Arc<ResponseCounts>) {
-    let Ok(mut stream) = TcpStream::connect(&address).await else { return };
+async fn cast_on_connection(
+    address: String,
+    is_over: Arc<AtomicBool>,
+    counts: Arc<ResponseCounts>,
+) {
+    let Ok(mut stream) = TcpStream::connect(&address).await else {
+        return;
+    };
     let body = vote("x").to_string();
     let head = "POST /votes HTTP/1.1\r\nhost: localhost\r\ncontent-type: application/json\r\n";
     let request = format!("{head}content-length: {}\r\n\r\n{body}", body.len());
@@ -156,12 +189,17 @@ async fn cast_on_connection(address: String, is_over: Arc<AtomicBool>, counts: A
         if stream.write_all(request.as_bytes()).await.is_err() {
             return;
         }
-        let Ok(read @ 1..) = stream.read(&mut answer).await else { return };
+        let Ok(read @ 1..) = stream.read(&mut answer).await else {
+            return;
+        };
         let text = String::from_utf8_lossy(&answer[..read]);
         if text.starts_with("HTTP/1.1 202") {
             counts.accepted.fetch_add(1, Ordering::SeqCst);
         } else {
-            assert!(text.starts_with("HTTP/1.1 503") && text.contains("retry-after: 1"), "{text}");
+            assert!(
+                text.starts_with("HTTP/1.1 503") && text.contains("retry-after: 1"),
+                "{text}"
+            );
             counts.refused.fetch_add(1, Ordering::SeqCst);
         }
         // Limits the load to 2,500 votes per second. A debug build that shares two cores with other tests could not
@@ -173,8 +211,12 @@ async fn cast_on_connection(address: String, is_over: Arc<AtomicBool>, counts: A
 /// Stops and restarts a broker under the load of 10,000 clients.
 async fn stop_under_load(stop: fn(&testkit::RabbitMq), restart: fn(&testkit::RabbitMq)) {
     testkit::require_linux!("measuring memory");
-    let Some(broker) = testkit::RabbitMq::start(1).await else { return };
-    let Some(redis) = testkit::RedisCluster::shared().await else { return };
+    let Some(broker) = testkit::RabbitMq::start(1).await else {
+        return;
+    };
+    let Some(redis) = testkit::RedisCluster::shared().await else {
+        return;
+    };
     let blobs = tempfile::tempdir().unwrap();
     let (amqp, blobs_url) = (broker.url(0), format!("file://{}", blobs.path().display()));
     let redis = redis.url();
@@ -187,16 +229,29 @@ async fn stop_under_load(stop: fn(&testkit::RabbitMq), restart: fn(&testkit::Rab
         ("MAREA_DRAW_KEY", "key"),
     ];
     let service = testkit::Service::start("ingest", &variables).await;
-    let (is_over, counts) = (Arc::new(AtomicBool::new(false)), Arc::new(ResponseCounts::default()));
+    let (is_over, counts) = (
+        Arc::new(AtomicBool::new(false)),
+        Arc::new(ResponseCounts::default()),
+    );
     let address = service.url().trim_start_matches("http://").to_owned();
     let clients: Vec<_> = (0..10_000)
-        .map(|_| tokio::spawn(cast_on_connection(address.clone(), is_over.clone(), counts.clone())))
+        .map(|_| {
+            tokio::spawn(cast_on_connection(
+                address.clone(),
+                is_over.clone(),
+                counts.clone(),
+            ))
+        })
         .collect();
     let wait_for_more = async |condition: &'static str, counter: &AtomicUsize, more: usize| {
         let expected = counter.load(Ordering::SeqCst) + more;
         testkit::until(condition, 2 * TIMEOUT, async || {
             let now = counter.load(Ordering::SeqCst);
-            if now >= expected { Ok(()) } else { Err(format!("{now} of {expected}")) }
+            if now >= expected {
+                Ok(())
+            } else {
+                Err(format!("{now} of {expected}"))
+            }
         })
         .await
         .unwrap();
@@ -205,14 +260,26 @@ async fn stop_under_load(stop: fn(&testkit::RabbitMq), restart: fn(&testkit::Rab
     stop(&broker);
     wait_for_more("votes are refused", &counts.refused, 15_000).await;
     let pid = service.process().pid().unwrap();
-    let (before, accepted) = (testkit::processes::read_memory(pid, "VmRSS"), counts.accepted.load(Ordering::SeqCst));
-    let files = std::fs::read_dir(format!("/proc/{pid}/fd")).unwrap().count();
+    let (before, accepted) = (
+        testkit::processes::read_memory(pid, "VmRSS"),
+        counts.accepted.load(Ordering::SeqCst),
+    );
+    let files = std::fs::read_dir(format!("/proc/{pid}/fd"))
+        .unwrap()
+        .count();
     assert!(files < 10_100, "{files} files are open for 10,000 clients");
     wait_for_more("votes are refused", &counts.refused, 30_000).await;
     let after = testkit::processes::read_memory(pid, "VmRSS");
     println!("resident with 10,000 clients: {before} KiB, later {after} KiB");
-    assert!(after < before + 64 * 1024, "memory grew from {before} to {after} KiB");
-    assert_eq!(counts.accepted.load(Ordering::SeqCst), accepted, "nothing is accepted without a broker");
+    assert!(
+        after < before + 64 * 1024,
+        "memory grew from {before} to {after} KiB"
+    );
+    assert_eq!(
+        counts.accepted.load(Ordering::SeqCst),
+        accepted,
+        "nothing is accepted without a broker"
+    );
     restart(&broker);
     wait_for_more("votes are accepted again", &counts.accepted, 10_000).await;
     is_over.store(true, Ordering::SeqCst);

@@ -59,7 +59,10 @@ pub struct HarnessOptions {
 impl HarnessOptions {
     /// Returns options for a folder of contests.
     pub fn with_folder(folder: &Path) -> Self {
-        Self { folder: Some(folder.to_owned()), ..Self::default() }
+        Self {
+            folder: Some(folder.to_owned()),
+            ..Self::default()
+        }
     }
 }
 
@@ -115,9 +118,16 @@ impl Environment {
                 let (groups, config) = if options.all_queues {
                     (ballot_groups().collect(), Config::default())
                 } else {
-                    (vec![&VOTES], Config { votes_queues: 1, ..Config::default() })
+                    (
+                        vec![&VOTES],
+                        Config {
+                            votes_queues: 1,
+                            ..Config::default()
+                        },
+                    )
                 };
-                let connections = connect_servers(&format!("ingest-{}-{number}", self.test), groups).await;
+                let connections =
+                    connect_servers(&format!("ingest-{}-{number}", self.test), groups).await;
                 Harness::with_connections(connections, config, options).await
             }
         }
@@ -159,15 +169,27 @@ struct Connections {
 }
 
 pub async fn embedded_bus() -> Arc<dyn Bus> {
-    Arc::new(EmbeddedBus::open(Database::open_temporary().unwrap()).await.unwrap())
+    Arc::new(
+        EmbeddedBus::open(Database::open_temporary().unwrap())
+            .await
+            .unwrap(),
+    )
 }
 
 /// Connects to the shared servers, where it creates a vhost and a bucket for one harness.
 async fn connect_servers(name: &str, groups: Vec<&'static QueueSet>) -> Connections {
-    let servers = (RabbitMq::shared().await, RedisCluster::shared().await, S3::shared().await);
-    let (Some(broker), Some(redis), Some(s3)) = servers else { panic!("`Environment::new` started them") };
+    let servers = (
+        RabbitMq::shared().await,
+        RedisCluster::shared().await,
+        S3::shared().await,
+    );
+    let (Some(broker), Some(redis), Some(s3)) = servers else {
+        panic!("`Environment::new` started them")
+    };
     let config = amqp::Config::new(broker.create_vhost(name).await);
-    let bus = amqp::RabbitMqBus::connect_for(config, &groups).await.unwrap();
+    let bus = amqp::RabbitMqBus::connect_for(config, &groups)
+        .await
+        .unwrap();
     let bucket = s3.create_bucket(&uuid::Uuid::now_v7().to_string());
     let states = RedisStateStore::connect(&redis.url()).await.unwrap();
     let settings = [
@@ -177,9 +199,23 @@ async fn connect_servers(name: &str, groups: Vec<&'static QueueSet>) -> Connecti
         ("aws_secret_access_key", s3.secret()),
         ("aws_allow_http", "true"),
     ];
-    let settings = settings.map(|(key, value)| (key.to_owned(), value.to_owned())).into();
-    let blobs = ObjectBlobs::open(&bucket, &Options { settings, ..Options::default() }).unwrap();
-    Connections { bus: Arc::new(bus), groups, records: Records::new(Arc::new(blobs)), states: Arc::new(states) }
+    let settings = settings
+        .map(|(key, value)| (key.to_owned(), value.to_owned()))
+        .into();
+    let blobs = ObjectBlobs::open(
+        &bucket,
+        &Options {
+            settings,
+            ..Options::default()
+        },
+    )
+    .unwrap();
+    Connections {
+        bus: Arc::new(bus),
+        groups,
+        records: Records::new(Arc::new(blobs)),
+        states: Arc::new(states),
+    }
 }
 
 /// Waits until every group's first queue exists and has a consumer. On a busy machine, creating a queue can take longer
@@ -187,9 +223,16 @@ async fn connect_servers(name: &str, groups: Vec<&'static QueueSet>) -> Connecti
 async fn wait_for_consumers(bus: &dyn Bus, groups: &[&'static QueueSet]) {
     for &group in groups {
         let subscribed = testkit::until("every queue has a consumer", TIMEOUT, async || {
-            let (first, whole) = (bus.queue_depth(&group.member_name(0)).await, bus.queue_depth(group.name).await);
+            let (first, whole) = (
+                bus.queue_depth(&group.member_name(0)).await,
+                bus.queue_depth(group.name).await,
+            );
             let consumers = first.or(whole).map(|depth| depth.consumers);
-            if consumers.is_ok_and(|n| n > 0) { Ok(()) } else { Err(format!("{} has none", group.name)) }
+            if consumers.is_ok_and(|n| n > 0) {
+                Ok(())
+            } else {
+                Err(format!("{} has none", group.name))
+            }
         });
         subscribed.await.unwrap();
     }
@@ -202,17 +245,42 @@ impl Harness {
     }
 
     /// Like [`Self::new`], but consumes only these groups.
-    pub async fn with_groups(bus: Arc<dyn Bus>, groups: Vec<&'static QueueSet>, options: HarnessOptions) -> Self {
+    pub async fn with_groups(
+        bus: Arc<dyn Bus>,
+        groups: Vec<&'static QueueSet>,
+        options: HarnessOptions,
+    ) -> Self {
         let database = Database::open_temporary().unwrap();
-        let records = Records::new(Arc::new(EmbeddedBlobs::open(database.clone()).await.unwrap()));
+        let records = Records::new(Arc::new(
+            EmbeddedBlobs::open(database.clone()).await.unwrap(),
+        ));
         let states = Arc::new(EmbeddedStateStore::open(database).await.unwrap());
-        Self::with_connections(Connections { bus, groups, records, states }, Config::default(), options).await
+        Self::with_connections(
+            Connections {
+                bus,
+                groups,
+                records,
+                states,
+            },
+            Config::default(),
+            options,
+        )
+        .await
     }
 
-    async fn with_connections(connections: Connections, config: Config, options: HarnessOptions) -> Self {
+    async fn with_connections(
+        connections: Connections,
+        config: Config,
+        options: HarnessOptions,
+    ) -> Self {
         bootstrap::install_tls();
         watch_stalls();
-        let Connections { bus, groups, records, states } = connections;
+        let Connections {
+            bus,
+            groups,
+            records,
+            states,
+        } = connections;
         let records = options.records.unwrap_or(records);
         let access = match options.tokens {
             true => Access::require_tokens(records.clone(), &Secret::default()),
@@ -220,17 +288,33 @@ impl Harness {
         };
         let mut context = Context::new("ingest", bus, records, states, access);
         context.guard.cors_origins = options.cors;
-        let folder = options.folder.as_deref().map(Path::to_string_lossy).unwrap_or_default().into_owned();
-        let config = Config { samples: true, draw_key: "key".into(), contests: folder, ..config };
+        let folder = options
+            .folder
+            .as_deref()
+            .map(Path::to_string_lossy)
+            .unwrap_or_default()
+            .into_owned();
+        let config = Config {
+            samples: true,
+            draw_key: "key".into(),
+            contests: folder,
+            ..config
+        };
         let ingest = Ingest::start(&context, &config).await;
         let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
         let address = listener.local_addr().unwrap();
         let front = FrontService::new(ingest.clone(), app(&context, routes(&ingest)));
         let stop = CancellationToken::new();
-        let limits = Limits { max_age: options.max_connection_age, ..config.limits() };
+        let limits = Limits {
+            max_age: options.max_connection_age,
+            ..config.limits()
+        };
         let (stopped, serving) = (stop.clone(), Server { limits });
         let service = tokio::spawn(async move {
-            tokio::join!(serving.serve_service(listener, front, stopped.clone()), ingest.maintain(&stopped));
+            tokio::join!(
+                serving.serve_service(listener, front, stopped.clone()),
+                ingest.maintain(&stopped)
+            );
             ingest.finish().await;
         });
         let received = Arc::new(ReceivedBallots::default());
@@ -239,9 +323,21 @@ impl Harness {
             tokio::spawn(async move { bus.consume(group, received, stop).await });
         }
         wait_for_consumers(context.bus.as_ref(), &groups).await;
-        let http = Client::builder().no_proxy().tls_certs_only([]).build().unwrap();
+        let http = Client::builder()
+            .no_proxy()
+            .tls_certs_only([])
+            .build()
+            .unwrap();
         let (url, service) = (format!("http://{address}"), Some(service));
-        Self { url, address, http, context, received, stop, service }
+        Self {
+            url,
+            address,
+            http,
+            context,
+            received,
+            stop,
+            service,
+        }
     }
 
     pub fn post(&self, path: &str, body: impl Into<reqwest::Body>) -> RequestBuilder {
@@ -265,7 +361,10 @@ impl Harness {
 
     /// Opens or closes the contest `bands`.
     pub async fn set_open(&self, open: bool) {
-        let gate = self.http.put(format!("{}/contests/bands/gate", self.url)).json(&json!({ "open": open }));
+        let gate = self
+            .http
+            .put(format!("{}/contests/bands/gate", self.url))
+            .json(&json!({ "open": open }));
         assert_eq!(self.send(gate).await.0, 200);
     }
 
@@ -281,7 +380,11 @@ impl Harness {
 
     /// Casts a vote with [`cast_despite_stalls`] and returns the status.
     pub async fn vote_despite_stalls(&self, name: &str) -> u16 {
-        cast_despite_stalls(|| async { reject_late_answer(self.try_cast("/votes", &vote(name)).await) }).await.0
+        cast_despite_stalls(|| async {
+            reject_late_answer(self.try_cast("/votes", &vote(name)).await)
+        })
+        .await
+        .0
     }
 }
 
@@ -295,5 +398,8 @@ pub fn score(faculty: &str) -> Value {
 
 /// Returns the code of a problem.
 pub fn code(body: &Value) -> &str {
-    body["type"].as_str().unwrap_or_default().trim_start_matches("urn:marea:problem:")
+    body["type"]
+        .as_str()
+        .unwrap_or_default()
+        .trim_start_matches("urn:marea:problem:")
 }

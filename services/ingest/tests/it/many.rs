@@ -66,7 +66,12 @@ impl Blobs for SlowBlobs {
         self.wait_for_store().await.get(key).await
     }
 
-    async fn list(&self, prefix: &str, after: Option<&str>, limit: usize) -> Result<Vec<BlobEntry>, Error> {
+    async fn list(
+        &self,
+        prefix: &str,
+        after: Option<&str>,
+        limit: usize,
+    ) -> Result<Vec<BlobEntry>, Error> {
         self.wait_for_store().await.list(prefix, after, limit).await
     }
 
@@ -90,12 +95,16 @@ struct ManyContests {
 impl ManyContests {
     async fn start() -> Self {
         let folder = tempfile::tempdir().unwrap();
-        let names: Vec<_> = (0..CONTESTS).map(|number| format!("band-{number}")).collect();
+        let names: Vec<_> = (0..CONTESTS)
+            .map(|number| format!("band-{number}"))
+            .collect();
         for name in &names {
             let contest = samples::BANDS.replace("name: bands", &format!("name: {name}"));
             std::fs::write(folder.path().join(format!("{name}.yaml")), contest).unwrap();
         }
-        let store = EmbeddedBlobs::open(Database::open_temporary().unwrap()).await.unwrap();
+        let store = EmbeddedBlobs::open(Database::open_temporary().unwrap())
+            .await
+            .unwrap();
         let latency = Arc::new(AtomicU64::new(LATENCY));
         let peak_writes = Arc::new(AtomicUsize::new(0));
         let slow = Records::new(Arc::new(SlowBlobs {
@@ -104,12 +113,24 @@ impl ManyContests {
             running_writes: AtomicUsize::new(0),
             peak_writes: peak_writes.clone(),
         }));
-        let options = HarnessOptions { records: Some(slow), ..HarnessOptions::with_folder(folder.path()) };
+        let options = HarnessOptions {
+            records: Some(slow),
+            ..HarnessOptions::with_folder(folder.path())
+        };
         let harness = Harness::new(embedded_bus().await, options).await;
         let records = ContestRecords::new(Arc::new(store));
-        let contests = Self { harness, names, records, latency, peak_writes, folder };
+        let contests = Self {
+            harness,
+            names,
+            records,
+            latency,
+            peak_writes,
+            folder,
+        };
         // The start waits only for a limited time, so on a busy machine the contests follow later.
-        contests.wait_for_status(&contests.names[CONTESTS - 1], 202).await;
+        contests
+            .wait_for_status(&contests.names[CONTESTS - 1], 202)
+            .await;
         contests
     }
 
@@ -121,7 +142,9 @@ impl ManyContests {
             (status, _) if status == expected => Ok(()),
             (status, body) => Err(format!("{status} {body}")),
         };
-        testkit::until(&format!("{path} answers {expected}"), TIMEOUT, has_status).await.unwrap();
+        testkit::until(&format!("{path} answers {expected}"), TIMEOUT, has_status)
+            .await
+            .unwrap();
     }
 }
 
@@ -129,12 +152,19 @@ impl ManyContests {
 async fn many_contests_are_stored_concurrently_at_the_start() {
     let contests = ManyContests::start().await;
     let peak_writes = contests.peak_writes.load(Ordering::Relaxed);
-    assert!(peak_writes >= MIN_CONCURRENT_WRITES, "at most {peak_writes} writes overlapped");
+    assert!(
+        peak_writes >= MIN_CONCURRENT_WRITES,
+        "at most {peak_writes} writes overlapped"
+    );
     for name in &contests.names {
         contests.wait_for_status(name, 202).await;
     }
     let stored = contests.records.list_contests().await.unwrap();
-    assert!(contests.names.iter().all(|name| stored.contains(name)), "{} are stored", stored.len());
+    assert!(
+        contests.names.iter().all(|name| stored.contains(name)),
+        "{} are stored",
+        stored.len()
+    );
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -144,9 +174,16 @@ async fn votes_are_accepted_and_contests_close_although_reading_all_gates_takes_
     contests.wait_for_status(open, 202).await;
     contests.latency.store(HIGH_LATENCY, Ordering::Relaxed);
     let now = Timestamp::now();
-    let step = GateStep { open: false, at: now };
+    let step = GateStep {
+        open: false,
+        at: now,
+    };
     for name in closing {
-        contests.records.change_gate(name, |gate| gate.add_command(step, now)).await.unwrap();
+        contests
+            .records
+            .change_gate(name, |gate| gate.add_command(step, now))
+            .await
+            .unwrap();
     }
     for name in closing {
         contests.wait_for_status(name, 409).await;
@@ -156,7 +193,14 @@ async fn votes_are_accepted_and_contests_close_although_reading_all_gates_takes_
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn many_contests_whose_files_are_removed_are_withdrawn_concurrently() {
-    let ManyContests { harness: _harness, names, records, latency, folder, .. } = ManyContests::start().await;
+    let ManyContests {
+        harness: _harness,
+        names,
+        records,
+        latency,
+        folder,
+        ..
+    } = ManyContests::start().await;
     latency.store(HIGH_LATENCY, Ordering::Relaxed);
     for name in &names {
         std::fs::remove_file(folder.path().join(format!("{name}.yaml"))).unwrap();
@@ -169,5 +213,7 @@ async fn many_contests_whose_files_are_removed_are_withdrawn_concurrently() {
         }
         Ok(())
     };
-    testkit::until("all contests are withdrawn", TIMEOUT, are_withdrawn).await.unwrap();
+    testkit::until("all contests are withdrawn", TIMEOUT, are_withdrawn)
+        .await
+        .unwrap();
 }

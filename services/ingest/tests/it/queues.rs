@@ -8,7 +8,8 @@ use std::time::{Duration, Instant};
 
 use async_trait::async_trait;
 use messaging::{
-    BrokerError, Bus, DeadLetter, DeadLetterError, Handler, Message, PublishError, QueueDepth, Route,
+    BrokerError, Bus, DeadLetter, DeadLetterError, Handler, Message, PublishError, QueueDepth,
+    Route,
     topology::{QueueSet, VOTES, ballot_groups},
 };
 use parking_lot::Mutex;
@@ -41,11 +42,21 @@ impl FaultyBus {
     async fn with_max_queues(max_queues: usize, silent: &[usize]) -> Arc<Self> {
         let (bus, silent) = (embedded_bus().await, Mutex::new(silent.to_vec()));
         let (published, refuses_queues) = Default::default();
-        Arc::new(Self { bus, silent, published, refuses_queues, max_queues })
+        Arc::new(Self {
+            bus,
+            silent,
+            published,
+            refuses_queues,
+            max_queues,
+        })
     }
 
     fn count_messages(&self, queue: usize, is_confirmed: bool) -> usize {
-        self.published.lock().iter().filter(|published| **published == (queue, is_confirmed)).count()
+        self.published
+            .lock()
+            .iter()
+            .filter(|published| **published == (queue, is_confirmed))
+            .count()
     }
 }
 
@@ -63,7 +74,11 @@ impl Bus for FaultyBus {
         self.bus.publish(route, message).await
     }
 
-    async fn declare_queues(&self, group: &'static QueueSet, queues: usize) -> Result<(), BrokerError> {
+    async fn declare_queues(
+        &self,
+        group: &'static QueueSet,
+        queues: usize,
+    ) -> Result<(), BrokerError> {
         if self.refuses_queues.load(Ordering::SeqCst) {
             return Err(BrokerError("not now".to_owned()));
         }
@@ -74,7 +89,12 @@ impl Bus for FaultyBus {
         wanted.min(self.max_queues)
     }
 
-    async fn consume(&self, queue: &'static QueueSet, handler: Arc<dyn Handler>, shutdown: CancellationToken) {
+    async fn consume(
+        &self,
+        queue: &'static QueueSet,
+        handler: Arc<dyn Handler>,
+        shutdown: CancellationToken,
+    ) {
         self.bus.consume(queue, handler, shutdown).await;
     }
 
@@ -106,8 +126,16 @@ impl Bus for FaultyBus {
 /// Casts votes that no queue confirms, and returns the answer.
 async fn expect_unknown_outcome(harness: &Harness, votes: &Value) -> Value {
     let (status, answer) = harness.try_cast("/votes", votes).await;
-    assert!(code(&answer) != "not-accepted" || !has_just_stalled(), "{}{answer}", testkit::TIMED_OUT);
-    assert_eq!((status, code(&answer)), (503, "outcome-unknown"), "{answer}");
+    assert!(
+        code(&answer) != "not-accepted" || !has_just_stalled(),
+        "{}{answer}",
+        testkit::TIMED_OUT
+    );
+    assert_eq!(
+        (status, code(&answer)),
+        (503, "outcome-unknown"),
+        "{answer}"
+    );
     answer
 }
 
@@ -128,11 +156,18 @@ async fn a_silent_queue_delays_no_vote_and_is_used_again_when_it_confirms() {
         // A silent queue is probed every five seconds.
         testkit::assert_in_time("40 votes", began.elapsed(), Duration::from_secs(10));
     }
-    assert!((1..=3).contains(&attempts), "the silent queue got {attempts} messages");
+    assert!(
+        (1..=3).contains(&attempts),
+        "the silent queue got {attempts} messages"
+    );
     bus.silent.lock().clear();
     testkit::until("the queue is used again", TIMEOUT, async || {
         assert_eq!(harness.vote_despite_stalls("x").await, 202);
-        if bus.count_messages(1, true) > 3 { Ok(()) } else { Err("it is still skipped") }
+        if bus.count_messages(1, true) > 3 {
+            Ok(())
+        } else {
+            Err("it is still skipped")
+        }
     })
     .await
     .unwrap();
@@ -146,7 +181,10 @@ async fn an_unknown_outcome_lists_invalid_ballots_and_the_ids_of_the_others() {
     invalid["rank"] = json!(6);
     let answer = expect_unknown_outcome(&harness, &json!([vote("a"), invalid, vote("b")])).await;
     let errors = answer["errors"].as_array().unwrap();
-    assert_eq!((errors.len(), &errors[0]["position"], &errors[0]["field"]), (1, &json!(1), &json!("rank")));
+    assert_eq!(
+        (errors.len(), &errors[0]["position"], &errors[0]["field"]),
+        (1, &json!(1), &json!("rank"))
+    );
     bus.silent.lock().clear();
     let ids = ["first", "last"].map(|end| answer["ids"][end].as_str().unwrap().to_owned());
     harness.received.expect_ballots(&ids).await;
@@ -158,24 +196,54 @@ async fn a_bus_with_a_single_queue_gets_no_copies_for_other_queues() {
     let harness = Harness::new(bus.clone(), HarnessOptions::default()).await;
     let answer = expect_unknown_outcome(&harness, &vote("x")).await;
     bus.silent.lock().clear();
-    harness.received.expect_ballots(&[answer["ids"][0].as_str().unwrap().to_owned()]).await;
+    harness
+        .received
+        .expect_ballots(&[answer["ids"][0].as_str().unwrap().to_owned()])
+        .await;
     let published = bus.published.lock().clone();
-    assert!(published.iter().all(|(queue, _)| *queue == 0), "{published:?}");
+    assert!(
+        published.iter().all(|(queue, _)| *queue == 0),
+        "{published:?}"
+    );
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 #[ignore = "servers"]
 async fn the_queues_exist_before_the_first_vote() {
-    let Some(environment) = Environment::new(Kind::Real, "prepared").await else { return };
-    let harness = environment.start_harness(HarnessOptions { all_queues: true, ..HarnessOptions::default() }).await;
-    let check_ready = async || {
-        let status = harness.http.get(format!("{}/readyz", harness.url)).send().await.unwrap().status();
-        if status.is_success() { Ok(()) } else { Err(status) }
+    let Some(environment) = Environment::new(Kind::Real, "prepared").await else {
+        return;
     };
-    testkit::until("the service is ready", TIMEOUT, check_ready).await.unwrap();
+    let harness = environment
+        .start_harness(HarnessOptions {
+            all_queues: true,
+            ..HarnessOptions::default()
+        })
+        .await;
+    let check_ready = async || {
+        let status = harness
+            .http
+            .get(format!("{}/readyz", harness.url))
+            .send()
+            .await
+            .unwrap()
+            .status();
+        if status.is_success() {
+            Ok(())
+        } else {
+            Err(status)
+        }
+    };
+    testkit::until("the service is ready", TIMEOUT, check_ready)
+        .await
+        .unwrap();
     for group in ballot_groups() {
         let last = if *group == VOTES { 3 } else { 1 };
-        harness.context.bus.queue_depth(&group.member_name(last)).await.unwrap();
+        harness
+            .context
+            .bus
+            .queue_depth(&group.member_name(last))
+            .await
+            .unwrap();
     }
     assert_eq!(harness.cast("/votes", &vote("the first")).await.0, 202);
 }
@@ -186,16 +254,25 @@ async fn the_service_is_not_ready_before_the_queues_exist() {
     bus.refuses_queues.store(true, Ordering::SeqCst);
     let harness = Harness::new(bus.clone(), HarnessOptions::default()).await;
     let read_ready = async || {
-        let answer = harness.http.get(format!("{}/readyz", harness.url)).send().await.unwrap();
+        let answer = harness
+            .http
+            .get(format!("{}/readyz", harness.url))
+            .send()
+            .await
+            .unwrap();
         (answer.status().as_u16(), answer.text().await.unwrap())
     };
     let (status, why) = read_ready().await;
     assert!(status == 503 && why.contains("queues"), "{why}");
     bus.refuses_queues.store(false, Ordering::SeqCst);
-    testkit::until("the service is ready", TIMEOUT, async || match read_ready().await {
-        (200, _) => Ok(()),
-        (_, why) => Err(why),
-    })
+    testkit::until(
+        "the service is ready",
+        TIMEOUT,
+        async || match read_ready().await {
+            (200, _) => Ok(()),
+            (_, why) => Err(why),
+        },
+    )
     .await
     .unwrap();
 }

@@ -24,18 +24,31 @@ impl RawRequest {
     pub async fn begin_request(address: SocketAddr, headers: &str) -> Self {
         let (reader, writer) = TcpStream::connect(address).await.unwrap().into_split();
         let mut raw = Self { reader, writer };
-        assert!(raw.send_bytes(format!("POST /votes HTTP/1.1\r\nhost: localhost\r\n{headers}\r\n").as_bytes()).await);
+        assert!(
+            raw.send_bytes(
+                format!("POST /votes HTTP/1.1\r\nhost: localhost\r\n{headers}\r\n").as_bytes()
+            )
+            .await
+        );
         raw
     }
 
     /// Starts a JSON body of this length.
     pub async fn begin_json(address: SocketAddr, length: usize) -> Self {
-        Self::begin_request(address, &format!("content-type: application/json\r\ncontent-length: {length}\r\n")).await
+        Self::begin_request(
+            address,
+            &format!("content-type: application/json\r\ncontent-length: {length}\r\n"),
+        )
+        .await
     }
 
     /// Starts a stream of lines.
     pub async fn begin_lines(address: SocketAddr) -> Self {
-        Self::begin_request(address, "content-type: application/x-ndjson\r\ntransfer-encoding: chunked\r\n").await
+        Self::begin_request(
+            address,
+            "content-type: application/x-ndjson\r\ntransfer-encoding: chunked\r\n",
+        )
+        .await
     }
 
     /// Sends bytes; returns `false` if the server closed the connection.
@@ -50,8 +63,13 @@ impl RawRequest {
 
     /// Waits until the response begins to arrive.
     pub async fn wait_for_response(&mut self) {
-        let arrived = testkit::await_within("a response", TIMEOUT, self.reader.peek(&mut [0])).await;
-        assert_eq!(arrived.unwrap(), 1, "the connection ended without a response");
+        let arrived =
+            testkit::await_within("a response", TIMEOUT, self.reader.peek(&mut [0])).await;
+        assert_eq!(
+            arrived.unwrap(),
+            1,
+            "the connection ended without a response"
+        );
     }
 
     /// Returns status and body of the response.
@@ -61,7 +79,10 @@ impl RawRequest {
 
     /// Repeats a chunk until the server responds or `limit` bytes are sent.
     pub async fn repeat_chunk(self, piece: &[u8], limit: usize) -> (u16, Value) {
-        let Self { mut reader, mut writer } = self;
+        let Self {
+            mut reader,
+            mut writer,
+        } = self;
         let answer = tokio::spawn(async move { read_from(&mut reader).await });
         let chunk = encode_chunk(piece);
         for _ in 0..limit / piece.len() {
@@ -69,12 +90,17 @@ impl RawRequest {
                 break;
             }
         }
-        testkit::await_within("a response", TIMEOUT, answer).await.unwrap()
+        testkit::await_within("a response", TIMEOUT, answer)
+            .await
+            .unwrap()
     }
 
     /// Sends these bytes every second until the server responds.
     pub async fn send_slowly(self, bytes: &[u8]) -> (u16, Value) {
-        let Self { mut reader, mut writer } = self;
+        let Self {
+            mut reader,
+            mut writer,
+        } = self;
         let mut answer = tokio::spawn(async move { read_from(&mut reader).await });
         loop {
             tokio::select! {
@@ -96,9 +122,17 @@ async fn read_from(reader: &mut OwnedReadHalf) -> (u16, Value) {
     loop {
         let text = String::from_utf8_lossy(&all);
         if let Some((head, body)) = text.split_once("\r\n\r\n") {
-            let length = head.lines().find_map(|l| l.strip_prefix("content-length: ")).unwrap().parse().unwrap();
+            let length = head
+                .lines()
+                .find_map(|l| l.strip_prefix("content-length: "))
+                .unwrap()
+                .parse()
+                .unwrap();
             if body.len() >= length {
-                return (head[9..12].parse().unwrap(), serde_json::from_str(&body[..length]).unwrap());
+                return (
+                    head[9..12].parse().unwrap(),
+                    serde_json::from_str(&body[..length]).unwrap(),
+                );
             }
         }
         let read = reader.read(&mut part).await.unwrap();

@@ -32,10 +32,16 @@ pub struct ReceivedBallots {
 #[async_trait]
 impl Handler for ReceivedBallots {
     async fn handle(&self, delivery: Delivery) -> Result<(), HandlerError> {
-        let batch = Batch::decode(&delivery.message.body).map_err(|e| HandlerError::fail(e.to_string()))?;
+        let batch =
+            Batch::decode(&delivery.message.body).map_err(|e| HandlerError::fail(e.to_string()))?;
         let id = batch.header.batch.to_string();
         assert_eq!(delivery.message.id, id);
-        if self.headers.lock().insert(id.clone(), batch.header.clone()).is_some() {
+        if self
+            .headers
+            .lock()
+            .insert(id.clone(), batch.header.clone())
+            .is_some()
+        {
             return Ok(());
         }
         let text = |value: &FieldValue<'_>| match value {
@@ -50,7 +56,11 @@ impl Handler for ReceivedBallots {
                 voter: cast.voter.map(str::to_owned),
                 values: batch.values(cast).iter().map(text).collect(),
             };
-            self.ballots.lock().entry(cast.id.to_string()).or_default().push(ballot);
+            self.ballots
+                .lock()
+                .entry(cast.id.to_string())
+                .or_default()
+                .push(ballot);
         }
         Ok(())
     }
@@ -65,16 +75,24 @@ impl ReceivedBallots {
 
     /// Counts the ballots with this first value.
     pub fn count_name(&self, name: &str) -> usize {
-        self.ballots.lock().values().filter(|copies| copies[0].values[0] == name).count()
+        self.ballots
+            .lock()
+            .values()
+            .filter(|copies| copies[0].values[0] == name)
+            .count()
     }
 
     /// Waits until at least `minimum` ballots with this first value arrived.
     pub async fn wait_for_name(&self, name: &str, minimum: usize) {
         let arrived =
-            testkit::until("ballots of that name arrive", ARRIVAL_TIMEOUT, async || match self.count_name(name) {
-                found if found >= minimum => Ok(()),
-                found => Err(format!("{found} of {minimum}")),
-            });
+            testkit::until(
+                "ballots of that name arrive",
+                ARRIVAL_TIMEOUT,
+                async || match self.count_name(name) {
+                    found if found >= minimum => Ok(()),
+                    found => Err(format!("{found} of {minimum}")),
+                },
+            );
         arrived.await.unwrap();
     }
 
@@ -83,12 +101,21 @@ impl ReceivedBallots {
         let arrived = testkit::until("all ballots arrive", ARRIVAL_TIMEOUT, async || {
             let ballots = self.ballots.lock();
             let missing = ids.iter().filter(|id| !ballots.contains_key(*id)).count();
-            if missing == 0 { Ok(()) } else { Err(format!("{missing} of {} are missing", ids.len())) }
+            if missing == 0 {
+                Ok(())
+            } else {
+                Err(format!("{missing} of {} are missing", ids.len()))
+            }
         });
         arrived.await.unwrap();
         let ballots = self.ballots.lock();
         for id in ids {
-            assert_eq!(ballots[id].len(), 1, "{id} arrived more than once: {:?}", ballots[id]);
+            assert_eq!(
+                ballots[id].len(),
+                1,
+                "{id} arrived more than once: {:?}",
+                ballots[id]
+            );
         }
     }
 }

@@ -19,14 +19,21 @@ async fn a_client_that_sends_the_body_after_the_refusal_gets_the_whole_response(
     for _ in 0..10 {
         has_read_body &= raw.send_bytes(&[b' '; 10_240]).await;
     }
-    assert!(!has_just_stalled(), "{}the server waits only 2 s for the body", testkit::TIMED_OUT);
+    assert!(
+        !has_just_stalled(),
+        "{}the server waits only 2 s for the body",
+        testkit::TIMED_OUT
+    );
     assert!(has_read_body, "the server reads the body");
     let (status, answer) = check_in_time(raw.read_response().await);
     assert_eq!((status, code(&answer)), (403, "foreign-origin"), "{answer}");
     // The connection can still be used.
     let body = vote("next").to_string();
     let head = "POST /votes HTTP/1.1\r\nhost: localhost\r\ncontent-type: application/json\r\n";
-    assert!(raw.send_bytes(format!("{head}content-length: {}\r\n\r\n{body}", body.len()).as_bytes()).await);
+    assert!(
+        raw.send_bytes(format!("{head}content-length: {}\r\n\r\n{body}", body.len()).as_bytes())
+            .await
+    );
     let (status, answer) = check_in_time(raw.read_response().await);
     assert_eq!(status, 202, "{answer}");
 }

@@ -25,7 +25,10 @@ struct ClockReadings {
     after_stall: Option<Instant>,
 }
 
-static READINGS: Mutex<ClockReadings> = Mutex::new(ClockReadings { last: None, after_stall: None });
+static READINGS: Mutex<ClockReadings> = Mutex::new(ClockReadings {
+    last: None,
+    after_stall: None,
+});
 
 /// Starts to notice stalls of this process. Uses a thread, so that a service that blocks its runtime is not excused.
 pub fn watch_stalls() {
@@ -43,7 +46,11 @@ pub fn watch_stalls() {
 fn read_clock() {
     let mut readings = READINGS.lock();
     let now = Instant::now();
-    if readings.last.replace(now).is_some_and(|last| now - last >= MIN_STALL) {
+    if readings
+        .last
+        .replace(now)
+        .is_some_and(|last| now - last >= MIN_STALL)
+    {
         readings.after_stall = Some(now);
     }
 }
@@ -51,12 +58,17 @@ fn read_clock() {
 /// Returns true if ingest may still be recovering from a stall. Needs [`watch_stalls`].
 pub fn has_just_stalled() -> bool {
     read_clock();
-    READINGS.lock().after_stall.is_some_and(|at| at.elapsed() < RECOVERY_TIME)
+    READINGS
+        .lock()
+        .after_stall
+        .is_some_and(|at| at.elapsed() < RECOVERY_TIME)
 }
 
 /// Casts a vote that must be accepted, for tests that cast so long that their repeat would meet a stall, too. Repeats a
 /// refused vote only after a stall. Any other refusal fails the test, and is a time-out only if it came late.
-pub async fn cast_despite_stalls<T, F: Future<Output = Result<T, String>>>(cast: impl Fn() -> F) -> T {
+pub async fn cast_despite_stalls<T, F: Future<Output = Result<T, String>>>(
+    cast: impl Fn() -> F,
+) -> T {
     loop {
         let began = Instant::now();
         let refusal = match cast().await {
@@ -73,16 +85,28 @@ pub async fn cast_despite_stalls<T, F: Future<Output = Result<T, String>>>(cast:
 
 /// Returns an error if the answer is one that ingest gives after a missed deadline.
 pub fn reject_late_answer((status, body): (u16, Value)) -> Result<(u16, Value), String> {
-    let code = body["type"].as_str().and_then(|name| name.strip_prefix("urn:marea:problem:"));
-    let is_late = status == 503 && matches!(code, Some("outcome-unknown" | "not-accepted" | "stream-ended"));
-    if is_late { Err(body.to_string()) } else { Ok((status, body)) }
+    let code = body["type"]
+        .as_str()
+        .and_then(|name| name.strip_prefix("urn:marea:problem:"));
+    let is_late = status == 503
+        && matches!(
+            code,
+            Some("outcome-unknown" | "not-accepted" | "stream-ended")
+        );
+    if is_late {
+        Err(body.to_string())
+    } else {
+        Ok((status, body))
+    }
 }
 
 /// Like [`reject_late_answer`], for gRPC. Fails the test on any other error.
 #[track_caller]
 pub fn reject_late_reply<T>(reply: Result<T, Status>) -> Result<T, String> {
     match reply {
-        Err(status) if matches!(status.code(), Code::DeadlineExceeded | Code::Unavailable) => Err(status.to_string()),
+        Err(status) if matches!(status.code(), Code::DeadlineExceeded | Code::Unavailable) => {
+            Err(status.to_string())
+        }
         reply => Ok(reply.unwrap()),
     }
 }

@@ -33,7 +33,9 @@ pub(super) struct Callbacks {
 }
 
 /// Creates a consumer that only asks about offsets. Unlike a member, it also sees those of open transactions.
-pub(super) fn create_observer(options: &BTreeMap<String, String>) -> Result<Consumer, ConnectError> {
+pub(super) fn create_observer(
+    options: &BTreeMap<String, String>,
+) -> Result<Consumer, ConnectError> {
     let mut options = options.clone();
     options.insert("isolation.level".to_owned(), "read_uncommitted".to_owned());
     create_consumer(&options, Callbacks::default())
@@ -44,17 +46,27 @@ pub(super) fn create_member(
     options: &BTreeMap<String, String>,
     observer: Arc<Consumer>,
 ) -> Result<Consumer, ConnectError> {
-    create_consumer(options, Callbacks { observer: Some(observer), ..Callbacks::default() })
+    create_consumer(
+        options,
+        Callbacks {
+            observer: Some(observer),
+            ..Callbacks::default()
+        },
+    )
 }
 
-fn create_consumer(options: &BTreeMap<String, String>, callbacks: Callbacks) -> Result<Consumer, ConnectError> {
+fn create_consumer(
+    options: &BTreeMap<String, String>,
+    callbacks: Callbacks,
+) -> Result<Consumer, ConnectError> {
     let mut config: ClientConfig = options.clone().into_iter().collect();
     config.set_log_level(RDKafkaLogLevel::Warning);
 
     config.create_with_context(callbacks).map_err(|error| {
         let reason = match error {
             // The whole error would repeat the value, which may be secret.
-            KafkaError::ClientConfig(_, description, _, _) | KafkaError::ClientCreation(description) => description,
+            KafkaError::ClientConfig(_, description, _, _)
+            | KafkaError::ClientCreation(description) => description,
             other => other.to_string(),
         };
         ConnectError::Setting(format!("the setting `kafka_options`: {reason}"))
@@ -84,7 +96,10 @@ impl ClientContext for Callbacks {
     fn error(&self, error: KafkaError, reason: &str) {
         let code = error.rdkafka_error_code();
         // The first only sums up other errors, and the reader explains the second.
-        if matches!(code, Some(RDKafkaErrorCode::AllBrokersDown | RDKafkaErrorCode::AutoOffsetReset)) {
+        if matches!(
+            code,
+            Some(RDKafkaErrorCode::AllBrokersDown | RDKafkaErrorCode::AutoOffsetReset)
+        ) {
             return;
         }
 
@@ -96,7 +111,12 @@ impl ClientContext for Callbacks {
 }
 
 impl ConsumerContext for Callbacks {
-    fn rebalance(&self, consumer: &Consumer, event: RDKafkaRespErr, partitions: &mut TopicPartitionList) {
+    fn rebalance(
+        &self,
+        consumer: &Consumer,
+        event: RDKafkaRespErr,
+        partitions: &mut TopicPartitionList,
+    ) {
         let outcome = if event == RDKafkaRespErr::RD_KAFKA_RESP_ERR__ASSIGN_PARTITIONS {
             // The group waits for this call, even if the starts are unknown. The reader then reads nothing.
             let survey = set_starts(self.observer.as_deref().unwrap_or(consumer), partitions);
@@ -110,8 +130,18 @@ impl ConsumerContext for Callbacks {
 
 /// Gives each partition the offset at which reading begins. All belong to one topic.
 fn set_starts(consumer: &Consumer, partitions: &mut TopicPartitionList) -> Rebalance {
-    let Some(topic) = partitions.elements().first().map(|entry| entry.topic().to_owned()) else { return Ok(None) };
-    let numbers: Vec<_> = partitions.elements().iter().map(|entry| entry.partition()).collect();
+    let Some(topic) = partitions
+        .elements()
+        .first()
+        .map(|entry| entry.topic().to_owned())
+    else {
+        return Ok(None);
+    };
+    let numbers: Vec<_> = partitions
+        .elements()
+        .iter()
+        .map(|entry| entry.partition())
+        .collect();
 
     let survey = survey_partitions(consumer, &topic, &numbers)?;
     for (partition, start) in &survey.starts {

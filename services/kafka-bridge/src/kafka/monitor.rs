@@ -45,17 +45,28 @@ pub(super) struct Monitor {
 }
 
 impl Monitor {
-    pub fn new(options: &BTreeMap<String, String>, routes: &[TopicRoute]) -> Result<Self, ConnectError> {
+    pub fn new(
+        options: &BTreeMap<String, String>,
+        routes: &[TopicRoute],
+    ) -> Result<Self, ConnectError> {
         let unknown = TopicState::Failed("Kafka has not answered yet".to_owned());
-        let states = routes.iter().map(|route| (route.topic.clone(), unknown.clone())).collect();
-        Ok(Self { observer: Arc::new(create_observer(options)?), turn: Mutex::default(), states: Mutex::new(states) })
+        let states = routes
+            .iter()
+            .map(|route| (route.topic.clone(), unknown.clone()))
+            .collect();
+        Ok(Self {
+            observer: Arc::new(create_observer(options)?),
+            turn: Mutex::default(),
+            states: Mutex::new(states),
+        })
     }
 
     /// Surveys the topics regularly, until `shutdown`. Blocks.
     pub fn run(&self, shutdown: &CancellationToken) {
         while !shutdown.is_cancelled() {
             self.survey_topics();
-            Handle::current().block_on(shutdown.run_until_cancelled(tokio::time::sleep(SURVEY_INTERVAL)));
+            Handle::current()
+                .block_on(shutdown.run_until_cancelled(tokio::time::sleep(SURVEY_INTERVAL)));
         }
     }
 
@@ -71,18 +82,26 @@ impl Monitor {
     pub fn add_checks(self: &Arc<Self>, readiness: &Readiness) {
         let monitor = self.clone();
         readiness.add_check("kafka", move || {
-            let failure = monitor.states.lock().values().find_map(|state| match state {
-                TopicState::Failed(reason) => Some(reason.clone()),
-                _ => None,
-            });
+            let failure = monitor
+                .states
+                .lock()
+                .values()
+                .find_map(|state| match state {
+                    TopicState::Failed(reason) => Some(reason.clone()),
+                    _ => None,
+                });
             future::ready(failure.map_or(Ok(()), Err))
         });
 
         let monitor = self.clone();
         readiness.add_details("topics", move || {
             let states = monitor.states.lock();
-            let missing = states.iter().filter(|(_, state)| matches!(state, TopicState::Missing));
-            missing.map(|(topic, _)| (topic.clone(), "Kafka has no such topic".to_owned())).collect()
+            let missing = states
+                .iter()
+                .filter(|(_, state)| matches!(state, TopicState::Missing));
+            missing
+                .map(|(topic, _)| (topic.clone(), "Kafka has no such topic".to_owned()))
+                .collect()
         });
     }
 
@@ -98,10 +117,15 @@ impl Monitor {
 
             *state = match survey {
                 Ok(survey) => TopicState::Surveyed(Arc::new(survey)),
-                Err(error) if error.rdkafka_error_code() == Some(RDKafkaErrorCode::UnknownTopicOrPartition) => {
+                Err(error)
+                    if error.rdkafka_error_code()
+                        == Some(RDKafkaErrorCode::UnknownTopicOrPartition) =>
+                {
                     TopicState::Missing
                 }
-                Err(error) => TopicState::Failed(connection_error.unwrap_or_else(|| format!("{topic}: {error}"))),
+                Err(error) => TopicState::Failed(
+                    connection_error.unwrap_or_else(|| format!("{topic}: {error}")),
+                ),
             };
             set_gauges(topic, state);
         }
@@ -120,7 +144,8 @@ fn set_gauges(topic: &str, state: &TopicState) {
     };
 
     gauge!("kafka_bridge_lag_records", "topic" => topic.to_owned()).set(lag as f64);
-    gauge!("kafka_bridge_waiting", "topic" => topic.to_owned(), "reason" => "missing").set(u8::from(is_missing));
+    gauge!("kafka_bridge_waiting", "topic" => topic.to_owned(), "reason" => "missing")
+        .set(u8::from(is_missing));
 }
 
 /// Runs the callbacks of the errors that have queued up.
@@ -132,7 +157,9 @@ fn serve_callbacks(consumer: &Consumer) {
 }
 
 /// Answers `GET /lag` with the lag of the whole group. Asks Kafka now, so that 0 covers every record written before.
-pub(super) async fn report_lag(State(monitor): State<Arc<Monitor>>) -> Result<Json<Value>, HttpError> {
+pub(super) async fn report_lag(
+    State(monitor): State<Arc<Monitor>>,
+) -> Result<Json<Value>, HttpError> {
     let states = tokio::task::spawn_blocking(move || monitor.survey_topics()).await;
     let states = states.map_err(|_| HttpError::unavailable("the bridge is stopping"))?;
 
@@ -140,9 +167,19 @@ pub(super) async fn report_lag(State(monitor): State<Arc<Monitor>>) -> Result<Js
     for (topic, state) in states {
         match state {
             TopicState::Surveyed(survey) => lags.insert(topic, survey.sum_lag()),
-            TopicState::Missing => return Err(HttpError::unavailable(format!("Kafka has no topic `{topic}`"))),
-            TopicState::Failed(reason) => return Err(HttpError::unavailable(format!("the lag is unknown: {reason}"))),
+            TopicState::Missing => {
+                return Err(HttpError::unavailable(format!(
+                    "Kafka has no topic `{topic}`"
+                )));
+            }
+            TopicState::Failed(reason) => {
+                return Err(HttpError::unavailable(format!(
+                    "the lag is unknown: {reason}"
+                )));
+            }
         };
     }
-    Ok(Json(json!({ "lag": lags.values().sum::<u64>(), "topics": lags })))
+    Ok(Json(
+        json!({ "lag": lags.values().sum::<u64>(), "topics": lags }),
+    ))
 }

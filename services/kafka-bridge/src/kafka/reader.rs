@@ -37,7 +37,8 @@ use crate::{
 /// Longest wait for a record, after which the reader looks for other work.
 const POLL_TIMEOUT: Duration = Duration::from_millis(500);
 /// Pauses between attempts to cast a batch.
-const CAST_BACKOFF: Backoff = Backoff::new(Duration::from_millis(100), Duration::from_secs(1)).with_jitter();
+const CAST_BACKOFF: Backoff =
+    Backoff::new(Duration::from_millis(100), Duration::from_secs(1)).with_jitter();
 /// Time for which a full batch is cast again without polling. A polled record would be skipped, and cost a rebalance.
 const BRIEF_WAIT: Duration = Duration::from_secs(3);
 /// Pause before a consumer is replaced, so that a lasting cause does not keep the group busy.
@@ -103,7 +104,11 @@ impl TopicReader {
         while let Err(restart) = self.read_with_new_consumer() {
             if !matches!(restart, Restart::RecordsSkipped) {
                 let reason = restart.to_string();
-                tracing::warn!(topic = self.route.topic, reason, "reading again from the committed offsets");
+                tracing::warn!(
+                    topic = self.route.topic,
+                    reason,
+                    "reading again from the committed offsets"
+                );
             }
 
             self.reports.clear_wait();
@@ -116,14 +121,24 @@ impl TopicReader {
 
     /// Warns of a wrong token, contest or fixed field, which would otherwise show only with the first record.
     fn probe_route(&self) {
-        let mut probe = Assignment { batch: Batch::create_probe(&self.route), ..Assignment::default() };
+        let mut probe = Assignment {
+            batch: Batch::create_probe(&self.route),
+            ..Assignment::default()
+        };
         self.send_requests(&mut probe);
 
-        if let Err(WaitCause { reason: WaitReason::Refused | WaitReason::Unavailable, detail }) =
-            self.await_answer(&mut probe)
+        if let Err(WaitCause {
+            reason: WaitReason::Refused | WaitReason::Unavailable,
+            detail,
+        }) = self.await_answer(&mut probe)
         {
             let TopicRoute { topic, contest, .. } = &self.route;
-            tracing::warn!(topic, contest, reason = detail, "Marea would not take this topic's records now");
+            tracing::warn!(
+                topic,
+                contest,
+                reason = detail,
+                "Marea would not take this topic's records now"
+            );
         }
     }
 
@@ -148,7 +163,13 @@ impl TopicReader {
             if let Err(wait) = self.await_answer(&mut assignment) {
                 self.finish_requests(&consumer, &mut assignment);
                 self.check_retention(&assignment)?;
-                self.wait(&consumer, &mut assignment, &wait, backoff.next_pause(), last_success.elapsed())?;
+                self.wait(
+                    &consumer,
+                    &mut assignment,
+                    &wait,
+                    backoff.next_pause(),
+                    last_success.elapsed(),
+                )?;
             } else {
                 backoff.reset();
                 last_success = Instant::now();
@@ -164,11 +185,15 @@ impl TopicReader {
     /// the old topic, and even after a rebalance it may read nothing from the new one.
     fn check_topic_id(&self, first_id: &mut Option<TopicId>) -> Result<(), Restart> {
         let topic = &self.route.topic;
-        let Some(survey) = self.monitor.find_survey(topic) else { return Ok(()) };
+        let Some(survey) = self.monitor.find_survey(topic) else {
+            return Ok(());
+        };
         let own = *first_id.get_or_insert(survey.topic_id);
 
         // The monitor's id may be the older one.
-        if own != survey.topic_id && own != fetch_topic_id(&self.monitor.observer, topic, REQUEST_TIMEOUT)? {
+        if own != survey.topic_id
+            && own != fetch_topic_id(&self.monitor.observer, topic, REQUEST_TIMEOUT)?
+        {
             return Err(Restart::TopicReplaced);
         }
         Ok(())
@@ -176,10 +201,16 @@ impl TopicReader {
 
     /// Fails if Kafka has deleted records that wait. librdkafka would say so only after all that it has fetched.
     fn check_retention(&self, assignment: &Assignment) -> Result<(), Restart> {
-        let Some(survey) = self.monitor.find_survey(&self.route.topic) else { return Ok(()) };
+        let Some(survey) = self.monitor.find_survey(&self.route.topic) else {
+            return Ok(());
+        };
 
         for (partition, committed) in &assignment.committed {
-            if survey.starts.get(partition).is_some_and(|start| start.deleted > 0 && start.offset > *committed) {
+            if survey
+                .starts
+                .get(partition)
+                .is_some_and(|start| start.deleted > 0 && start.offset > *committed)
+            {
                 return Err(Restart::OffsetGone);
             }
         }
@@ -188,7 +219,11 @@ impl TopicReader {
 
     /// Waits for a record if there is none, and adds all that have arrived.
     fn fill_batch(&self, consumer: &Consumer, assignment: &mut Assignment) -> Result<(), Restart> {
-        let mut timeout = if assignment.batch.record_count() == 0 { POLL_TIMEOUT } else { Duration::ZERO };
+        let mut timeout = if assignment.batch.record_count() == 0 {
+            POLL_TIMEOUT
+        } else {
+            Duration::ZERO
+        };
         while !assignment.is_full() && self.poll(consumer, assignment, timeout)? {
             timeout = Duration::ZERO;
         }
@@ -196,7 +231,12 @@ impl TopicReader {
     }
 
     /// Handles the next record or event. Returns true for a record.
-    fn poll(&self, consumer: &Consumer, assignment: &mut Assignment, timeout: Duration) -> Result<bool, Restart> {
+    fn poll(
+        &self,
+        consumer: &Consumer,
+        assignment: &mut Assignment,
+        timeout: Duration,
+    ) -> Result<bool, Restart> {
         let message = match consumer.poll(timeout) {
             Some(Ok(message)) => message,
             Some(Err(KafkaError::MessageConsumption(RDKafkaErrorCode::AutoOffsetReset))) => {
@@ -224,17 +264,24 @@ impl TopicReader {
             value: message.payload().unwrap_or_default(),
         };
         assignment.batch.add_record(&record, &self.route);
-        assignment.batch_ends.insert(record.partition, record.offset + 1);
+        assignment
+            .batch_ends
+            .insert(record.partition, record.offset + 1);
         Ok(true)
     }
 
     fn begin_assignment(&self, consumer: &Consumer, survey: Option<Survey>) -> Assignment {
         self.reports.clear_wait();
-        let Some(Survey { topic_id, starts }) = survey else { return Assignment::default() };
+        let Some(Survey { topic_id, starts }) = survey else {
+            return Assignment::default();
+        };
         let TopicRoute { topic, contest, .. } = &self.route;
         tracing::info!(topic, contest, partitions = ?starts.keys(), "partitions assigned");
 
-        let mut assignment = Assignment { topic_id: Some(topic_id), ..Assignment::default() };
+        let mut assignment = Assignment {
+            topic_id: Some(topic_id),
+            ..Assignment::default()
+        };
         for (partition, start) in starts {
             self.reports.report_start(partition, start);
             assignment.batch_ends.insert(partition, start.offset);
@@ -248,16 +295,23 @@ impl TopicReader {
     fn send_requests(&self, assignment: &mut Assignment) {
         while let Some(body) = assignment.batch.write_request() {
             let (marea, contest) = (self.marea.clone(), self.route.contest.clone());
-            assignment.requests.push_back(tokio::spawn(async move { marea.cast(&contest, body).await }));
+            assignment.requests.push_back(tokio::spawn(
+                async move { marea.cast(&contest, body).await },
+            ));
         }
     }
 
     /// Waits for the answer to the oldest request, if there is one.
     fn await_answer(&self, assignment: &mut Assignment) -> Result<(), WaitCause> {
-        let Some(request) = assignment.requests.pop_front() else { return Ok(()) };
+        let Some(request) = assignment.requests.pop_front() else {
+            return Ok(());
+        };
 
         let answer = Handle::current().block_on(request).unwrap_or_else(|error| {
-            Err(client::Error::Unreachable { server: self.marea.server(), reason: error.to_string() })
+            Err(client::Error::Unreachable {
+                server: self.marea.server(),
+                reason: error.to_string(),
+            })
         });
         assignment.batch.read_answer(answer, &self.route)
     }
@@ -313,15 +367,23 @@ impl TopicReader {
     }
 
     /// Commits all that was read, but only up to `limits` in their partitions.
-    fn commit(&self, consumer: &Consumer, assignment: &mut Assignment, limits: BTreeMap<i32, i64>) -> KafkaResult<()> {
-        let Some(topic_id) = assignment.topic_id else { return Ok(()) };
+    fn commit(
+        &self,
+        consumer: &Consumer,
+        assignment: &mut Assignment,
+        limits: BTreeMap<i32, i64>,
+    ) -> KafkaResult<()> {
+        let Some(topic_id) = assignment.topic_id else {
+            return Ok(());
+        };
 
         // The position also passes aborted records and the markers of transactions. Without it, the lag would stay.
         if assignment.skipped == 0 {
             for entry in consumer.position()?.elements() {
-                if let (Offset::Offset(position), Some(end)) =
-                    (entry.offset(), assignment.batch_ends.get_mut(&entry.partition()))
-                {
+                if let (Offset::Offset(position), Some(end)) = (
+                    entry.offset(),
+                    assignment.batch_ends.get_mut(&entry.partition()),
+                ) {
                     *end = position.max(*end);
                 }
             }

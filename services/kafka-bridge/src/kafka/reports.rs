@@ -58,11 +58,20 @@ impl TopicReports {
 
     /// Reports the records that Kafka deleted before the start of a partition, if any.
     pub fn report_start(&self, partition: i32, start: PartitionStart) {
-        let PartitionStart { offset, deleted, .. } = start;
+        let PartitionStart {
+            offset, deleted, ..
+        } = start;
         if deleted > 0 {
             let Self { topic, contest, .. } = self;
             let message = "Kafka has deleted records before they were read; they do not count";
-            tracing::error!(topic, partition, records = deleted, before_offset = offset, contest, "{message}");
+            tracing::error!(
+                topic,
+                partition,
+                records = deleted,
+                before_offset = offset,
+                contest,
+                "{message}"
+            );
             self.deleted.increment(deleted);
         }
     }
@@ -70,8 +79,20 @@ impl TopicReports {
     /// Reports accepted and bad records.
     pub fn report_progress(&self, progress: &BatchProgress) {
         let Self { topic, contest, .. } = self;
-        for BadRecord { partition, offset, reason } in &progress.bad_records {
-            tracing::warn!(topic, partition, offset, contest, reason, "bad record skipped");
+        for BadRecord {
+            partition,
+            offset,
+            reason,
+        } in &progress.bad_records
+        {
+            tracing::warn!(
+                topic,
+                partition,
+                offset,
+                contest,
+                reason,
+                "bad record skipped"
+            );
         }
 
         self.bad.increment(progress.bad_records.len() as u64);
@@ -80,12 +101,23 @@ impl TopicReports {
 
     /// Reports that the topic waits, and how many records this replica has seen since its last commit.
     pub fn report_wait(&self, wait: &WaitCause, seen: usize) {
-        let unread = if wait.reason == WaitReason::Closed { seen } else { 0 };
+        let unread = if wait.reason == WaitReason::Closed {
+            seen
+        } else {
+            0
+        };
         self.set_gauges(Some(wait.reason), unread);
 
         let mut logged = self.logged_wait.lock();
-        if let Some(last) = logged.as_ref().filter(|last| last.wait.reason == wait.reason) {
-            let interval = if last.unread == unread { REMINDER_INTERVAL } else { UPDATE_INTERVAL };
+        if let Some(last) = logged
+            .as_ref()
+            .filter(|last| last.wait.reason == wait.reason)
+        {
+            let interval = if last.unread == unread {
+                REMINDER_INTERVAL
+            } else {
+                UPDATE_INTERVAL
+            };
             if last.at.elapsed() < interval {
                 return;
             }
@@ -94,21 +126,40 @@ impl TopicReports {
         let Self { topic, contest, .. } = self;
         let reason = &wait.detail;
         match wait.reason {
-            WaitReason::Upcoming => tracing::info!(topic, contest, "contest is not open yet; records wait in Kafka"),
-            WaitReason::Unavailable => tracing::warn!(topic, reason, "Marea is unavailable; records wait in Kafka"),
-            WaitReason::Refused => tracing::error!(topic, contest, reason, "ballots refused; records wait in Kafka"),
+            WaitReason::Upcoming => tracing::info!(
+                topic,
+                contest,
+                "contest is not open yet; records wait in Kafka"
+            ),
+            WaitReason::Unavailable => {
+                tracing::warn!(topic, reason, "Marea is unavailable; records wait in Kafka")
+            }
+            WaitReason::Refused => tracing::error!(
+                topic,
+                contest,
+                reason,
+                "ballots refused; records wait in Kafka"
+            ),
             WaitReason::Closed => {
                 let message = "contest is closed; unread records stay in Kafka, and count only if it opens again";
                 tracing::warn!(topic, contest, records = unread, "{message}");
             }
         }
-        *logged = Some(LoggedWait { wait: wait.clone(), unread, at: Instant::now() });
+        *logged = Some(LoggedWait {
+            wait: wait.clone(),
+            unread,
+            at: Instant::now(),
+        });
     }
 
     /// Reports that Marea has taken the records that waited, if any did.
     pub fn report_recovery(&self) {
         if self.logged_wait.lock().is_some() {
-            tracing::info!(topic = self.topic, contest = self.contest, "Marea accepts ballots; reading continues");
+            tracing::info!(
+                topic = self.topic,
+                contest = self.contest,
+                "Marea accepts ballots; reading continues"
+            );
             self.clear_wait();
         }
     }
@@ -121,7 +172,10 @@ impl TopicReports {
 
     /// Returns the topic and the cause, if it waits.
     pub fn describe_wait(&self) -> Option<(String, String)> {
-        self.logged_wait.lock().as_ref().map(|logged| (self.topic.clone(), logged.wait.detail.clone()))
+        self.logged_wait
+            .lock()
+            .as_ref()
+            .map(|logged| (self.topic.clone(), logged.wait.detail.clone()))
     }
 
     #[expect(clippy::cast_precision_loss, reason = "far below 2^53")]

@@ -33,17 +33,28 @@ impl Survey {
 /// Surveys all partitions of a topic.
 pub(super) fn survey_topic(consumer: &Consumer, topic: &str) -> KafkaResult<Survey> {
     let metadata = consumer.fetch_metadata(Some(topic), REQUEST_TIMEOUT)?;
-    let described = metadata.topics().first().ok_or(KafkaError::MetadataFetch(RDKafkaErrorCode::UnknownTopic))?;
+    let described = metadata
+        .topics()
+        .first()
+        .ok_or(KafkaError::MetadataFetch(RDKafkaErrorCode::UnknownTopic))?;
     if let Some(error) = described.error() {
         return Err(KafkaError::MetadataFetch(error.into()));
     }
 
-    let partitions: Vec<_> = described.partitions().iter().map(|partition| partition.id()).collect();
+    let partitions: Vec<_> = described
+        .partitions()
+        .iter()
+        .map(|partition| partition.id())
+        .collect();
     survey_partitions(consumer, topic, &partitions)
 }
 
 /// Surveys the given partitions.
-pub(super) fn survey_partitions(consumer: &Consumer, topic: &str, partitions: &[i32]) -> KafkaResult<Survey> {
+pub(super) fn survey_partitions(
+    consumer: &Consumer,
+    topic: &str,
+    partitions: &[i32],
+) -> KafkaResult<Survey> {
     let list_partitions = |offset| {
         let mut list = TopicPartitionList::new();
         for partition in partitions {
@@ -54,16 +65,30 @@ pub(super) fn survey_partitions(consumer: &Consumer, topic: &str, partitions: &[
 
     // In this order, a commit of another replica cannot look older than the first offset, or newer than the end.
     let topic_id = fetch_topic_id(consumer, topic, REQUEST_TIMEOUT)?;
-    let firsts = consumer.offsets_for_times(list_partitions(Offset::Beginning)?, REQUEST_TIMEOUT)?;
+    let firsts =
+        consumer.offsets_for_times(list_partitions(Offset::Beginning)?, REQUEST_TIMEOUT)?;
     let commits = consumer.committed_offsets(list_partitions(Offset::Invalid)?, REQUEST_TIMEOUT)?;
     let ends = consumer.offsets_for_times(list_partitions(Offset::End)?, REQUEST_TIMEOUT)?;
 
     let mut starts = BTreeMap::new();
     for partition in partitions {
         let (committed, stamp) = read_offset(&commits, topic, *partition)?;
-        let (Some(first), _) = read_offset(&firsts, topic, *partition)? else { return Err(NO_OFFSET) };
-        let (Some(end), _) = read_offset(&ends, topic, *partition)? else { return Err(NO_OFFSET) };
-        starts.insert(*partition, PartitionOffsets { first, end, committed, stamp }.find_start(topic_id));
+        let (Some(first), _) = read_offset(&firsts, topic, *partition)? else {
+            return Err(NO_OFFSET);
+        };
+        let (Some(end), _) = read_offset(&ends, topic, *partition)? else {
+            return Err(NO_OFFSET);
+        };
+        starts.insert(
+            *partition,
+            PartitionOffsets {
+                first,
+                end,
+                committed,
+                stamp,
+            }
+            .find_start(topic_id),
+        );
     }
     Ok(Survey { topic_id, starts })
 }
@@ -71,7 +96,11 @@ pub(super) fn survey_partitions(consumer: &Consumer, topic: &str, partitions: &[
 const NO_OFFSET: KafkaError = KafkaError::OffsetFetch(RDKafkaErrorCode::OffsetNotAvailable);
 
 /// Returns the offset of a partition in an answer, if it has one, and the text that was committed with it.
-fn read_offset(list: &TopicPartitionList, topic: &str, partition: i32) -> KafkaResult<(Option<i64>, String)> {
+fn read_offset(
+    list: &TopicPartitionList,
+    topic: &str,
+    partition: i32,
+) -> KafkaResult<(Option<i64>, String)> {
     let entry = list.find_partition(topic, partition).ok_or(NO_OFFSET)?;
     entry.error()?;
 

@@ -13,7 +13,11 @@ use crate::offsets::TopicId;
 
 /// Returns the current id of a topic.
 #[expect(unsafe_code, reason = "calls librdkafka")]
-pub(super) fn fetch_topic_id(consumer: &Consumer, topic: &str, timeout: Duration) -> KafkaResult<TopicId> {
+pub(super) fn fetch_topic_id(
+    consumer: &Consumer,
+    topic: &str,
+    timeout: Duration,
+) -> KafkaResult<TopicId> {
     let client = consumer.client().native_ptr();
     let name = CString::new(topic)?;
     let mut names = [name.as_ptr()];
@@ -24,7 +28,8 @@ pub(super) fn fetch_topic_id(consumer: &Consumer, topic: &str, timeout: Duration
     unsafe {
         let queue = sys::rd_kafka_queue_new(client);
         let topics = sys::rd_kafka_TopicCollection_of_topic_names(names.as_mut_ptr(), names.len());
-        let options = sys::rd_kafka_AdminOptions_new(client, sys::rd_kafka_admin_op_t::RD_KAFKA_ADMIN_OP_ANY);
+        let options =
+            sys::rd_kafka_AdminOptions_new(client, sys::rd_kafka_admin_op_t::RD_KAFKA_ADMIN_OP_ANY);
         sys::rd_kafka_AdminOptions_set_request_timeout(options, timeout_ms, ptr::null_mut(), 0);
         sys::rd_kafka_DescribeTopics(client, topics, options, queue);
         sys::rd_kafka_AdminOptions_destroy(options);

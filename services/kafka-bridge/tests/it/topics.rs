@@ -19,8 +19,13 @@ pub const COMPRESSIONS: [&str; 5] = ["none", "gzip", "snappy", "lz4", "zstd"];
 const TIMEOUT: Duration = Duration::from_secs(120);
 
 /// Values that `ingest` or the bridge itself refuses.
-const BAD_VALUES: [&[u8]; 5] =
-    [b"", b"{\"Number\": ", b"{\"Number\": \"\xf1\"}", b"{\"Number\": -1}", b"{\"other\": 1}"];
+const BAD_VALUES: [&[u8]; 5] = [
+    b"",
+    b"{\"Number\": ",
+    b"{\"Number\": \"\xf1\"}",
+    b"{\"Number\": -1}",
+    b"{\"other\": 1}",
+];
 
 /// Topic, partition and offset.
 pub type RecordPlace = (String, i32, i64);
@@ -58,7 +63,11 @@ impl ProducerContext for Deliveries {
     fn delivery(&self, result: &DeliveryResult<'_>, (): ()) {
         let message = result.as_ref().map_err(|(error, _)| error).unwrap();
         if BAD_VALUES.contains(&message.payload().unwrap_or_default()) {
-            self.0.lock().push((message.topic().to_owned(), message.partition(), message.offset()));
+            self.0.lock().push((
+                message.topic().to_owned(),
+                message.partition(),
+                message.offset(),
+            ));
         }
     }
 }
@@ -68,32 +77,58 @@ impl Topics {
         let mut config = ClientConfig::new();
         config.set("bootstrap.servers", kafka.address());
         let admin = config.create().unwrap();
-        Self { config, admin, next_number: 0, ballots: BTreeSet::new(), bad_records: BTreeSet::new() }
+        Self {
+            config,
+            admin,
+            next_number: 0,
+            ballots: BTreeSet::new(),
+            bad_records: BTreeSet::new(),
+        }
     }
 
     pub async fn create(&self, topic: &str) {
         let create = async || {
             let new = NewTopic::new(topic, PARTITIONS, TopicReplication::Fixed(1));
-            let results = self.admin.create_topics([&new], &AdminOptions::new()).await.map_err(|e| e.to_string())?;
+            let results = self
+                .admin
+                .create_topics([&new], &AdminOptions::new())
+                .await
+                .map_err(|e| e.to_string())?;
             results[0].clone().map_err(|(_, code)| code.to_string())
         };
         until("a new topic", HANG_TIMEOUT, create).await.unwrap();
     }
 
     pub async fn delete(&self, topic: &str) {
-        self.admin.delete_topics(&[topic], &AdminOptions::new()).await.unwrap()[0].clone().unwrap();
+        self.admin
+            .delete_topics(&[topic], &AdminOptions::new())
+            .await
+            .unwrap()[0]
+            .clone()
+            .unwrap();
     }
 
     /// Deletes all records of a topic, as retention does.
     pub async fn delete_records(&self, topic: &str) {
-        self.admin.delete_records(&list_partitions(topic, Offset::End), &AdminOptions::new()).await.unwrap();
+        self.admin
+            .delete_records(&list_partitions(topic, Offset::End), &AdminOptions::new())
+            .await
+            .unwrap();
     }
 
     /// Sets the group's offsets to 0, as an operator does for a replay. The group must have no members.
     pub async fn reset_offsets(&self, topic: &str) {
-        let consumer: BaseConsumer = self.config.clone().set("group.id", "marea").create().unwrap();
-        let commit = async || consumer.commit(&list_partitions(topic, Offset::Offset(0)), CommitMode::Sync);
-        until("the offsets are reset", HANG_TIMEOUT, commit).await.unwrap();
+        let consumer: BaseConsumer = self
+            .config
+            .clone()
+            .set("group.id", "marea")
+            .create()
+            .unwrap();
+        let commit =
+            async || consumer.commit(&list_partitions(topic, Offset::Offset(0)), CommitMode::Sync);
+        until("the offsets are reset", HANG_TIMEOUT, commit)
+            .await
+            .unwrap();
     }
 
     /// Writes `count` records to the topics in turn, of which every `bad_every`th is bad. Returns the good ones.
@@ -106,11 +141,14 @@ impl Topics {
         transaction: Transaction,
     ) -> BTreeSet<(i64, String)> {
         let mut config = self.config.clone();
-        config.set("compression.type", compression).set("enable.idempotence", "true");
+        config
+            .set("compression.type", compression)
+            .set("enable.idempotence", "true");
         if transaction != Transaction::None {
             config.set("transactional.id", "test");
         }
-        let producer: BaseProducer<Deliveries> = config.create_with_context(Deliveries::default()).unwrap();
+        let producer: BaseProducer<Deliveries> =
+            config.create_with_context(Deliveries::default()).unwrap();
         if transaction != Transaction::None {
             producer.init_transactions(TIMEOUT).unwrap();
             producer.begin_transaction().unwrap();
@@ -126,7 +164,13 @@ impl Topics {
                 format!(r#"{{"Number": "{}", "sent_at": 1}}"#, self.next_number).into_bytes()
             };
             let partition = i32::try_from(index).unwrap() % PARTITIONS;
-            producer.send(BaseRecord::<(), _>::to(topic).partition(partition).payload(&value)).unwrap();
+            producer
+                .send(
+                    BaseRecord::<(), _>::to(topic)
+                        .partition(partition)
+                        .payload(&value),
+                )
+                .unwrap();
         }
 
         // Also before an abort, so that the broker has the aborted records.
@@ -141,7 +185,8 @@ impl Topics {
             }
         }
 
-        self.bad_records.extend(producer.context().0.lock().drain(..));
+        self.bad_records
+            .extend(producer.context().0.lock().drain(..));
         ballots
     }
 }

@@ -36,30 +36,51 @@ impl World {
         let kafka = Kafka::start().await?;
         let contests = Folder::new("contests");
         contests.write("matches.yaml", CONTEST);
-        let marea = Service::start_command("marea", &["up", "--contests", contests.path().to_str().unwrap()], &[]);
+        let marea = Service::start_command(
+            "marea",
+            &["up", "--contests", contests.path().to_str().unwrap()],
+            &[],
+        );
         marea.await_ready().await;
 
-        let bridges = [(); 2].map(|()| start_bridge(&kafka, &marea, has_tls.then_some(Kafka::PASSWORD)));
+        let bridges =
+            [(); 2].map(|()| start_bridge(&kafka, &marea, has_tls.then_some(Kafka::PASSWORD)));
         for bridge in &bridges {
             bridge.await_ready().await;
         }
-        Some(Self { bridges, marea, topics: Topics::new(&kafka), kafka, _contests: contests })
+        Some(Self {
+            bridges,
+            marea,
+            topics: Topics::new(&kafka),
+            kafka,
+            _contests: contests,
+        })
     }
 
     /// Runs `marea contest …`, and returns its output.
     pub fn run_contest_command(&self, arguments: &[&str]) -> Result<String, String> {
         let mut command = Command::new(binary("marea"));
-        command.arg("contest").args(arguments).env("MAREA_SERVER", self.marea.url()).env_remove("MAREA_TOKEN");
+        command
+            .arg("contest")
+            .args(arguments)
+            .env("MAREA_SERVER", self.marea.url())
+            .env_remove("MAREA_TOKEN");
         let output = command.output().unwrap();
 
         let text = |bytes| String::from_utf8(bytes).unwrap();
-        if output.status.success() { Ok(text(output.stdout)) } else { Err(text(output.stderr)) }
+        if output.status.success() {
+            Ok(text(output.stdout))
+        } else {
+            Err(text(output.stderr))
+        }
     }
 
     /// Returns the answer of `GET /lag`.
     pub async fn read_lag(&self) -> Result<u64, String> {
         let answer = fetch_text(&self.bridges[0], "/lag").await?;
-        serde_json::from_str::<Value>(&answer).unwrap()["lag"].as_u64().ok_or(answer)
+        serde_json::from_str::<Value>(&answer).unwrap()["lag"]
+            .as_u64()
+            .ok_or(answer)
     }
 
     /// Waits as the guide says, and checks that exactly the ballots of the model count.
@@ -72,27 +93,48 @@ impl World {
 
         let is_settled = async || {
             let audit: Value =
-                serde_json::from_str(&fetch_text(&self.marea, "/contests/matches/audit").await?).unwrap();
-            if audit["settled"] == true { Ok(audit) } else { Err(audit.to_string()) }
+                serde_json::from_str(&fetch_text(&self.marea, "/contests/matches/audit").await?)
+                    .unwrap();
+            if audit["settled"] == true {
+                Ok(audit)
+            } else {
+                Err(audit.to_string())
+            }
         };
         let audit = self.require(until("a settled audit", WITHIN, is_settled).await);
 
         let mut counted = BTreeSet::new();
-        for line in self.run_contest_command(&["export", "matches"]).unwrap().lines() {
+        for line in self
+            .run_contest_command(&["export", "matches"])
+            .unwrap()
+            .lines()
+        {
             let ballot: Value = serde_json::from_str(line).unwrap();
             let (number, outcome) = (&ballot["fields"]["number"], &ballot["fields"]["outcome"]);
-            assert!(counted.insert((number.as_i64().unwrap(), outcome.as_str().unwrap().to_owned())), "twice: {line}");
+            assert!(
+                counted.insert((
+                    number.as_i64().unwrap(),
+                    outcome.as_str().unwrap().to_owned()
+                )),
+                "twice: {line}"
+            );
         }
 
         let wrong: Vec<_> = counted.symmetric_difference(&self.topics.ballots).collect();
-        assert!(wrong.is_empty(), "{} ballots are lost or must not count, first {:?}", wrong.len(), wrong.first());
+        assert!(
+            wrong.is_empty(),
+            "{} ballots are lost or must not count, first {:?}",
+            wrong.len(),
+            wrong.first()
+        );
         assert_eq!(audit["counted"], self.topics.ballots.len(), "{audit}");
     }
 
     /// Returns the number of counted ballots.
     pub async fn read_counted(&self) -> Result<usize, String> {
         let audit = fetch_text(&self.marea, "/contests/matches/audit").await?;
-        serde_json::from_value(serde_json::from_str::<Value>(&audit).unwrap()["counted"].take()).map_err(|_| audit)
+        serde_json::from_value(serde_json::from_str::<Value>(&audit).unwrap()["counted"].take())
+            .map_err(|_| audit)
     }
 
     /// Returns the sum of a metric over both bridges. `series` is the start of its lines.
@@ -101,7 +143,9 @@ impl World {
         for bridge in &self.bridges {
             let metrics = fetch_text(bridge, "/metrics").await?;
             let lines = metrics.lines().filter(|line| line.starts_with(series));
-            sum += lines.map(|line| line.rsplit(' ').next().unwrap().parse::<usize>().unwrap()).sum::<usize>();
+            sum += lines
+                .map(|line| line.rsplit(' ').next().unwrap().parse::<usize>().unwrap())
+                .sum::<usize>();
         }
         Ok(sum)
     }
@@ -120,8 +164,12 @@ impl World {
         self.bridges.each_ref().map(|bridge| {
             let log = std::fs::read_to_string(bridge.process().log()).unwrap();
             // A kill may cut a line.
-            let lines = log.lines().filter_map(|line| serde_json::from_str::<Value>(line).ok());
-            lines.filter(|line| line["message"].as_str().unwrap().starts_with(message)).collect()
+            let lines = log
+                .lines()
+                .filter_map(|line| serde_json::from_str::<Value>(line).ok());
+            lines
+                .filter(|line| line["message"].as_str().unwrap().starts_with(message))
+                .collect()
         })
     }
 
@@ -130,7 +178,11 @@ impl World {
         let lines = self.read_logs("bad record").concat();
         let read_place = |line: &Value| {
             let partition = i32::try_from(line["partition"].as_i64()?).ok()?;
-            Some((line["topic"].as_str()?.to_owned(), partition, line["offset"].as_i64()?))
+            Some((
+                line["topic"].as_str()?.to_owned(),
+                partition,
+                line["offset"].as_i64()?,
+            ))
         };
         lines.iter().map(|line| read_place(line).unwrap()).collect()
     }
@@ -138,7 +190,13 @@ impl World {
     /// Unwraps the result of a wait, and shows the bridges' logs if it has failed.
     pub fn require<T>(&self, result: Result<T, String>) -> T {
         let [first, second] = &self.bridges;
-        result.unwrap_or_else(|error| panic!("{error}\n{}\n{}", first.process().tail(), second.process().tail()))
+        result.unwrap_or_else(|error| {
+            panic!(
+                "{error}\n{}\n{}",
+                first.process().tail(),
+                second.process().tail()
+            )
+        })
     }
 }
 
@@ -148,7 +206,10 @@ pub fn start_bridge(kafka: &Kafka, marea: &Service, password: Option<&str>) -> S
     let authority = format!("ssl.ca.location={}", kafka.authority().display());
     let mut variables = vec![
         ("MAREA_SERVER", marea.url()),
-        ("MAREA_TOPICS", "winners=matches?outcome=winner,losers=matches?outcome=loser"),
+        (
+            "MAREA_TOPICS",
+            "winners=matches?outcome=winner,losers=matches?outcome=loser",
+        ),
         ("MAREA_IGNORE_KEYS", "sent_at"),
     ];
 
@@ -166,6 +227,10 @@ pub fn start_bridge(kafka: &Kafka, marea: &Service, password: Option<&str>) -> S
 
 /// Returns the body of the answer, whatever its status.
 pub async fn fetch_text(service: &Service, path: &str) -> Result<String, String> {
-    let answer = http().get(format!("{}{path}", service.url())).send().await.map_err(|error| error.to_string())?;
+    let answer = http()
+        .get(format!("{}{path}", service.url()))
+        .send()
+        .await
+        .map_err(|error| error.to_string())?;
     answer.text().await.map_err(|error| error.to_string())
 }

@@ -378,22 +378,36 @@ Examples:
   marea completion fish > ~/.config/fish/completions/marea.fish";
 
 /// Examples of subcommands, by the command that they belong to.
-pub const SUBCOMMAND_EXAMPLES: [(&str, &[(&str, &str)]); 3] =
-    [("contest", &CONTEST_EXAMPLES), ("scaling", &SCALING_EXAMPLES), ("versions", &VERSIONS_EXAMPLES)];
+pub const SUBCOMMAND_EXAMPLES: [(&str, &[(&str, &str)]); 3] = [
+    ("contest", &CONTEST_EXAMPLES),
+    ("scaling", &SCALING_EXAMPLES),
+    ("versions", &VERSIONS_EXAMPLES),
+];
 
-const VERSIONS_EXAMPLES: [(&str, &str); 1] =
-    [("record", "  marea versions record payments pro 1.4.2 --by Ada\n  marea versions record payments dev --removed")];
+const VERSIONS_EXAMPLES: [(&str, &str); 1] = [(
+    "record",
+    "  marea versions record payments pro 1.4.2 --by Ada\n  marea versions record payments dev --removed",
+)];
 
 const SCALING_EXAMPLES: [(&str, &str); 6] = [
     ("list", "  marea scaling list\n  marea scaling list -o wide"),
-    ("explain", "  marea scaling explain gateway\n  marea scaling explain gateway --since 7d --limit 100"),
+    (
+        "explain",
+        "  marea scaling explain gateway\n  marea scaling explain gateway --since 7d --limit 100",
+    ),
     (
         "check",
         "  marea scaling check rules.yaml\n  marea scaling check rules.yaml --namespace shop --sources admin-rules.yaml",
     ),
-    ("pause", "  marea scaling pause gateway\n  marea scaling pause gateway --down-only --until 2026-12-01T08:00:00Z"),
+    (
+        "pause",
+        "  marea scaling pause gateway\n  marea scaling pause gateway --down-only --until 2026-12-01T08:00:00Z",
+    ),
     ("resume", "  marea scaling resume gateway"),
-    ("replay", "  marea scaling replay new-rules.yaml --since 7d --start-up 2m"),
+    (
+        "replay",
+        "  marea scaling replay new-rules.yaml --since 7d --start-up 2m",
+    ),
 ];
 
 const CONTEST_EXAMPLES: [(&str, &str); 27] = [

@@ -32,8 +32,7 @@ const MISSING_COMMANDS: [&str; 26] = [
     "doctor",
 ];
 /// How to get the full binary.
-pub const INSTALL_HINT: &str =
-    "install the full binary; in a clone of Marea, run: cargo install --locked --git \"file://$PWD\" marea";
+pub const INSTALL_HINT: &str = "install the full binary; in a clone of Marea, run: cargo install --locked --git \"file://$PWD\" marea";
 
 const EXAMPLES: &str = "\
 Examples:
@@ -53,13 +52,22 @@ pub fn is_missing(name: &str) -> bool {
 /// Lets the parser accept the missing commands with any arguments, and names them in the help.
 pub fn add_missing_commands(parser: Command) -> Command {
     let accept = |name| {
-        let arguments = Arg::new("arguments").num_args(0..).allow_hyphen_values(true).trailing_var_arg(true);
-        Command::new(name).hide(true).disable_help_flag(true).about(INSTALL_HINT).arg(arguments.hide(true))
+        let arguments = Arg::new("arguments")
+            .num_args(0..)
+            .allow_hyphen_values(true)
+            .trailing_var_arg(true);
+        Command::new(name)
+            .hide(true)
+            .disable_help_flag(true)
+            .about(INSTALL_HINT)
+            .arg(arguments.hide(true))
     };
     let missing = MISSING_COMMANDS.join(", ");
     parser
         .about("Run one command over many inputs, here or on a cluster")
-        .after_help(format!("{EXAMPLES}\n\nThis is the light binary. For {missing}, {INSTALL_HINT}"))
+        .after_help(format!(
+            "{EXAMPLES}\n\nThis is the light binary. For {missing}, {INSTALL_HINT}"
+        ))
         .subcommands(MISSING_COMMANDS.map(accept))
 }
 
@@ -70,7 +78,10 @@ mod tests {
     #[test]
     fn every_command_is_light_or_says_how_to_get_the_full_program() {
         let full = crate::cli::build_parser();
-        let visible = full.get_subcommands().filter(|command| !command.is_hide_set()).map(Command::get_name);
+        let visible = full
+            .get_subcommands()
+            .filter(|command| !command.is_hide_set())
+            .map(Command::get_name);
         let light: Vec<&str> = visible.filter(|name| !is_missing(name)).collect();
         assert_eq!(
             light,
@@ -95,7 +106,9 @@ mod tests {
         );
 
         let parser = add_missing_commands(Command::new("marea"));
-        let parsed = parser.try_get_matches_from(["marea", "up", "--demo", "--help"]).expect("accepted");
+        let parsed = parser
+            .try_get_matches_from(["marea", "up", "--demo", "--help"])
+            .expect("accepted");
         assert_eq!(parsed.subcommand_name(), Some("up"));
     }
 }

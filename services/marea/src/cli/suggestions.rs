@@ -5,7 +5,10 @@ use clap::Command;
 /// Words of other tools, and the command that does the same in Marea.
 const SYNONYMS: [(&[&str], &str); 11] = [
     (&["rollback", "roll-back", "undo", "abort"], "revert"),
-    (&["standings", "ranking", "leaderboard"], "contest standings"),
+    (
+        &["standings", "ranking", "leaderboard"],
+        "contest standings",
+    ),
     (&["deploy", "install", "sync"], "apply"),
     (&["rm", "remove", "uninstall", "destroy"], "delete"),
     (&["ls", "ps"], "list"),
@@ -23,6 +26,10 @@ pub fn find_meant_commands(parser: &Command, word: &str) -> Vec<String> {
         return vec![(*command).to_owned()];
     }
 
-    let parents = parser.get_subcommands().filter(|parent| parent.find_subcommand(word).is_some());
-    parents.map(|parent| format!("{} {word}", parent.get_name())).collect()
+    let parents = parser
+        .get_subcommands()
+        .filter(|parent| parent.find_subcommand(word).is_some());
+    parents
+        .map(|parent| format!("{} {word}", parent.get_name()))
+        .collect()
 }

@@ -31,23 +31,46 @@ fn a_chart_is_installed_upgraded_and_deleted_as_its_author_meant() {
     let up = Up::start(&base.path().join("data"), &["--ephemeral"]);
     let fast = "sandbox.marea.dev/run-for: 200ms";
     let (_first_folder, first) = folder("shop", &render_chart(1, fast));
-    let (_second_folder, second) = folder("shop", &render_chart(2, "sandbox.marea.dev/outcome: OOMKilled"));
+    let (_second_folder, second) = folder(
+        "shop",
+        &render_chart(2, "sandbox.marea.dev/outcome: OOMKilled"),
+    );
     let (_third_folder, third) = folder("shop", &render_chart(3, fast));
-    let list_changes = |path: &str| ok(up.run(&["diff", "-f", path, "--name", "shop", "-o", "name"]));
+    let list_changes =
+        |path: &str| ok(up.run(&["diff", "-f", path, "--name", "shop", "-o", "name"]));
 
     ok(up.run(&["apply", "-f", &first, "--wait"]));
     let applied = ok(up.run(&["get", "shop", "--rendered"]));
-    assert!(applied.contains("name: seed") && !applied.contains("name: wipe"), "{applied}");
+    assert!(
+        applied.contains("name: seed") && !applied.contains("name: wipe"),
+        "{applied}"
+    );
 
-    assert_eq!(up.run(&["apply", "-f", &second, "--wait"]).code, 1, "the migration fails");
-    assert_eq!(list_changes(&first), "Job/schema\n", "the other objects are those of the first version");
+    assert_eq!(
+        up.run(&["apply", "-f", &second, "--wait"]).code,
+        1,
+        "the migration fails"
+    );
+    assert_eq!(
+        list_changes(&first),
+        "Job/schema\n",
+        "the other objects are those of the first version"
+    );
 
     ok(up.run(&["apply", "-f", &third, "--wait"]));
     assert_eq!(list_changes(&third), "");
     // The hook for installing was not pruned.
-    let (_seed_folder, seed) = folder("seed", "apiVersion: v1\nkind: ConfigMap\nmetadata: {name: seed}\n");
+    let (_seed_folder, seed) = folder(
+        "seed",
+        "apiVersion: v1\nkind: ConfigMap\nmetadata: {name: seed}\n",
+    );
     let taken = up.run(&["diff", "-f", &seed]);
-    assert!(taken.out.contains("belongs to the task `shop`"), "{}\n{}", taken.out, taken.err);
+    assert!(
+        taken.out.contains("belongs to the task `shop`"),
+        "{}\n{}",
+        taken.out,
+        taken.err
+    );
 
     ok(up.run(&["delete", "shop", "--wait"]));
     let status = ok(up.run(&["status", "shop", "-o", "json"]));

@@ -25,9 +25,16 @@ impl Up {
     pub fn with_variables(variables: &[(&str, &str)], data: &Path, more: &[&str]) -> Self {
         let address = format!("127.0.0.1:{}", free_port());
         let mut command = command("");
-        command.args(["up", "--listen", &address, "--data"]).arg(data).args(more).envs(variables.iter().copied());
+        command
+            .args(["up", "--listen", &address, "--data"])
+            .arg(data)
+            .args(more)
+            .envs(variables.iter().copied());
         let process = Process::start("marea up", command, &data.with_extension("log"));
-        Self { process, url: format!("http://{address}") }
+        Self {
+            process,
+            url: format!("http://{address}"),
+        }
     }
 
     pub async fn ready(&self) {

@@ -15,7 +15,10 @@ const PROGRAM: &str = env!("CARGO_BIN_EXE_marea");
 /// Starts `marea up` with a user's state folder, and sends later commands to it.
 fn start_server(user: &mut User) -> Up {
     let state = user.root.path().join("state");
-    let up = Up::with_variables(&[("XDG_STATE_HOME", state.to_str().expect("UTF-8"))], &user.root.path().join("up"));
+    let up = Up::with_variables(
+        &[("XDG_STATE_HOME", state.to_str().expect("UTF-8"))],
+        &user.root.path().join("up"),
+    );
     user.server.clone_from(&up.server);
     up
 }

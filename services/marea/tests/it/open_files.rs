@@ -12,7 +12,13 @@ const FEW_FILES: &str = "256";
 /// Starts a program of this workspace with a low soft limit of open files.
 fn start_with_few_files(name: &str, arguments: &[&str], folder: &Path) -> Process {
     let mut shell = Command::new("/bin/sh");
-    shell.args(["-c", &format!("ulimit -S -n {FEW_FILES} && exec \"$0\" \"$@\"")]).arg(binary(name)).args(arguments);
+    shell
+        .args([
+            "-c",
+            &format!("ulimit -S -n {FEW_FILES} && exec \"$0\" \"$@\""),
+        ])
+        .arg(binary(name))
+        .args(arguments);
     for (variable, _) in std::env::vars().filter(|(variable, _)| variable.starts_with("MAREA_")) {
         shell.env_remove(variable);
     }
@@ -24,9 +30,15 @@ fn start_with_few_files(name: &str, arguments: &[&str], folder: &Path) -> Proces
 /// Returns the program's name, and its soft and hard limit of open files.
 fn read_limits(process: &Process) -> Option<(String, String, String)> {
     let folder = Path::new("/proc").join(process.pid()?.to_string());
-    let name = fs::read_to_string(folder.join("comm")).ok()?.trim().to_owned();
+    let name = fs::read_to_string(folder.join("comm"))
+        .ok()?
+        .trim()
+        .to_owned();
     let limits = fs::read_to_string(folder.join("limits")).ok()?;
-    let mut limits = limits.lines().find_map(|line| line.strip_prefix("Max open files"))?.split_whitespace();
+    let mut limits = limits
+        .lines()
+        .find_map(|line| line.strip_prefix("Max open files"))?
+        .split_whitespace();
     Some((name, limits.next()?.to_owned(), limits.next()?.to_owned()))
 }
 
@@ -42,7 +54,12 @@ async fn programs_raise_their_limit_of_open_files() {
             Some((program, soft, hard)) if program == name && soft == hard => Ok(()),
             limits => Err(format!("{limits:?}")),
         };
-        let raised = until("the soft limit equals the hard limit", START_TIMEOUT, is_raised).await;
+        let raised = until(
+            "the soft limit equals the hard limit",
+            START_TIMEOUT,
+            is_raised,
+        )
+        .await;
         raised.unwrap_or_else(|error| panic!("{error} ({name})\n{}", process.tail()));
     }
 }

@@ -14,9 +14,11 @@ use crate::deadlines::fail_with;
 pub use testkit_base::user::Ran;
 
 /// Token for `--admin-token`.
-pub const ADMIN: &str = "mrt_0123456789ab_0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef";
+pub const ADMIN: &str =
+    "mrt_0123456789ab_0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef";
 /// Settings for one queue per group of ballots, because a real broker is slow to declare quorum queues.
-pub const FEW_QUEUES: [(&str, &str); 2] = [("MAREA_VOTES_QUEUES", "1"), ("MAREA_OTHER_QUEUES", "1")];
+pub const FEW_QUEUES: [(&str, &str); 2] =
+    [("MAREA_VOTES_QUEUES", "1"), ("MAREA_OTHER_QUEUES", "1")];
 
 /// Returns the output of a run that must succeed.
 #[track_caller]
@@ -41,15 +43,28 @@ pub fn command(server: &str) -> Command {
 
 /// Runs the program without a server.
 pub fn marea(arguments: &[&str]) -> Ran {
-    command("http://127.0.0.1:1").args(arguments).output().expect("started").into()
+    command("http://127.0.0.1:1")
+        .args(arguments)
+        .output()
+        .expect("started")
+        .into()
 }
 
 /// Runs the program with this text as stdin.
 pub fn with_input(arguments: &[&str], input: &str) -> Ran {
     let mut command = command("http://127.0.0.1:1");
-    command.args(arguments).stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
+    command
+        .args(arguments)
+        .stdin(Stdio::piped())
+        .stdout(Stdio::piped())
+        .stderr(Stdio::piped());
     let mut child = command.spawn().expect("started");
-    child.stdin.take().expect("piped").write_all(input.as_bytes()).expect("read");
+    child
+        .stdin
+        .take()
+        .expect("piped")
+        .write_all(input.as_bytes())
+        .expect("read");
     child.wait_with_output().expect("ended").into()
 }
 
@@ -71,7 +86,9 @@ impl Up {
     pub fn on_cluster(kubeconfig: &Path, base: &Path) -> Self {
         let mut command = command("http://127.0.0.1:1");
         // The containers are simulated, and need not stay up.
-        command.env("KUBECONFIG", kubeconfig).env("MAREA_STABLE_SECONDS", "0");
+        command
+            .env("KUBECONFIG", kubeconfig)
+            .env("MAREA_STABLE_SECONDS", "0");
         Self::spawn(command, base, &["--ephemeral", "--kube-context", "test"])
     }
 
@@ -86,18 +103,37 @@ impl Up {
     pub fn with_log_file(log: &Path, more: &[&str]) -> Self {
         let mut command = command("http://127.0.0.1:1");
         command.stderr(std::fs::File::create(log).expect("a folder of the test's"));
-        Self::spawn(command, log, &[&["--ephemeral", "--log", "info", "--log-format", "json"], more].concat())
+        Self::spawn(
+            command,
+            log,
+            &[
+                &["--ephemeral", "--log", "info", "--log-format", "json"],
+                more,
+            ]
+            .concat(),
+        )
     }
 
     /// Like [`Up::start`], with a prepared [`command`].
-    #[expect(clippy::disallowed_methods, reason = "callers block; spinning would take a core from other tests")]
+    #[expect(
+        clippy::disallowed_methods,
+        reason = "callers block; spinning would take a core from other tests"
+    )]
     pub fn spawn(mut command: Command, base: &Path, more: &[&str]) -> Self {
         let ready = base.with_extension(format!("ready-{}", std::process::id()));
         std::fs::remove_file(&ready).ok();
-        command.args(["up", "--listen", "127.0.0.1:0"]).arg("--ready-file").arg(&ready).args(more);
+        command
+            .args(["up", "--listen", "127.0.0.1:0"])
+            .arg("--ready-file")
+            .arg(&ready)
+            .args(more);
         // A killed ephemeral process leaves files, which are deleted with the test's folder.
         command.env("TMPDIR", base.parent().expect("a folder of the test's"));
-        if more.contains(&"--demo") && command.get_envs().any(|(_, value)| value == Some(shared_state().as_os_str())) {
+        if more.contains(&"--demo")
+            && command
+                .get_envs()
+                .any(|(_, value)| value == Some(shared_state().as_os_str()))
+        {
             command.env("XDG_STATE_HOME", base.with_extension("state"));
         }
         if !more.contains(&"--ephemeral") {
@@ -114,7 +150,10 @@ impl Up {
             if let Ok(text) = std::fs::read_to_string(&ready) {
                 break text.trim().to_owned();
             }
-            assert!(child.try_wait().expect("asked").is_none(), "it ended instead of being ready");
+            assert!(
+                child.try_wait().expect("asked").is_none(),
+                "it ended instead of being ready"
+            );
             assert!(Instant::now() < until, "not ready in time");
             std::thread::sleep(Duration::from_millis(5));
         };
@@ -134,14 +173,19 @@ impl Up {
             testkit::report_unsuitable("needs Linux for measuring memory");
             return None;
         }
-        let maps = std::fs::read_to_string(format!("/proc/{}/smaps", self.pid())).expect("the process runs");
+        let maps = std::fs::read_to_string(format!("/proc/{}/smaps", self.pid()))
+            .expect("the process runs");
         let mut is_writable = false;
         let mut kibibytes = 0;
         for line in maps.lines() {
             match line.split_whitespace().collect::<Vec<_>>()[..] {
                 // The loader has made private copies of the read-only pages with addresses.
-                ["Anonymous:", number, _] if is_writable => kibibytes += number.parse::<u64>().expect("a number"),
-                [range, permissions, ..] if !range.ends_with(':') => is_writable = permissions.contains('w'),
+                ["Anonymous:", number, _] if is_writable => {
+                    kibibytes += number.parse::<u64>().expect("a number")
+                }
+                [range, permissions, ..] if !range.ends_with(':') => {
+                    is_writable = permissions.contains('w')
+                }
                 _ => {}
             }
         }
@@ -150,7 +194,11 @@ impl Up {
 
     /// Runs a command against it.
     pub fn run(&self, arguments: &[&str]) -> Ran {
-        command(&self.server).args(arguments).output().expect("started").into()
+        command(&self.server)
+            .args(arguments)
+            .output()
+            .expect("started")
+            .into()
     }
 
     pub fn pid(&self) -> u32 {
@@ -166,7 +214,13 @@ impl Up {
     /// Sends SIGINT, and returns the exit code.
     pub fn interrupt(mut self) -> i32 {
         let pid = self.pid().to_string();
-        assert!(prepare_kill().args(["-INT", &pid]).status().expect("sent").success());
+        assert!(
+            prepare_kill()
+                .args(["-INT", &pid])
+                .status()
+                .expect("sent")
+                .success()
+        );
         self.child.wait().expect("ended").code().unwrap_or(-1)
     }
 }
@@ -189,4 +243,5 @@ pub fn folder(name: &str, manifest: &str) -> (tempfile::TempDir, String) {
     (dir, path)
 }
 
-pub const CONFIG: &str = "apiVersion: v1\nkind: ConfigMap\nmetadata: {name: settings}\ndata: {a: \"1\"}\n";
+pub const CONFIG: &str =
+    "apiVersion: v1\nkind: ConfigMap\nmetadata: {name: settings}\ndata: {a: \"1\"}\n";

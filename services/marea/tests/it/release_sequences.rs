@@ -13,7 +13,10 @@ struct Server {
 impl Server {
     fn start() -> Self {
         let data = tempfile::tempdir().expect("a folder");
-        Self { up: Up::start(&data.path().join("data"), &["--ephemeral"]), _data: data }
+        Self {
+            up: Up::start(&data.path().join("data"), &["--ephemeral"]),
+            _data: data,
+        }
     }
 
     fn run(&self, words: &str) -> Ran {
@@ -21,7 +24,14 @@ impl Server {
     }
 
     fn send(&self, words: &str, name: &str, objects: &[Value]) -> Ran {
-        let (_folder, path) = folder(name, &objects.iter().map(Value::to_string).collect::<Vec<_>>().join("\n---\n"));
+        let (_folder, path) = folder(
+            name,
+            &objects
+                .iter()
+                .map(Value::to_string)
+                .collect::<Vec<_>>()
+                .join("\n---\n"),
+        );
         self.run(&format!("{words} -f {path}"))
     }
 
@@ -33,7 +43,11 @@ impl Server {
 #[track_caller]
 fn expect(ran: &Ran, code: i32, parts: &[&str]) {
     let all = format!("{}\n{}", ran.out, ran.err);
-    assert!(ran.code == code && parts.iter().all(|part| all.contains(part)), "exit code {}: {all}", ran.code);
+    assert!(
+        ran.code == code && parts.iter().all(|part| all.contains(part)),
+        "exit code {}: {all}",
+        ran.code
+    );
 }
 
 fn build_object(api_version: &str, kind: &str, name: &str, field: &str, content: Value) -> Value {
@@ -46,11 +60,18 @@ fn annotate(mut object: Value, annotations: Value) -> Value {
 }
 
 fn build_secret(key: &str, value: &str) -> Value {
-    build_object("v1", "Secret", "login", "stringData", json!({key: value, "OTHER": "made-up"}))
+    build_object(
+        "v1",
+        "Secret",
+        "login",
+        "stringData",
+        json!({key: value, "OTHER": "made-up"}),
+    )
 }
 
 fn build_pods(name: &str, image: &str, reads_login: bool) -> Value {
-    let variable = json!({"name": "KEY", "valueFrom": {"secretKeyRef": {"name": "login", "key": "KEY"}}});
+    let variable =
+        json!({"name": "KEY", "valueFrom": {"secretKeyRef": {"name": "login", "key": "KEY"}}});
     let container = json!({"name": "main", "image": image, "env": Vec::from_iter(reads_login.then_some(variable))});
     json!({"metadata": {"labels": {"app": name}}, "spec": {"containers": [container]}})
 }
@@ -68,7 +89,13 @@ fn build_job(name: &str, annotations: Value) -> Value {
     let mut template = build_pods(name, "tool:1", true);
     template["spec"]["restartPolicy"] = "Never".into();
     annotate(
-        build_object("batch/v1", "Job", name, "spec", json!({"activeDeadlineSeconds": 8, "template": template})),
+        build_object(
+            "batch/v1",
+            "Job",
+            name,
+            "spec",
+            json!({"activeDeadlineSeconds": 8, "template": template}),
+        ),
         annotations,
     )
 }
@@ -84,17 +111,37 @@ fn an_old_result_of_a_job_is_named_with_the_command_that_runs_it_again() {
         &["Job/migrate: reads the key `KEY`, which Secret/login"],
     );
     expect(&server.apply("shop", &describe("KYE", "1")), 1, &[]);
-    expect(&server.apply("shop", &describe("KEY", "1")), 1, &["the failure of an earlier revision", remedy]);
+    expect(
+        &server.apply("shop", &describe("KEY", "1")),
+        1,
+        &["the failure of an earlier revision", remedy],
+    );
     expect(&server.run("wait shop"), 1, &["revision 2 is FAILED"]);
-    expect(&server.run("rerun shop Job/migrate --wait"), 0, &["has failed revision 2"]);
-    expect(&server.apply("shop", &describe("KEY", "2")), 0, &["ran before Secret/login changed", remedy]);
+    expect(
+        &server.run("rerun shop Job/migrate --wait"),
+        0,
+        &["has failed revision 2"],
+    );
+    expect(
+        &server.apply("shop", &describe("KEY", "2")),
+        0,
+        &["ran before Secret/login changed", remedy],
+    );
     let rerun = server.run("rerun shop migrate --wait");
-    assert!(rerun.code == 0 && !rerun.err.contains("ran before"), "{}", rerun.err);
+    assert!(
+        rerun.code == 0 && !rerun.err.contains("ran before"),
+        "{}",
+        rerun.err
+    );
 
     let refused = server.run("rerun shop Job/seed -o json");
     let document: Value = serde_json::from_str(&refused.out).unwrap();
-    assert_eq!([&document["code"], &document["exit_code"]], [&json!("no-such-job"), &json!(1)]);
-    let misused: Value = serde_json::from_str(&server.run("rerun shop Pod/web -o json").out).unwrap();
+    assert_eq!(
+        [&document["code"], &document["exit_code"]],
+        [&json!("no-such-job"), &json!(1)]
+    );
+    let misused: Value =
+        serde_json::from_str(&server.run("rerun shop Pod/web -o json").out).unwrap();
     assert_eq!(misused["exit_code"], 2);
 }
 
@@ -103,16 +150,35 @@ fn a_revert_passes_over_a_repeated_release_and_a_generated_secret() {
     let server = Server::start();
     let describe = |image, password| {
         [
-            annotate(build_secret("KEY", password), json!({"marea.dev/update": "never"})),
+            annotate(
+                build_secret("KEY", password),
+                json!({"marea.dev/update": "never"}),
+            ),
             build_workload("Deployment", "web", image, true),
         ]
     };
     ok(server.apply("shop", &describe("web:1", "first")));
     ok(server.send("diff --exit-code", "shop", &describe("web:1", "second")));
-    expect(&server.apply("shop", &describe("web:2", "second")), 0, &["undo: "]);
+    expect(
+        &server.apply("shop", &describe("web:2", "second")),
+        0,
+        &["undo: "],
+    );
     assert!(!ok(server.apply("shop", &describe("web:2", "third"))).contains("undo: "));
-    expect(&server.run("revert shop --dry-run"), 0, &["revision 1", r#""web:2" → "web:1""#, "unchanged Secret/login"]);
-    expect(&server.run("revert shop --wait"), 0, &["revert to revision 1"]);
+    expect(
+        &server.run("revert shop --dry-run"),
+        0,
+        &[
+            "revision 1",
+            r#""web:2" → "web:1""#,
+            "unchanged Secret/login",
+        ],
+    );
+    expect(
+        &server.run("revert shop --wait"),
+        0,
+        &["revert to revision 1"],
+    );
 }
 
 #[test]
@@ -120,15 +186,30 @@ fn a_take_over_is_an_upgrade_and_its_undo_keeps_the_objects() {
     let server = Server::start();
     let running = [build_secret("KEY", "1"), build_web("web:1")];
     ok(server.apply("earlier", &running));
-    expect(&server.run("delete earlier --dry-run"), 0, &["- delete    Deployment/web"]);
-    expect(&server.run("delete earlier --keep-objects --dry-run"), 0, &["keep      Deployment/web"]);
+    expect(
+        &server.run("delete earlier --dry-run"),
+        0,
+        &["- delete    Deployment/web"],
+    );
+    expect(
+        &server.run("delete earlier --keep-objects --dry-run"),
+        0,
+        &["keep      Deployment/web"],
+    );
     ok(server.run("delete earlier --keep-objects --wait"));
     let hooks = [("seed", "post-install"), ("migrate", "pre-upgrade")]
         .map(|(name, hook)| build_job(name, json!({"helm.sh/hook": hook})));
-    let moved = server.send("apply --wait --take-over", "shop", &[running, hooks].concat());
+    let moved = server.send(
+        "apply --wait --take-over",
+        "shop",
+        &[running, hooks].concat(),
+    );
     expect(&moved, 0, &["delete --keep-objects shop"]);
     let status = ok(server.run("status shop"));
-    assert!(status.contains("Job/migrate") && !status.contains("Job/seed"), "{status}");
+    assert!(
+        status.contains("Job/migrate") && !status.contains("Job/seed"),
+        "{status}"
+    );
 }
 
 #[test]
@@ -136,24 +217,40 @@ fn a_setting_that_another_task_needs_never_goes_without_a_word() {
     let server = Server::start();
     let other = build_object("v1", "ConfigMap", "other", "data", json!({}));
     ok(server.apply("base", &[build_secret("KEY", "1"), other.clone()]));
-    ok(server.apply("shop", &[build_workload("Deployment", "web", "web:1", true)]));
+    ok(server.apply(
+        "shop",
+        &[build_workload("Deployment", "web", "web:1", true)],
+    ));
     let user = "Deployment/web of another task";
     expect(
         &server.apply("base", &[build_secret("KYE", "1"), other.clone()]),
         0,
         &["Secret/login: loses the key `KEY`", user],
     );
-    expect(&server.apply("base", &[other]), 0, &["Secret/login: is no longer in the files, but is kept", user]);
-    expect(&server.run("delete base --dry-run"), 0, &["Secret/login: goes with the task", user]);
-    expect(&server.run("delete base --wait"), 0, &["Secret/login: goes with the task", user]);
+    expect(
+        &server.apply("base", &[other]),
+        0,
+        &["Secret/login: is no longer in the files, but is kept", user],
+    );
+    expect(
+        &server.run("delete base --dry-run"),
+        0,
+        &["Secret/login: goes with the task", user],
+    );
+    expect(
+        &server.run("delete base --wait"),
+        0,
+        &["Secret/login: goes with the task", user],
+    );
 }
 
 #[test]
 fn a_promotion_warns_about_a_database_and_can_leave_it_alone() {
     let server = Server::start();
     let describe = |stage: &str, web, database| {
-        [("Deployment", "web", web), ("StatefulSet", "db", database)]
-            .map(|(kind, name, image)| build_workload(kind, &format!("{stage}-{name}"), image, false))
+        [("Deployment", "web", web), ("StatefulSet", "db", database)].map(|(kind, name, image)| {
+            build_workload(kind, &format!("{stage}-{name}"), image, false)
+        })
     };
     ok(server.apply("staging", &describe("staging", "web:2", "postgres:17")));
     ok(server.apply("shop", &describe("shop", "web:1", "postgres:16")));
@@ -166,21 +263,36 @@ fn a_promotion_warns_about_a_database_and_can_leave_it_alone() {
         1,
         &[],
     );
-    let warnings = ["warning: StatefulSet/shop-db has data", "warning: task staging runs revision 1"];
+    let warnings = [
+        "warning: StatefulSet/shop-db has data",
+        "warning: task staging runs revision 1",
+    ];
     expect(&server.run("promote staging shop --dry-run"), 0, &warnings);
-    expect(&server.run("promote staging shop --only mail"), 1, &["`mail` names no object"]);
+    expect(
+        &server.run("promote staging shop --only mail"),
+        1,
+        &["`mail` names no object"],
+    );
     ok(server.run("promote staging shop --only Deployment/shop-web --wait"));
-    ok(server.send("diff --exit-code", "shop", &describe("shop", "web:2", "postgres:16")));
+    ok(server.send(
+        "diff --exit-code",
+        "shop",
+        &describe("shop", "web:2", "postgres:16"),
+    ));
 }
 
 #[test]
 fn a_pipeline_waits_for_a_canary_and_learns_that_it_had_no_traffic() {
     let server = Server::start();
-    let rollout =
-        json!({"marea.dev/rollout": "canary", "marea.dev/canary-for": "manual", "marea.dev/overlap-for": "0s"});
+    let rollout = json!({"marea.dev/rollout": "canary", "marea.dev/canary-for": "manual", "marea.dev/overlap-for": "0s"});
     ok(server.apply("shop", &[annotate(build_web("web:1"), rollout.clone())]));
-    expect(&server.send("apply", "shop", &[annotate(build_web("web:2"), rollout)]), 0, &["wait shop"]);
-    let status: Value = serde_json::from_str(&ok(server.run("wait shop --for canary -o json"))).unwrap();
+    expect(
+        &server.send("apply", "shop", &[annotate(build_web("web:2"), rollout)]),
+        0,
+        &["wait shop"],
+    );
+    let status: Value =
+        serde_json::from_str(&ok(server.run("wait shop --for canary -o json"))).unwrap();
     assert_eq!(status["trial_step"], "Canary");
     expect(&server.run("wait shop --timeout 1s"), 3, &["marea approve"]);
     ok(server.run("approve shop"));

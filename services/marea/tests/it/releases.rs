@@ -27,7 +27,12 @@ fn apply_files(up: &Up, name: &str, files: &str) -> Ran {
 }
 
 fn expect_failure(ran: &Ran, cause: &str) {
-    assert!(ran.code == 1 && ran.err.contains(cause), "{}\n{}", ran.out, ran.err);
+    assert!(
+        ran.code == 1 && ran.err.contains(cause),
+        "{}\n{}",
+        ran.out,
+        ran.err
+    );
 }
 
 #[test]
@@ -35,21 +40,55 @@ fn only_a_healthy_task_is_promoted_and_the_target_keeps_its_secrets() {
     let base = tempfile::tempdir().unwrap();
     let up = Up::start(&base.path().join("data"), &["--ephemeral"]);
     ok(apply_files(&up, "shop", &describe_shop("shop", 1, "shop")));
-    let applied = ok(apply_files(&up, "staging", &describe_shop("staging", 2, "other")));
-    assert!(applied.contains("selects no ready pod with app=other"), "{applied}");
-    expect_failure(&up.run(&["promote", "staging", "shop"]), "is not healthy: Service/staging");
+    let applied = ok(apply_files(
+        &up,
+        "staging",
+        &describe_shop("staging", 2, "other"),
+    ));
+    assert!(
+        applied.contains("selects no ready pod with app=other"),
+        "{applied}"
+    );
+    expect_failure(
+        &up.run(&["promote", "staging", "shop"]),
+        "is not healthy: Service/staging",
+    );
 
-    ok(apply_files(&up, "staging", &describe_shop("staging", 2, "staging")));
+    ok(apply_files(
+        &up,
+        "staging",
+        &describe_shop("staging", 2, "staging"),
+    ));
     let promotion = up.run(&["promote", "staging", "shop", "--wait"]);
-    assert!(promotion.err.contains("Deployment/shop, container c: shop:1 → shop:2"), "{}", promotion.err);
+    assert!(
+        promotion
+            .err
+            .contains("Deployment/shop, container c: shop:1 → shop:2"),
+        "{}",
+        promotion.err
+    );
     ok(promotion);
     assert!(ok(up.run(&["restart", "shop", "--wait"])).contains("revision 2 with new pods"));
     let promoted = describe_shop("shop", 2, "shop");
-    ok(run_with_files(&up, "shop", &promoted, &["diff", "--exit-code"]));
-    let diff = ok(run_with_files(&up, "shop", &promoted.replace(PASSWORD, "next"), &["diff"]));
+    ok(run_with_files(
+        &up,
+        "shop",
+        &promoted,
+        &["diff", "--exit-code"],
+    ));
+    let diff = ok(run_with_files(
+        &up,
+        "shop",
+        &promoted.replace(PASSWORD, "next"),
+        &["diff"],
+    ));
     assert!(diff.contains("will restart with new pods"), "{diff}");
     expect_failure(&up.run(&["approve", "shop"]), "no canary waits");
-    assert!(up.run(&["diff", "--name", "shop", "--revision", "2"]).err.contains("they were not compared"));
+    assert!(
+        up.run(&["diff", "--name", "shop", "--revision", "2"])
+            .err
+            .contains("they were not compared")
+    );
 }
 
 #[test]
@@ -73,18 +112,28 @@ fn a_claim_does_not_shrink_and_a_kept_one_is_used_again() {
     ok(apply_files(&up, "notes", &grown));
     ok(up.run(&["revert", "notes", "--wait"]));
     ok(up.run(&["promote", "notes", "notes", "--wait"]));
-    ok(run_with_files(&up, "notes", &grown, &["diff", "--exit-code"]));
+    ok(run_with_files(
+        &up,
+        "notes",
+        &grown,
+        &["diff", "--exit-code"],
+    ));
     expect_failure(&take_over("other"), "belongs to the task `notes`");
 
     let deleted = ok(up.run(&["delete", "notes", "--wait"]));
-    assert!(deleted.contains("/cache was deleted") && !deleted.contains("/notes was deleted"), "{deleted}");
+    assert!(
+        deleted.contains("/cache was deleted") && !deleted.contains("/notes was deleted"),
+        "{deleted}"
+    );
     expect_failure(&apply_files(&up, "notes", &grown), "--take-over");
     ok(take_over("notes"));
 }
 
 fn read_all_files(path: &Path) -> String {
     match fs::read_dir(path) {
-        Ok(entries) => entries.map(|entry| read_all_files(&entry.expect("readable").path())).collect(),
+        Ok(entries) => entries
+            .map(|entry| read_all_files(&entry.expect("readable").path()))
+            .collect(),
         Err(_) => fs::read_to_string(path).unwrap_or_default(),
     }
 }
@@ -96,7 +145,10 @@ async fn stored_secrets_survive_a_rotation_and_end_with_their_task() {
     fs::create_dir(&records).unwrap();
     let blobs = format!("file://{}", records.display());
     let start = |key: &str| {
-        Up::with_variables(&[("MAREA_BLOBS", &blobs), ("MAREA_SECRETS_KEY", key)], &base.path().join("data"))
+        Up::with_variables(
+            &[("MAREA_BLOBS", &blobs), ("MAREA_SECRETS_KEY", key)],
+            &base.path().join("data"),
+        )
     };
     let read_keys = || read_all_files(&records.join("_keys"));
     let [old, new, unknown] = ["o", "n", "u"].map(|letter| letter.repeat(32));
@@ -106,8 +158,20 @@ async fn stored_secrets_survive_a_rotation_and_end_with_their_task() {
 
     let before = read_keys();
     let up = start(&format!("{new},{old}"));
-    let is_rewrapped = || async { if read_keys().contains(&before) { Err("unchanged".to_owned()) } else { Ok(()) } };
-    testkit::until("the rewrapped key", std::time::Duration::from_mins(1), is_rewrapped).await.unwrap();
+    let is_rewrapped = || async {
+        if read_keys().contains(&before) {
+            Err("unchanged".to_owned())
+        } else {
+            Ok(())
+        }
+    };
+    testkit::until(
+        "the rewrapped key",
+        std::time::Duration::from_mins(1),
+        is_rewrapped,
+    )
+    .await
+    .unwrap();
     up.kill();
     ok(start(&new).run(&revert));
 
@@ -120,6 +184,10 @@ async fn stored_secrets_survive_a_rotation_and_end_with_their_task() {
     assert_eq!(read_keys(), "");
     assert!(!read_all_files(&records).contains(PASSWORD));
 
-    assert!(apply_files(&start(""), "plain", &files).err.contains("stored in plain text"));
+    assert!(
+        apply_files(&start(""), "plain", &files)
+            .err
+            .contains("stored in plain text")
+    );
     assert!(read_all_files(&records).contains(PASSWORD));
 }

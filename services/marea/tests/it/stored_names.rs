@@ -21,7 +21,11 @@ use self::installation::Installation;
 async fn stored_and_sent_names_keep_working() {
     let otlp = Otlp::start().await;
     let contest = ("the-contest", scenario::CONTEST);
-    let Some(installation) = Installation::start("the-tenant", contest, &["--otlp", otlp.url()]).await else { return };
+    let Some(installation) =
+        Installation::start("the-tenant", contest, &["--otlp", otlp.url()]).await
+    else {
+        return;
+    };
     let mut names = scenario::collect_while_job_runs(&installation).await;
     scenario::apply_task(&installation);
     storage::collect_cluster_names(&installation.data(), &mut names);
@@ -38,18 +42,28 @@ async fn stored_and_sent_names_keep_working() {
     // Sends the remaining traces.
     assert_eq!(installation.up.interrupt(), 0);
     installation.vhost.delete().await;
-    otlp.spans().iter().for_each(|span| collect_span(span, &mut names));
+    otlp.spans()
+        .iter()
+        .for_each(|span| collect_span(span, &mut names));
     check_names("services/marea/tests/interfaces/stored-names.txt", &names);
 }
 
 /// Adds the crates, by which users filter logs.
 fn collect_log_targets(names: &mut BTreeSet<String>) {
     let groups = fs::read_dir(testkit::workspace().join("libs")).expect("a folder of groups");
-    for folder in groups.map(|group| group.expect("a group").path()).chain([testkit::workspace().join("services")]) {
+    for folder in groups
+        .map(|group| group.expect("a group").path())
+        .chain([testkit::workspace().join("services")])
+    {
         for entry in fs::read_dir(folder).expect("a folder of crates") {
             let manifest = entry.expect("a folder of crates").path().join("Cargo.toml");
-            let Ok(manifest) = fs::read_to_string(manifest) else { continue };
-            let package = manifest.lines().find_map(|line| line.strip_prefix("name = ")).expect("a package");
+            let Ok(manifest) = fs::read_to_string(manifest) else {
+                continue;
+            };
+            let package = manifest
+                .lines()
+                .find_map(|line| line.strip_prefix("name = "))
+                .expect("a package");
             let target = package.trim_matches('"').replace('-', "_");
             if !target.starts_with("testkit") {
                 names.insert(format!("log target {target}"));
@@ -60,6 +74,15 @@ fn collect_log_targets(names: &mut BTreeSet<String>) {
 
 /// Adds a span and its own attributes, without those that the libraries for traces add.
 fn collect_span(span: &Span, names: &mut BTreeSet<String>) {
-    let is_own = |attribute: &&String| ["http.", "message.", "task."].iter().any(|group| attribute.starts_with(*group));
-    names.extend(span.attributes.keys().filter(is_own).map(|attribute| format!("span {} {attribute}", span.name)));
+    let is_own = |attribute: &&String| {
+        ["http.", "message.", "task."]
+            .iter()
+            .any(|group| attribute.starts_with(*group))
+    };
+    names.extend(
+        span.attributes
+            .keys()
+            .filter(is_own)
+            .map(|attribute| format!("span {} {attribute}", span.name)),
+    );
 }

@@ -13,10 +13,17 @@ fn a_second_start_names_the_process_that_uses_the_folder() {
     let dir = tempfile::tempdir().expect("a folder");
     let data = dir.path().join("data");
     let up = Up::start(&data, &[]);
-    let second = command("").args(["up", "--listen", "127.0.0.1:0", "--data"]).arg(&data).output().expect("ended");
+    let second = command("")
+        .args(["up", "--listen", "127.0.0.1:0", "--data"])
+        .arg(&data)
+        .output()
+        .expect("ended");
     let err = String::from_utf8_lossy(&second.stderr).into_owned();
     assert_eq!(second.status.code(), Some(1), "{err}");
-    assert!(err.contains(&format!("in use by process {}", up.pid())), "{err}");
+    assert!(
+        err.contains(&format!("in use by process {}", up.pid())),
+        "{err}"
+    );
 }
 
 #[test]
@@ -33,7 +40,11 @@ fn a_kill_loses_nothing_and_a_reset_keeps_nothing() {
     let status = up.run(&["status", "shop", "-o", "json"]).out;
     assert!(status.contains("\"state\": \"DONE\""), "{status}");
     let second = up.run(&["status", "second", "--watch"]);
-    assert!(second.code == 0 && second.out.contains("FAILED"), "the same ConfigMap is shop's: {}", second.out);
+    assert!(
+        second.code == 0 && second.out.contains("FAILED"),
+        "the same ConfigMap is shop's: {}",
+        second.out
+    );
     let gone = up.run(&["delete", "shop", "--wait"]);
     assert!(gone.out.contains("ROLLED_BACK"), "{}{}", gone.out, gone.err);
     assert_eq!(up.interrupt(), 0);
@@ -48,19 +59,39 @@ async fn a_start_with_other_stores_warns_about_unused_data_in_the_folder() {
     let data = dir.path().join("data");
     let blobs = dir.path().join("blobs");
     std::fs::create_dir(&blobs).expect("made");
-    let count_warnings = |up: &Up| up.read_output().lines().filter(|line| line.contains("warning: ")).count();
+    let count_warnings = |up: &Up| {
+        up.read_output()
+            .lines()
+            .filter(|line| line.contains("warning: "))
+            .count()
+    };
     let (_files, path) = folder("shop", CONFIG);
     let up = Up::start(&data, &[]);
     ok(up.run(&["apply", "-f", &path, "--wait"]));
-    ok(up.run(&["vote", "bands", "name=Alux", "album=Leyenda", "year=1989", "rank=5"]));
+    ok(up.run(&[
+        "vote",
+        "bands",
+        "name=Alux",
+        "album=Leyenda",
+        "year=1989",
+        "rank=5",
+    ]));
     assert_eq!((count_warnings(&up), up.interrupt()), (0, 0));
     let up = Up::start(&data, &["--blobs", &format!("file://{}", blobs.display())]);
     let printed = up.read_output();
-    assert!(printed.contains("warning: the tasks and tokens in the data folder are not used"), "{printed}");
+    assert!(
+        printed.contains("warning: the tasks and tokens in the data folder are not used"),
+        "{printed}"
+    );
     assert_eq!((count_warnings(&up), up.interrupt()), (1, 0));
-    let Some(mongo) = Mongo::shared().await else { return };
+    let Some(mongo) = Mongo::shared().await else {
+        return;
+    };
     let up = Up::start(&data, &["--mongo", &mongo.url("marea-unused-data")]);
     let printed = up.read_output();
-    assert!(printed.contains("warning: the ballots in the data folder are not used"), "{printed}");
+    assert!(
+        printed.contains("warning: the ballots in the data folder are not used"),
+        "{printed}"
+    );
     assert_eq!(count_warnings(&up), 1);
 }

@@ -43,7 +43,12 @@ impl Team {
         let variables = [&[("MAREA_NOTIFY_HOSTS", "127.0.0.1")], variables].concat();
         let up = Up::with_variables(&variables, &folder.path().join("up"));
         fs::create_dir(folder.path().join("work")).expect("made");
-        Self { up, folder, path: std::env::var("PATH").expect("set"), variables: vec![] }
+        Self {
+            up,
+            folder,
+            path: std::env::var("PATH").expect("set"),
+            variables: vec![],
+        }
     }
 
     /// Starts it for a real cluster, with the real `helm` and `kubectl`.
@@ -53,8 +58,16 @@ impl Team {
         let up = Up::on_cluster(&cluster.kubeconfig(), &folder.path().join("up"));
         fs::create_dir(folder.path().join("work")).expect("made");
 
-        let variables = vec![("KUBECONFIG", cluster.kubeconfig()), ("HOME", folder.path().to_owned())];
-        Some(Self { up, folder, path: prepend_programs(&programs), variables })
+        let variables = vec![
+            ("KUBECONFIG", cluster.kubeconfig()),
+            ("HOME", folder.path().to_owned()),
+        ];
+        Some(Self {
+            up,
+            folder,
+            path: prepend_programs(&programs),
+            variables,
+        })
     }
 
     fn locate(&self, name: &str) -> PathBuf {
@@ -69,16 +82,25 @@ impl Team {
 
     /// Runs `marea` with words that spaces separate.
     fn run(&self, words: &str) -> Ran {
-        self.prepare(command(&self.up.server), words).output().expect("started").into()
+        self.prepare(command(&self.up.server), words)
+            .output()
+            .expect("started")
+            .into()
     }
 
     /// Does the same for another program.
     fn run_tool(&self, program: &str, words: &str) -> Ran {
-        self.prepare(Command::new(program), words).output().expect("started").into()
+        self.prepare(Command::new(program), words)
+            .output()
+            .expect("started")
+            .into()
     }
 
     fn prepare(&self, mut program: Command, words: &str) -> Command {
-        program.current_dir(self.locate("")).env("PATH", &self.path).envs(self.variables.clone());
+        program
+            .current_dir(self.locate(""))
+            .env("PATH", &self.path)
+            .envs(self.variables.clone());
         program.args(words.split(' '));
         program
     }
@@ -95,8 +117,16 @@ impl Team {
 /// Runs `git` without the settings of this computer's user.
 pub fn run_git(folder: &Path, arguments: &[&str]) -> String {
     let mut git = Command::new("git");
-    git.current_dir(folder).env("GIT_CONFIG_GLOBAL", "/dev/null").env("GIT_CONFIG_NOSYSTEM", "1");
-    git.args(["-c", "user.name=tester", "-c", "user.email=tester@git.example"]).args(arguments);
+    git.current_dir(folder)
+        .env("GIT_CONFIG_GLOBAL", "/dev/null")
+        .env("GIT_CONFIG_NOSYSTEM", "1");
+    git.args([
+        "-c",
+        "user.name=tester",
+        "-c",
+        "user.email=tester@git.example",
+    ])
+    .args(arguments);
     ok(git.output().expect("git is installed").into())
 }
 
@@ -104,14 +134,22 @@ pub fn run_git(folder: &Path, arguments: &[&str]) -> String {
 pub fn commit_all(folder: &Path, message: &str) -> String {
     run_git(folder, &["init", "--quiet", "--initial-branch", "main"]);
     run_git(folder, &["add", "--all"]);
-    run_git(folder, &["commit", "--quiet", "--allow-empty", "--message", message]);
+    run_git(
+        folder,
+        &["commit", "--quiet", "--allow-empty", "--message", message],
+    );
     run_git(folder, &["rev-parse", "HEAD"]).trim().to_owned()
 }
 
 /// Returns `PATH` with the folders of these programs in front.
 pub fn prepend_programs(programs: &[PathBuf]) -> String {
-    let folders = programs.iter().map(|program| program.parent().expect("a folder").display().to_string());
-    folders.chain(std::env::var("PATH")).collect::<Vec<_>>().join(":")
+    let folders = programs
+        .iter()
+        .map(|program| program.parent().expect("a folder").display().to_string());
+    folders
+        .chain(std::env::var("PATH"))
+        .collect::<Vec<_>>()
+        .join(":")
 }
 
 fn write_deployment(image: &str, annotations: &str) -> String {
@@ -123,7 +161,9 @@ fn write_deployment(image: &str, annotations: &str) -> String {
 }
 
 fn write_settings(name: &str, value: &str) -> String {
-    format!("apiVersion: v1\nkind: ConfigMap\nmetadata: {{name: '{name}'}}\ndata: {{value: '{value}'}}\n")
+    format!(
+        "apiVersion: v1\nkind: ConfigMap\nmetadata: {{name: '{name}'}}\ndata: {{value: '{value}'}}\n"
+    )
 }
 
 fn write_chart_file(name: &str, dependencies: &str) -> String {
@@ -144,7 +184,13 @@ fn the_history_has_commits_messages_and_images_and_a_diff_begins_with_its_effect
     let first = team.commit("First");
     team.write("notes.txt", "outside the files");
     ok(team.run("apply -f shop --wait --message Opening"));
-    team.write("shop/web.yaml", &write_deployment("shop:2", "marea.dev/rollout: canary, marea.dev/canary-for: manual"));
+    team.write(
+        "shop/web.yaml",
+        &write_deployment(
+            "shop:2",
+            "marea.dev/rollout: canary, marea.dev/canary-for: manual",
+        ),
+    );
     let summary = "objects  1 changed\nimages   shop:1 → 2\npods     replaced in Deployment/web\njobs     none run\n\
                    trial    canary for Deployment/web until `marea approve`\n\n";
     let diff = ok(team.run("diff -f shop"));
@@ -155,20 +201,45 @@ fn the_history_has_commits_messages_and_images_and_a_diff_begins_with_its_effect
     ok(team.run("revert shop --wait --message Slow"));
     let history = team.read_json("history shop");
     let row = |entry: &Value| {
-        let fields =
-            ["revision", "action", "state", "live", "uncommitted", "message"].map(|key| entry[key].to_string());
+        let fields = [
+            "revision",
+            "action",
+            "state",
+            "live",
+            "uncommitted",
+            "message",
+        ]
+        .map(|key| entry[key].to_string());
         assert_eq!(entry["commit"], first);
-        format!("{} {} {}", fields.join(" "), entry["images"][0]["from"], entry["images"][0]["to"]).replace('"', "")
+        format!(
+            "{} {} {}",
+            fields.join(" "),
+            entry["images"][0]["from"],
+            entry["images"][0]["to"]
+        )
+        .replace('"', "")
     };
     assert_eq!(
-        history["revisions"].as_array().expect("a list").iter().map(row).collect::<Vec<_>>(),
+        history["revisions"]
+            .as_array()
+            .expect("a list")
+            .iter()
+            .map(row)
+            .collect::<Vec<_>>(),
         [
             "3 revert to revision 1 DONE true null Slow shop:2 shop:1",
             "2 apply DONE false true null shop:1 shop:2",
             "1 apply DONE false null Opening null shop:1"
         ]
     );
-    assert_says(&ok(team.run("history shop")), &[&format!("{}+changes", &first[..8]), "DONE, live", "shop:1 → 2"]);
+    assert_says(
+        &ok(team.run("history shop")),
+        &[
+            &format!("{}+changes", &first[..8]),
+            "DONE, live",
+            "shop:1 → 2",
+        ],
+    );
 }
 
 #[tokio::test]
@@ -176,7 +247,10 @@ async fn only_an_apply_changes_a_lifetime_and_its_end_is_an_ordinary_delete() {
     let team = Team::start(&[]);
     let read_expiry = |task: &str| team.read_json(&format!("status {task}"))["delete_at"].clone();
     for task in ["kept", "preview"] {
-        team.write(&format!("{task}.yaml"), &write_deployment("shop:1", "").replace("web", task));
+        team.write(
+            &format!("{task}.yaml"),
+            &write_deployment("shop:1", "").replace("web", task),
+        );
         ok(team.run(&format!("apply -f {task}.yaml --wait --delete-after 1h")));
     }
     let first = read_expiry("kept");
@@ -185,7 +259,10 @@ async fn only_an_apply_changes_a_lifetime_and_its_end_is_an_ordinary_delete() {
         ok(team.run(&format!("{change} --wait")));
         assert_eq!(read_expiry("kept"), first, "{change}");
     }
-    assert_says(&ok(team.run("status kept")), &["expires   ", first.as_str().expect("a time")]);
+    assert_says(
+        &ok(team.run("status kept")),
+        &["expires   ", first.as_str().expect("a time")],
+    );
     ok(team.run("apply -f kept.yaml --delete-after 20s"));
     ok(team.run("apply -f kept.yaml --wait"));
     assert_eq!(read_expiry("kept"), Value::Null);
@@ -194,9 +271,16 @@ async fn only_an_apply_changes_a_lifetime_and_its_end_is_an_ordinary_delete() {
     let client = client::Client::new(&team.up.server, None).expect("an address");
     let is_deleted = async || {
         let status = client.get_status("preview").await.expect("answered");
-        (status.state == task_model::State::RolledBack).then_some(status).ok_or("it exists")
+        (status.state == task_model::State::RolledBack)
+            .then_some(status)
+            .ok_or("it exists")
     };
-    let deleted = testkit::until("the preview is deleted", PATIENCE, is_deleted).await.expect("in time");
-    assert_eq!((deleted.revisions[0].actor.as_deref(), deleted.delete_at), (Some("expiry"), None));
+    let deleted = testkit::until("the preview is deleted", PATIENCE, is_deleted)
+        .await
+        .expect("in time");
+    assert_eq!(
+        (deleted.revisions[0].actor.as_deref(), deleted.delete_at),
+        (Some("expiry"), None)
+    );
     assert_eq!(team.read_json("status kept")["state"], "DONE");
 }

@@ -10,7 +10,10 @@ async fn the_standard_variables_name_the_receiver_of_traces_and_the_service() {
     let endpoint = format!("{}/v1/traces", otlp.url());
     let run_with = |more: &[(&str, &str)]| {
         let dir = tempfile::tempdir().expect("a folder");
-        let own = [("OTEL_EXPORTER_OTLP_TRACES_ENDPOINT", endpoint.as_str()), ("OTEL_SERVICE_NAME", "votes")];
+        let own = [
+            ("OTEL_EXPORTER_OTLP_TRACES_ENDPOINT", endpoint.as_str()),
+            ("OTEL_SERVICE_NAME", "votes"),
+        ];
         let up = Up::with_variables(&[&own[..], more].concat(), &dir.path().join("marea"));
         ok(up.run(&["list"]));
         // Sends the remaining traces.
@@ -21,5 +24,8 @@ async fn the_standard_variables_name_the_receiver_of_traces_and_the_service() {
     assert!(otlp.spans().is_empty());
     run_with(&[]);
     let spans = otlp.spans();
-    assert!(!spans.is_empty() && spans.iter().all(|span| span.service == "votes"), "{spans:#?}");
+    assert!(
+        !spans.is_empty() && spans.iter().all(|span| span.service == "votes"),
+        "{spans:#?}"
+    );
 }

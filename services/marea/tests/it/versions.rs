@@ -27,22 +27,39 @@ async fn reports_and_running_versions_are_on_the_board_and_can_be_checked() {
     let dir = tempfile::tempdir().expect("a folder");
     let up = Up::start(&dir.path().join("marea"), &["--ephemeral"]);
     assert_eq!(ok(up.run(&["versions"])), "no services\n");
-    let recorded = ok(up.run(&["versions", "record", "checkout", "pro", "1.4.1", "--by", "Ada"]));
+    let recorded = ok(up.run(&[
+        "versions", "record", "checkout", "pro", "1.4.1", "--by", "Ada",
+    ]));
     assert_eq!(recorded, "checkout in pro: recorded\n");
     let (_files, path) = folder("checkout", CHECKOUT);
     ok(up.run(&["apply", "-f", &path, "--wait"]));
     let is_shown = || async {
-        let board: Value = serde_json::from_str(&ok(up.run(&["versions", "-o", "json"]))).expect("JSON");
+        let board: Value =
+            serde_json::from_str(&ok(up.run(&["versions", "-o", "json"]))).expect("JSON");
         let cells = &board["services"][0]["cells"];
         let is_ready = cells["dev"]["version"] == "1.4.2" && cells["dev"]["state"] == "ready";
-        if is_ready && cells["pro"]["by"] == "Ada" { Ok(()) } else { Err(board.to_string()) }
+        if is_ready && cells["pro"]["by"] == "Ada" {
+            Ok(())
+        } else {
+            Err(board.to_string())
+        }
     };
-    testkit::until("both versions", TIMEOUT, is_shown).await.unwrap_or_else(|e| panic!("{e}"));
+    testkit::until("both versions", TIMEOUT, is_shown)
+        .await
+        .unwrap_or_else(|e| panic!("{e}"));
     assert_eq!(ok(up.run(&["versions", "--check"])), "ok: 1 service\n");
     let misspelled = up.run(&["versions", "--check", "--environment", "prd"]);
-    assert!(misspelled.code == 1 && misspelled.err.contains("no environment `prd`"), "{}", misspelled.err);
+    assert!(
+        misspelled.code == 1 && misspelled.err.contains("no environment `prd`"),
+        "{}",
+        misspelled.err
+    );
     let nameless = up.run(&["versions", "record", "a b", "pro", "1"]);
-    assert!(nameless.code == 1 && nameless.err.contains("service"), "{}", nameless.err);
+    assert!(
+        nameless.code == 1 && nameless.err.contains("service"),
+        "{}",
+        nameless.err
+    );
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -51,14 +68,34 @@ async fn a_check_exits_with_1_after_a_drift_or_if_an_environment_is_too_far_behi
     let up = Up::start(&dir.path().join("marea"), &["--ephemeral"]);
     let record = |environment, version, days: i64| {
         let at = (Timestamp::now() - SignedDuration::from_hours(24 * days)).to_string();
-        ok(up.run(&["versions", "record", "checkout", environment, version, "--at", &at]));
+        ok(up.run(&[
+            "versions",
+            "record",
+            "checkout",
+            environment,
+            version,
+            "--at",
+            &at,
+        ]));
     };
     record("pre", "1.4.1", 20);
     record("pro", "1.4.1", 20);
     record("pre", "1.4.2", 15);
-    let check = |max_behind| up.run(&["versions", "--check", "--environment", "pro", "--max-behind", max_behind]);
+    let check = |max_behind| {
+        up.run(&[
+            "versions",
+            "--check",
+            "--environment",
+            "pro",
+            "--max-behind",
+            max_behind,
+        ])
+    };
     let late = check("14d");
-    assert_eq!((late.code, late.out.as_str()), (1, "checkout in pro: 1 release and 15 days behind pre\n"));
+    assert_eq!(
+        (late.code, late.out.as_str()),
+        (1, "checkout in pro: 1 release and 15 days behind pre\n")
+    );
     assert_eq!(ok(check("16d")), "ok: 1 service\n");
 
     record("dev", "1.4.1", 1);
@@ -66,12 +103,18 @@ async fn a_check_exits_with_1_after_a_drift_or_if_an_environment_is_too_far_behi
     ok(up.run(&["apply", "-f", &path, "--wait"]));
     let is_found = || async {
         let check = up.run(&["versions", "--check"]);
-        let is_found = check.code == 1 && check.out == "checkout in dev: runs 1.4.2 instead of 1.4.1\n";
+        let is_found =
+            check.code == 1 && check.out == "checkout in dev: runs 1.4.2 instead of 1.4.1\n";
         if is_found { Ok(()) } else { Err(check.out) }
     };
-    testkit::until("the drift", TIMEOUT, is_found).await.unwrap_or_else(|e| panic!("{e}"));
+    testkit::until("the drift", TIMEOUT, is_found)
+        .await
+        .unwrap_or_else(|e| panic!("{e}"));
     assert!(ok(up.run(&["versions", "--drift"])).contains("runs 1.4.2 instead of 1.4.1"));
-    assert_eq!(ok(up.run(&["versions", "--drift", "--environment", "pro"])), "no services\n");
+    assert_eq!(
+        ok(up.run(&["versions", "--drift", "--environment", "pro"])),
+        "no services\n"
+    );
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -80,13 +123,21 @@ async fn a_watched_board_is_printed_again_at_every_change() {
     let up = Up::start(&dir.path().join("marea"), &["--ephemeral"]);
     let path = dir.path().join("printed");
     let output = File::create(&path).expect("a folder of the test's");
-    let mut watching = command(&up.server).args(["versions", "--watch"]).stdout(output).spawn().expect("started");
+    let mut watching = command(&up.server)
+        .args(["versions", "--watch"])
+        .stdout(output)
+        .spawn()
+        .expect("started");
     let mut printed = vec![];
     for version in ["1.4.1", "1.4.2"] {
         ok(up.run(&["versions", "record", "checkout", "pro", version]));
         let is_printed = || async {
             let text = std::fs::read_to_string(&path).expect("UTF-8");
-            if text.contains(version) { Ok(()) } else { Err(text) }
+            if text.contains(version) {
+                Ok(())
+            } else {
+                Err(text)
+            }
         };
         printed.push(testkit::until(version, TIMEOUT, is_printed).await);
     }
@@ -100,11 +151,16 @@ async fn the_page_of_the_demo_shows_a_rollout_under_way() {
     let dir = tempfile::tempdir().expect("a folder");
     let up = Up::start(&dir.path().join("marea"), &["--ephemeral", "--demo"]);
     let is_shown = || async {
-        let response =
-            testkit::http().get(format!("{}/releases", up.server)).send().await.map_err(|e| e.to_string())?;
+        let response = testkit::http()
+            .get(format!("{}/releases", up.server))
+            .send()
+            .await
+            .map_err(|e| e.to_string())?;
         let page = response.text().await.map_err(|e| e.to_string())?;
         let is_rolling = page.contains("rolling out ") && page.contains("pending changes");
         if is_rolling { Ok(()) } else { Err(page) }
     };
-    testkit::until("a rollout", TIMEOUT, is_shown).await.unwrap_or_else(|e| panic!("{e}"));
+    testkit::until("a rollout", TIMEOUT, is_shown)
+        .await
+        .unwrap_or_else(|e| panic!("{e}"));
 }

@@ -19,14 +19,20 @@ const VOTES: i32 = 20;
 const STOP_TIMEOUT: Duration = Duration::from_secs(15);
 
 async fn get(up: &Up, path: &str) -> (u16, Value) {
-    let answer = http().get(format!("{}{path}", up.server)).send().await.expect("answered");
+    let answer = http()
+        .get(format!("{}{path}", up.server))
+        .send()
+        .await
+        .expect("answered");
     (answer.status().as_u16(), answer.json().await.expect("JSON"))
 }
 
 #[tokio::test]
 #[ignore = "servers"]
 async fn up_takes_votes_while_redis_and_object_storage_are_down_and_counts_them_afterwards() {
-    let (Some(redis), Some(s3)) = (RedisCluster::start().await, S3::start().await) else { return };
+    let (Some(redis), Some(s3)) = (RedisCluster::start().await, S3::start().await) else {
+        return;
+    };
     let dir = tempfile::tempdir().expect("a folder");
     let options = [
         ("aws_endpoint", s3.url()),
@@ -35,9 +41,19 @@ async fn up_takes_votes_while_redis_and_object_storage_are_down_and_counts_them_
         ("aws_secret_access_key", s3.secret()),
         ("aws_allow_http", "true"),
     ];
-    let options = options.map(|(key, value)| format!("{key}={value}")).join(",");
+    let options = options
+        .map(|(key, value)| format!("{key}={value}"))
+        .join(",");
     let (redis_url, bucket) = (redis.url(), s3.create_bucket("records"));
-    let flags = ["--ephemeral", "--redis", &redis_url, "--blobs", &bucket, "--blobs-option", &options];
+    let flags = [
+        "--ephemeral",
+        "--redis",
+        &redis_url,
+        "--blobs",
+        &bucket,
+        "--blobs-option",
+        &options,
+    ];
     let up = Up::start(&dir.path().join("marea"), &flags);
     let nodes = 0..redis.urls().len();
     nodes.clone().for_each(|node| redis.pause(node));
@@ -46,7 +62,12 @@ async fn up_takes_votes_while_redis_and_object_storage_are_down_and_counts_them_
     let (began, mut votes) = (Instant::now(), 0);
     while began.elapsed() < OUTAGE_TIME {
         let ballot = json!({ "name": "Alux", "album": "Leyenda", "year": 1989, "rank": 5 });
-        let answer = send_in_time(http().post(format!("{}/votes/bands", up.server)).json(&ballot)).await;
+        let answer = send_in_time(
+            http()
+                .post(format!("{}/votes/bands", up.server))
+                .json(&ballot),
+        )
+        .await;
         assert_eq!(answer.status(), 202);
         votes += 1;
     }
@@ -56,17 +77,30 @@ async fn up_takes_votes_while_redis_and_object_storage_are_down_and_counts_them_
         assert!(ready["not_ready"][part].is_string(), "{part}: {ready}");
     }
     let doctor = up.run(&["doctor"]);
-    assert!(doctor.code == 1 && doctor.out.contains("FAIL  parts"), "{}", doctor.out);
-    assert!(doctor.out.contains("ok    ready") && doctor.out.contains("tallies: "), "{}", doctor.out);
+    assert!(
+        doctor.code == 1 && doctor.out.contains("FAIL  parts"),
+        "{}",
+        doctor.out
+    );
+    assert!(
+        doctor.out.contains("ok    ready") && doctor.out.contains("tallies: "),
+        "{}",
+        doctor.out
+    );
 
     s3.resume();
     nodes.for_each(|node| redis.resume(node));
     redis.await_ok().await;
     let counted = async || {
         let (status, standings) = get(&up, "/contests/bands/standings").await;
-        if status == 200 && standings["totals"]["counted"] == votes { Ok(()) } else { Err(standings.to_string()) }
+        if status == 200 && standings["totals"]["counted"] == votes {
+            Ok(())
+        } else {
+            Err(standings.to_string())
+        }
     };
-    let counted = testkit::until("every vote to be counted", Duration::from_secs(90), counted).await;
+    let counted =
+        testkit::until("every vote to be counted", Duration::from_secs(90), counted).await;
     counted.unwrap_or_else(|e| panic!("{e}; expected {votes} votes"));
     ok(up.run(&["contest", "close", "bands"]));
 }
@@ -74,7 +108,9 @@ async fn up_takes_votes_while_redis_and_object_storage_are_down_and_counts_them_
 #[tokio::test]
 #[ignore = "servers"]
 async fn up_ends_soon_while_redis_is_down_and_counts_the_votes_at_the_next_start() {
-    let Some(redis) = RedisCluster::start().await else { return };
+    let Some(redis) = RedisCluster::start().await else {
+        return;
+    };
     let dir = tempfile::tempdir().expect("a folder");
     let (data, url) = (dir.path().join("data"), redis.url());
     let up = Up::start(&data, &["--redis", &url]);
@@ -82,7 +118,12 @@ async fn up_ends_soon_while_redis_is_down_and_counts_the_votes_at_the_next_start
     nodes.clone().for_each(|node| redis.pause(node));
     for year in 1980..1980 + VOTES {
         let ballot = json!({ "name": "Alux", "album": "Leyenda", "year": year, "rank": 5 });
-        let answer = send_in_time(http().post(format!("{}/votes/bands", up.server)).json(&ballot)).await;
+        let answer = send_in_time(
+            http()
+                .post(format!("{}/votes/bands", up.server))
+                .json(&ballot),
+        )
+        .await;
         assert_eq!(answer.status(), 202);
     }
     let began = Instant::now();
@@ -96,6 +137,8 @@ async fn up_ends_soon_while_redis_is_down_and_counts_the_votes_at_the_next_start
         (200, standings) if standings["totals"]["counted"] == VOTES => Ok(()),
         (status, standings) => Err(format!("{status}: {standings}")),
     };
-    testkit::until("every vote to be counted", Duration::from_secs(90), counted).await.expect("counted");
+    testkit::until("every vote to be counted", Duration::from_secs(90), counted)
+        .await
+        .expect("counted");
     assert_in_time("the stop", stop_time, STOP_TIMEOUT);
 }

@@ -83,15 +83,29 @@ impl<'t, B: Broker> Dispatcher<'t, B> {
         let now = jiff::Timestamp::now().as_millisecond();
         let update = |sign: Heartbeat| {
             let age = now.saturating_sub(sign.sent).max(0) as f64 / 1e3;
-            sign.running.map(|piece| RunningPiece { seconds: piece.seconds + age, ..piece })
+            sign.running.map(|piece| RunningPiece {
+                seconds: piece.seconds + age,
+                ..piece
+            })
         };
-        let signs = self.task.store.read_heartbeats(shown, self.task.spec.start).await?;
-        Ok((workers.len() as u32, signs.into_iter().filter_map(update).collect()))
+        let signs = self
+            .task
+            .store
+            .read_heartbeats(shown, self.task.spec.start)
+            .await?;
+        Ok((
+            workers.len() as u32,
+            signs.into_iter().filter_map(update).collect(),
+        ))
     }
 
     /// Returns true if all unfinished pieces have to be published again; the queues of the first `sizes` are empty then.
     /// That is so after each new connection, and if one of the `published` pieces is neither in a queue nor with a worker.
-    pub async fn needs_refill(&mut self, sizes: u8, published: impl Iterator<Item = Step>) -> Result<bool> {
+    pub async fn needs_refill(
+        &mut self,
+        sizes: u8,
+        published: impl Iterator<Item = Step>,
+    ) -> Result<bool> {
         let queue = match self.queue.take().filter(StepQueue::is_open) {
             Some(queue) => queue,
             None => {
@@ -108,7 +122,9 @@ impl<'t, B: Broker> Dispatcher<'t, B> {
             self.note_progress();
             let mut empty = HashSet::new();
             for size in 0..sizes {
-                let Some(waiting) = report_outage(queue.count_waiting(size).await) else { return Ok(false) };
+                let Some(waiting) = report_outage(queue.count_waiting(size).await) else {
+                    return Ok(false);
+                };
                 empty.extend((waiting == 0).then_some(size));
             }
             let suspects = std::mem::take(&mut self.missing);
@@ -117,7 +133,12 @@ impl<'t, B: Broker> Dispatcher<'t, B> {
                 // A piece that shares its message has the size of that.
                 let is_lost = |step: &Step| {
                     !held.contains(step)
-                        && self.sizes.get(step).map_or(empty.len() == usize::from(sizes), |size| empty.contains(size))
+                        && self
+                            .sizes
+                            .get(step)
+                            .map_or(empty.len() == usize::from(sizes), |size| {
+                                empty.contains(size)
+                            })
                 };
                 self.missing = published.filter(is_lost).collect();
                 self.is_unknown = !self.missing.is_disjoint(&suspects);
@@ -126,7 +147,9 @@ impl<'t, B: Broker> Dispatcher<'t, B> {
         let is_refill = self.is_unknown;
         if is_refill {
             for size in 0..sizes {
-                let Some(()) = report_outage(queue.purge(size).await) else { return Ok(false) };
+                let Some(()) = report_outage(queue.purge(size).await) else {
+                    return Ok(false);
+                };
             }
             self.held = self.read_held_steps(WORKER_TIMEOUT).await?;
             self.is_unknown = false;
@@ -141,15 +164,25 @@ impl<'t, B: Broker> Dispatcher<'t, B> {
     /// Returns the steps in the signs of life that are younger than `max_age`.
     async fn read_held_steps(&self, max_age: Duration) -> Result<HashSet<Step>> {
         let workers = self.task.store.list_workers(WORKER_TIMEOUT).await?;
-        let signs = self.task.store.read_heartbeats(&workers, self.task.spec.start).await?;
+        let signs = self
+            .task
+            .store
+            .read_heartbeats(&workers, self.task.spec.start)
+            .await?;
         let oldest = (jiff::Timestamp::now() - max_age).as_millisecond();
-        let recent = signs.into_iter().filter(|sign| max_age >= WORKER_TIMEOUT || sign.sent > oldest);
+        let recent = signs
+            .into_iter()
+            .filter(|sign| max_age >= WORKER_TIMEOUT || sign.sent > oldest);
         Ok(recent.flat_map(|sign| sign.held).collect())
     }
 
     /// Lets steps that were returned `age` ago get a new message, unless a worker has said since then that it runs them.
     pub async fn recheck_held(&mut self, steps: &[Step], age: Option<Duration>) -> Result<()> {
-        let held = if let Some(age) = age { self.read_held_steps(age).await? } else { HashSet::new() };
+        let held = if let Some(age) = age {
+            self.read_held_steps(age).await?
+        } else {
+            HashSet::new()
+        };
         for step in steps {
             if held.contains(step) {
                 self.held.insert(*step)
@@ -165,12 +198,16 @@ impl<'t, B: Broker> Dispatcher<'t, B> {
     pub async fn publish(&mut self, messages: Vec<(u8, Message)>) {
         let mut by_size = vec![vec![]; self.task.spec.count_sizes().into()];
         for (size, message) in messages {
-            self.sizes.extend(message.list_steps().last().map(|last| (last, size)));
+            self.sizes
+                .extend(message.list_steps().last().map(|last| (last, size)));
             if !message.list_steps().all(|step| self.held.contains(&step)) {
                 by_size[usize::from(size)].push(message);
             }
         }
-        for (size, messages) in (0..).zip(by_size).filter(|(_, messages)| !messages.is_empty()) {
+        for (size, messages) in (0..)
+            .zip(by_size)
+            .filter(|(_, messages)| !messages.is_empty())
+        {
             if let Some(queue) = &self.queue
                 && report_outage(queue.publish(size, &messages).await).is_none()
             {
@@ -182,7 +219,9 @@ impl<'t, B: Broker> Dispatcher<'t, B> {
     /// Asks for one worker per unfinished message. Smaller sizes come first, but each size with work gets a worker.
     pub async fn ask_for_workers(&mut self) {
         let mut counts = vec![0; self.task.spec.count_sizes().into()];
-        self.sizes.values().for_each(|size| counts[usize::from(*size)] += 1);
+        self.sizes
+            .values()
+            .for_each(|size| counts[usize::from(*size)] += 1);
         let mut left = self.task.spec.run.options.workers.map_or(1, Workers::max);
         for count in &mut counts {
             *count = left.max(1).min(*count);
@@ -213,5 +252,7 @@ impl<'t, B: Broker> Dispatcher<'t, B> {
 }
 
 fn report_outage<T>(result: Result<T>) -> Option<T> {
-    result.inspect_err(|error| eprintln!("RabbitMQ is not available, trying again: {error:#}")).ok()
+    result
+        .inspect_err(|error| eprintln!("RabbitMQ is not available, trying again: {error:#}"))
+        .ok()
 }

@@ -26,14 +26,23 @@ pub struct Lease {
 
 impl Lease {
     pub fn new(store: &RunStore, start: Start) -> Self {
-        Self { store: store.clone(), id: format!("{start:020}-{}", uuid::Uuid::now_v7()) }
+        Self {
+            store: store.clone(),
+            id: format!("{start:020}-{}", uuid::Uuid::now_v7()),
+        }
     }
 
     /// Waits until no other coordinator writes, and returns the end of the lease; `None` if there is a later one.
     pub async fn acquire(&self) -> Result<Option<Instant>> {
         loop {
             let end = Instant::now() + LEASE_TIME;
-            match self.store.renew_lease(&self.id, EXPIRY_TIME).await?.iter().max() {
+            match self
+                .store
+                .renew_lease(&self.id, EXPIRY_TIME)
+                .await?
+                .iter()
+                .max()
+            {
                 None if Instant::now() + RENEWAL_PAUSE * 2 < end => return Ok(Some(end)),
                 Some(other) if *other > self.id => return Ok(None),
                 _ => sleep(WAIT_PAUSE).await,
@@ -47,7 +56,10 @@ impl Lease {
             sleep(RENEWAL_PAUSE).await;
             let next_end = Instant::now() + LEASE_TIME;
             let others = self.store.renew_lease(&self.id, EXPIRY_TIME).await.ok()?;
-            others.iter().all(|other| *other < self.id).then_some(next_end)
+            others
+                .iter()
+                .all(|other| *other < self.id)
+                .then_some(next_end)
         };
         while let Ok(Some(next_end)) = timeout_at(end, renew()).await {
             end = next_end;

@@ -28,12 +28,19 @@ pub struct HeldMessage {
 
 impl Returns {
     pub fn add(&mut self, steps: Vec<Step>) {
-        steps.iter().for_each(|step| *self.counts.entry(*step).or_default() += 1);
-        self.held.push(HeldMessage { steps, since: Instant::now() });
+        steps
+            .iter()
+            .for_each(|step| *self.counts.entry(*step).or_default() += 1);
+        self.held.push(HeldMessage {
+            steps,
+            since: Instant::now(),
+        });
     }
 
     pub fn list_held(&self) -> impl Iterator<Item = Step> {
-        self.held.iter().flat_map(|message| message.steps.iter().copied())
+        self.held
+            .iter()
+            .flat_map(|message| message.steps.iter().copied())
     }
 
     /// Drops the messages, because all steps get new ones.
@@ -47,8 +54,16 @@ impl Returns {
         let is_due = |message: &mut HeldMessage| {
             let returns = |step: &Step| counts.get(step).copied().unwrap_or_default();
             let is_suspect = message.steps.iter().any(|step| returns(step) >= MAX_DEATHS);
-            message.steps.iter().any(|step| deaths.count(*step) >= returns(step))
-                || message.since.elapsed() > if is_suspect { LONG_HOLD_TIME } else { HOLD_TIME }
+            message
+                .steps
+                .iter()
+                .any(|step| deaths.count(*step) >= returns(step))
+                || message.since.elapsed()
+                    > if is_suspect {
+                        LONG_HOLD_TIME
+                    } else {
+                        HOLD_TIME
+                    }
         };
         self.held.extract_if(.., is_due).collect()
     }

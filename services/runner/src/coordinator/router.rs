@@ -35,13 +35,27 @@ impl<'t> Router<'t> {
     pub fn new(task: &'t Task) -> Self {
         let deaths = Default::default();
         let returns = Default::default();
-        Self { task, deaths, returns, read: None, failures: vec![], early_failures: Default::default() }
+        Self {
+            task,
+            deaths,
+            returns,
+            read: None,
+            failures: vec![],
+            early_failures: Default::default(),
+        }
     }
 
     /// Reads the deaths again if that is due.
     pub async fn read_deaths(&mut self) -> Result<()> {
-        let interval = if self.returns.list_held().next().is_some() { Duration::ZERO } else { READ_INTERVAL };
-        if self.read.is_none_or(|(at, duration)| at.elapsed() >= interval.max(duration * PAUSE_FACTOR)) {
+        let interval = if self.returns.list_held().next().is_some() {
+            Duration::ZERO
+        } else {
+            READ_INTERVAL
+        };
+        if self
+            .read
+            .is_none_or(|(at, duration)| at.elapsed() >= interval.max(duration * PAUSE_FACTOR))
+        {
             let began = Instant::now();
             self.deaths = Deaths::new(self.task.store.list_deaths(self.task.spec.start).await?);
             self.read = Some((Instant::now(), began.elapsed()));
@@ -54,16 +68,18 @@ impl<'t> Router<'t> {
     }
 
     pub fn note_record(&mut self, step: Step, record: &Record) {
-        if let (Step::Piece(index @ ..MAX_EARLY_DEATHS), Ending::OutOfMemory(_)) = (step, &record.ending) {
+        if let (Step::Piece(index @ ..MAX_EARLY_DEATHS), Ending::OutOfMemory(_)) =
+            (step, &record.ending)
+        {
             self.early_failures[index as usize] = true;
         }
     }
 
     /// Returns true if all of the first pieces have died on the largest worker.
     pub fn has_only_deaths(&self) -> bool {
-        (0..)
-            .zip(self.early_failures)
-            .all(|(index, has_failed)| has_failed || self.deaths.has_died_at_top(&self.task.spec, index))
+        (0..).zip(self.early_failures).all(|(index, has_failed)| {
+            has_failed || self.deaths.has_died_at_top(&self.task.spec, index)
+        })
     }
 
     /// Returns the messages with their sizes. A piece with a death gets a message of its own, and so does each piece of
@@ -77,14 +93,31 @@ impl<'t> Router<'t> {
             let is_batch = is_shared && spec.run.options.count_simultaneous_pieces() > 1;
             let has_death = || message.list_steps().any(|step| self.deaths.count(step) > 0);
             match self.deaths.judge(spec, message.step, is_batch) {
-                Verdict::Run(size) if is_batch || !is_shared || !has_death() => routed.push((size, message)),
-                Verdict::Fail(ending, attempts) if !is_shared => {
-                    let id = message.pieces.first().map_or(PieceId::JOIN, |listed| listed.id);
-                    self.failures
-                        .push((message.step, Record { id, start: spec.start, ending, attempts, ..Record::default() }));
+                Verdict::Run(size) if is_batch || !is_shared || !has_death() => {
+                    routed.push((size, message))
                 }
-                _ => pending
-                    .extend(message.pieces.into_iter().map(|listed| Message::for_pieces(spec.start, vec![listed]))),
+                Verdict::Fail(ending, attempts) if !is_shared => {
+                    let id = message
+                        .pieces
+                        .first()
+                        .map_or(PieceId::JOIN, |listed| listed.id);
+                    self.failures.push((
+                        message.step,
+                        Record {
+                            id,
+                            start: spec.start,
+                            ending,
+                            attempts,
+                            ..Record::default()
+                        },
+                    ));
+                }
+                _ => pending.extend(
+                    message
+                        .pieces
+                        .into_iter()
+                        .map(|listed| Message::for_pieces(spec.start, vec![listed])),
+                ),
             }
         }
         routed

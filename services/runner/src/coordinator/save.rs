@@ -14,16 +14,31 @@ impl<B: Broker> Coordinator<'_, B> {
     pub(super) async fn save_files(&mut self, state: RunState) -> Result<()> {
         let run = &self.task.spec.run;
         let status = &mut self.tracker.status;
-        let address = run.options.save.as_deref().and_then(|address| address.parse::<BucketAddress>().ok());
-        let Some(address) = address.filter(|_| status.file_count > 0 && status.phase != Phase::Interrupted) else {
+        let address = run
+            .options
+            .save
+            .as_deref()
+            .and_then(|address| address.parse::<BucketAddress>().ok());
+        let Some(address) =
+            address.filter(|_| status.file_count > 0 && status.phase != Phase::Interrupted)
+        else {
             return Ok(());
         };
         let bucket = self.task.open_bucket(&address);
         let data = self.task.store.open_data(Some(state));
-        let saver = bucket.map(|bucket| BucketSaver::new(bucket, run.name.as_str(), run.options.overwrite));
-        let save = move || saver.and_then(|mut saver| save_files(&data, &mut saver).and_then(|()| saver.finish()));
+        let saver =
+            bucket.map(|bucket| BucketSaver::new(bucket, run.name.as_str(), run.options.overwrite));
+        let save = move || {
+            saver.and_then(|mut saver| save_files(&data, &mut saver).and_then(|()| saver.finish()))
+        };
         let await_stop = async {
-            while !self.task.store.is_stop_requested(self.task.spec.start).await.unwrap_or_default() {
+            while !self
+                .task
+                .store
+                .is_stop_requested(self.task.spec.start)
+                .await
+                .unwrap_or_default()
+            {
                 tokio::time::sleep(SAVE_INTERVAL).await;
             }
         };
@@ -37,8 +52,13 @@ impl<B: Broker> Coordinator<'_, B> {
         };
         let fault = match saved {
             Ok(report) => {
-                status.notes.push(format!("saved {} in {address}", format_count(report.saved, "file")));
-                let Some(first) = report.refusals.first() else { return Ok(()) };
+                status.notes.push(format!(
+                    "saved {} in {address}",
+                    format_count(report.saved, "file")
+                ));
+                let Some(first) = report.refusals.first() else {
+                    return Ok(());
+                };
                 let files = format_count(report.refused, "file");
                 format!("{files} not saved: {first}; choose another folder, or add --overwrite")
             }
@@ -47,7 +67,12 @@ impl<B: Broker> Coordinator<'_, B> {
             Err(error) => return Err(error.into()),
         };
         status.phase = Phase::Failed;
-        status.error = Some(status.error.take().map_or_else(|| fault.clone(), |error| format!("{error}; {fault}")));
+        status.error = Some(
+            status
+                .error
+                .take()
+                .map_or_else(|| fault.clone(), |error| format!("{error}; {fault}")),
+        );
         Ok(())
     }
 }

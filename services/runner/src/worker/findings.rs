@@ -20,7 +20,10 @@ pub type FetchedFiles = HashMap<RawText, FileStat>;
 
 /// Returns true if a file is as it was fetched.
 pub fn is_unchanged(path: &Path, fetched: &FetchedFiles) -> bool {
-    let is_same = |before: &FileStat| path.metadata().is_ok_and(|now| before.has_same_content(FileStat::from(&now)));
+    let is_same = |before: &FileStat| {
+        path.metadata()
+            .is_ok_and(|now| before.has_same_content(FileStat::from(&now)))
+    };
     fetched.get(&path.into()).is_some_and(is_same)
 }
 
@@ -46,32 +49,72 @@ impl StraySearch {
         // Hidden files are caches and settings rather than results.
         let is_shown = |entry: &walkdir::DirEntry| {
             let name = entry.file_name();
-            entry.depth() == 0 || !(name.as_encoded_bytes().starts_with(b".") || name == "__pycache__")
+            entry.depth() == 0
+                || !(name.as_encoded_bytes().starts_with(b".") || name == "__pycache__")
         };
-        let entries = WalkDir::new(".").sort_by_file_name().into_iter().filter_entry(is_shown).flatten();
-        let files = entries.filter(|entry| entry.file_type().is_file()).map(|entry| remove_dots(entry.path()));
-        let strays: Vec<RawText> =
-            files.filter(|path| !is_expected(path)).take(MAX_STRAY_FILES).map(|path| path.as_path().into()).collect();
+        let entries = WalkDir::new(".")
+            .sort_by_file_name()
+            .into_iter()
+            .filter_entry(is_shown)
+            .flatten();
+        let files = entries
+            .filter(|entry| entry.file_type().is_file())
+            .map(|entry| remove_dots(entry.path()));
+        let strays: Vec<RawText> = files
+            .filter(|path| !is_expected(path))
+            .take(MAX_STRAY_FILES)
+            .map(|path| path.as_path().into())
+            .collect();
         self.has_found = !strays.is_empty();
         // A small folder is searched after every piece.
-        self.rests_until =
-            Some(Instant::now() + began.elapsed().saturating_sub(Duration::from_millis(1)) * REST_FACTOR);
+        self.rests_until = Some(
+            Instant::now() + began.elapsed().saturating_sub(Duration::from_millis(1)) * REST_FACTOR,
+        );
         strays
     }
 }
 
 /// Returns the paths from the working folder that a piece has looked for in vain, and has not created.
 pub fn list_sought_files(trace: &PieceTrace, working_folder: &Path) -> Vec<RawText> {
-    let writes = [Access::Write, Access::Append, Access::MakeFolder, Access::Remove];
-    let uses = trace.opening.iter().chain([&trace.own]).flat_map(|trace| &trace.files);
+    let writes = [
+        Access::Write,
+        Access::Append,
+        Access::MakeFolder,
+        Access::Remove,
+    ];
+    let uses = trace
+        .opening
+        .iter()
+        .chain([&trace.own])
+        .flat_map(|trace| &trace.files);
     let shorten = |used: &observer::FileUse| {
-        let steps = if used.is_relative { computation::MAX_PARENT_STEPS } else { 0 };
+        let steps = if used.is_relative {
+            computation::MAX_PARENT_STEPS
+        } else {
+            0
+        };
         let mut folders = working_folder.ancestors().take(steps + 1).enumerate();
-        let (steps, rest) = folders.find_map(|(steps, folder)| Some((steps, used.path.strip_prefix(folder).ok()?)))?;
-        Some(std::iter::repeat_n("..", steps).collect::<PathBuf>().join(rest))
+        let (steps, rest) = folders
+            .find_map(|(steps, folder)| Some((steps, used.path.strip_prefix(folder).ok()?)))?;
+        Some(
+            std::iter::repeat_n("..", steps)
+                .collect::<PathBuf>()
+                .join(rest),
+        )
     };
-    let is_users =
-        |path: &PathBuf| !path.iter().any(|name| ["__pycache__", ".git", OBJECT_FOLDER].iter().any(|own| name == *own));
-    let missing = uses.filter(|used| used.found.is_none() && !used.has_any(&writes) && !used.path.exists());
-    missing.filter_map(shorten).filter(is_users).take(MAX_SOUGHT_FILES).map(|path| path.as_path().into()).collect()
+    let is_users = |path: &PathBuf| {
+        !path.iter().any(|name| {
+            ["__pycache__", ".git", OBJECT_FOLDER]
+                .iter()
+                .any(|own| name == *own)
+        })
+    };
+    let missing =
+        uses.filter(|used| used.found.is_none() && !used.has_any(&writes) && !used.path.exists());
+    missing
+        .filter_map(shorten)
+        .filter(is_users)
+        .take(MAX_SOUGHT_FILES)
+        .map(|path| path.as_path().into())
+        .collect()
 }

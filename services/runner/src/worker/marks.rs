@@ -24,18 +24,41 @@ impl Marks {
     /// Records the death of the last container, if it has left a mark.
     pub async fn open(task: &Task, volume: &Path, termination_log: &Path) -> Result<Self> {
         let path = volume.join("running");
-        if let Some(mark) = std::fs::read_to_string(&path).ok().and_then(|text| text.parse::<Mark>().ok()) {
+        if let Some(mark) = std::fs::read_to_string(&path)
+            .ok()
+            .and_then(|text| text.parse::<Mark>().ok())
+        {
             eprintln!("the last container died while it ran {}", mark.step);
-            task.store.write_death(Death { mark, cause: DeathCause::Killed }).await?;
+            task.store
+                .write_death(Death {
+                    mark,
+                    cause: DeathCause::Killed,
+                })
+                .await?;
         }
-        let files =
-            [File::create(path)?].into_iter().chain(File::options().write(true).open(termination_log)).collect();
+        let files = [File::create(path)?]
+            .into_iter()
+            .chain(File::options().write(true).open(termination_log))
+            .collect();
         let id = RunStore::choose_bundle_number();
-        Ok(Self { files, own: Mark { start: task.spec.start, step: Step::Join, pieces: 0, size: task.size, id } })
+        Ok(Self {
+            files,
+            own: Mark {
+                start: task.spec.start,
+                step: Step::Join,
+                pieces: 0,
+                size: task.size,
+                id,
+            },
+        })
     }
 
     pub fn describe(&self, step: Step, pieces: usize) -> Mark {
-        Mark { step, pieces: pieces as u32, ..self.own }
+        Mark {
+            step,
+            pieces: pieces as u32,
+            ..self.own
+        }
     }
 
     pub fn set(&self, step: Step, pieces: usize) -> Result<()> {
@@ -49,6 +72,9 @@ impl Marks {
     fn write(&self, text: &str) -> Result<()> {
         let mut padded = [b' '; MARK_BYTES];
         padded[..text.len()].copy_from_slice(text.as_bytes());
-        Ok(self.files.iter().try_for_each(|file| file.write_all_at(&padded, 0))?)
+        Ok(self
+            .files
+            .iter()
+            .try_for_each(|file| file.write_all_at(&padded, 0))?)
     }
 }

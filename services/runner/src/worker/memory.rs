@@ -33,7 +33,12 @@ struct CgroupFiles {
 }
 
 const VERSIONS: [CgroupFiles; 2] = [
-    CgroupFiles { folder: "", limit: "memory.max", events: "memory.events", figures: &["anon", "shmem", "pagetables"] },
+    CgroupFiles {
+        folder: "",
+        limit: "memory.max",
+        events: "memory.events",
+        figures: &["anon", "shmem", "pagetables"],
+    },
     CgroupFiles {
         folder: "memory",
         limit: "memory.limit_in_bytes",
@@ -53,7 +58,11 @@ impl Cgroup {
     fn open(root: &Path) -> Option<Self> {
         VERSIONS.iter().find_map(|files| {
             let folder = root.join(files.folder);
-            let limit = fs::read_to_string(folder.join(files.limit)).ok()?.trim().parse().ok();
+            let limit = fs::read_to_string(folder.join(files.limit))
+                .ok()?
+                .trim()
+                .parse()
+                .ok();
             Some(Self {
                 events: File::open(folder.join(files.events)).ok()?,
                 statistics: File::open(folder.join("memory.stat")).ok()?,
@@ -69,16 +78,25 @@ impl Cgroup {
 
     /// Returns the bytes that commands may still take.
     fn measure_room(&self) -> Option<u64> {
-        Some(self.limit?.saturating_sub(MARGIN_BYTES + add_figures(&self.statistics, self.figures)))
+        Some(
+            self.limit?
+                .saturating_sub(MARGIN_BYTES + add_figures(&self.statistics, self.figures)),
+        )
     }
 }
 
 fn add_figures(file: &File, names: &[&str]) -> u64 {
     let mut buffer = [0; 4_096];
     let length = file.read_at(&mut buffer, 0).unwrap_or_default();
-    let lines = std::str::from_utf8(&buffer[..length]).unwrap_or_default().lines();
-    let figures = lines.filter_map(|line| line.split_once(' ')).filter(|(name, _)| names.contains(name));
-    figures.filter_map(|(_, number)| number.parse::<u64>().ok()).sum()
+    let lines = std::str::from_utf8(&buffer[..length])
+        .unwrap_or_default()
+        .lines();
+    let figures = lines
+        .filter_map(|line| line.split_once(' '))
+        .filter(|(name, _)| names.contains(name));
+    figures
+        .filter_map(|(_, number)| number.parse::<u64>().ok())
+        .sum()
 }
 
 pub struct MemoryWatch {
@@ -101,10 +119,17 @@ impl MemoryWatch {
                     format_bytes(limit)
                 )
             }
-            (None, None) => "out of memory: it exceeded the free memory of its node; raise --memory".to_owned(),
+            (None, None) => {
+                "out of memory: it exceeded the free memory of its node; raise --memory".to_owned()
+            }
         };
         let known_kills = cgroup.as_ref().map_or(0, Cgroup::count_kills).into();
-        Self { cgroup, known_kills, has_killed: AtomicBool::new(false), reason }
+        Self {
+            cgroup,
+            known_kills,
+            has_killed: AtomicBool::new(false),
+            reason,
+        }
     }
 
     /// Kills the commands if they are about to reach the limit. Returns the time until the next look; `None` without a
@@ -137,7 +162,11 @@ impl MemoryLimit for MemoryWatch {
 pub fn clear_shared_memory() {
     // Outside a container, the folder belongs to others.
     if std::process::id() == 1 {
-        fs::read_dir("/dev/shm").into_iter().flatten().flatten().for_each(|entry| remove_folder(&entry.path()));
+        fs::read_dir("/dev/shm")
+            .into_iter()
+            .flatten()
+            .flatten()
+            .for_each(|entry| remove_folder(&entry.path()));
     }
 }
 
@@ -149,19 +178,31 @@ mod tests {
     #[test]
     fn with_cgroups_v2_cached_files_do_not_count_and_a_full_container_blames_one_piece() {
         let root = tempfile::tempdir().expect("a folder");
-        let write = |name: &str, text: String| fs::write(root.path().join(name), text).expect("written");
-        let fill =
-            |mebibytes: u64| write("memory.stat", format!("anon {}\nfile 99000000\nshmem 1048576\n", mebibytes << 20));
+        let write =
+            |name: &str, text: String| fs::write(root.path().join(name), text).expect("written");
+        let fill = |mebibytes: u64| {
+            write(
+                "memory.stat",
+                format!("anon {}\nfile 99000000\nshmem 1048576\n", mebibytes << 20),
+            )
+        };
         write("memory.max", format!("{}\n", 128 << 20));
         write("memory.events", "low 0\noom 3\noom_kill 0\n".to_owned());
         fill(100);
         let watch = MemoryWatch::open(root.path(), Some("128Mi"));
         let executor = Executor::new(vec![]);
-        assert!(watch.enforce(&executor).is_some_and(|pause| pause < Duration::from_millis(10)));
+        assert!(
+            watch
+                .enforce(&executor)
+                .is_some_and(|pause| pause < Duration::from_millis(10))
+        );
         assert_eq!(watch.take_excess(), None);
         fill(119);
         watch.enforce(&executor);
-        assert_eq!(watch.take_excess().as_deref(), Some("out of memory: it exceeded 128Mi; raise --memory"));
+        assert_eq!(
+            watch.take_excess().as_deref(),
+            Some("out of memory: it exceeded 128Mi; raise --memory")
+        );
         assert_eq!(watch.take_excess(), None);
     }
 }

@@ -80,7 +80,8 @@ impl<'t> Outbox<'t> {
 
     /// Leaves steps to the coordinator, which decides where they run next.
     pub fn give_back(&mut self, steps: Vec<Step>) {
-        self.held.send_modify(|held| held.retain(|step| !steps.contains(step)));
+        self.held
+            .send_modify(|held| held.retain(|step| !steps.contains(step)));
         self.returned.push(steps);
     }
 
@@ -91,7 +92,10 @@ impl<'t> Outbox<'t> {
 
     /// Turns the last result into a failure. Fails if it is stored already.
     pub fn revoke_last(&mut self, reason: String) -> pieces::Result<()> {
-        let (step, record) = self.records.last_mut().ok_or_else(|| pieces::Error::after_record(&reason))?;
+        let (step, record) = self
+            .records
+            .last_mut()
+            .ok_or_else(|| pieces::Error::after_record(&reason))?;
         eprintln!("{step} has failed: {reason}");
         record.revoke(reason);
         Ok(())
@@ -100,23 +104,38 @@ impl<'t> Outbox<'t> {
     /// Takes over the results of the last command from the workspace. The first record has the outputs of a batch.
     pub async fn add(&mut self, records: Vec<(Step, Record)>, workspace: &Workspace) -> Result<()> {
         let mut records = records.into_iter();
-        let Some((step, first)) = records.next() else { return Ok(()) };
+        let Some((step, first)) = records.next() else {
+            return Ok(());
+        };
         let first = self.add_outputs(step, first, workspace).await?;
         if self.records.is_empty() {
             self.oldest = Instant::now();
         }
         // The outputs may exceed a limit.
         let batch = first.batch.filter(|_| first.is_success());
-        let stdout = Extent { bytes: 0, ..first.stdout };
+        let stdout = Extent {
+            bytes: 0,
+            ..first.stdout
+        };
         let ending = first.ending.clone();
         self.records.push((step, Record { batch, ..first }));
-        let follow =
-            |record: Record| Record { stdout, ending: ending.clone(), batch: batch.and(record.batch), ..record };
-        self.records.extend(records.map(|(step, record)| (step, follow(record))));
+        let follow = |record: Record| Record {
+            stdout,
+            ending: ending.clone(),
+            batch: batch.and(record.batch),
+            ..record
+        };
+        self.records
+            .extend(records.map(|(step, record)| (step, follow(record))));
         Ok(())
     }
 
-    async fn add_outputs(&mut self, step: Step, mut record: Record, workspace: &Workspace) -> Result<Record> {
+    async fn add_outputs(
+        &mut self,
+        step: Step,
+        mut record: Record,
+        workspace: &Workspace,
+    ) -> Result<Record> {
         if count_name_bytes(&record) > MAX_CHUNK_NAME_BYTES {
             record = refuse_names(record);
         }
@@ -124,10 +143,19 @@ impl<'t> Outbox<'t> {
         let mut bytes = record.count_bytes();
         let limit = self.task.spec.max_bytes;
         if bytes > limit {
-            let reason = format!("its outputs exceed the {} that the tenant has left", format_bytes(limit));
+            let reason = format!(
+                "its outputs exceed the {} that the tenant has left",
+                format_bytes(limit)
+            );
             let ending = Ending::Other(reason);
-            record =
-                Record { ending, stdout: Extent::default(), files: vec![], folders: vec![], stderr_bytes: 0, ..record };
+            record = Record {
+                ending,
+                stdout: Extent::default(),
+                files: vec![],
+                folders: vec![],
+                stderr_bytes: 0,
+                ..record
+            };
             bytes = 0;
         }
         if !record.is_success() {
@@ -135,13 +163,30 @@ impl<'t> Outbox<'t> {
         }
         if bytes > MAX_SHARED_BYTES {
             let offset = record.stdout.offset;
-            record.stdout = Extent { bundle: RunStore::choose_bundle_number(), offset: 0, ..record.stdout };
-            self.task.store.upload_bundle(record.stdout.bundle, &workspace.outputs, offset..offset + bytes).await?;
+            record.stdout = Extent {
+                bundle: RunStore::choose_bundle_number(),
+                offset: 0,
+                ..record.stdout
+            };
+            self.task
+                .store
+                .upload_bundle(
+                    record.stdout.bundle,
+                    &workspace.outputs,
+                    offset..offset + bytes,
+                )
+                .await?;
         } else {
             let offset = self.bundle.len();
             self.bundle.resize(offset + bytes as usize, 0);
-            workspace.outputs.read_exact_at(&mut self.bundle[offset..], record.stdout.offset)?;
-            record.stdout = Extent { bundle: self.number, offset: offset as u64, ..record.stdout };
+            workspace
+                .outputs
+                .read_exact_at(&mut self.bundle[offset..], record.stdout.offset)?;
+            record.stdout = Extent {
+                bundle: self.number,
+                offset: offset as u64,
+                ..record.stdout
+            };
         }
         Ok(record)
     }
@@ -153,7 +198,10 @@ impl<'t> Outbox<'t> {
         }
         let number = std::mem::replace(&mut self.number, RunStore::choose_bundle_number());
         if !self.bundle.is_empty() {
-            self.task.store.write_bundle(number, Bytes::from(std::mem::take(&mut self.bundle))).await?;
+            self.task
+                .store
+                .write_bundle(number, Bytes::from(std::mem::take(&mut self.bundle)))
+                .await?;
         }
         self.name_bytes = 0;
         let report = Report {
@@ -164,9 +212,12 @@ impl<'t> Outbox<'t> {
         };
         self.task.store.write_report(&report).await?;
         let stored: HashSet<Step> = report.records.iter().map(|(step, _)| *step).collect();
-        self.held.send_modify(|held| held.retain(|step| !stored.contains(step)));
+        self.held
+            .send_modify(|held| held.retain(|step| !stored.contains(step)));
         let ackers = std::mem::take(&mut self.ackers);
-        let acks = ackers.iter().map(|acker| acker.ack(BasicAckOptions::default()));
+        let acks = ackers
+            .iter()
+            .map(|acker| acker.ack(BasicAckOptions::default()));
         // If this fails, the pieces may run again, and the coordinator ignores their second records.
         let _ = limit_time(futures::future::try_join_all(acks)).await;
         Ok(())

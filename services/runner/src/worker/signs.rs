@@ -31,7 +31,14 @@ pub struct SignSender {
 
 impl SignSender {
     pub fn new(task: &Task, held: watch::Receiver<Vec<Step>>, workspace: &Arc<Workspace>) -> Self {
-        Self { task: task.clone(), held, workspace: Arc::clone(workspace), version: 0, stored: None, sent: None }
+        Self {
+            task: task.clone(),
+            held,
+            workspace: Arc::clone(workspace),
+            version: 0,
+            stored: None,
+            sent: None,
+        }
     }
 
     /// Sends signs until it is dropped.
@@ -48,23 +55,44 @@ impl SignSender {
     pub async fn finish(mut self) -> io::Result<()> {
         self.version = 0;
         self.send(0.0).await?;
-        self.task.store.delete_heartbeats(vec![self.task.pod.clone()]).await
+        self.task
+            .store
+            .delete_heartbeats(vec![self.task.pod.clone()])
+            .await
     }
 
     async fn send(&mut self, min_seconds: f64) -> io::Result<()> {
-        let Task { store, spec, pod, .. } = &self.task;
-        let running = self.workspace.live.describe().filter(|piece| piece.seconds >= min_seconds);
-        let tail = running.as_ref().and_then(|_| self.workspace.live.read_changes(&mut self.version));
+        let Task {
+            store, spec, pod, ..
+        } = &self.task;
+        let running = self
+            .workspace
+            .live
+            .describe()
+            .filter(|piece| piece.seconds >= min_seconds);
+        let tail = running
+            .as_ref()
+            .and_then(|_| self.workspace.live.read_changes(&mut self.version));
         let is_replaced = |stored: &mut PieceTail| {
-            running.as_ref().is_none_or(|piece| piece.index != stored.index)
-                || tail.as_ref().is_some_and(|tail| tail.pieces != stored.pieces)
+            running
+                .as_ref()
+                .is_none_or(|piece| piece.index != stored.index)
+                || tail
+                    .as_ref()
+                    .is_some_and(|tail| tail.pieces != stored.pieces)
         };
         let ended = self.stored.take_if(is_replaced);
-        let is_due = self.sent.is_none_or(|sent| sent.elapsed() + UPDATE_INTERVAL / 2 > HEARTBEAT_INTERVAL);
+        let is_due = self
+            .sent
+            .is_none_or(|sent| sent.elapsed() + UPDATE_INTERVAL / 2 > HEARTBEAT_INTERVAL);
         if is_due || ended.is_some() || tail.is_some() {
             let held = self.held.borrow().clone();
-            let heartbeat =
-                Heartbeat { start: spec.start, held, running, sent: jiff::Timestamp::now().as_millisecond() };
+            let heartbeat = Heartbeat {
+                start: spec.start,
+                held,
+                running,
+                sent: jiff::Timestamp::now().as_millisecond(),
+            };
             store.write_heartbeat(pod, &heartbeat).await?;
             self.sent = Some(Instant::now());
         }
@@ -75,7 +103,9 @@ impl SignSender {
             store.delete_tail(spec.start, &ended).await?;
         }
         if let Some(tail) = tail {
-            store.write_tail(spec.start, self.stored.insert(tail)).await?;
+            store
+                .write_tail(spec.start, self.stored.insert(tail))
+                .await?;
         }
         Ok(())
     }

@@ -19,19 +19,33 @@ const ENTER_POD: &str = r#"echo $$ >"$0/cgroup.procs"
 /// Stores an upload without files in the folder `uploads` of the bucket `tasks`, and returns its id.
 async fn store_empty_upload(s3: &S3) -> String {
     s3.create_bucket("tasks");
-    let builder = AmazonS3Builder::new().with_bucket_name("tasks").with_endpoint(s3.url()).with_region(s3.region());
-    let builder = builder.with_access_key_id(s3.key()).with_secret_access_key(s3.secret());
-    let folder = StoreFolder::open_s3(builder, ClientOptions::new(), "uploads/", HANG_TIMEOUT).expect("valid settings");
-    UploadStore::new(folder).announce(&FileUpload::default(), u64::MAX).await.expect("stored").id
+    let builder = AmazonS3Builder::new()
+        .with_bucket_name("tasks")
+        .with_endpoint(s3.url())
+        .with_region(s3.region());
+    let builder = builder
+        .with_access_key_id(s3.key())
+        .with_secret_access_key(s3.secret());
+    let folder = StoreFolder::open_s3(builder, ClientOptions::new(), "uploads/", HANG_TIMEOUT)
+        .expect("valid settings");
+    UploadStore::new(folder)
+        .announce(&FileUpload::default(), u64::MAX)
+        .await
+        .expect("stored")
+        .id
 }
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "long"]
 async fn a_piece_that_fills_the_memory_fails_and_its_worker_survives() {
     if std::env::var_os("TESTKIT_GUEST").is_none() {
-        return testkit::report_unsuitable("needs the machine of `make test-vm`, which has cgroups v2");
+        return testkit::report_unsuitable(
+            "needs the machine of `make test-vm`, which has cgroups v2",
+        );
     }
-    let (Some(rabbit), Some(s3)) = tokio::join!(RabbitMq::start(1), S3::start()) else { return };
+    let (Some(rabbit), Some(s3)) = tokio::join!(RabbitMq::start(1), S3::start()) else {
+        return;
+    };
     let cgroup = Path::new("/sys/fs/cgroup/worker");
     fs::create_dir(cgroup).expect("root may create cgroups");
     // At the limit, the kernel kills all processes of the cgroup.
@@ -42,18 +56,36 @@ async fn a_piece_that_fills_the_memory_fails_and_its_worker_survives() {
         "name": "greedy", "image": "any", "range": "1..3", "memory": "128Mi", "upload": store_empty_upload(&s3).await,
         "shell": "[ {} != 2 ] || tail /dev/zero",
     });
-    let spec = json!({"run": run, "start": jiff::Timestamp::now().as_millisecond(), "max_bytes": 1 << 30}).to_string();
+    let spec =
+        json!({"run": run, "start": jiff::Timestamp::now().as_millisecond(), "max_bytes": 1 << 30})
+            .to_string();
     let logs = Folder::new("runner");
     let start = |name: &str, mut command: Command| {
-        command.env(SPEC_VARIABLE, &spec).env("HOSTNAME", name).env("AMQP_URL", rabbit.url(0));
-        command.envs([("STORAGE_BUCKET", "tasks"), ("STORAGE_PREFIX", "task"), ("STORAGE_UPLOADS", "uploads")]);
+        command
+            .env(SPEC_VARIABLE, &spec)
+            .env("HOSTNAME", name)
+            .env("AMQP_URL", rabbit.url(0));
+        command.envs([
+            ("STORAGE_BUCKET", "tasks"),
+            ("STORAGE_PREFIX", "task"),
+            ("STORAGE_UPLOADS", "uploads"),
+        ]);
         command.envs([("AWS_ENDPOINT_URL", s3.url()), ("AWS_REGION", s3.region())]);
-        command.envs([("AWS_ACCESS_KEY_ID", s3.key()), ("AWS_SECRET_ACCESS_KEY", s3.secret())]);
+        command.envs([
+            ("AWS_ACCESS_KEY_ID", s3.key()),
+            ("AWS_SECRET_ACCESS_KEY", s3.secret()),
+        ]);
         command.arg(name);
         Process::start(name, command, &logs.path().join(name))
     };
     let coordinator = start("coordinate", Command::new(RUNNER));
-    assert!(Command::new(RUNNER).arg("install").status().expect("started").success());
+    assert!(
+        Command::new(RUNNER)
+            .arg("install")
+            .status()
+            .expect("started")
+            .success()
+    );
     let mut in_pod = Command::new("sh");
     in_pod.args(["-ec", ENTER_POD]).arg(cgroup);
     let worker = start("work", in_pod);
@@ -62,10 +94,22 @@ async fn a_piece_that_fills_the_memory_fails_and_its_worker_survives() {
         ended = coordinator.await_end(HANG_TIMEOUT) => ended,
         ended = worker.await_end(HANG_TIMEOUT) => panic!("the worker: {ended:?}\n{}", worker.tail()),
     };
-    assert_eq!(ended, Ok(Some(0)), "{}\n{}", coordinator.tail(), worker.tail());
+    assert_eq!(
+        ended,
+        Ok(Some(0)),
+        "{}\n{}",
+        coordinator.tail(),
+        worker.tail()
+    );
     let report = coordinator.tail();
     assert!(report.contains("2 of 3 pieces done"), "{report}");
-    assert!(report.contains("failed: 2: out of memory: it exceeded 128Mi; raise --memory"), "{report}");
+    assert!(
+        report.contains("failed: 2: out of memory: it exceeded 128Mi; raise --memory"),
+        "{report}"
+    );
     let events = fs::read_to_string(cgroup.join("memory.events")).expect("the cgroup exists");
-    assert!(events.contains("\noom_kill 0\n"), "the runner ends the piece before the kernel does: {events}");
+    assert!(
+        events.contains("\noom_kill 0\n"),
+        "the runner ends the piece before the kernel does: {events}"
+    );
 }

@@ -24,17 +24,34 @@ async fn new_service() -> StatusService {
 }
 
 /// Creates a service with the object storage that `wrap` returns.
-async fn new_service_with_blobs(wrap: impl FnOnce(EmbeddedBlobs) -> Arc<dyn Blobs>) -> StatusService {
+async fn new_service_with_blobs(
+    wrap: impl FnOnce(EmbeddedBlobs) -> Arc<dyn Blobs>,
+) -> StatusService {
     let database = Database::open_temporary().expect("a database in memory");
-    let records = Records::new(wrap(EmbeddedBlobs::open(database.clone()).await.expect("tables")));
-    let states = Arc::new(EmbeddedStateStore::open(database.clone()).await.expect("tables"));
+    let records = Records::new(wrap(
+        EmbeddedBlobs::open(database.clone()).await.expect("tables"),
+    ));
+    let states = Arc::new(
+        EmbeddedStateStore::open(database.clone())
+            .await
+            .expect("tables"),
+    );
     let bus = Arc::new(EmbeddedBus::open(database).await.expect("tables"));
     let access = Access::allow_local(records.clone(), Tenant::local());
-    StatusService::new(&Context::new("status-worker", bus, records, states, access), &Config::default())
+    StatusService::new(
+        &Context::new("status-worker", bus, records, states, access),
+        &Config::default(),
+    )
 }
 
 /// Stores a command with its outcome.
-async fn store_ended_command(records: &Records, key: &TaskKey, n: Revision, action: Action, ending: Ending) {
+async fn store_ended_command(
+    records: &Records,
+    key: &TaskKey,
+    n: Revision,
+    action: Action,
+    ending: Ending,
+) {
     let command = Command {
         tenant: key.tenant.clone(),
         task: key.id,
@@ -50,8 +67,14 @@ async fn store_ended_command(records: &Records, key: &TaskKey, n: Revision, acti
     };
     records.create_command(&command).await.expect("stored");
     if ending == Ending::Applied {
-        records.put_rendered(key, n, &Rendered::default()).await.expect("stored");
-        records.put_report(key, n, &ValidationReport::default()).await.expect("stored");
+        records
+            .put_rendered(key, n, &Rendered::default())
+            .await
+            .expect("stored");
+        records
+            .put_report(key, n, &ValidationReport::default())
+            .await
+            .expect("stored");
     }
     let (problems, objects, kept, finished_jobs) = Default::default();
     let live = match ending {
@@ -60,7 +83,16 @@ async fn store_ended_command(records: &Records, key: &TaskKey, n: Revision, acti
         _ => None,
     };
     let time = Timestamp::now();
-    let outcome = Outcome { ending, time, problems, objects, observed_version: 0, kept, live, finished_jobs };
+    let outcome = Outcome {
+        ending,
+        time,
+        problems,
+        objects,
+        observed_version: 0,
+        kept,
+        live,
+        finished_jobs,
+    };
     records.put_outcome(key, n, &outcome).await.expect("stored");
 }
 
@@ -68,18 +100,41 @@ async fn store_ended_command(records: &Records, key: &TaskKey, n: Revision, acti
 async fn a_lost_command_is_restored_after_a_server_was_replaced() {
     let service = new_service().await;
     let (records, states) = (&service.context.records, &service.context.states);
-    let key = TaskKey { tenant: "local".parse().expect("a label"), id: TaskId::new() };
-    store_ended_command(records, &key, 1, Action::Apply { sources: vec![] }, Ending::Applied).await;
-    states.add_facts(&read_facts(records, &key).await.expect("answered")).await.expect("added");
+    let key = TaskKey {
+        tenant: "local".parse().expect("a label"),
+        id: TaskId::new(),
+    };
+    store_ended_command(
+        records,
+        &key,
+        1,
+        Action::Apply { sources: vec![] },
+        Ending::Applied,
+    )
+    .await;
+    states
+        .add_facts(&read_facts(records, &key).await.expect("answered"))
+        .await
+        .expect("added");
     // The facts of this command were acknowledged, but lost with the server that had them.
     store_ended_command(records, &key, 2, Action::Delete, Ending::RolledBack).await;
-    let state = async || states.read_status(&key).await.expect("answered").expect("a state").state;
+    let state = async || {
+        states
+            .read_status(&key)
+            .await
+            .expect("answered")
+            .expect("a state")
+            .state
+    };
     assert_eq!(state().await, State::Done);
     records.put_compared_incarnation("").await.expect("stored");
     restore_lost_states(&service).await.expect("restored");
     assert_eq!(state().await, State::Done, "the server was not replaced");
     // The replacement happened before this process started, so only the records show it.
-    records.put_compared_incarnation("another server").await.expect("stored");
+    records
+        .put_compared_incarnation("another server")
+        .await
+        .expect("stored");
     restore_lost_states(&service).await.expect("restored");
     assert_eq!(state().await, State::RolledBack);
     assert_eq!(
@@ -95,17 +150,38 @@ async fn an_invalid_record_of_the_oldest_task_does_not_cause_a_search_of_all_tas
     let (records, states) = (&service.context.records, &service.context.states);
     records.put_compared_incarnation("").await.expect("stored");
     let [invalid, restored, lost] = [5, 4, 3].map(|days| {
-        let id = compute_lowest_task_id(SignedDuration::from_hours(24 * days)).expect("a time after 1970");
-        TaskKey { tenant: "local".parse().expect("a label"), id }
+        let id = compute_lowest_task_id(SignedDuration::from_hours(24 * days))
+            .expect("a time after 1970");
+        TaskKey {
+            tenant: "local".parse().expect("a label"),
+            id,
+        }
     });
     let record = format!("local/tasks/{}/000001/command", invalid.id);
-    records.blobs().put(&record, "{}".into()).await.expect("stored");
+    records
+        .blobs()
+        .put(&record, "{}".into())
+        .await
+        .expect("stored");
     for key in [&restored, &lost] {
-        store_ended_command(records, key, 1, Action::Apply { sources: vec![] }, Ending::Applied).await;
+        store_ended_command(
+            records,
+            key,
+            1,
+            Action::Apply { sources: vec![] },
+            Ending::Applied,
+        )
+        .await;
     }
-    states.add_facts(&read_facts(records, &restored).await.expect("answered")).await.expect("added");
+    states
+        .add_facts(&read_facts(records, &restored).await.expect("answered"))
+        .await
+        .expect("added");
     restore_lost_states(&service).await.expect("restored");
-    assert!(states.read_status(&lost).await.expect("answered").is_none(), "only the tasks of the last day are checked");
+    assert!(
+        states.read_status(&lost).await.expect("answered").is_none(),
+        "only the tasks of the last day are checked"
+    );
     // If the first valid task has no state, the store has probably lost all of them.
     states.remove_task(&restored).await.expect("removed");
     restore_lost_states(&service).await.expect("restored");
@@ -118,18 +194,49 @@ async fn an_invalid_record_of_the_oldest_task_does_not_cause_a_search_of_all_tas
 async fn a_lost_fact_is_restored_after_a_server_was_replaced() {
     let service = new_service().await;
     let (records, states) = (&service.context.records, &service.context.states);
-    let key = TaskKey { tenant: "local".parse().expect("a label"), id: TaskId::new() };
-    store_ended_command(records, &key, 1, Action::Apply { sources: vec![] }, Ending::Applied).await;
-    store_ended_command(records, &key, 2, Action::Apply { sources: vec![] }, Ending::Reverted).await;
+    let key = TaskKey {
+        tenant: "local".parse().expect("a label"),
+        id: TaskId::new(),
+    };
+    store_ended_command(
+        records,
+        &key,
+        1,
+        Action::Apply { sources: vec![] },
+        Ending::Applied,
+    )
+    .await;
+    store_ended_command(
+        records,
+        &key,
+        2,
+        Action::Apply { sources: vec![] },
+        Ending::Reverted,
+    )
+    .await;
     let mut facts = read_facts(records, &key).await.expect("answered");
     assert_eq!(facts.pop().expect("one").body.type_name(), "task.reverted");
     states.add_facts(&facts).await.expect("added");
-    let count_transitions =
-        async || states.read_status(&key).await.expect("answered").expect("a state").revisions[0].transitions.len();
+    let count_transitions = async || {
+        states
+            .read_status(&key)
+            .await
+            .expect("answered")
+            .expect("a state")
+            .revisions[0]
+            .transitions
+            .len()
+    };
     let before = count_transitions().await;
-    records.put_compared_incarnation("another server").await.expect("stored");
+    records
+        .put_compared_incarnation("another server")
+        .await
+        .expect("stored");
     restore_lost_states(&service).await.expect("restored");
-    assert!(count_transitions().await > before, "the state includes all facts from the records");
+    assert!(
+        count_transitions().await > before,
+        "the state includes all facts from the records"
+    );
 }
 
 /// Object storage that receives a new task before each list of tasks.
@@ -149,7 +256,12 @@ impl Blobs for GrowingBlobs {
         self.0.get(key).await
     }
 
-    async fn list(&self, prefix: &str, after: Option<&str>, limit: usize) -> Result<Vec<BlobEntry>, Error> {
+    async fn list(
+        &self,
+        prefix: &str,
+        after: Option<&str>,
+        limit: usize,
+    ) -> Result<Vec<BlobEntry>, Error> {
         if prefix == "local/tasks/" {
             store_applied_task(&Records::new(Arc::new(self.0.clone()))).await;
         }
@@ -162,8 +274,18 @@ impl Blobs for GrowingBlobs {
 }
 
 async fn store_applied_task(records: &Records) {
-    let key = TaskKey { tenant: "local".parse().expect("a label"), id: TaskId::new() };
-    store_ended_command(records, &key, 1, Action::Apply { sources: vec![] }, Ending::Applied).await;
+    let key = TaskKey {
+        tenant: "local".parse().expect("a label"),
+        id: TaskId::new(),
+    };
+    store_ended_command(
+        records,
+        &key,
+        1,
+        Action::Apply { sources: vec![] },
+        Ending::Applied,
+    )
+    .await;
 }
 
 #[tokio::test]
@@ -186,7 +308,11 @@ async fn an_idle_search_lists_records_only_after_a_reported_command_or_a_lost_st
             search.run_if_needed(&service).await.expect("searched");
             tokio::time::advance(blobs::ChangeMark::CHANGE_TIME).await;
         }
-        states.list_tasks(&tenant, None, None, 9).await.expect("answered").tasks
+        states
+            .list_tasks(&tenant, None, None, 9)
+            .await
+            .expect("answered")
+            .tasks
     };
     store_applied_task(records).await;
     assert_eq!(search_twice().await.len(), 1);
@@ -197,6 +323,12 @@ async fn an_idle_search_lists_records_only_after_a_reported_command_or_a_lost_st
     let tasks = search_twice().await;
     assert_eq!(tasks.len(), 2);
 
-    states.remove_task(&TaskKey { tenant: tenant.clone(), id: tasks[0].id }).await.expect("removed");
+    states
+        .remove_task(&TaskKey {
+            tenant: tenant.clone(),
+            id: tasks[0].id,
+        })
+        .await
+        .expect("removed");
     assert_eq!(search_twice().await.len(), 2);
 }

@@ -1,7 +1,12 @@
 use super::*;
 
 fn parse_wait(text: &str) -> Option<Option<Duration>> {
-    StatusQuery { wait: Some(text.to_owned()), after: None }.parse_wait().ok()
+    StatusQuery {
+        wait: Some(text.to_owned()),
+        after: None,
+    }
+    .parse_wait()
+    .ok()
 }
 
 #[test]
@@ -15,9 +20,18 @@ fn a_wait_is_limited_to_60_seconds() {
 
 #[test]
 fn logs_accept_only_valid_object_names() {
-    let pairs = |object: &str| LogQuery { object: Some(object.to_owned()), ..LogQuery::default() }.to_pairs().is_ok();
+    let pairs = |object: &str| {
+        LogQuery {
+            object: Some(object.to_owned()),
+            ..LogQuery::default()
+        }
+        .to_pairs()
+        .is_ok()
+    };
     assert!(pairs("Job/splitter") && pairs("Pod/a.b-1"));
-    for bad in ["Job", "Job/", "/x", "Job/../x", "Job/x?y", "Jöb/x", "Job/x/y"] {
+    for bad in [
+        "Job", "Job/", "/x", "Job/../x", "Job/x?y", "Jöb/x", "Job/x/y",
+    ] {
         assert!(!pairs(bad), "{bad}");
     }
 }

@@ -17,20 +17,38 @@ fn submit_task(commands: &NewCommands) -> Fact {
         take_over: false,
         context: Box::default(),
     };
-    let stamps = FactStamps { published: Some(time), stored: None };
+    let stamps = FactStamps {
+        published: Some(time),
+        stored: None,
+    };
     let tenant = "shop".parse().expect("a label");
 
-    let fact = Fact { tenant, task, name: TaskName::generated(task), revision: 1, time, stamps, body };
+    let fact = Fact {
+        tenant,
+        task,
+        name: TaskName::generated(task),
+        revision: 1,
+        time,
+        stamps,
+        body,
+    };
     commands.note_fact(&fact);
     fact
 }
 
 fn start_task(commands: &NewCommands, submitted: Fact) {
-    commands.note_fact(&Fact { body: FactBody::ApplyStarted { objects: 1 }, ..submitted });
+    commands.note_fact(&Fact {
+        body: FactBody::ApplyStarted { objects: 1 },
+        ..submitted
+    });
 }
 
 fn list_overdue(commands: &NewCommands) -> Vec<TaskKey> {
-    commands.take_overdue().into_iter().map(|(key, _)| key).collect()
+    commands
+        .take_overdue()
+        .into_iter()
+        .map(|(key, _)| key)
+        .collect()
 }
 
 #[tokio::test(start_paused = true)]

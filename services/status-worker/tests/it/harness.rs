@@ -15,7 +15,8 @@ use reqwest::{Client, RequestBuilder};
 use serde_json::Value;
 use status_worker::Config;
 use task_model::{
-    Action, Command, Fact, FactBody, Options, Revision, SourceFile, TaskId, TaskKey, TaskName, Tenant,
+    Action, Command, Fact, FactBody, Options, Revision, SourceFile, TaskId, TaskKey, TaskName,
+    Tenant,
     access::{Scope, Token},
     fact::CommandKind,
 };
@@ -40,7 +41,11 @@ impl Drop for Harness {
 }
 
 pub fn config(applier_url: &str) -> Config {
-    Config { listen: None, applier_url: applier_url.to_owned(), refold_seconds: 0 }
+    Config {
+        listen: None,
+        applier_url: applier_url.to_owned(),
+        refold_seconds: 0,
+    }
 }
 
 impl Harness {
@@ -62,11 +67,21 @@ impl Harness {
         Self::start("http://127.0.0.1:1", Limits::default(), wrap).await
     }
 
-    async fn start(applier_url: &str, limits: Limits, wrap: impl FnOnce(EmbeddedBlobs) -> Arc<dyn Blobs>) -> Self {
+    async fn start(
+        applier_url: &str,
+        limits: Limits,
+        wrap: impl FnOnce(EmbeddedBlobs) -> Arc<dyn Blobs>,
+    ) -> Self {
         bootstrap::install_tls();
         let database = Database::open_temporary().expect("a database in memory");
-        let records = Records::new(wrap(EmbeddedBlobs::open(database.clone()).await.expect("tables")));
-        let states = Arc::new(EmbeddedStateStore::open(database.clone()).await.expect("tables"));
+        let records = Records::new(wrap(
+            EmbeddedBlobs::open(database.clone()).await.expect("tables"),
+        ));
+        let states = Arc::new(
+            EmbeddedStateStore::open(database.clone())
+                .await
+                .expect("tables"),
+        );
         let bus = Arc::new(EmbeddedBus::open(database).await.expect("tables"));
         let access = Access::allow_local(records.clone(), Tenant::local());
         let mut context = Context::new("status-worker", bus, records, states, access);
@@ -77,14 +92,27 @@ impl Harness {
         let url = format!("http://{}", listener.local_addr().expect("bound"));
         let arrived = Arc::new(Semaphore::new(0));
         let counted = arrived.clone();
-        let router = app(&context, status_worker::routes(&context, &config(applier_url)));
+        let router = app(
+            &context,
+            status_worker::routes(&context, &config(applier_url)),
+        );
         let router = router.layer(map_request(move |request: Request| {
             counted.add_permits(1);
             async { request }
         }));
         tokio::spawn(Server { limits }.serve(listener, router, stop.clone()));
-        let http = Client::builder().no_proxy().tls_certs_only([]).build().expect("a client");
-        Self { url, http, context, stop, arrived }
+        let http = Client::builder()
+            .no_proxy()
+            .tls_certs_only([])
+            .build()
+            .expect("a client");
+        Self {
+            url,
+            http,
+            context,
+            stop,
+            arrived,
+        }
     }
 
     pub fn get(&self, path: &str) -> RequestBuilder {
@@ -93,21 +121,33 @@ impl Harness {
 
     /// Creates a token that may read tasks. Returns its record, and the token itself.
     pub async fn create_token(&self) -> (Token, Secret) {
-        let (token, secret) = bootstrap::issue_token(Tenant::local().name, [Scope::Read], None, String::new());
-        self.context.records.put_token(&token).await.expect("written");
+        let (token, secret) =
+            bootstrap::issue_token(Tenant::local().name, [Scope::Read], None, String::new());
+        self.context
+            .records
+            .put_token(&token)
+            .await
+            .expect("written");
         (token, secret)
     }
 
     /// Revokes a token. The server notices it at the next check.
     pub async fn revoke_token(&self, token: &Token) {
-        self.context.records.delete_token(&token.id).await.expect("deleted");
+        self.context
+            .records
+            .delete_token(&token.id)
+            .await
+            .expect("deleted");
         self.context.access.refresh();
     }
 
     /// Waits for the next request to arrive.
     pub async fn wait_for_request(&self) {
         let arrived = tokio::time::timeout(HANG_TIMEOUT, self.arrived.acquire()).await;
-        arrived.expect("a request arrives").expect("never closed").forget();
+        arrived
+            .expect("a request arrives")
+            .expect("never closed")
+            .forget();
     }
 
     pub async fn add_facts(&self, facts: &[Fact]) {
@@ -116,18 +156,29 @@ impl Harness {
 
     pub async fn publish(&self, fact: &Fact) {
         let route = Route::Fact(fact.body.type_name());
-        self.context.bus.publish(&route, task_history::to_message(fact)).await.expect("confirmed");
+        self.context
+            .bus
+            .publish(&route, task_history::to_message(fact))
+            .await
+            .expect("confirmed");
     }
 
     /// Runs the consumer until the harness is dropped.
     pub fn start_consumer(&self) {
         let (context, stop) = (self.context.clone(), self.stop.clone());
-        tokio::spawn(status_worker::run(context, config("http://127.0.0.1:1"), stop));
+        tokio::spawn(status_worker::run(
+            context,
+            config("http://127.0.0.1:1"),
+            stop,
+        ));
     }
 }
 
 pub fn new_key() -> TaskKey {
-    TaskKey { tenant: "local".parse().expect("label"), id: TaskId::new() }
+    TaskKey {
+        tenant: "local".parse().expect("label"),
+        id: TaskId::new(),
+    }
 }
 
 pub fn task_name(key: &TaskKey) -> TaskName {
@@ -136,7 +187,15 @@ pub fn task_name(key: &TaskKey) -> TaskName {
 
 pub fn fact(key: &TaskKey, revision: Revision, body: FactBody) -> Fact {
     let (tenant, task, name) = (key.tenant.clone(), key.id, task_name(key));
-    Fact { tenant, task, name, revision, time: Timestamp::now(), stamps: Default::default(), body }
+    Fact {
+        tenant,
+        task,
+        name,
+        revision,
+        time: Timestamp::now(),
+        stamps: Default::default(),
+        body,
+    }
 }
 
 pub fn submitted() -> FactBody {
@@ -151,7 +210,12 @@ pub fn submitted() -> FactBody {
 }
 
 pub fn applied() -> FactBody {
-    FactBody::Applied { observed_version: 7, objects: vec![], kept: vec![], warnings: vec![] }
+    FactBody::Applied {
+        observed_version: 7,
+        objects: vec![],
+        kept: vec![],
+        warnings: vec![],
+    }
 }
 
 pub fn new_command(key: &TaskKey, revision: Revision, action: Action) -> Command {
@@ -171,14 +235,22 @@ pub fn new_command(key: &TaskKey, revision: Revision, action: Action) -> Command
 }
 
 pub fn apply_action() -> Action {
-    Action::Apply { sources: vec![SourceFile { name: "a.yaml".into(), content: "kind: ConfigMap".into() }] }
+    Action::Apply {
+        sources: vec![SourceFile {
+            name: "a.yaml".into(),
+            content: "kind: ConfigMap".into(),
+        }],
+    }
 }
 
 pub async fn send(request: RequestBuilder) -> (u16, Value) {
     let response = request.send().await.expect("answered");
     let status = response.status().as_u16();
     let text = response.text().await.expect("a body");
-    (status, serde_json::from_str(&text).unwrap_or(Value::String(text)))
+    (
+        status,
+        serde_json::from_str(&text).unwrap_or(Value::String(text)),
+    )
 }
 
 /// Repeats a request until the task is in that state.

@@ -10,11 +10,24 @@ use crate::harness::{Harness, applied, apply_action, fact, new_command, new_key,
 async fn right_after_the_202_a_task_is_pending_at_version_0() {
     let harness = Harness::new().await;
     let key = new_key();
-    harness.context.records.create_command(&new_command(&key, 1, apply_action())).await.expect("stored");
+    harness
+        .context
+        .records
+        .create_command(&new_command(&key, 1, apply_action()))
+        .await
+        .expect("stored");
     let id = key.id.to_string();
-    for path in [id.clone(), key.id.suffix(), format!("task-{}", key.id.suffix())] {
+    for path in [
+        id.clone(),
+        key.id.suffix(),
+        format!("task-{}", key.id.suffix()),
+    ] {
         let (status, body) = send(harness.get(&format!("/status/{path}"))).await;
-        assert_eq!((status, &body["state"], &body["version"]), (200, &"PENDING".into(), &0.into()), "{path}: {body}");
+        assert_eq!(
+            (status, &body["state"], &body["version"]),
+            (200, &"PENDING".into(), &0.into()),
+            "{path}: {body}"
+        );
         assert_eq!(body["id"], id.as_str());
     }
 }
@@ -22,9 +35,19 @@ async fn right_after_the_202_a_task_is_pending_at_version_0() {
 #[tokio::test]
 async fn an_unknown_task_causes_a_404() {
     let harness = Harness::new().await;
-    for path in ["019a0000-0000-7000-8000-000000000001", "nobody", "beef", "%2e%2e", "A"] {
+    for path in [
+        "019a0000-0000-7000-8000-000000000001",
+        "nobody",
+        "beef",
+        "%2e%2e",
+        "A",
+    ] {
         let (status, body) = send(harness.get(&format!("/status/{path}"))).await;
-        assert_eq!((status, &body["type"]), (404, &"urn:marea:problem:not-found".into()), "{path}");
+        assert_eq!(
+            (status, &body["type"]),
+            (404, &"urn:marea:problem:not-found".into()),
+            "{path}"
+        );
     }
 }
 
@@ -34,12 +57,27 @@ async fn an_unchanged_status_causes_a_304() {
     let key = new_key();
     harness.add_facts(&[fact(&key, 1, submitted())]).await;
     let path = format!("/status/{}", key.id);
-    let tag = |response: &reqwest::Response| response.headers()["etag"].to_str().expect("text").to_owned();
+    let tag = |response: &reqwest::Response| {
+        response.headers()["etag"]
+            .to_str()
+            .expect("text")
+            .to_owned()
+    };
     let first = tag(&harness.get(&path).send().await.expect("answered"));
-    let same = harness.get(&path).header("if-none-match", &first).send().await.expect("answered");
+    let same = harness
+        .get(&path)
+        .header("if-none-match", &first)
+        .send()
+        .await
+        .expect("answered");
     assert_eq!(same.status(), 304);
     harness.add_facts(&[fact(&key, 1, applied())]).await;
-    let changed = harness.get(&path).header("if-none-match", &first).send().await.expect("answered");
+    let changed = harness
+        .get(&path)
+        .header("if-none-match", &first)
+        .send()
+        .await
+        .expect("answered");
     assert_eq!(changed.status(), 200);
     assert_ne!(tag(&changed), first);
 }
@@ -77,7 +115,9 @@ async fn long_polls_end_when_the_process_stops() {
     assert_in_time("the long poll", began.elapsed(), Duration::from_secs(10));
 }
 
-async fn next_event(body: &mut (impl StreamExt<Item = reqwest::Result<axum::body::Bytes>> + Unpin)) -> String {
+async fn next_event(
+    body: &mut (impl StreamExt<Item = reqwest::Result<axum::body::Bytes>> + Unpin),
+) -> String {
     let next = await_within("the next event", Duration::from_secs(10), body.next()).await;
     String::from_utf8_lossy(&next.expect("an event").expect("read")).into_owned()
 }
@@ -87,17 +127,35 @@ async fn a_stream_sends_every_change() {
     let harness = Harness::new().await;
     let key = new_key();
     harness.add_facts(&[fact(&key, 1, submitted())]).await;
-    let request = harness.get(&format!("/status/{}", key.id)).header("accept", "text/event-stream");
+    let request = harness
+        .get(&format!("/status/{}", key.id))
+        .header("accept", "text/event-stream");
     let response = request.send().await.expect("answered");
     assert_eq!(response.headers()["content-type"], "text/event-stream");
     let mut body = response.bytes_stream();
     let first = next_event(&mut body).await;
-    assert!(first.contains("event: status") && first.contains("id: 1") && first.contains("\"PENDING\""), "{first}");
-    harness.add_facts(&[fact(&key, 1, FactBody::ApplyStarted { objects: 1 })]).await;
-    assert!(next_event(&mut body).await.contains("\"APPLYING_IN_CLUSTER\""));
+    assert!(
+        first.contains("event: status") && first.contains("id: 1") && first.contains("\"PENDING\""),
+        "{first}"
+    );
+    harness
+        .add_facts(&[fact(&key, 1, FactBody::ApplyStarted { objects: 1 })])
+        .await;
+    assert!(
+        next_event(&mut body)
+            .await
+            .contains("\"APPLYING_IN_CLUSTER\"")
+    );
     // An interrupted stream continues after the last event.
-    let request = harness.get(&format!("/status/{}", key.id)).header("accept", "text/event-stream");
-    let mut again = request.header("last-event-id", "2").send().await.expect("answered").bytes_stream();
+    let request = harness
+        .get(&format!("/status/{}", key.id))
+        .header("accept", "text/event-stream");
+    let mut again = request
+        .header("last-event-id", "2")
+        .send()
+        .await
+        .expect("answered")
+        .bytes_stream();
     harness.add_facts(&[fact(&key, 1, applied())]).await;
     assert!(next_event(&mut again).await.contains("id: 3"));
 }
@@ -108,13 +166,26 @@ async fn a_stream_sends_nothing_after_its_token_is_revoked() {
     let key = new_key();
     harness.add_facts(&[fact(&key, 1, submitted())]).await;
     let (token, secret) = harness.create_token().await;
-    let request = harness.get(&format!("/status/{}", key.id)).header("accept", "text/event-stream");
-    let response = request.bearer_auth(secret.expose()).send().await.expect("answered");
+    let request = harness
+        .get(&format!("/status/{}", key.id))
+        .header("accept", "text/event-stream");
+    let response = request
+        .bearer_auth(secret.expose())
+        .send()
+        .await
+        .expect("answered");
     let mut body = response.bytes_stream();
     assert!(next_event(&mut body).await.contains("\"PENDING\""));
     harness.revoke_token(&token).await;
-    harness.add_facts(&[fact(&key, 1, FactBody::ApplyStarted { objects: 1 })]).await;
-    let end = await_within("the end of the stream", Duration::from_secs(10), body.next()).await;
+    harness
+        .add_facts(&[fact(&key, 1, FactBody::ApplyStarted { objects: 1 })])
+        .await;
+    let end = await_within(
+        "the end of the stream",
+        Duration::from_secs(10),
+        body.next(),
+    )
+    .await;
     assert!(end.is_none(), "{end:?}");
 }
 
@@ -133,8 +204,16 @@ async fn a_list_is_paged_newest_first_and_filtered_by_state() {
     loop {
         let (status, page) = send(harness.get(&path)).await;
         assert_eq!(status, 200, "{page}");
-        seen.extend(page["tasks"].as_array().expect("tasks").iter().map(|t| t["id"].as_str().expect("id").to_owned()));
-        let Some(next) = page["next"].as_str() else { break };
+        seen.extend(
+            page["tasks"]
+                .as_array()
+                .expect("tasks")
+                .iter()
+                .map(|t| t["id"].as_str().expect("id").to_owned()),
+        );
+        let Some(next) = page["next"].as_str() else {
+            break;
+        };
         path = format!("/status?limit=2&cursor={next}");
     }
     let newest_first: Vec<_> = keys.iter().rev().map(|k| k.id.to_string()).collect();
@@ -147,9 +226,18 @@ async fn a_list_is_paged_newest_first_and_filtered_by_state() {
 async fn an_invalid_state_is_refused_with_the_valid_ones() {
     let harness = Harness::new().await;
     let (status, body) = send(harness.get("/status?state=SUPERSEDED")).await;
-    assert_eq!((status, &body["errors"][0]["field"]), (400, &"state".into()), "{body}");
+    assert_eq!(
+        (status, &body["errors"][0]["field"]),
+        (400, &"state".into()),
+        "{body}"
+    );
     let detail = body["detail"].as_str().expect("text");
-    assert!(State::TASK_STATES.iter().all(|state| detail.contains(state.as_str())), "{detail}");
+    assert!(
+        State::TASK_STATES
+            .iter()
+            .all(|state| detail.contains(state.as_str())),
+        "{detail}"
+    );
 }
 
 #[tokio::test]

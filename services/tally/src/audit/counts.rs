@@ -13,13 +13,19 @@ pub(super) async fn compare_counts(
     counts: &[AcceptedCount],
     ledger: &LedgerSums,
 ) -> Result<Vec<ComparedCount>, ballots::Error> {
-    let summaries: HashMap<_, _> = ledger.producers.iter().map(|summary| (summary.producer, summary)).collect();
+    let summaries: HashMap<_, _> = ledger
+        .producers
+        .iter()
+        .map(|summary| (summary.producer, summary))
+        .collect();
     let mut compared = Vec::with_capacity(counts.len());
 
     for count in counts.iter().copied() {
         let found = match summaries.get(&count.producer) {
             Some(summary) if summary.has_gaps() && summary.highest > count.confirmed => {
-                ballots.sum_ballots_up_to(contest, count.producer, count.confirmed).await?
+                ballots
+                    .sum_ballots_up_to(contest, count.producer, count.confirmed)
+                    .await?
             }
             summary => summary.map_or(0, |summary| summary.ballots),
         };
@@ -35,8 +41,16 @@ pub(super) fn list_unstored_counts(
     ledger: &LedgerSums,
     now: Timestamp,
 ) -> Vec<AcceptedCount> {
-    let stored: HashMap<_, _> = counts.iter().map(|count| (count.producer, count.ballots)).collect();
-    let silent = ledger.producers.iter().filter(|summary| summary.is_silent(now));
-    let ahead = silent.filter(|summary| summary.ballots > stored.get(&summary.producer).copied().unwrap_or_default());
+    let stored: HashMap<_, _> = counts
+        .iter()
+        .map(|count| (count.producer, count.ballots))
+        .collect();
+    let silent = ledger
+        .producers
+        .iter()
+        .filter(|summary| summary.is_silent(now));
+    let ahead = silent.filter(|summary| {
+        summary.ballots > stored.get(&summary.producer).copied().unwrap_or_default()
+    });
     ahead.map(AcceptedCount::from_summary).collect()
 }

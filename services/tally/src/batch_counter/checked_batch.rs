@@ -31,21 +31,41 @@ impl BatchCounter {
         batch: Batch<'a>,
     ) -> Result<Option<CheckedBatch<'a>>, RoundError> {
         let header = &batch.header;
-        let definition = self.definitions.read_definition(&header.contest, header.revision).await?;
-        if definition.is_none() && self.definitions.catalog.log.read().await?.is_deleted(&header.contest) {
+        let definition = self
+            .definitions
+            .read_definition(&header.contest, header.revision)
+            .await?;
+        if definition.is_none()
+            && self
+                .definitions
+                .catalog
+                .log
+                .read()
+                .await?
+                .is_deleted(&header.contest)
+        {
             return Ok(None);
         }
 
-        let Some(definition) = definition.filter(|definition| definition.matches_header(header)) else {
+        let Some(definition) = definition.filter(|definition| definition.matches_header(header))
+        else {
             let dead = (0..batch.ballots.len()).collect();
             let reason = "this contest has no such revision".to_owned();
-            return Ok(Some(CheckedBatch { source, batch, definition: None, dead, reason }));
+            return Ok(Some(CheckedBatch {
+                source,
+                batch,
+                definition: None,
+                dead,
+                reason,
+            }));
         };
 
         let mut dead = Vec::new();
         let mut reason = String::new();
         for (position, ballot) in batch.ballots.iter().enumerate() {
-            let Err(faults) = definition.check_ballot(&batch, ballot) else { continue };
+            let Err(faults) = definition.check_ballot(&batch, ballot) else {
+                continue;
+            };
             if dead.is_empty()
                 && let Some(fault) = faults.first()
             {
@@ -54,20 +74,50 @@ impl BatchCounter {
             dead.push(position);
         }
 
-        Ok(Some(CheckedBatch { source, batch, definition: Some(definition), dead, reason }))
+        Ok(Some(CheckedBatch {
+            source,
+            batch,
+            definition: Some(definition),
+            dead,
+            reason,
+        }))
     }
 
     /// Publishes invalid ballots to the dead letters, as batches with ids derived from this one's. Does nothing if the
     /// batch has a ledger entry: its ballots were published before the entry was written.
-    pub(super) async fn publish_dead_ballots(&self, checked: &CheckedBatch<'_>) -> Result<(), RoundError> {
-        let CheckedBatch { source, batch, dead, reason, .. } = checked;
+    pub(super) async fn publish_dead_ballots(
+        &self,
+        checked: &CheckedBatch<'_>,
+    ) -> Result<(), RoundError> {
+        let CheckedBatch {
+            source,
+            batch,
+            dead,
+            reason,
+            ..
+        } = checked;
         let header = &batch.header;
-        if dead.is_empty() || self.stores.ballots.find_entry(&header.contest, header.batch).await?.is_some() {
+        if dead.is_empty()
+            || self
+                .stores
+                .ballots
+                .find_entry(&header.contest, header.batch)
+                .await?
+                .is_some()
+        {
             return Ok(());
         }
 
-        let reason = format!("{} of {} ballots do not fit; {reason}", dead.len(), batch.ballots.len());
-        for (part, body) in batch.extract_within(dead, MAX_MESSAGE_BYTES).into_iter().enumerate() {
+        let reason = format!(
+            "{} of {} ballots do not fit; {reason}",
+            dead.len(),
+            batch.ballots.len()
+        );
+        for (part, body) in batch
+            .extract_within(dead, MAX_MESSAGE_BYTES)
+            .into_iter()
+            .enumerate()
+        {
             let id = format!("{}.dead.{part}", header.batch);
             // Same subject as from ingest: if the dead letter is requeued, `InFlightTracker` reads the contest from it.
             let subject = format!("{SUBJECT_PREFIX}{}", header.contest);

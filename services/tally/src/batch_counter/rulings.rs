@@ -9,7 +9,9 @@ use ballots::{LogQuery, LoggedBallot};
 use contests::{
     Definition, FieldValue, Increment, LedgerEntry,
     standings::Counts,
-    strike::{BatchRuling, CountedBatch, MARKS, MAX_STRUCK_BALLOTS, RULING_COUNT, Ruling, StrikeTarget},
+    strike::{
+        BatchRuling, CountedBatch, MARKS, MAX_STRUCK_BALLOTS, RULING_COUNT, Ruling, StrikeTarget,
+    },
 };
 use jiff::{SignedDuration, Timestamp};
 use tokio::time::{Instant, timeout};
@@ -64,7 +66,9 @@ impl BatchCounter {
             Err(RulingError::Late)
         };
         applied.map(|()| entry).map_err(|error| match error {
-            RulingError::Records(blobs::Error::Corrupt { .. }) => CountError::UnreadableContest(error.to_string()),
+            RulingError::Records(blobs::Error::Corrupt { .. }) => {
+                CountError::UnreadableContest(error.to_string())
+            }
             _ => CountError::Retry(error.to_string()),
         })
     }
@@ -76,20 +80,34 @@ impl BatchCounter {
         unwritten: &[EntryResult],
     ) -> Result<(), RulingError> {
         // The ledger keeps the first entry of a batch.
-        if self.stores.ballots.find_entry(&entry.contest, entry.batch).await?.is_some() {
+        if self
+            .stores
+            .ballots
+            .find_entry(&entry.contest, entry.batch)
+            .await?
+            .is_some()
+        {
             return Ok(());
         }
 
         // Shows to readers of the log that they need the counters.
-        self.key_limits.find_excess_keys(&entry.contest, RULING_COUNT, 1, &[""]).await?;
+        self.key_limits
+            .find_excess_keys(&entry.contest, RULING_COUNT, 1, &[""])
+            .await?;
         let counts = self.counter_cache.read_counts(&entry.contest).await?.counts;
 
-        let voters = rulings.iter().filter(|ruling| matches!(ruling.target, StrikeTarget::Voter(_))).count();
+        let voters = rulings
+            .iter()
+            .filter(|ruling| matches!(ruling.target, StrikeTarget::Voter(_)))
+            .count();
         let time = VOTER_TIME.min(BATCH_TIME.div_f64(voters.max(1) as f64));
         for ruling in rulings {
             let deadline = Instant::now() + time;
-            let targets = self.find_targets(&entry.contest, ruling, time * 3 / 4).await?;
-            self.apply_ruling(ruling, targets, &counts, entry, unwritten, deadline).await?;
+            let targets = self
+                .find_targets(&entry.contest, ruling, time * 3 / 4)
+                .await?;
+            self.apply_ruling(ruling, targets, &counts, entry, unwritten, deadline)
+                .await?;
         }
 
         Ok(())
@@ -102,14 +120,27 @@ impl BatchCounter {
         ruling: &BatchRuling<'_>,
         time: Duration,
     ) -> Result<Vec<LoggedBallot>, RulingError> {
-        let query = LogQuery { until: Some(ruling.time), counted: Some(true), ..select_target(ruling.target) };
+        let query = LogQuery {
+            until: Some(ruling.time),
+            counted: Some(true),
+            ..select_target(ruling.target)
+        };
         let mut found = Vec::new();
-        let search = search_log(&*self.stores.ballots, contest, query, MAX_STRUCK_BALLOTS, &mut found);
+        let search = search_log(
+            &*self.stores.ballots,
+            contest,
+            query,
+            MAX_STRUCK_BALLOTS,
+            &mut found,
+        );
 
         match ruling.target {
             StrikeTarget::Ballot(_) => search.await?,
             StrikeTarget::Voter(_) => timeout(time, search).await.unwrap_or_else(|_| {
-                tracing::warn!(contest, "log too long to find all ballots of a voter; strike the others by their ids");
+                tracing::warn!(
+                    contest,
+                    "log too long to find all ballots of a voter; strike the others by their ids"
+                );
                 Ok(())
             })?,
         }
@@ -117,7 +148,10 @@ impl BatchCounter {
         found.retain(|row| Ruling::of_tenant(&row.tenant).is_none());
         let names: Vec<String> = found.iter().map(name_logged_ballot).collect();
         let names: Vec<&str> = names.iter().map(String::as_str).collect();
-        let excess = self.key_limits.find_excess_keys(contest, MARKS, MAX_STRUCK_BALLOTS, &names).await?;
+        let excess = self
+            .key_limits
+            .find_excess_keys(contest, MARKS, MAX_STRUCK_BALLOTS, &names)
+            .await?;
         found.retain(|row| !excess.contains(&name_logged_ballot(row)));
         Ok(found)
     }
@@ -145,20 +179,34 @@ impl BatchCounter {
 
         let mut bytes = count_key_bytes(&entry.increments) + count_key_bytes(&increments);
         for (batch, mut rows) in by_batch {
-            let stored = self.stores.ballots.find_entry(&entry.contest, batch).await?.map(|stored| stored.entry);
-            let Some(counted) =
-                stored.as_ref().or_else(|| unwritten.iter().flatten().find(|other| other.batch == batch))
-            else {
+            let stored = self
+                .stores
+                .ballots
+                .find_entry(&entry.contest, batch)
+                .await?
+                .map(|stored| stored.entry);
+            let Some(counted) = stored.as_ref().or_else(|| {
+                unwritten
+                    .iter()
+                    .flatten()
+                    .find(|other| other.batch == batch)
+            }) else {
                 if Timestamp::now().duration_since(ruling.time) < MAX_WAIT {
                     return Err(RulingError::Early);
                 }
                 continue;
             };
 
-            let Some(definition) = self.definitions.read_definition(&entry.contest, counted.revision).await? else {
+            let Some(definition) = self
+                .definitions
+                .read_definition(&entry.contest, counted.revision)
+                .await?
+            else {
                 continue;
             };
-            let all = self.read_batch_if_needed(&definition, counted, &mut rows).await?;
+            let all = self
+                .read_batch_if_needed(&definition, counted, &mut rows)
+                .await?;
             let mut counted = CountedBatch::new(&definition, counted, &all);
 
             for row in &rows {
@@ -193,16 +241,30 @@ impl BatchCounter {
         }
 
         let until = Some(entry.time + SignedDuration::from_millis(1));
-        let query = LogQuery { since: Some(entry.time), until, counted: Some(true), ..LogQuery::default() };
+        let query = LogQuery {
+            since: Some(entry.time),
+            until,
+            counted: Some(true),
+            ..LogQuery::default()
+        };
         let mut all = Vec::new();
-        search_log(&*self.stores.ballots, &entry.contest, query, usize::MAX, &mut all).await?;
+        search_log(
+            &*self.stores.ballots,
+            &entry.contest,
+            query,
+            usize::MAX,
+            &mut all,
+        )
+        .await?;
         all.retain(|row| row.batch == entry.batch);
 
         let is_whole = all.len() as u64 == entry.counted;
         let ids: HashSet<_> = all.iter().map(|row| (&row.tenant, &row.id)).collect();
         rows.retain(|row| is_whole && ids.contains(&(&row.tenant, &row.id)));
 
-        let ballots = all.iter().filter(|row| Ruling::of_tenant(&row.tenant).is_none());
+        let ballots = all
+            .iter()
+            .filter(|row| Ruling::of_tenant(&row.tenant).is_none());
         Ok(ballots.map(|row| order_values(definition, row)).collect())
     }
 }

@@ -8,8 +8,19 @@ type Answer = oneshot::Receiver<Result<(), CountError>>;
 fn create_waiting(sizes: &[usize]) -> (WaitingBatches, Vec<Answer>) {
     let create = |bytes: &usize| {
         let (reply, answer) = oneshot::channel();
-        let delivered = DeliveredBatch { group: &VOTES, body: Bytes::from(vec![0; *bytes]) };
-        (WaitingBatch { delivered, reply, byte_permits: None, is_repeated: false }, answer)
+        let delivered = DeliveredBatch {
+            group: &VOTES,
+            body: Bytes::from(vec![0; *bytes]),
+        };
+        (
+            WaitingBatch {
+                delivered,
+                reply,
+                byte_permits: None,
+                is_repeated: false,
+            },
+            answer,
+        )
     };
     let (batches, answers) = sizes.iter().map(create).unzip();
     (WaitingBatches(batches), answers)
@@ -19,7 +30,11 @@ fn create_waiting(sizes: &[usize]) -> (WaitingBatches, Vec<Answer>) {
 fn a_batch_whose_handler_timed_out_is_in_no_round() {
     let (mut waiting, mut answers) = create_waiting(&[1, 10, 11, 12, 13]);
     answers.iter_mut().step_by(2).for_each(Answer::close);
-    let sizes: Vec<usize> = waiting.take_round(MAX_ROUND_BYTES).iter().map(|one| one.delivered.body.len()).collect();
+    let sizes: Vec<usize> = waiting
+        .take_round(MAX_ROUND_BYTES)
+        .iter()
+        .map(|one| one.delivered.body.len())
+        .collect();
     assert_eq!(sizes, [10, 12]);
 }
 
@@ -49,9 +64,15 @@ fn a_single_queue_delivers_enough_batches_to_start_a_round() {
 #[test]
 fn rounds_are_halved_while_stores_fail_and_grow_again() {
     assert_eq!(next_round_size(MAX_ROUND_BYTES, false), MAX_ROUND_BYTES / 2);
-    assert_eq!((next_round_size(1, false), next_round_size(1, true)), (1, 2));
     assert_eq!(
-        (next_round_size(MAX_ROUND_BYTES / 2, true), next_round_size(MAX_ROUND_BYTES, true)),
+        (next_round_size(1, false), next_round_size(1, true)),
+        (1, 2)
+    );
+    assert_eq!(
+        (
+            next_round_size(MAX_ROUND_BYTES / 2, true),
+            next_round_size(MAX_ROUND_BYTES, true)
+        ),
         (MAX_ROUND_BYTES, MAX_ROUND_BYTES)
     );
 }

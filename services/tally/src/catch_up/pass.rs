@@ -43,7 +43,11 @@ impl LedgerPage {
         let is_full = self.ballots >= MAX_PAGE_BALLOTS
             || self.entries.len() >= MAX_PAGE_ENTRIES
             || self.increments >= MAX_PAGE_INCREMENTS;
-        is_full && self.entries.last().is_some_and(|last| !share_id_prefix(last.entry.batch, next))
+        is_full
+            && self
+                .entries
+                .last()
+                .is_some_and(|last| !share_id_prefix(last.entry.batch, next))
     }
 }
 
@@ -62,11 +66,22 @@ pub(super) struct CatchUpPass<'a> {
 }
 
 impl<'a> CatchUpPass<'a> {
-    pub(super) async fn begin(counter: &'a BatchCounter, contest: &'a CurrentContest) -> Result<Self, StoreError> {
+    pub(super) async fn begin(
+        counter: &'a BatchCounter,
+        contest: &'a CurrentContest,
+    ) -> Result<Self, StoreError> {
         let log_name = contest.log_name();
         let counts = counter.counter_cache.read_counts(&log_name).await?.counts;
         let definition = &contest.definition;
-        Ok(Self { counter, definition, log_name, counts, unwritten: vec![], unwritten_increments: 0, written: 0 })
+        Ok(Self {
+            counter,
+            definition,
+            log_name,
+            counts,
+            unwritten: vec![],
+            unwritten_increments: 0,
+            written: 0,
+        })
     }
 
     /// Adds what the coverage lacks. Strikes wait for a later pass while batches lack their supplements. Returns the
@@ -92,22 +107,34 @@ impl<'a> CatchUpPass<'a> {
         }
 
         let mut survey = RevisionSurvey::default();
-        let mut entries = self.counter.stores.ballots.stream_entries(&self.log_name, None);
+        let mut entries = self
+            .counter
+            .stores
+            .ballots
+            .stream_entries(&self.log_name, None);
         while let Some(stored) = entries.try_next().await? {
             survey.add_entry(&stored.entry);
         }
 
-        self.counter.count_supplements(survey.finish().as_slice()).await.map(drop)
+        self.counter
+            .count_supplements(survey.finish().as_slice())
+            .await
+            .map(drop)
     }
 
     async fn supplement_ledger(&mut self, coverage: &Coverage) -> Result<(), StoreError> {
         let struck = self.counts.group_struck();
         let mut page = LedgerPage::default();
-        let mut entries = self.counter.stores.ballots.stream_entries(&self.log_name, None);
+        let mut entries = self
+            .counter
+            .stores
+            .ballots
+            .stream_entries(&self.log_name, None);
 
         while let Some(stored) = entries.try_next().await? {
             if page.ends_before(stored.entry.batch) {
-                self.supplement_page(std::mem::take(&mut page), coverage, &struck).await?;
+                self.supplement_page(std::mem::take(&mut page), coverage, &struck)
+                    .await?;
             }
             page.add(stored);
         }
@@ -120,18 +147,32 @@ impl<'a> CatchUpPass<'a> {
         coverage: &Coverage,
         struck: &BTreeMap<Uuid, BTreeSet<String>>,
     ) -> Result<(), StoreError> {
-        let by_id: HashMap<Uuid, &StoredEntry> = page.entries.iter().map(|one| (one.entry.batch, one)).collect();
+        let by_id: HashMap<Uuid, &StoredEntry> = page
+            .entries
+            .iter()
+            .map(|one| (one.entry.batch, one))
+            .collect();
         let mut sources = Vec::new();
         let mut wanted: BTreeMap<_, Vec<&LedgerEntry>> = BTreeMap::new();
 
-        for source in page.entries.iter().map(|stored| &stored.entry).filter(|entry| entry.count_ballots() > 0) {
+        for source in page
+            .entries
+            .iter()
+            .map(|stored| &stored.entry)
+            .filter(|entry| entry.count_ballots() > 0)
+        {
             for addition in coverage.missing.get(&source.revision).into_iter().flatten() {
                 match by_id.get(&addition.name_entry(source.batch)) {
                     // Its writer may have crashed before it reached the counters.
-                    Some(stored) if stored.durable_generation == 0 => self.store(stored.entry.clone()).await?,
+                    Some(stored) if stored.durable_generation == 0 => {
+                        self.store(stored.entry.clone()).await?
+                    }
                     Some(_) => {}
                     None => {
-                        wanted.entry((source.revision, addition)).or_default().push(source);
+                        wanted
+                            .entry((source.revision, addition))
+                            .or_default()
+                            .push(source);
                         sources.push(source);
                     }
                 }
@@ -142,22 +183,40 @@ impl<'a> CatchUpPass<'a> {
         }
 
         sources.dedup_by_key(|source| source.batch);
-        let rows = self.counter.stores.ballots.read_counted(&self.log_name, &sources).await?;
+        let rows = self
+            .counter
+            .stores
+            .ballots
+            .read_counted(&self.log_name, &sources)
+            .await?;
         let ballots = group_ballots(self.definition, &rows);
 
         for ((revision, addition), sources) in wanted {
-            let Some(earlier) = self.counter.definitions.read_definition(&self.log_name, revision).await? else {
+            let Some(earlier) = self
+                .counter
+                .definitions
+                .read_definition(&self.log_name, revision)
+                .await?
+            else {
                 continue;
             };
             let supplement = Supplement::new(addition.clone(), self.definition, &earlier);
             for source in sources {
                 let ballots = ballots.get(&source.batch).map_or(&[][..], Vec::as_slice);
                 let mut entry = supplement.create_entry(source, ballots);
-                self.counter.key_limits.limit_keys(supplement.definition(), &mut entry).await?;
+                self.counter
+                    .key_limits
+                    .limit_keys(supplement.definition(), &mut entry)
+                    .await?;
 
                 // In the same entry, because `retention` may delete the ballots before a later pass.
                 if let Some(struck) = struck.get(&source.batch) {
-                    entry.add_rulings(supplement.trace_strikes(source.batch, &entry, ballots, struck));
+                    entry.add_rulings(supplement.trace_strikes(
+                        source.batch,
+                        &entry,
+                        ballots,
+                        struck,
+                    ));
                 }
                 self.store(entry).await?;
             }
@@ -172,17 +231,26 @@ impl<'a> CatchUpPass<'a> {
         struck: &BTreeMap<Addition, BTreeSet<String>>,
     ) -> Result<(), StoreError> {
         let log = &self.counter.stores.ballots;
-        let Some(StoredEntry { entry: source, .. }) = log.find_entry(&self.log_name, batch).await? else {
+        let Some(StoredEntry { entry: source, .. }) = log.find_entry(&self.log_name, batch).await?
+        else {
             return Ok(());
         };
-        let Some(earlier) = self.counter.definitions.read_definition(&self.log_name, source.revision).await? else {
+        let Some(earlier) = self
+            .counter
+            .definitions
+            .read_definition(&self.log_name, source.revision)
+            .await?
+        else {
             return Ok(());
         };
 
         let mut increments = Vec::new();
         for (addition, struck) in struck {
             // Without a supplement, the strike's own entry has all effects.
-            let Some(stored) = log.find_entry(&self.log_name, addition.name_entry(batch)).await? else {
+            let Some(stored) = log
+                .find_entry(&self.log_name, addition.name_entry(batch))
+                .await?
+            else {
                 if !addition.is_missing_from(&earlier, self.definition) {
                     increments.extend(addition.confirm_strikes(struck));
                 }
@@ -190,7 +258,9 @@ impl<'a> CatchUpPass<'a> {
             };
 
             let rows = log.read_counted(&self.log_name, &[&source]).await?;
-            let ballots = group_ballots(self.definition, &rows).remove(&batch).unwrap_or_default();
+            let ballots = group_ballots(self.definition, &rows)
+                .remove(&batch)
+                .unwrap_or_default();
             let supplement = Supplement::new(addition.clone(), self.definition, &earlier);
             increments.extend(supplement.trace_strikes(batch, &stored.entry, &ballots, struck));
         }
@@ -200,7 +270,9 @@ impl<'a> CatchUpPass<'a> {
     async fn store(&mut self, entry: LedgerEntry) -> Result<(), StoreError> {
         self.unwritten_increments += entry.increments.len();
         self.unwritten.push(entry);
-        if self.unwritten_increments >= MAX_PAGE_INCREMENTS || self.unwritten.len() >= MAX_PAGE_ENTRIES {
+        if self.unwritten_increments >= MAX_PAGE_INCREMENTS
+            || self.unwritten.len() >= MAX_PAGE_ENTRIES
+        {
             self.flush().await?;
         }
         Ok(())
@@ -208,16 +280,29 @@ impl<'a> CatchUpPass<'a> {
 
     async fn flush(&mut self) -> Result<(), StoreError> {
         self.unwritten_increments = 0;
-        self.written += self.counter.count_supplements(&std::mem::take(&mut self.unwritten)).await?;
+        self.written += self
+            .counter
+            .count_supplements(&std::mem::take(&mut self.unwritten))
+            .await?;
         Ok(())
     }
 }
 
 /// Returns the ballots by batch, without an organizer's entries.
-fn group_ballots<'r>(definition: &Definition, rows: &'r [LoggedBallot]) -> HashMap<Uuid, Vec<CountedBallot<'r>>> {
+fn group_ballots<'r>(
+    definition: &Definition,
+    rows: &'r [LoggedBallot],
+) -> HashMap<Uuid, Vec<CountedBallot<'r>>> {
     let mut by_batch = HashMap::<Uuid, Vec<_>>::new();
-    for row in rows.iter().filter(|row| Ruling::of_tenant(&row.tenant).is_none()) {
-        let ballot = CountedBallot { tenant: &row.tenant, id: &row.id, values: order_values(definition, row) };
+    for row in rows
+        .iter()
+        .filter(|row| Ruling::of_tenant(&row.tenant).is_none())
+    {
+        let ballot = CountedBallot {
+            tenant: &row.tenant,
+            id: &row.id,
+            values: order_values(definition, row),
+        };
         by_batch.entry(row.batch).or_default().push(ballot);
     }
     by_batch

@@ -37,22 +37,34 @@ impl BallotQueue {
 }
 
 /// Finds the queues that may have batches.
-pub(super) async fn find_ballot_queues(bus: &dyn Bus, in_flight: &InFlightTracker) -> Result<BallotQueues, Unproven> {
+pub(super) async fn find_ballot_queues(
+    bus: &dyn Bus,
+    in_flight: &InFlightTracker,
+) -> Result<BallotQueues, Unproven> {
     let depths = try_join_all(ballot_groups().map(|group| bus.group_depths(group))).await?;
     let depths: Option<Vec<Vec<QueueDepth>>> = depths.into_iter().collect();
-    let Some(depths) = depths else { return find_embedded_queues(bus, in_flight).await };
+    let Some(depths) = depths else {
+        return find_embedded_queues(bus, in_flight).await;
+    };
 
     let mut queues = Vec::new();
     for (group, depths) in ballot_groups().zip(depths) {
         for (index, depth) in depths.into_iter().enumerate() {
-            queues.push(BallotQueue { group, index, consumers: depth.consumers });
+            queues.push(BallotQueue {
+                group,
+                index,
+                consumers: depth.consumers,
+            });
         }
     }
     Ok(BallotQueues::MayHaveBatches(queues))
 }
 
 /// Finds the queues of the embedded bus, which has one per group.
-async fn find_embedded_queues(bus: &dyn Bus, in_flight: &InFlightTracker) -> Result<BallotQueues, Unproven> {
+async fn find_embedded_queues(
+    bus: &dyn Bus,
+    in_flight: &InFlightTracker,
+) -> Result<BallotQueues, Unproven> {
     let waiting = try_join_all(ballot_groups().map(|group| bus.count_waiting(group))).await?;
     if waiting.iter().all(|waiting| *waiting == 0) {
         return Ok(BallotQueues::Empty);
@@ -67,7 +79,11 @@ async fn find_embedded_queues(bus: &dyn Bus, in_flight: &InFlightTracker) -> Res
     let mut queues = Vec::new();
     for group in ballot_groups() {
         let depth = bus.queue_depth(group.name).await?;
-        queues.push(BallotQueue { group, index: 0, consumers: depth.consumers });
+        queues.push(BallotQueue {
+            group,
+            index: 0,
+            consumers: depth.consumers,
+        });
     }
     Ok(BallotQueues::MayHaveBatches(queues))
 }
@@ -76,15 +92,32 @@ async fn find_embedded_queues(bus: &dyn Bus, in_flight: &InFlightTracker) -> Res
 /// since that process ended. After [`MAX_RETURN_TIME`], the delays have only batches that running processes have
 /// postponed, and report. They may never be empty, because the batches of an unreadable contest are postponed again
 /// and again.
-pub(super) async fn have_postponed_batches_returned(bus: &dyn Bus, age: Duration) -> Result<bool, BrokerError> {
-    let delays: &[Delay] = if age < MAX_RETURN_TIME { &Delay::SHORT } else { &[] };
+pub(super) async fn have_postponed_batches_returned(
+    bus: &dyn Bus,
+    age: Duration,
+) -> Result<bool, BrokerError> {
+    let delays: &[Delay] = if age < MAX_RETURN_TIME {
+        &Delay::SHORT
+    } else {
+        &[]
+    };
     let mut queues: Vec<String> = Vec::new();
     for group in ballot_groups() {
         // From the longest delay on, as in `Bus::count_waiting`.
-        queues.extend(delays.iter().rev().map(|delay| delay_queue_name(*delay, group.name)));
+        queues.extend(
+            delays
+                .iter()
+                .rev()
+                .map(|delay| delay_queue_name(*delay, group.name)),
+        );
         queues.push(suspects_queue_name(group.name));
     }
 
-    let depths = queues.into_iter().map(|queue| async move { bus.queue_depth(&queue).await });
-    Ok(try_join_all(depths).await?.iter().all(|depth| depth.ready == 0))
+    let depths = queues
+        .into_iter()
+        .map(|queue| async move { bus.queue_depth(&queue).await });
+    Ok(try_join_all(depths)
+        .await?
+        .iter()
+        .all(|depth| depth.ready == 0))
 }

@@ -51,9 +51,15 @@ impl SurplusConsumers {
                 continue;
             }
 
-            let surplus = all.entry(name).or_insert(Surplus { excess, since: Instant::now() });
+            let surplus = all.entry(name).or_insert(Surplus {
+                excess,
+                since: Instant::now(),
+            });
             if surplus.excess != excess {
-                *surplus = Surplus { excess, since: Instant::now() };
+                *surplus = Surplus {
+                    excess,
+                    since: Instant::now(),
+                };
             }
             are_known &= surplus.since.elapsed() >= MAX_SURPLUS_TIME;
         }
@@ -75,7 +81,9 @@ impl SurplusConsumers {
 
         // A tolerated consumer may be a process that has lost only the log. It postpones all of its batches, and cannot
         // report them.
-        let has_surplus = queues.iter().any(|queue| queue.consumers > processes as u64);
+        let has_surplus = queues
+            .iter()
+            .any(|queue| queue.consumers > processes as u64);
         if has_surplus && !have_postponed_batches_returned(bus, Duration::ZERO).await? {
             return Err(Unproven::PostponedBatches);
         }

@@ -103,17 +103,30 @@ impl Drop for BatchInFlight {
         let is_handled = self.tracker.state.lock().end_delivery(&self.message);
         // A delivery is also complete when its message was postponed, that is, neither counted nor given up: the broker
         // has then confirmed a copy of it in another queue. Decoded without the lock.
-        let postponed = if self.is_complete && !is_handled { Batch::decode(&self.body).ok() } else { None };
+        let postponed = if self.is_complete && !is_handled {
+            Batch::decode(&self.body).ok()
+        } else {
+            None
+        };
 
         let mut state = self.tracker.state.lock();
         if let Some(batch) = postponed {
-            let earlier = state.postponed.get(&batch.header.batch).map(|earlier| earlier.first_check);
+            let earlier = state
+                .postponed
+                .get(&batch.header.batch)
+                .map(|earlier| earlier.first_check);
             let first_check = earlier.unwrap_or(self.first_check).min(self.first_check);
-            let postponed = PostponedBatch { contest: self.contest.clone(), first_check, since: Instant::now() };
+            let postponed = PostponedBatch {
+                contest: self.contest.clone(),
+                first_check,
+                since: Instant::now(),
+            };
             state.postponed.insert(batch.header.batch, postponed);
         }
 
-        let Some(activity) = state.contests.get_mut(&self.contest) else { return };
+        let Some(activity) = state.contests.get_mut(&self.contest) else {
+            return;
+        };
         if let Entry::Occupied(mut batches) = activity.batches_in_flight.entry(self.first_check) {
             *batches.get_mut() -= 1;
             if *batches.get() == 0 {
@@ -129,7 +142,10 @@ impl Drop for BatchInFlight {
 
 impl InFlightTracker {
     /// Tracks a delivered batch until the returned value is dropped, or a signal for a while.
-    pub(crate) fn note_delivery(self: &Arc<Self>, message: &Message) -> Option<Box<dyn DeliveryGuard>> {
+    pub(crate) fn note_delivery(
+        self: &Arc<Self>,
+        message: &Message,
+    ) -> Option<Box<dyn DeliveryGuard>> {
         if let Some(signal) = read_signal(message) {
             let is_marker = matches!(signal, Signal::Marker { .. });
             let mut state = self.state.lock();
@@ -148,8 +164,16 @@ impl InFlightTracker {
 
         let mut state = self.state.lock();
         let first_check = state.check + 1;
-        *state.mark_busy(contest).batches_in_flight.entry(first_check).or_default() += 1;
-        state.messages.entry(message.id.clone()).or_default().deliveries += 1;
+        *state
+            .mark_busy(contest)
+            .batches_in_flight
+            .entry(first_check)
+            .or_default() += 1;
+        state
+            .messages
+            .entry(message.id.clone())
+            .or_default()
+            .deliveries += 1;
 
         Some(Box::new(BatchInFlight {
             tracker: self.clone(),
@@ -175,7 +199,10 @@ impl InFlightTracker {
         state.signals.remove_old(now);
         let check = state.update_contests(now);
 
-        let busy_contests = state.contests.iter().map(|(name, activity)| (name.clone(), activity.busy_at_check));
+        let busy_contests = state
+            .contests
+            .iter()
+            .map(|(name, activity)| (name.clone(), activity.busy_at_check));
         InFlightReport {
             process,
             check,
@@ -191,7 +218,10 @@ impl InFlightTracker {
     pub(super) fn list_postponed(&self) -> BTreeMap<String, Vec<Uuid>> {
         let mut by_contest = BTreeMap::<_, Vec<_>>::new();
         for (id, batch) in &self.state.lock().postponed {
-            by_contest.entry(batch.contest.clone()).or_default().push(*id);
+            by_contest
+                .entry(batch.contest.clone())
+                .or_default()
+                .push(*id);
         }
         by_contest
     }
@@ -207,7 +237,9 @@ impl InFlightTracker {
 
     /// Returns for how long this process has consumed batches; 0 if it does not.
     pub(super) fn consuming_time(&self) -> Duration {
-        self.consuming_since.lock().map_or(Duration::ZERO, |since| since.elapsed())
+        self.consuming_since
+            .lock()
+            .map_or(Duration::ZERO, |since| since.elapsed())
     }
 
     pub(super) fn set_consuming(&self, is_consuming: bool) {
@@ -219,7 +251,10 @@ impl TrackedDeliveries {
     /// Makes the next check find a contest busy.
     fn mark_busy(&mut self, contest: &str) -> &mut ContestActivity {
         let next_check = self.check + 1;
-        let activity = self.contests.entry(contest.to_owned()).or_insert_with(|| ContestActivity::new(next_check));
+        let activity = self
+            .contests
+            .entry(contest.to_owned())
+            .or_insert_with(|| ContestActivity::new(next_check));
         activity.mark_busy(next_check);
         activity
     }
@@ -231,7 +266,12 @@ impl TrackedDeliveries {
             let oldest = if activity.has_returned_batch(now) {
                 0
             } else {
-                activity.batches_in_flight.keys().next().copied().unwrap_or(self.check + 1)
+                activity
+                    .batches_in_flight
+                    .keys()
+                    .next()
+                    .copied()
+                    .unwrap_or(self.check + 1)
             };
             checks.insert(name.clone(), oldest);
         }
@@ -247,7 +287,9 @@ impl TrackedDeliveries {
 
     /// Removes a delivery. Returns true if its message was counted or given up.
     fn end_delivery(&mut self, id: &str) -> bool {
-        let Some(message) = self.messages.get_mut(id) else { return false };
+        let Some(message) = self.messages.get_mut(id) else {
+            return false;
+        };
         let is_handled = message.is_handled;
         message.deliveries -= 1;
         if message.deliveries == 0 {
@@ -262,24 +304,38 @@ impl TrackedDeliveries {
         self.check += 1;
         let check = self.check;
 
-        self.postponed.retain(|_, batch| now.duration_since(batch.since) < MAX_POSTPONED_TIME);
+        self.postponed
+            .retain(|_, batch| now.duration_since(batch.since) < MAX_POSTPONED_TIME);
         for batch in self.postponed.values() {
-            let activity = self.contests.entry(batch.contest.clone()).or_insert_with(|| ContestActivity::new(check));
+            let activity = self
+                .contests
+                .entry(batch.contest.clone())
+                .or_insert_with(|| ContestActivity::new(check));
             activity.mark_busy(check);
         }
 
-        for activity in self.contests.values_mut().filter(|activity| activity.is_busy(now)) {
+        for activity in self
+            .contests
+            .values_mut()
+            .filter(|activity| activity.is_busy(now))
+        {
             activity.mark_busy(check);
         }
 
-        self.contests.retain(|_, activity| now.duration_since(activity.busy_at) < REPORT_TIME);
+        self.contests
+            .retain(|_, activity| now.duration_since(activity.busy_at) < REPORT_TIME);
         check
     }
 }
 
 impl ContestActivity {
     fn new(check: u64) -> Self {
-        Self { batches_in_flight: BTreeMap::new(), busy_at_check: check, busy_at: Instant::now(), returned_at: None }
+        Self {
+            batches_in_flight: BTreeMap::new(),
+            busy_at_check: check,
+            busy_at: Instant::now(),
+            returned_at: None,
+        }
     }
 
     fn mark_busy(&mut self, check: u64) {
@@ -291,7 +347,8 @@ impl ContestActivity {
     }
 
     fn has_returned_batch(&self, now: Instant) -> bool {
-        self.returned_at.is_some_and(|at| now.duration_since(at) < BUSY_AFTER_RETURN)
+        self.returned_at
+            .is_some_and(|at| now.duration_since(at) < BUSY_AFTER_RETURN)
     }
 }
 

@@ -74,7 +74,9 @@ struct SentMarkers {
 impl SentMarkers {
     /// Returns true if every process has received one of the markers.
     fn have_reached_all(&self, reports: &Reports) -> bool {
-        reports.values().all(|report| report.markers.get(&self.key) >= Some(&self.first))
+        reports
+            .values()
+            .all(|report| report.markers.get(&self.key) >= Some(&self.first))
     }
 }
 
@@ -84,7 +86,10 @@ impl Markers {
         let mut undelivered = self.undelivered.lock();
         undelivered.retain(|queue, markers| {
             let key = marker_key(sender, queue);
-            let highest = reports.values().filter_map(|report| report.markers.get(&key)).max();
+            let highest = reports
+                .values()
+                .filter_map(|report| report.markers.get(&key))
+                .max();
             let is_delivered = highest.is_some_and(|highest| *highest >= markers.first);
             !is_delivered && markers.sent.elapsed() < MAX_UNDELIVERED_TIME
         });
@@ -94,17 +99,33 @@ impl Markers {
 
 impl MarkerSender {
     pub(super) fn new(bus: &Arc<dyn Bus>, processes: &Arc<CountingProcesses>) -> Self {
-        Self { bus: bus.clone(), processes: processes.clone(), markers: Markers::default() }
+        Self {
+            bus: bus.clone(),
+            processes: processes.clone(),
+            markers: Markers::default(),
+        }
     }
 
     /// Proves fact 3: sends markers through all queues until each process has received one from each. Returns reports
     /// that cover everything that the queues had before.
-    pub(super) async fn pass_markers(&self, queues: &[BallotQueue], before: &Reports) -> Result<Reports, Unproven> {
-        if !self.markers.has_delivered_all(self.processes.own_id, before) {
+    pub(super) async fn pass_markers(
+        &self,
+        queues: &[BallotQueue],
+        before: &Reports,
+    ) -> Result<Reports, Unproven> {
+        if !self
+            .markers
+            .has_delivered_all(self.processes.own_id, before)
+        {
             return Err(Unproven::StuckMarkers);
         }
 
-        let mut sent = try_join_all(queues.iter().map(|queue| self.send_markers(*queue, before.len()))).await?;
+        let mut sent = try_join_all(
+            queues
+                .iter()
+                .map(|queue| self.send_markers(*queue, before.len())),
+        )
+        .await?;
         loop {
             tokio::time::sleep(READ_PAUSE).await;
             let now = self.processes.read_reports().await?;
@@ -126,7 +147,11 @@ impl MarkerSender {
     }
 
     /// Sends one marker per process through a queue, because it serves its consumers in turn.
-    async fn send_markers(&self, queue: BallotQueue, processes: usize) -> Result<SentMarkers, Unproven> {
+    async fn send_markers(
+        &self,
+        queue: BallotQueue,
+        processes: usize,
+    ) -> Result<SentMarkers, Unproven> {
         let markers = &self.markers;
         let sender = self.processes.own_id;
         let name = queue.signal_name();
@@ -134,18 +159,45 @@ impl MarkerSender {
         let first = markers.number.fetch_add(count, Ordering::Relaxed) + 1;
 
         let sending = (first..first + count).map(|number| {
-            let signal = Signal::Marker { sender, queue: name.clone(), number };
+            let signal = Signal::Marker {
+                sender,
+                queue: name.clone(),
+                number,
+            };
             let id = Uuid::now_v7().to_string();
-            let message = Message::binary(Signal::EVENT_TYPE, id, &signal.to_subject(), Timestamp::now(), Bytes::new());
-            let route = Route::Ballots { key: Arc::from(ROUTING_KEY), group: queue.group, index: queue.index };
+            let message = Message::binary(
+                Signal::EVENT_TYPE,
+                id,
+                &signal.to_subject(),
+                Timestamp::now(),
+                Bytes::new(),
+            );
+            let route = Route::Ballots {
+                key: Arc::from(ROUTING_KEY),
+                group: queue.group,
+                index: queue.index,
+            };
             async move { self.bus.publish(&route, message).await }
         });
 
         let key = marker_key(sender, &name);
-        markers.undelivered.lock().entry(name.clone()).or_insert(UndeliveredMarkers { first, sent: Instant::now() });
+        markers
+            .undelivered
+            .lock()
+            .entry(name.clone())
+            .or_insert(UndeliveredMarkers {
+                first,
+                sent: Instant::now(),
+            });
         try_join_all(sending).await?;
 
-        Ok(SentMarkers { queue, key, first, sent: Instant::now(), received_by_all: false })
+        Ok(SentMarkers {
+            queue,
+            key,
+            first,
+            sent: Instant::now(),
+            received_by_all: false,
+        })
     }
 }
 

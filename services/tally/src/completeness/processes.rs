@@ -17,8 +17,8 @@ use tokio::time::{Instant, sleep};
 use uuid::Uuid;
 
 use super::{
-    activity::RoundActivity, ballot_queues::have_postponed_batches_returned, in_flight::InFlightTracker,
-    unproven::Unproven,
+    activity::RoundActivity, ballot_queues::have_postponed_batches_returned,
+    in_flight::InFlightTracker, unproven::Unproven,
 };
 
 /// Pause between two looks at the reports while waiting for one.
@@ -77,7 +77,11 @@ impl OtherProcesses {
         for report in reports {
             let check = match last_checks.get(&report.process) {
                 Some(last) if last.number == report.check => *last,
-                _ => LastCheck { number: report.check, seen: Instant::now(), gone_since: None },
+                _ => LastCheck {
+                    number: report.check,
+                    seen: Instant::now(),
+                    gone_since: None,
+                },
             };
             known.insert(report.process, check);
         }
@@ -87,9 +91,16 @@ impl OtherProcesses {
     /// Returns the processes that are gone and for how long this is known, the longest first.
     fn list_gone(&self) -> Vec<(Uuid, Duration)> {
         let mut last_checks = self.last_checks.lock();
-        let gone = last_checks.iter_mut().filter(|(_, last)| last.seen.elapsed() >= self.gone_after);
+        let gone = last_checks
+            .iter_mut()
+            .filter(|(_, last)| last.seen.elapsed() >= self.gone_after);
         let mut gone: Vec<_> = gone
-            .map(|(process, last)| (*process, last.gone_since.get_or_insert_with(Instant::now).elapsed()))
+            .map(|(process, last)| {
+                (
+                    *process,
+                    last.gone_since.get_or_insert_with(Instant::now).elapsed(),
+                )
+            })
             .collect();
         gone.sort_unstable_by_key(|(_, known_for)| Reverse(*known_for));
         gone
@@ -98,14 +109,19 @@ impl OtherProcesses {
     /// Forgets for how long processes are gone. While the log or the broker does not answer, a silent process may still
     /// run, and postpone batches.
     fn forget_gone(&self) {
-        self.last_checks.lock().values_mut().for_each(|last| last.gone_since = None);
+        self.last_checks
+            .lock()
+            .values_mut()
+            .for_each(|last| last.gone_since = None);
     }
 }
 
 /// Returns true if the same processes report, with the same subscriptions.
 pub(super) fn have_same_processes(before: &Reports, now: &Reports) -> bool {
-    let is_same =
-        |then: &InFlightReport| now.get(&then.process).is_some_and(|report| report.subscriptions == then.subscriptions);
+    let is_same = |then: &InFlightReport| {
+        now.get(&then.process)
+            .is_some_and(|report| report.subscriptions == then.subscriptions)
+    };
     before.len() == now.len() && before.values().all(is_same)
 }
 
@@ -121,7 +137,10 @@ impl CountingProcesses {
             bus: bus.clone(),
             in_flight: in_flight.clone(),
             own_id: Uuid::now_v7(),
-            others: OtherProcesses { gone_after, last_checks: Mutex::default() },
+            others: OtherProcesses {
+                gone_after,
+                last_checks: Mutex::default(),
+            },
             activity: Mutex::new(RoundActivity::new(std::time::Instant::now())),
         }
     }
@@ -129,7 +148,11 @@ impl CountingProcesses {
     /// Returns a report of this process. Other processes need `times_caught_up` only if their embedded bus is empty.
     pub(super) fn create_report(&self, times_caught_up: u64) -> InFlightReport {
         let subscriptions = self.bus.count_subscriptions();
-        InFlightReport { times_caught_up, subscriptions, ..self.in_flight.create_report(self.own_id) }
+        InFlightReport {
+            times_caught_up,
+            subscriptions,
+            ..self.in_flight.create_report(self.own_id)
+        }
     }
 
     /// Reads the last report of every counting process.
@@ -141,14 +164,21 @@ impl CountingProcesses {
             reports.push(self.create_report(0));
         }
 
-        let reports = reports.into_iter().map(|report| (report.process, report)).collect();
-        self.activity.lock().add_reports(&reports, std::time::Instant::now());
+        let reports = reports
+            .into_iter()
+            .map(|report| (report.process, report))
+            .collect();
+        self.activity
+            .lock()
+            .add_reports(&reports, std::time::Instant::now());
         Ok(reports)
     }
 
     /// Returns a time since which no process has reported a batch of a round. The reports are some seconds old.
     pub(crate) fn find_quiet_since(&self, contest: &str) -> std::time::Instant {
-        self.activity.lock().find_quiet_since(contest, std::time::Instant::now())
+        self.activity
+            .lock()
+            .find_quiet_since(contest, std::time::Instant::now())
     }
 
     /// Frees the memory of the rounds that `keep` does not select.
@@ -159,11 +189,19 @@ impl CountingProcesses {
     /// Returns true if a process had not reported for some seconds when the reports were last read.
     pub(crate) fn has_silent_process(&self) -> bool {
         let read_at = Instant::from_std(self.activity.lock().read_at);
-        self.others.last_checks.lock().values().any(|last| read_at - last.seen >= MAX_SILENCE)
+        self.others
+            .last_checks
+            .lock()
+            .values()
+            .any(|last| read_at - last.seen >= MAX_SILENCE)
     }
 
     /// Returns true if a process may have had a batch of the contest in flight after it sent its report in `reports`.
-    pub(crate) async fn was_busy_since(&self, reports: &Reports, contest: &str) -> Result<bool, ballots::Error> {
+    pub(crate) async fn was_busy_since(
+        &self,
+        reports: &Reports,
+        contest: &str,
+    ) -> Result<bool, ballots::Error> {
         let now = self.read_reports().await?;
         if self.has_silent_process() {
             return Ok(true);
@@ -184,7 +222,9 @@ impl CountingProcesses {
                 return true;
             }
             let then = first.get(&report.process);
-            then.is_some_and(|then| report.times_caught_up >= then.times_caught_up + COVERING_CATCH_UPS)
+            then.is_some_and(|then| {
+                report.times_caught_up >= then.times_caught_up + COVERING_CATCH_UPS
+            })
         };
 
         let mut now = first.clone();
@@ -204,7 +244,8 @@ impl CountingProcesses {
     /// Removes the reports of processes that are gone, once their postponed batches have been delivered again.
     pub(super) async fn remove_gone_processes(&self) {
         let others = &self.others;
-        let is_recent = self.activity.lock().read_at.elapsed() < WATCH_INTERVAL.min(others.gone_after / 10);
+        let is_recent =
+            self.activity.lock().read_at.elapsed() < WATCH_INTERVAL.min(others.gone_after / 10);
         if is_recent && !self.has_silent_process() {
             return;
         }

@@ -35,8 +35,12 @@ impl ReportPublisher {
     /// Sends the first report, before this process receives messages. Returns `false` if it is stopped before that.
     pub(crate) async fn publish_first_report(&self, shutdown: &CancellationToken) -> bool {
         self.in_flight.set_consuming(true);
-        while let Some(published) =
-            shutdown.run_until_cancelled(self.ballots.publish_report(&self.processes.create_report(0))).await
+        while let Some(published) = shutdown
+            .run_until_cancelled(
+                self.ballots
+                    .publish_report(&self.processes.create_report(0)),
+            )
+            .await
         {
             let Err(error) = published else { return true };
             tracing::warn!(%error, "could not send this process's first report; trying again");
@@ -73,7 +77,11 @@ impl ReportPublisher {
             }
 
             let report = self.processes.create_report(times_caught_up);
-            if previous.take().is_none_or(|previous| has_news(&report, &previous)) || audited.elapsed() < AUDIT_TIME {
+            if previous
+                .take()
+                .is_none_or(|previous| has_news(&report, &previous))
+                || audited.elapsed() < AUDIT_TIME
+            {
                 match self.ballots.publish_report(&report).await {
                     Ok(()) => previous = Some(report),
                     Err(error) => tracing::debug!(%error, "could not report the batches in flight"),
@@ -99,7 +107,10 @@ impl ReportPublisher {
         if !postponed.is_empty() {
             // Keeps the last report, so that audits do not settle until the broker has delivered these batches again.
             let contests: Vec<_> = postponed.keys().collect();
-            tracing::info!(?contests, "stopping with postponed batches; audits settle later");
+            tracing::info!(
+                ?contests,
+                "stopping with postponed batches; audits settle later"
+            );
             return;
         }
 
@@ -128,6 +139,10 @@ impl ReportPublisher {
 
 /// Returns true if the process has subscribed again, or a contest has become busy, since the `previous` report.
 fn has_news(report: &InFlightReport, previous: &InFlightReport) -> bool {
-    let mut busy = report.busy_contests.keys().filter(|contest| report.was_busy(contest, previous.check));
-    report.subscriptions != previous.subscriptions || busy.any(|contest| !previous.was_busy(contest, previous.check))
+    let mut busy = report
+        .busy_contests
+        .keys()
+        .filter(|contest| report.was_busy(contest, previous.check));
+    report.subscriptions != previous.subscriptions
+        || busy.any(|contest| !previous.was_busy(contest, previous.check))
 }

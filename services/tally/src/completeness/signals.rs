@@ -17,7 +17,11 @@ const STALE_GATES_VALIDITY: Duration = Duration::from_secs(10);
 
 /// Returns the signal in a message, if it is one.
 pub(crate) fn read_signal(message: &Message) -> Option<Signal> {
-    if message.kind == Signal::EVENT_TYPE { Signal::from_subject(message.subject()?) } else { None }
+    if message.kind == Signal::EVENT_TYPE {
+        Signal::from_subject(message.subject()?)
+    } else {
+        None
+    }
 }
 
 /// Returns the key under which reports list the markers that a sender sent through one queue.
@@ -51,10 +55,20 @@ impl ReceivedSignals {
     pub(super) fn add(&mut self, signal: Signal) {
         let at = Instant::now();
         match signal {
-            Signal::Marker { sender, queue, number } => {
+            Signal::Marker {
+                sender,
+                queue,
+                number,
+            } => {
                 let key = marker_key(sender, &queue);
                 let last = self.markers.get(&key).map_or(0, |last| last.number);
-                self.markers.insert(key, ReceivedMarker { number: number.max(last), at });
+                self.markers.insert(
+                    key,
+                    ReceivedMarker {
+                        number: number.max(last),
+                        at,
+                    },
+                );
             }
             Signal::StaleGates { read_at, .. } => self.stale_gates.push(StaleGates { read_at, at }),
             // The tracker of batches handles it.
@@ -64,13 +78,18 @@ impl ReceivedSignals {
 
     /// Forgets signals that are no longer valid.
     pub(super) fn remove_old(&mut self, now: Instant) {
-        self.markers.retain(|_, marker| now.duration_since(marker.at) < MARKER_VALIDITY);
-        self.stale_gates.retain(|gates| now.duration_since(gates.at) < STALE_GATES_VALIDITY);
+        self.markers
+            .retain(|_, marker| now.duration_since(marker.at) < MARKER_VALIDITY);
+        self.stale_gates
+            .retain(|gates| now.duration_since(gates.at) < STALE_GATES_VALIDITY);
     }
 
     /// Returns the highest marker by key.
     pub(super) fn highest_markers(&self) -> BTreeMap<String, u64> {
-        self.markers.iter().map(|(key, marker)| (key.clone(), marker.number)).collect()
+        self.markers
+            .iter()
+            .map(|(key, marker)| (key.clone(), marker.number))
+            .collect()
     }
 
     /// Returns the time of the oldest gate data that any ingest has used within [`STALE_GATES_VALIDITY`], because it

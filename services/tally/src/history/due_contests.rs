@@ -42,13 +42,20 @@ impl DueContests {
             // Includes batches that were in flight at the last known check, because they may have been counted after
             // it. If no earlier check is known, includes all contests in the report, which covers a minute.
             let since = self.checks.get(process).copied().unwrap_or_default();
-            for contest in report.busy_contests.keys().filter(|contest| report.was_busy(contest, since)) {
+            for contest in report
+                .busy_contests
+                .keys()
+                .filter(|contest| report.was_busy(contest, since))
+            {
                 self.changed.insert(contest.clone());
                 self.repeated.insert(contest.clone());
             }
         }
 
-        self.checks = reports.iter().map(|(process, report)| (*process, report.check)).collect();
+        self.checks = reports
+            .iter()
+            .map(|(process, report)| (*process, report.check))
+            .collect();
     }
 
     /// Returns true if the contest must be read for the current sample. The first one includes all contests.

@@ -38,9 +38,20 @@ pub async fn verify_contest(
     let contest = find_round(&tally.0.definitions, &name, asked.round).await?;
 
     // Ballots deleted under an earlier revision remain missing.
-    let revisions = tally.0.definitions.read_revisions(&contest.gate.edition.qualify(&name)).await?;
-    let expires = revisions.iter().any(|revision| revision.retention.is_some());
-    Ok(Json(tally.verify(&contest.log_name(), expires).await.map_err(store_unavailable)?))
+    let revisions = tally
+        .0
+        .definitions
+        .read_revisions(&contest.gate.edition.qualify(&name))
+        .await?;
+    let expires = revisions
+        .iter()
+        .any(|revision| revision.retention.is_some());
+    Ok(Json(
+        tally
+            .verify(&contest.log_name(), expires)
+            .await
+            .map_err(store_unavailable)?,
+    ))
 }
 
 /// Rebuild a contest's counters
@@ -64,6 +75,10 @@ pub async fn rebuild_contest(
     Query(asked): Query<RoundQuery>,
 ) -> Result<Json<RebuildResult>, HttpError> {
     caller.require_scope(Scope::Admin)?;
-    let log_name = find_round(&tally.0.definitions, &name, asked.round).await?.log_name();
-    Ok(Json(tally.rebuild(&log_name).await.map_err(store_unavailable)?))
+    let log_name = find_round(&tally.0.definitions, &name, asked.round)
+        .await?
+        .log_name();
+    Ok(Json(
+        tally.rebuild(&log_name).await.map_err(store_unavailable)?,
+    ))
 }

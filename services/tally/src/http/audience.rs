@@ -33,11 +33,15 @@ async fn render_screen(
     render: impl FnOnce(Screen<'_>, &Texts) -> Page,
 ) -> Result<Page, Page> {
     let texts = Texts::for_request(headers);
-    let CurrentContest { definition, gate } = find_public_contest(&tally.0.definitions, name, texts).await?;
-    let data = tally.read_standings_data(definition.clone(), &gate).await.map_err(|error| {
-        tracing::debug!(%error, contest = name, "could not read the standings for a screen");
-        show_outage(texts)
-    })?;
+    let CurrentContest { definition, gate } =
+        find_public_contest(&tally.0.definitions, name, texts).await?;
+    let data = tally
+        .read_standings_data(definition.clone(), &gate)
+        .await
+        .map_err(|error| {
+            tracing::debug!(%error, contest = name, "could not read the standings for a screen");
+            show_outage(texts)
+        })?;
 
     let filter = StandingsFilter {
         tally: Some(&definition.tallies[definition.board].name),
@@ -48,7 +52,9 @@ async fn render_screen(
     let screen = Screen {
         definition: &definition,
         standings: &data.rank(filter),
-        next_change: gate.find_planned_change(&definition.open, now).map(|at| at.duration_since(now).unsigned_abs()),
+        next_change: gate
+            .find_planned_change(&definition.open, now)
+            .map(|at| at.duration_since(now).unsigned_abs()),
         base_url: &find_base_url(&tally.find_public_url().unwrap_or_default(), headers, uri),
         live_path: &format!("{}/live", audience::screen_path(&definition.name)),
         is_shared: tally.find_shared_address().is_some(),
@@ -62,7 +68,10 @@ async fn show_screen(
     uri: Uri,
     headers: HeaderMap,
 ) -> Result<Page, Page> {
-    render_screen(&tally, &name, (&uri, &headers), |screen, texts| screen.render(texts)).await
+    render_screen(&tally, &name, (&uri, &headers), |screen, texts| {
+        screen.render(texts)
+    })
+    .await
 }
 
 async fn show_live_part(
@@ -71,5 +80,8 @@ async fn show_live_part(
     uri: Uri,
     headers: HeaderMap,
 ) -> Result<Page, Page> {
-    render_screen(&tally, &name, (&uri, &headers), |screen, texts| screen.render_live(texts)).await
+    render_screen(&tally, &name, (&uri, &headers), |screen, texts| {
+        screen.render_live(texts)
+    })
+    .await
 }

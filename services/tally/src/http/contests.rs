@@ -83,7 +83,11 @@ pub struct ContestDetails {
     definition: Box<RawValue>,
 }
 
-async fn summarize(auditor: &Auditor, contest: &CurrentContest, owners: &Catalog) -> ContestSummary {
+async fn summarize(
+    auditor: &Auditor,
+    contest: &CurrentContest,
+    owners: &Catalog,
+) -> ContestSummary {
     let CurrentContest { definition, gate } = contest;
     ContestSummary {
         name: definition.name.clone(),
@@ -92,12 +96,18 @@ async fn summarize(auditor: &Auditor, contest: &CurrentContest, owners: &Catalog
         state: gate.state_at(&definition.open, Timestamp::now()),
         r#final: auditor.is_known_final(definition, gate).await,
         revision: definition.revision().to_string(),
-        owner: owners.by_name.get(&definition.name).map(|contest| contest.tenant.clone()),
+        owner: owners
+            .by_name
+            .get(&definition.name)
+            .map(|contest| contest.tenant.clone()),
     }
 }
 
 /// Reads a contest for a list. Skips an invalid record, so that it does not hide the other contests.
-async fn read_listed(definitions: &DefinitionCache, name: &str) -> Result<Option<CurrentContest>, blobs::Error> {
+async fn read_listed(
+    definitions: &DefinitionCache,
+    name: &str,
+) -> Result<Option<CurrentContest>, blobs::Error> {
     match definitions.read_current(name).await {
         Err(error @ blobs::Error::Corrupt { .. }) => {
             tracing::error!(%error, contest = name, "skipped a contest with an invalid record");
@@ -125,16 +135,37 @@ pub async fn list_contests(
 
     let stored_names = tally.0.context.contest_records().list_contests().await?;
     let catalog = tally.0.definitions.catalog.read_recent().await?;
-    let current = stored_names.iter().filter(|name| !catalog.is_deleted(name)).map(|name| strip_round(name));
+    let current = stored_names
+        .iter()
+        .filter(|name| !catalog.is_deleted(name))
+        .map(|name| strip_round(name));
     let is_admin = caller.scopes.contains(&Scope::Admin);
     let visible = current.filter(|name| is_admin || !catalog.is_orphaned(name));
     let mut names: Vec<String> = visible.map(str::to_owned).collect();
     names.sort();
 
-    let reads: Vec<_> = names.iter().map(|name| read_listed(&tally.0.definitions, name)).collect();
-    let found: Vec<_> = stream::iter(reads).buffered(CONCURRENT_READS).try_collect().await?;
-    let owners = tally.0.definitions.read_owners(&Vec::from_iter(&names)).await?;
-    Ok(Json(join_all(found.iter().flatten().map(|contest| summarize(&tally.0.auditor, contest, &owners))).await))
+    let reads: Vec<_> = names
+        .iter()
+        .map(|name| read_listed(&tally.0.definitions, name))
+        .collect();
+    let found: Vec<_> = stream::iter(reads)
+        .buffered(CONCURRENT_READS)
+        .try_collect()
+        .await?;
+    let owners = tally
+        .0
+        .definitions
+        .read_owners(&Vec::from_iter(&names))
+        .await?;
+    Ok(Json(
+        join_all(
+            found
+                .iter()
+                .flatten()
+                .map(|contest| summarize(&tally.0.auditor, contest, &owners)),
+        )
+        .await,
+    ))
 }
 
 /// Show a contest
@@ -155,10 +186,17 @@ pub async fn show_contest(
     Query(NoParameters {}): Query<NoParameters>,
 ) -> Result<Json<ContestDetails>, HttpError> {
     // Clients that cast ballots need the contest's fields.
-    caller.require_scope(Scope::Ballots).or_else(|_| caller.require_contest_reader())?;
+    caller
+        .require_scope(Scope::Ballots)
+        .or_else(|_| caller.require_contest_reader())?;
 
     let contest = find_contest(&tally.0.definitions, &name).await?;
-    let summary = summarize(&tally.0.auditor, &contest, &*tally.0.definitions.read_owners(&[&name]).await?).await;
+    let summary = summarize(
+        &tally.0.auditor,
+        &contest,
+        &*tally.0.definitions.read_owners(&[&name]).await?,
+    )
+    .await;
     let CurrentContest { definition, gate } = contest;
 
     Ok(Json(ContestDetails {
@@ -170,7 +208,8 @@ pub async fn show_contest(
         gate,
         installation: tally.0.context.records.installation_id().await?,
         plain_quotes: definition.has_plain_quotes(),
-        definition: RawValue::from_string(definition.canonical_json().to_owned()).expect("canonical JSON is JSON"),
+        definition: RawValue::from_string(definition.canonical_json().to_owned())
+            .expect("canonical JSON is JSON"),
     }))
 }
 
@@ -202,24 +241,53 @@ pub async fn audit_contest(
 }
 
 /// Audits a round, with its corrections and strikes.
-pub(super) async fn read_audit(tally: &TallyService, contest: &CurrentContest) -> Result<Audit, HttpError> {
-    let mut audit = tally.audit(&contest.log_name()).await.map_err(store_unavailable)?;
-    if let Some(counts) = tally.0.verdicts.read_counts(contest).await.map_err(store_unavailable)? {
+pub(super) async fn read_audit(
+    tally: &TallyService,
+    contest: &CurrentContest,
+) -> Result<Audit, HttpError> {
+    let mut audit = tally
+        .audit(&contest.log_name())
+        .await
+        .map_err(store_unavailable)?;
+    if let Some(counts) = tally
+        .0
+        .verdicts
+        .read_counts(contest)
+        .await
+        .map_err(store_unavailable)?
+    {
         // Otherwise a ballot that is replaced or struck already may be among the counted ones.
         audit.settled &= counts.totals.batches == audit.totals.batches;
         if contest.definition.voters.corrections {
-            audit.totals.apply_corrections(&Corrections::read(&contest.definition, &counts.counters));
+            audit
+                .totals
+                .apply_corrections(&Corrections::read(&contest.definition, &counts.counters));
         } else {
-            audit.totals.set_aside(counts.totals.struck, counts.totals.rulings);
+            audit
+                .totals
+                .set_aside(counts.totals.struck, counts.totals.rulings);
         }
     }
 
     // Other audits do not depend on the counters.
     let catch_up = &tally.0.standings.catch_up;
-    if catch_up.may_have_gaps(contest).await.map_err(store_unavailable)? {
-        let sum = tally.0.counter_cache.read_counts(&contest.log_name()).await.map_err(store_unavailable)?;
-        let coverage = catch_up.check_counts(contest, &sum).await.map_err(store_unavailable)?;
-        audit.settled &= coverage.is_complete() && sum.counts.totals.batches == audit.totals.batches;
+    if catch_up
+        .may_have_gaps(contest)
+        .await
+        .map_err(store_unavailable)?
+    {
+        let sum = tally
+            .0
+            .counter_cache
+            .read_counts(&contest.log_name())
+            .await
+            .map_err(store_unavailable)?;
+        let coverage = catch_up
+            .check_counts(contest, &sum)
+            .await
+            .map_err(store_unavailable)?;
+        audit.settled &=
+            coverage.is_complete() && sum.counts.totals.batches == audit.totals.batches;
     }
     Ok(audit)
 }

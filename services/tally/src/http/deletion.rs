@@ -59,11 +59,22 @@ pub async fn plan_deletion(
     let mut logged = 0;
     for log_name in contest.list_log_names() {
         // From the ledger, because counting a long log takes minutes.
-        let totals = tally.0.stores.ballots.sum_ledger(&log_name).await.map_err(store_unavailable)?.totals;
+        let totals = tally
+            .0
+            .stores
+            .ballots
+            .sum_ledger(&log_name)
+            .await
+            .map_err(store_unavailable)?
+            .totals;
         logged += totals.counted + totals.over_limit;
     }
 
-    Ok(Json(DeletionPlan { edition: contest.gate.edition, rounds: contest.gate.round, logged }))
+    Ok(Json(DeletionPlan {
+        edition: contest.gate.edition,
+        rounds: contest.gate.round,
+        logged,
+    }))
 }
 
 /// Delete a contest
@@ -104,12 +115,19 @@ pub async fn delete_contest(
         let contest = find_deletable(&tally, &caller, &name).await?;
         let gate = &contest.gate;
         if gate.edition != edition {
-            return Err(HttpError::not_found(format!("`{name}` has no such edition")));
+            return Err(HttpError::not_found(format!(
+                "`{name}` has no such edition"
+            )));
         }
 
         // First, so that no crash leaves a deletion without its line.
         let rounds = format_count(gate.round.list_up_to().count(), "round");
-        tally.0.context.records.add_audit_entry(&caller.describe_change("contest.deleted", &name, &rounds)).await?;
+        tally
+            .0
+            .context
+            .records
+            .add_audit_entry(&caller.describe_change("contest.deleted", &name, &rounds))
+            .await?;
 
         let before = log.last();
         log.change(|catalog| {
@@ -118,27 +136,52 @@ pub async fn delete_contest(
         })
         .await?;
 
-        let request = LoggedRequest { actor: &caller.actor, traceparent: &trace::request_traceparent(&headers) };
+        let request = LoggedRequest {
+            actor: &caller.actor,
+            traceparent: &trace::request_traceparent(&headers),
+        };
         contest.log_state(&before, "deleted", "deleted by request", Some(request));
     }
 
     let _ = timeout(RESPONSE_TIME, tally.0.eraser.wait_until_erased(&name)).await;
     let erased = !log.last().is_being_erased(&name);
-    Ok((if erased { StatusCode::OK } else { StatusCode::ACCEPTED }, Json(DeletionProgress { edition, erased })))
+    Ok((
+        if erased {
+            StatusCode::OK
+        } else {
+            StatusCode::ACCEPTED
+        },
+        Json(DeletionProgress { edition, erased }),
+    ))
 }
 
-async fn find_deletable(tally: &TallyService, caller: &Caller, name: &String) -> Result<CurrentContest, HttpError> {
+async fn find_deletable(
+    tally: &TallyService,
+    caller: &Caller,
+    name: &String,
+) -> Result<CurrentContest, HttpError> {
     let contest = find_managed(tally, caller, name).await?;
-    let is_organized = tally.0.definitions.read_owners(&[name]).await?.by_name.contains_key(name);
+    let is_organized = tally
+        .0
+        .definitions
+        .read_owners(&[name])
+        .await?
+        .by_name
+        .contains_key(name);
     if !is_organized && contest.gate.withdrawn.is_none() {
-        let detail =
-            format!("`{name}` comes from a file or is a sample, and would return; remove it from the server first");
+        let detail = format!(
+            "`{name}` comes from a file or is a sample, and would return; remove it from the server first"
+        );
         return Err(HttpError::conflict("contest-has-file", detail));
     }
     require_ended(contest)
 }
 
-async fn find_managed(tally: &TallyService, caller: &Caller, name: &String) -> Result<CurrentContest, HttpError> {
+async fn find_managed(
+    tally: &TallyService,
+    caller: &Caller,
+    name: &String,
+) -> Result<CurrentContest, HttpError> {
     caller.require_organizer()?;
     tally.0.definitions.forget_current(name);
     let contest = find_contest(&tally.0.definitions, name).await?;
@@ -149,11 +192,15 @@ async fn find_managed(tally: &TallyService, caller: &Caller, name: &String) -> R
 /// Fails unless the contest takes no more ballots.
 fn require_ended(contest: CurrentContest) -> Result<CurrentContest, HttpError> {
     let name = &contest.definition.name;
-    match contest.gate.state_at(&contest.definition.open, Timestamp::now()) {
+    match contest
+        .gate
+        .state_at(&contest.definition.open, Timestamp::now())
+    {
         ContestState::Closed | ContestState::Withdrawn => Ok(contest),
-        state => {
-            Err(HttpError::conflict("contest-not-closed", format!("`{name}` is {}; close it first", state.as_str())))
-        }
+        state => Err(HttpError::conflict(
+            "contest-not-closed",
+            format!("`{name}` is {}; close it first", state.as_str()),
+        )),
     }
 }
 
@@ -190,24 +237,41 @@ pub async fn forget_voter(
 
     let voter = voter.trim().to_owned();
     if !(1..=MAX_VOTER_BYTES).contains(&voter.len()) {
-        return Err(HttpError::bad_request("invalid-json", format!("`voter`: expected 1 to {MAX_VOTER_BYTES} bytes")));
+        return Err(HttpError::bad_request(
+            "invalid-json",
+            format!("`voter`: expected 1 to {MAX_VOTER_BYTES} bytes"),
+        ));
     }
     check_all_counted(&tally, &contest).await?;
 
     let pending = PendingVoter {
         contest: contest.gate.edition.qualify(&name),
         voter,
-        pseudonym: format!("{FORGOTTEN_PREFIX}{}", hex::encode(rand::random::<[u8; 6]>())),
+        pseudonym: format!(
+            "{FORGOTTEN_PREFIX}{}",
+            hex::encode(rand::random::<[u8; 6]>())
+        ),
         actor: caller.actor,
         tenant: caller.tenant.name.clone(),
     };
     let records = tally.0.context.contest_records();
-    if records.add_pending_voter(&pending).await?.is_none_or(|stored| stored.voter != pending.voter) {
-        return Err(HttpError::unavailable("the contest is still forgetting another voter; try again in a minute"));
+    if records
+        .add_pending_voter(&pending)
+        .await?
+        .is_none_or(|stored| stored.voter != pending.voter)
+    {
+        return Err(HttpError::unavailable(
+            "the contest is still forgetting another voter; try again in a minute",
+        ));
     }
 
     let forgetter = tally.0.forgetter.clone();
-    match timeout(2 * RESPONSE_TIME, tokio::spawn(async move { forgetter.forget_voter(&pending).await })).await {
+    match timeout(
+        2 * RESPONSE_TIME,
+        tokio::spawn(async move { forgetter.forget_voter(&pending).await }),
+    )
+    .await
+    {
         Ok(Ok(Ok(Some(forgotten)))) => Ok((StatusCode::OK, Json(Some(forgotten)))),
         Ok(Ok(Err(error))) => {
             tracing::warn!(%error, contest = name, "voter not forgotten; trying again");
@@ -218,17 +282,33 @@ pub async fn forget_voter(
 }
 
 /// Fails while a queued ballot could bring the name back.
-async fn check_all_counted(tally: &TallyService, contest: &CurrentContest) -> Result<(), HttpError> {
+async fn check_all_counted(
+    tally: &TallyService,
+    contest: &CurrentContest,
+) -> Result<(), HttpError> {
     let CurrentContest { definition, gate } = contest;
     let mut is_counted = true;
     for log_name in contest.list_log_names() {
-        let audited = tally.0.auditor.audit_since(&log_name, None).await.map_err(store_unavailable)?;
+        let audited = tally
+            .0
+            .auditor
+            .audit_since(&log_name, None)
+            .await
+            .map_err(store_unavailable)?;
         is_counted &= audited.is_proven && audited.audit.in_flight.at_least == 0;
     }
 
-    let data = tally.read_standings_data(definition.clone(), gate).await.map_err(store_unavailable)?;
-    if is_counted && (data.is_final || data.status.lost > 0 || data.status.state == ContestState::Withdrawn) {
+    let data = tally
+        .read_standings_data(definition.clone(), gate)
+        .await
+        .map_err(store_unavailable)?;
+    if is_counted
+        && (data.is_final || data.status.lost > 0 || data.status.state == ContestState::Withdrawn)
+    {
         return Ok(());
     }
-    Err(HttpError::conflict("not-final", "the last ballots are still being counted; try again in a moment"))
+    Err(HttpError::conflict(
+        "not-final",
+        "the last ballots are still being counted; try again in a moment",
+    ))
 }

@@ -62,14 +62,29 @@ pub async fn list_ballots(
     caller.require_contest_reader()?;
 
     let current = find_round(&tally.0.definitions, &name, None).await?;
-    let LogRequest { query, round, verdict } = parse_query(&current.definition, parameters)?;
+    let LogRequest {
+        query,
+        round,
+        verdict,
+    } = parse_query(&current.definition, parameters)?;
     let contest = find_round(&tally.0.definitions, &name, round).await?;
     let definition = &contest.definition;
 
-    let page = tally.0.stores.ballots.query_log(&contest.log_name(), &query).await;
+    let page = tally
+        .0
+        .stores
+        .ballots
+        .query_log(&contest.log_name(), &query)
+        .await;
     let page = page.map_err(|error| explain_search_failure(&name, &error))?;
 
-    let counts = tally.0.verdicts.read_counts(&contest).await.map_err(store_unavailable)?.unwrap_or_default();
+    let counts = tally
+        .0
+        .verdicts
+        .read_counts(&contest)
+        .await
+        .map_err(store_unavailable)?
+        .unwrap_or_default();
     let judge = judge_by(definition, &counts);
     let mut ballots = Vec::new();
     for row in page.rows {
@@ -79,15 +94,23 @@ pub async fn list_ballots(
         }
     }
 
-    Ok(Json(LogPage { ballots, next: page.next }))
+    Ok(Json(LogPage {
+        ballots,
+        next: page.next,
+    }))
 }
 
 pub(super) fn explain_search_failure(contest: &str, error: &ballots::Error) -> HttpError {
     if error.is_invalid_cursor() {
-        return HttpError::invalid_parameter("cursor", "expected the value of `next` from the previous page");
+        return HttpError::invalid_parameter(
+            "cursor",
+            "expected the value of `next` from the previous page",
+        );
     }
     if error.is_busy() {
-        return HttpError::unavailable("too many ballot searches are running; try again in a moment");
+        return HttpError::unavailable(
+            "too many ballot searches are running; try again in a moment",
+        );
     }
 
     tracing::warn!(%error, contest, "search of the ballot log failed");
@@ -104,8 +127,14 @@ struct LogRequest {
     verdict: Option<LogVerdict>,
 }
 
-fn parse_query(definition: &Definition, parameters: Vec<(String, String)>) -> Result<LogRequest, HttpError> {
-    let mut query = ballots::LogQuery { limit: DEFAULT_LIMIT, ..ballots::LogQuery::default() };
+fn parse_query(
+    definition: &Definition,
+    parameters: Vec<(String, String)>,
+) -> Result<LogRequest, HttpError> {
+    let mut query = ballots::LogQuery {
+        limit: DEFAULT_LIMIT,
+        ..ballots::LogQuery::default()
+    };
     let mut round = None;
     let mut verdict = None;
 
@@ -117,18 +146,32 @@ fn parse_query(definition: &Definition, parameters: Vec<(String, String)>) -> Re
             // An empty cursor stands for the first page.
             "cursor" => query.cursor = Some(value).filter(|cursor| !cursor.is_empty()),
             "limit" => {
-                let limit = value.parse().ok().filter(|limit| (1..=MAX_LIMIT).contains(limit));
-                query.limit = limit.ok_or_else(|| HttpError::invalid_parameter(&name, "expected 1 to 1000"))?;
+                let limit = value
+                    .parse()
+                    .ok()
+                    .filter(|limit| (1..=MAX_LIMIT).contains(limit));
+                query.limit = limit
+                    .ok_or_else(|| HttpError::invalid_parameter(&name, "expected 1 to 1000"))?;
             }
             "verdict" => verdict = Some(parse_verdict(&name, &value)?),
-            "outcome" if is_verdict(definition, &value) => verdict = Some(parse_verdict(&name, &value)?),
+            "outcome" if is_verdict(definition, &value) => {
+                verdict = Some(parse_verdict(&name, &value)?)
+            }
             "of.round" => round = Some(parse_round(&name, &value)?),
-            "round" if !definition.shows_field("round") => round = Some(parse_round(&name, &value)?),
+            "round" if !definition.shows_field("round") => {
+                round = Some(parse_round(&name, &value)?)
+            }
             // Hidden voters must not be revealed by filtering.
             "voter" if !definition.is_hidden("voter") => {
-                query.voter = Some(if definition.voters.ignores_case { fold_case(&value) } else { value });
+                query.voter = Some(if definition.voters.ignores_case {
+                    fold_case(&value)
+                } else {
+                    value
+                });
             }
-            _ => query.fields.push(parse_field_filter(definition, &name, value)?),
+            _ => query
+                .fields
+                .push(parse_field_filter(definition, &name, value)?),
         }
     }
 
@@ -136,28 +179,43 @@ fn parse_query(definition: &Definition, parameters: Vec<(String, String)>) -> Re
     if !definition.voters.corrections {
         query.counted = verdict.map(|verdict| verdict != LogVerdict::OverLimit);
     }
-    Ok(LogRequest { query, round, verdict })
+    Ok(LogRequest {
+        query,
+        round,
+        verdict,
+    })
 }
 
 /// Returns true if `outcome`, the earlier name of the parameter `verdict`, filters by verdict with this value, and not by
 /// the contest's field of that name.
 fn is_verdict(definition: &Definition, value: &str) -> bool {
-    let field = definition.fields.iter().find(|field| field.name == "outcome");
-    let is_own_value = field.is_some_and(|field| field.field_type.values().iter().any(|own| own == value));
+    let field = definition
+        .fields
+        .iter()
+        .find(|field| field.name == "outcome");
+    let is_own_value =
+        field.is_some_and(|field| field.field_type.values().iter().any(|own| own == value));
     field.is_none() || (matches!(value, "counted" | "over_limit") && !is_own_value)
 }
 
 fn parse_round(name: &str, value: &str) -> Result<Round, HttpError> {
-    value.parse::<Round>().map_err(|why| HttpError::invalid_parameter(name, why))
+    value
+        .parse::<Round>()
+        .map_err(|why| HttpError::invalid_parameter(name, why))
 }
 
 fn parse_time(name: &str, value: &str) -> Result<Timestamp, HttpError> {
-    value.parse().map_err(|_| HttpError::invalid_parameter(name, "expected a time, for example 2026-11-01T00:00:00Z"))
+    value.parse().map_err(|_| {
+        HttpError::invalid_parameter(name, "expected a time, for example 2026-11-01T00:00:00Z")
+    })
 }
 
 fn parse_verdict(name: &str, value: &str) -> Result<LogVerdict, HttpError> {
     LogVerdict::parse(value).ok_or_else(|| {
-        HttpError::invalid_parameter(name, "expected counted, over_limit, replaced, struck, strike or restore")
+        HttpError::invalid_parameter(
+            name,
+            "expected counted, over_limit, replaced, struck, strike or restore",
+        )
     })
 }
 
@@ -168,10 +226,19 @@ fn parse_field_filter(
     value: String,
 ) -> Result<(String, ExpectedValue), HttpError> {
     let name = parameter.strip_prefix(FIELD_PREFIX).unwrap_or(parameter);
-    let field = definition.fields.iter().find(|field| field.name == name && definition.shows_field(name));
+    let field = definition
+        .fields
+        .iter()
+        .find(|field| field.name == name && definition.shows_field(name));
     let Some(field) = field else {
-        let voter = if definition.is_hidden("voter") { "" } else { "voter, " };
-        let expected = format!("expected id, {voter}since, until, verdict, round, cursor, limit, or a visible field");
+        let voter = if definition.is_hidden("voter") {
+            ""
+        } else {
+            "voter, "
+        };
+        let expected = format!(
+            "expected id, {voter}since, until, verdict, round, cursor, limit, or a visible field"
+        );
         return Err(HttpError::invalid_parameter(parameter, expected));
     };
 
@@ -181,20 +248,32 @@ fn parse_field_filter(
             let (units, expected) = if field.is_duration {
                 (field.parse_units(&value), "expected a time such as 24:43")
             } else if field.decimals > 0 {
-                (decimal::parse(&value, field.decimals), "expected a number with the field's decimals")
+                (
+                    decimal::parse(&value, field.decimals),
+                    "expected a number with the field's decimals",
+                )
             } else {
                 (value.parse::<i64>().ok(), "expected a whole number")
             };
-            ExpectedValue::Integer(units.ok_or_else(|| HttpError::invalid_parameter(parameter, expected))?)
+            ExpectedValue::Integer(
+                units.ok_or_else(|| HttpError::invalid_parameter(parameter, expected))?,
+            )
         }
     };
     Ok((name.to_owned(), expected))
 }
 
-fn show_ballot(definition: &Definition, row: ballots::LoggedBallot, verdict: LogVerdict) -> BallotRow {
+fn show_ballot(
+    definition: &Definition,
+    row: ballots::LoggedBallot,
+    verdict: LogVerdict,
+) -> BallotRow {
     // Rows keep the fields of their own revision. A field that the contest no longer has may have been hidden, so it is
     // not shown.
-    let visible = row.values.into_iter().filter(|(name, _)| definition.shows_field(name));
+    let visible = row
+        .values
+        .into_iter()
+        .filter(|(name, _)| definition.shows_field(name));
     let (removed, visible): (Vec<_>, Vec<_>) = visible.partition(|(name, value)| {
         let field = definition.field_position(name).map(|position| &definition.fields[position]);
         matches!((field, value), (Some(field), FieldValue::Text(text)) if field.is_typed() && field.is_removed(text))
@@ -210,9 +289,11 @@ fn show_ballot(definition: &Definition, row: ballots::LoggedBallot, verdict: Log
         let value = match value {
             FieldValue::Missing => serde_json::Value::Null,
             FieldValue::Text(text) => normalized(&text).into(),
-            FieldValue::Integer(units) => {
-                definition.field_position(&name).map_or(units.into(), |field| definition.fields[field].to_json(units))
-            }
+            FieldValue::Integer(units) => definition
+                .field_position(&name)
+                .map_or(units.into(), |field| {
+                    definition.fields[field].to_json(units)
+                }),
         };
         (name, value)
     });

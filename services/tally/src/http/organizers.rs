@@ -36,9 +36,22 @@ pub async fn show_jury(
 ) -> Result<Json<Jury>, HttpError> {
     caller.require_contest_reader()?;
     let contest = find_round(&tally.0.definitions, &name, asked.round).await?;
-    let counts = tally.0.counter_cache.read_counts(&contest.log_name()).await.map_err(store_unavailable)?.counts;
-    let jury = Jury::review(&contest.definition, &Corrections::read(&contest.definition, &counts.counters));
-    jury.map(Json).ok_or_else(|| HttpError::not_found(format!("`{name}` has no jury, because it lacks `voters.jury`")))
+    let counts = tally
+        .0
+        .counter_cache
+        .read_counts(&contest.log_name())
+        .await
+        .map_err(store_unavailable)?
+        .counts;
+    let jury = Jury::review(
+        &contest.definition,
+        &Corrections::read(&contest.definition, &counts.counters),
+    );
+    jury.map(Json).ok_or_else(|| {
+        HttpError::not_found(format!(
+            "`{name}` has no jury, because it lacks `voters.jury`"
+        ))
+    })
 }
 
 /// Reveal a place
@@ -74,23 +87,45 @@ pub async fn put_reveal(
     let records = tally.0.definitions.records.in_edition(contest.gate.edition);
     require_manager(&tally, &caller, &name).await?;
     if command.place == Some(0) {
-        return Err(HttpError::invalid_parameter("place", "expected a place from 1"));
+        return Err(HttpError::invalid_parameter(
+            "place",
+            "expected a place from 1",
+        ));
     }
 
     // Not from the cache, because another process may have taken the last step.
     let NumberedGate { number, gate } = records.read_revealed_gate(&contest.definition).await?;
-    let gate = Gate { withdrawn: contest.gate.withdrawn, ..gate };
-    let mut data = tally.read_standings_data(contest.definition, &gate).await.map_err(store_unavailable)?;
+    let gate = Gate {
+        withdrawn: contest.gate.withdrawn,
+        ..gate
+    };
+    let mut data = tally
+        .read_standings_data(contest.definition, &gate)
+        .await
+        .map_err(store_unavailable)?;
 
-    let filter = StandingsFilter { top: Some(1), ..StandingsFilter::default() };
+    let filter = StandingsFilter {
+        top: Some(1),
+        ..StandingsFilter::default()
+    };
     let Some(before) = data.rank(filter).reveal else {
-        let reason = if data.definition.has_reveal() { "is not closed" } else { "lacks `audience.reveal`" };
-        return Err(HttpError::conflict("no-reveal", format!("nothing can be revealed, because `{name}` {reason}")));
+        let reason = if data.definition.has_reveal() {
+            "is not closed"
+        } else {
+            "lacks `audience.reveal`"
+        };
+        return Err(HttpError::conflict(
+            "no-reveal",
+            format!("nothing can be revealed, because `{name}` {reason}"),
+        ));
     };
     if before.shown_from.is_none() && !data.is_final {
         let detail = match data.status.lost {
             lost if lost > 0 && !data.status.loss_accepted => {
-                format!("{} lost; accept the loss first", format_phrase(lost, "ballot is", "ballots are"))
+                format!(
+                    "{} lost; accept the loss first",
+                    format_phrase(lost, "ballot is", "ballots are")
+                )
             }
             _ => "the last ballots are still being counted; try again in a moment".to_owned(),
         };
@@ -98,7 +133,10 @@ pub async fn put_reveal(
     }
 
     // A click that arrives late hides nothing again, and a place below the last one is the last one.
-    let shows_more = command.place.zip(before.shown_from).is_none_or(|(new, old)| new < old);
+    let shows_more = command
+        .place
+        .zip(before.shown_from)
+        .is_none_or(|(new, old)| new < old);
     let next = match before.next {
         Some(next) if shows_more => next,
         _ => return Ok(Json(before)),
@@ -110,7 +148,12 @@ pub async fn put_reveal(
 
     if before.shown_from.is_none() {
         caller
-            .record_change(&tally.0.context.records, "contest.revealed", &name, &format!("round {}", gate.round))
+            .record_change(
+                &tally.0.context.records,
+                "contest.revealed",
+                &name,
+                &format!("round {}", gate.round),
+            )
             .await;
     }
 
@@ -149,30 +192,59 @@ pub async fn put_loss(
     let contest = find_round(&tally.0.definitions, &name, asked.round).await?;
     require_manager(&tally, &caller, &name).await?;
     if lost == 0 {
-        return Err(HttpError::invalid_parameter("lost", "expected the number of lost ballots, from 1"));
+        return Err(HttpError::invalid_parameter(
+            "lost",
+            "expected the number of lost ballots, from 1",
+        ));
     }
 
     let audit = read_audit(&tally, &contest).await?;
     if audit.lost != lost {
-        let detail = format!("{} lost, not {lost}", format_phrase(audit.lost, "ballot is", "ballots are"));
+        let detail = format!(
+            "{} lost, not {lost}",
+            format_phrase(audit.lost, "ballot is", "ballots are")
+        );
         return Err(HttpError::conflict("other-loss", detail));
     }
     if audit.loss_accepted {
         return Ok(Json(audit));
     }
 
-    tally.0.context.contest_records().accept_loss(&contest.log_name(), lost).await?;
-    let detail = format!("round {}: {lost} of {} ballots", contest.gate.round, audit.accepted);
-    caller.record_change(&tally.0.context.records, "contest.loss_accepted", &name, &detail).await;
+    tally
+        .0
+        .context
+        .contest_records()
+        .accept_loss(&contest.log_name(), lost)
+        .await?;
+    let detail = format!(
+        "round {}: {lost} of {} ballots",
+        contest.gate.round, audit.accepted
+    );
+    caller
+        .record_change(
+            &tally.0.context.records,
+            "contest.loss_accepted",
+            &name,
+            &detail,
+        )
+        .await;
 
     Ok(Json(read_audit(&tally, &contest).await?))
 }
 
-pub(super) async fn require_manager(tally: &TallyService, caller: &Caller, name: &String) -> Result<(), HttpError> {
+pub(super) async fn require_manager(
+    tally: &TallyService,
+    caller: &Caller,
+    name: &String,
+) -> Result<(), HttpError> {
     let owners = tally.0.definitions.read_owners(&[name]).await?;
     if caller.may_manage(owners.by_name.get(name).map(|contest| &contest.tenant)) {
         return Ok(());
     }
     let detail = format!("the contest `{name}` does not belong to your tenant");
-    Err(HttpError::new(StatusCode::FORBIDDEN, "foreign-contest", detail))
+    Err(HttpError::new(
+        StatusCode::FORBIDDEN,
+        "foreign-contest",
+        detail,
+    ))
 }

@@ -1,8 +1,8 @@
 //! Public pages on which voters see their own ballots: receipts and score sheets.
 
 use audience::{
-    Notice, Outcome, Page, Receipt, ReceiptLink, SHEET_COOKIE, Sheet, SheetKey, Texts, has_sheet, list_cookies,
-    show_message, show_outcome, show_sheet_link, show_state,
+    Notice, Outcome, Page, Receipt, ReceiptLink, SHEET_COOKIE, Sheet, SheetKey, Texts, has_sheet,
+    list_cookies, show_message, show_outcome, show_sheet_link, show_state,
 };
 use axum::{
     extract::{Path, Query, State, rejection::QueryRejection},
@@ -31,11 +31,15 @@ pub struct ReceiptQuery {
 }
 
 fn find_state(contest: &CurrentContest) -> ContestState {
-    contest.gate.state_at(&contest.definition.open, Timestamp::now())
+    contest
+        .gate
+        .state_at(&contest.definition.open, Timestamp::now())
 }
 
 fn find_planned_change(contest: &CurrentContest) -> Option<Timestamp> {
-    contest.gate.find_planned_change(&contest.definition.open, Timestamp::now())
+    contest
+        .gate
+        .find_planned_change(&contest.definition.open, Timestamp::now())
 }
 
 /// Says whether the ballots of a form count. For those of a sheet, shows the sheet once they do.
@@ -49,22 +53,41 @@ pub async fn show_receipt(
     let contest = find_public_contest(&tally.0.definitions, &name, texts).await?;
 
     let query = query.ok().filter(|query| query.scores <= MAX_SCORES);
-    let Some((receipt, Query(ReceiptQuery { round, scores }))) = Receipt::parse(&receipt).zip(query) else {
+    let Some((receipt, Query(ReceiptQuery { round, scores }))) =
+        Receipt::parse(&receipt).zip(query)
+    else {
         return Err(show_message(texts, StatusCode::NOT_FOUND));
     };
-    let link = ReceiptLink { receipt, round, scores };
+    let link = ReceiptLink {
+        receipt,
+        round,
+        scores,
+    };
     let definition = &contest.definition;
 
-    let show =
-        |outcome, values: &[FieldValue<'_>]| show_outcome(texts, definition, find_state(&contest), outcome, values);
+    let show = |outcome, values: &[FieldValue<'_>]| {
+        show_outcome(texts, definition, find_state(&contest), outcome, values)
+    };
     if round != contest.gate.round {
         // This process learns of a later round within a second.
-        return Ok(show(if round < contest.gate.round { Outcome::Cleared } else { Outcome::Undecided(link) }, &[]));
+        return Ok(show(
+            if round < contest.gate.round {
+                Outcome::Cleared
+            } else {
+                Outcome::Undecided(link)
+            },
+            &[],
+        ));
     }
 
     // During an outage of a store, the ballot waits in its queue, and the store's client logs the outage.
     if !definition.voters.corrections {
-        let found = tally.0.stores.ballots.find_decided(&contest.log_name(), &receipt.ballot_id()).await;
+        let found = tally
+            .0
+            .stores
+            .ballots
+            .find_decided(&contest.log_name(), &receipt.ballot_id())
+            .await;
         return Ok(match found.ok().flatten() {
             Some(row) if row.counted => match tally.0.verdicts.is_struck(&contest, &row).await {
                 Ok(true) => show(Outcome::Struck, &[]),
@@ -76,9 +99,19 @@ pub async fn show_receipt(
         });
     }
 
-    let counts = tally.0.counter_cache.read_counts(&contest.log_name()).await.unwrap_or_default().counts;
+    let counts = tally
+        .0
+        .counter_cache
+        .read_counts(&contest.log_name())
+        .await
+        .unwrap_or_default()
+        .counts;
     let corrections = Corrections::read(definition, &counts.counters);
-    let verdicts: Option<Vec<LogVerdict>> = link.list_ids().iter().map(|id| corrections.find_verdict("", id)).collect();
+    let verdicts: Option<Vec<LogVerdict>> = link
+        .list_ids()
+        .iter()
+        .map(|id| corrections.find_verdict("", id))
+        .collect();
 
     Ok(match verdicts {
         None => show(Outcome::Undecided(link), &[]),
@@ -90,7 +123,10 @@ pub async fn show_receipt(
         Some(verdicts) if verdicts.contains(&LogVerdict::Replaced) => show(Outcome::Replaced, &[]),
         Some(_) => {
             let id = receipt.ballot_id();
-            let own = corrections.current.iter().find(|version| version.id == ("", id.as_str()));
+            let own = corrections
+                .current
+                .iter()
+                .find(|version| version.id == ("", id.as_str()));
             show(Outcome::Counted, own.map_or(&[], |version| &version.values))
         }
     })
@@ -109,13 +145,23 @@ pub async fn show_sheet(
         return Err(show_message(texts, StatusCode::NOT_FOUND));
     }
     if find_state(&contest) != ContestState::Open {
-        return Ok(show_state(texts, &contest.definition, find_state(&contest), find_planned_change(&contest)));
+        return Ok(show_state(
+            texts,
+            &contest.definition,
+            find_state(&contest),
+            find_planned_change(&contest),
+        ));
     }
 
     let read = tally.0.counter_cache.read_counts(&contest.log_name()).await;
     let notice = read.is_err().then_some(Notice::SheetUnavailable);
     let counts = read.unwrap_or_default().counts;
-    Ok(render_sheet(&contest, &Corrections::read(&contest.definition, &counts.counters), notice, &headers))
+    Ok(render_sheet(
+        &contest,
+        &Corrections::read(&contest.definition, &counts.counters),
+        notice,
+        &headers,
+    ))
 }
 
 fn render_sheet(
@@ -133,14 +179,31 @@ fn render_sheet(
     let voter = key.name_voter(definition.voters.is_jury);
     let notice = if corrections.struck_voters.contains(voter.as_str()) {
         Some(Notice::JudgeStruck)
-    } else if corrections.struck.iter().any(|version| version.voter == voter) {
+    } else if corrections
+        .struck
+        .iter()
+        .any(|version| version.voter == voter)
+    {
         Some(Notice::ScoreStruck)
     } else {
         notice
     };
 
-    let answers =
-        Sheet::fill_in(definition, texts, corrections.current.iter().filter(|version| version.voter == voter));
+    let answers = Sheet::fill_in(
+        definition,
+        texts,
+        corrections
+            .current
+            .iter()
+            .filter(|version| version.voter == voter),
+    );
     let closes = find_planned_change(contest);
-    Sheet { definition, round: contest.gate.round, voter: &voter, answers: &answers, closes }.render(texts, notice, &[])
+    Sheet {
+        definition,
+        round: contest.gate.round,
+        voter: &voter,
+        answers: &answers,
+        closes,
+    }
+    .render(texts, notice, &[])
 }

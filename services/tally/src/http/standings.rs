@@ -83,12 +83,20 @@ pub async fn show_standings(
     caller.require_contest_reader()?;
     part.check_limits()?;
 
-    let request = StandingsRequest { contest: name, part };
+    let request = StandingsRequest {
+        contest: name,
+        part,
+    };
     let body = tally.0.standings_cache.encode_standings(&request).await?;
 
     if accepts(&headers, "text/event-stream") {
         let token = headers.get(header::AUTHORIZATION).cloned();
-        return Ok(stream_standings(tally.0.shared_streams.clone(), request, body, token));
+        return Ok(stream_standings(
+            tally.0.shared_streams.clone(),
+            request,
+            body,
+            token,
+        ));
     }
 
     let tag = format!("\"{}\"", body.tag);
@@ -146,17 +154,31 @@ impl StandingsCache {
 
     /// Frees the memory of the standings whose rounds `keep` does not select.
     pub(crate) fn retain_rounds(&self, keep: &dyn Fn(&str) -> bool) {
-        self.by_request.lock().retain(|_, cached| keep(&cached.data.log_name));
+        self.by_request
+            .lock()
+            .retain(|_, cached| keep(&cached.data.log_name));
     }
 
-    async fn encode_standings(&self, request: &StandingsRequest) -> Result<Arc<EncodedStandings>, HttpError> {
+    async fn encode_standings(
+        &self,
+        request: &StandingsRequest,
+    ) -> Result<Arc<EncodedStandings>, HttpError> {
         let StandingsRequest { contest, part } = request;
-        let CurrentContest { definition, gate } = find_round(&self.definitions, contest, part.round).await?;
+        let CurrentContest { definition, gate } =
+            find_round(&self.definitions, contest, part.round).await?;
         let filter = part.to_filter(&definition)?;
 
-        let mut data = self.reader.read_standings_data(definition.clone(), &gate).await.map_err(store_unavailable)?;
-        data.history =
-            if part.history { self.histories.find_history(&gate.name_log(contest), &definition) } else { None };
+        let mut data = self
+            .reader
+            .read_standings_data(definition.clone(), &gate)
+            .await
+            .map_err(store_unavailable)?;
+        data.history = if part.history {
+            self.histories
+                .find_history(&gate.name_log(contest), &definition)
+        } else {
+            None
+        };
 
         let cache = &self.by_request;
         if let Some(cached) = cache.lock().get(request)
@@ -173,7 +195,13 @@ impl StandingsCache {
         if cache.len() >= MAX_CACHED_STANDINGS || bytes + body.json.len() > MAX_CACHED_BYTES {
             cache.clear();
         }
-        cache.insert(request.clone(), CachedStandings { data, body: body.clone() });
+        cache.insert(
+            request.clone(),
+            CachedStandings {
+                data,
+                body: body.clone(),
+            },
+        );
         Ok(body)
     }
 }
@@ -182,17 +210,42 @@ impl EncodedStandings {
     fn new(data: &StandingsData, filter: StandingsFilter<'_>) -> Result<Self, HttpError> {
         let began = Instant::now();
         let standings = data.rank(filter);
-        if filter.around.is_some() && standings.tallies.values().all(|ranking| ranking.found.is_none()) {
-            return Err(HttpError::new(StatusCode::NOT_FOUND, "no-row", "the tally has no row with this key"));
+        if filter.around.is_some()
+            && standings
+                .tallies
+                .values()
+                .all(|ranking| ranking.found.is_none())
+        {
+            return Err(HttpError::new(
+                StatusCode::NOT_FOUND,
+                "no-row",
+                "the tally has no row with this key",
+            ));
         }
 
         let warning = standings.format_warnings();
-        let standings = StandingsWithHistory { standings, warning, history: data.history.as_deref().cloned() };
+        let standings = StandingsWithHistory {
+            standings,
+            warning,
+            history: data.history.as_deref().cloned(),
+        };
         let json = serde_json::to_vec(&standings).expect("standings have string keys only");
         let tag = hex::encode(&Sha256::digest(&json)[..12]);
 
         // serde_json writes UTF-8 on one line, as events need it.
-        let event = [b"event: standings\nid: ", tag.as_bytes(), b"\nretry: 1000\ndata: ", &json, b"\n\n"].concat();
-        Ok(Self { json: json.into(), event: event.into(), tag, took: data.took + began.elapsed() })
+        let event = [
+            b"event: standings\nid: ",
+            tag.as_bytes(),
+            b"\nretry: 1000\ndata: ",
+            &json,
+            b"\n\n",
+        ]
+        .concat();
+        Ok(Self {
+            json: json.into(),
+            event: event.into(),
+            tag,
+            took: data.took + began.elapsed(),
+        })
     }
 }

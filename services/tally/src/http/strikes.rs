@@ -15,7 +15,9 @@ use contests::{
 use serde::Deserialize;
 use utoipa::IntoParams;
 
-use super::{find_contest, log::explain_search_failure, organizers::require_manager, store_unavailable};
+use super::{
+    find_contest, log::explain_search_failure, organizers::require_manager, store_unavailable,
+};
 use crate::{
     TallyService,
     verdicts::{judge_by, search_log, select_target},
@@ -56,17 +58,36 @@ pub async fn show_strike_state(
     let contest = find_contest(&tally.0.definitions, &name).await?;
     require_manager(&tally, &caller, &name).await?;
 
-    let command = StrikeCommand { voter, ballot, ..StrikeCommand::default() };
+    let command = StrikeCommand {
+        voter,
+        ballot,
+        ..StrikeCommand::default()
+    };
     let entry = command.to_entry(&contest.definition);
     let entry = entry.map_err(|fault| HttpError::invalid_parameter(&fault.field, fault.message))?;
     let named = entry.voter.unwrap_or_default();
-    let (_, target) = Ruling::read_entry(command.tenant(), &named).expect("it is the tenant of a ruling");
+    let (_, target) =
+        Ruling::read_entry(command.tenant(), &named).expect("it is the tenant of a ruling");
 
     let mut rows = Vec::new();
     let log_name = contest.log_name();
-    let search = search_log(&*tally.0.stores.ballots, &log_name, select_target(target), MAX_STRUCK_BALLOTS, &mut rows);
-    search.await.map_err(|error| explain_search_failure(&name, &error))?;
-    let counts = tally.0.verdicts.read_counts(&contest).await.map_err(store_unavailable)?.unwrap_or_default();
+    let search = search_log(
+        &*tally.0.stores.ballots,
+        &log_name,
+        select_target(target),
+        MAX_STRUCK_BALLOTS,
+        &mut rows,
+    );
+    search
+        .await
+        .map_err(|error| explain_search_failure(&name, &error))?;
+    let counts = tally
+        .0
+        .verdicts
+        .read_counts(&contest)
+        .await
+        .map_err(store_unavailable)?
+        .unwrap_or_default();
 
     let mut state = StrikeState::default();
     for verdict in rows.iter().map(judge_by(&contest.definition, &counts)) {

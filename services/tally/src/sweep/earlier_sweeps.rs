@@ -54,11 +54,18 @@ impl EarlierSweeps {
         self.0.lock().retain(|name, _| names.contains(name));
     }
 
-    pub(super) fn with_contest<T>(&self, contest: &LedgerContest, work: impl FnOnce(&mut ContestSweeps) -> T) -> T {
+    pub(super) fn with_contest<T>(
+        &self,
+        contest: &LedgerContest,
+        work: impl FnOnce(&mut ContestSweeps) -> T,
+    ) -> T {
         let mut all = self.0.lock();
         let sweeps = all.entry(contest.name.clone()).or_default();
         if sweeps.generation != contest.generation {
-            *sweeps = ContestSweeps { generation: contest.generation, ..ContestSweeps::default() };
+            *sweeps = ContestSweeps {
+                generation: contest.generation,
+                ..ContestSweeps::default()
+            };
         }
         work(sweeps)
     }
@@ -68,19 +75,28 @@ impl ContestSweeps {
     /// Returns true if the slots must be compared with the ledger, because one has fewer batches than before or because
     /// the last comparison was long ago. So must a new slot, whose counters may be left from a replaced ledger.
     pub(super) fn must_compare(&mut self, batches: BTreeMap<u16, u64>) -> bool {
-        let has_decreased = self.batches.iter().any(|(slot, before)| batches.get(slot).is_none_or(|now| now < before));
+        let has_decreased = self
+            .batches
+            .iter()
+            .any(|(slot, before)| batches.get(slot).is_none_or(|now| now < before));
         let has_changed = has_decreased || batches.len() > self.batches.len();
         self.has_decreased |= has_decreased;
         self.batches = batches;
 
         // `None` until the next comparison succeeds, so that each sweep tries again.
-        self.last_compared = self.last_compared.filter(|at| !has_changed && at.elapsed() < COMPARE_PAUSE);
+        self.last_compared = self
+            .last_compared
+            .filter(|at| !has_changed && at.elapsed() < COMPARE_PAUSE);
         self.last_compared.is_none()
     }
 
     /// Returns a time: all entries written before it have been durable for at least `age`.
     pub(super) fn durable_before(&mut self, age: Duration) -> Option<Timestamp> {
-        let old = self.complete_sweeps.iter().take_while(|sweep| sweep.ended.elapsed() >= age).count();
+        let old = self
+            .complete_sweeps
+            .iter()
+            .take_while(|sweep| sweep.ended.elapsed() >= age)
+            .count();
         let last_old = old.checked_sub(1)?;
         self.complete_sweeps.drain(..last_old);
         Some(self.complete_sweeps.front()?.durable_before)

@@ -32,12 +32,18 @@ impl Sweeper {
         after_loss: bool,
     ) -> Result<Option<BatchCounts>, StoreError> {
         let batches = self.read_batch_counts(contest).await?;
-        let must_compare = self.earlier_sweeps.with_contest(contest, |sweeps| sweeps.must_compare(batches));
+        let must_compare = self
+            .earlier_sweeps
+            .with_contest(contest, |sweeps| sweeps.must_compare(batches));
         if !must_compare && !after_loss {
             return Ok(None);
         }
 
-        let durable = self.stores.ballots.count_durable_entries(&contest.name, contest.generation).await?;
+        let durable = self
+            .stores
+            .ballots
+            .count_durable_entries(&contest.name, contest.generation)
+            .await?;
         Ok(Some(durable.into_iter().collect()))
     }
 
@@ -66,13 +72,22 @@ impl Sweeper {
 
         if !higher.is_empty() {
             // Usually these are new batches. They were in the ledger before they were counted.
-            let entries = self.stores.ballots.count_durable_entries(&contest.name, 0).await?;
-            if higher.iter().any(|(slot, counted)| entries.get(slot).is_none_or(|entries| entries < counted)) {
+            let entries = self
+                .stores
+                .ballots
+                .count_durable_entries(&contest.name, 0)
+                .await?;
+            if higher
+                .iter()
+                .any(|(slot, counted)| entries.get(slot).is_none_or(|entries| entries < counted))
+            {
                 return Ok(Some(CounterMismatch::Ahead));
             }
         }
 
-        self.earlier_sweeps.with_contest(contest, |sweeps| sweeps.last_compared = Some(Instant::now()));
+        self.earlier_sweeps.with_contest(contest, |sweeps| {
+            sweeps.last_compared = Some(Instant::now())
+        });
         Ok(None)
     }
 
@@ -86,7 +101,10 @@ impl Sweeper {
         is_loss_known: bool,
     ) -> Result<u64, StoreError> {
         // A deletion or a rebuild removes counters on purpose.
-        if added.is_empty() || self.definitions.catalog.is_deleted(&contest.name) || !self.is_current(contest).await? {
+        if added.is_empty()
+            || self.definitions.catalog.is_deleted(&contest.name)
+            || !self.is_current(contest).await?
+        {
             return Ok(0);
         }
         if is_loss_known {
@@ -98,7 +116,10 @@ impl Sweeper {
         }
 
         let before = Timestamp::now() - choose_count_delay(self.settle_time, MAX_COUNT_DELAY);
-        let mut old = self.stores.ballots.stream_entries_by_durable_generation(&contest.name, 0, before);
+        let mut old =
+            self.stores
+                .ballots
+                .stream_entries_by_durable_generation(&contest.name, 0, before);
         let mut lost = 0;
         while let Some(entry) = old.try_next().await? {
             if added.contains(&entry.batch) {
@@ -108,10 +129,16 @@ impl Sweeper {
         Ok(lost)
     }
 
-    async fn read_batch_counts(&self, contest: &LedgerContest) -> Result<BTreeMap<u16, u64>, StoreError> {
+    async fn read_batch_counts(
+        &self,
+        contest: &LedgerContest,
+    ) -> Result<BTreeMap<u16, u64>, StoreError> {
         let mut batches = BTreeMap::new();
         for slot in &contest.slots {
-            batches.insert(*slot, read_batch_count(&*self.stores.counters, contest, *slot).await?);
+            batches.insert(
+                *slot,
+                read_batch_count(&*self.stores.counters, contest, *slot).await?,
+            );
         }
         Ok(batches)
     }

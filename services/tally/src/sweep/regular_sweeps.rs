@@ -25,9 +25,17 @@ pub async fn sweep_regularly(sweeper: &Sweeper, every: Duration, shutdown: Cance
     metrics::counter!("tally_restored_entries_total").increment(0);
     record_finished(0, 0);
 
-    let sweeps = tokio::sync::Mutex::new(RegularSweeps { every, next: Instant::now() + every, incarnation: None });
+    let sweeps = tokio::sync::Mutex::new(RegularSweeps {
+        every,
+        next: Instant::now() + every,
+        incarnation: None,
+    });
     let checks = Periodic::every("ledger_sweep", CHECK_PAUSE).retry_within(CHECK_PAUSE);
-    checks.run(&shutdown, || async { sweeps.lock().await.sweep_if_due(sweeper).await }).await;
+    checks
+        .run(&shutdown, || async {
+            sweeps.lock().await.sweep_if_due(sweeper).await
+        })
+        .await;
 }
 
 impl RegularSweeps {

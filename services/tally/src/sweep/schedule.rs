@@ -45,11 +45,16 @@ impl SweepSchedule {
         let mut due = HashSet::new();
         let mut quiet = Vec::new();
         for (name, used) in rounds {
-            let round = self.0.entry(name.clone()).or_insert(SweptRound { swept: *used, changed: now });
+            let round = self.0.entry(name.clone()).or_insert(SweptRound {
+                swept: *used,
+                changed: now,
+            });
             if *used >= round.swept {
                 round.changed = now;
                 due.insert(name.clone());
-            } else if now - round.changed < find_cleanup_time(settle_time) && now - round.swept >= settle_time / 2 {
+            } else if now - round.changed < find_cleanup_time(settle_time)
+                && now - round.swept >= settle_time / 2
+            {
                 due.insert(name.clone());
             } else {
                 quiet.push((round.swept, name));
@@ -57,7 +62,12 @@ impl SweepSchedule {
         }
 
         quiet.sort_unstable();
-        due.extend(quiet.into_iter().take(QUIET_ROUNDS).map(|(_, name)| name.clone()));
+        due.extend(
+            quiet
+                .into_iter()
+                .take(QUIET_ROUNDS)
+                .map(|(_, name)| name.clone()),
+        );
 
         for (_, round) in self.0.iter_mut().filter(|(name, _)| due.contains(*name)) {
             round.swept = now;

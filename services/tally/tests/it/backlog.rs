@@ -18,8 +18,18 @@ fn delivery(harness: &Harness, ballots: usize) -> Delivery {
     let casts: Vec<_> = ids.iter().map(|id| (id.as_str(), "x", None)).collect();
     let subject = format!("contests/{}", harness.contest.name);
     let body = harness.batch(&casts).body;
-    let message = Message::binary(EVENT_TYPE, Uuid::now_v7().to_string(), &subject, Timestamp::now(), body);
-    Delivery { message, redeliveries: 0, maybe_repeated: false }
+    let message = Message::binary(
+        EVENT_TYPE,
+        Uuid::now_v7().to_string(),
+        &subject,
+        Timestamp::now(),
+        body,
+    );
+    Delivery {
+        message,
+        redeliveries: 0,
+        maybe_repeated: false,
+    }
 }
 
 /// While the log is slow, handlers time out. Their batches must not be logged before those whose handlers still wait.
@@ -33,16 +43,28 @@ async fn batches_that_timed_out_are_not_logged_before_awaited_ones() {
     let handler = Arc::new(handlers.into_iter().next().expect("one a group"));
     log.block_calls("log_batches");
     let given_up: Vec<_> = (0..300).map(|_| delivery(&harness, 50)).collect();
-    let handling = join_all(given_up.into_iter().map(|delivery| handler.handle(delivery)));
+    let handling = join_all(
+        given_up
+            .into_iter()
+            .map(|delivery| handler.handle(delivery)),
+    );
     let started_rounds = 2;
-    let count = || async { if log.count_calls("log_batches") < started_rounds { Err("fewer") } else { Ok(()) } };
+    let count = || async {
+        if log.count_calls("log_batches") < started_rounds {
+            Err("fewer")
+        } else {
+            Ok(())
+        }
+    };
     tokio::select! {
         _ = handling => panic!("the log does not answer"),
         started = testkit::until("as many rounds as run at the same time", LONG, count) => started.expect("they start"),
     }
     log.answer_again();
     let awaited = handler.handle(delivery(&harness, 1));
-    testkit::await_within("counting the batch", LONG, awaited).await.expect("counted");
+    testkit::await_within("counting the batch", LONG, awaited)
+        .await
+        .expect("counted");
     // Of the batches that timed out, only those in rounds that had already started are logged.
     assert!(
         log.count_calls("log_batches") <= started_rounds + 1,

@@ -20,7 +20,9 @@ use messaging::{
 };
 use tally::{DeliveredBatch, Stores, TallyService};
 use testkit::{Mongo, until};
-use tokio::{io::copy_bidirectional, net::TcpListener, net::TcpStream, sync::watch, task::JoinHandle};
+use tokio::{
+    io::copy_bidirectional, net::TcpListener, net::TcpStream, sync::watch, task::JoinHandle,
+};
 use tokio_util::sync::CancellationToken;
 use uuid::Uuid;
 
@@ -45,8 +47,12 @@ pub struct Process {
 }
 
 pub async fn connect(url: &str) -> Arc<dyn Bus> {
-    let bus = RabbitMqBus::connect_for(Config::new(url), &[&VOTES, &SCORES]).await.expect("a usable broker");
-    until("a connection to the broker", LONG, || bus.check_ready()).await.expect("the broker answers");
+    let bus = RabbitMqBus::connect_for(Config::new(url), &[&VOTES, &SCORES])
+        .await
+        .expect("a usable broker");
+    until("a connection to the broker", LONG, || bus.check_ready())
+        .await
+        .expect("the broker answers");
     Arc::new(bus)
 }
 
@@ -55,37 +61,61 @@ impl BrokerHarness {
     pub async fn start(url: &str) -> Option<Self> {
         let mongo = Mongo::shared().await?;
         let database = Database::open_temporary().expect("a database");
-        let log = MongoBallots::connect(&mongo.url(&Uuid::now_v7().simple().to_string())).await.expect("it answers");
+        let log = MongoBallots::connect(&mongo.url(&Uuid::now_v7().simple().to_string()))
+            .await
+            .expect("it answers");
         Some(Self::with_log(url, database, Arc::new(log)).await)
     }
 
     /// Like [`Self::start`], with a log for only one process.
     pub async fn with_embedded_log(url: &str) -> Self {
         let database = Database::open_temporary().expect("a database");
-        let log = EmbeddedBallots::open(database.clone()).await.expect("tables");
+        let log = EmbeddedBallots::open(database.clone())
+            .await
+            .expect("tables");
         Self::with_log(url, database, Arc::new(log)).await
     }
 
     async fn with_log(url: &str, database: Database, ballots: Arc<dyn BallotLog>) -> Self {
         // Each further group costs several quorum queues. If tests share a process, the groups may be fixed already.
         let _ = set_ballot_groups(&[]);
-        let counters = Arc::new(EmbeddedCounterStore::open(database.clone()).await.expect("tables"));
+        let counters = Arc::new(
+            EmbeddedCounterStore::open(database.clone())
+                .await
+                .expect("tables"),
+        );
         let mut harness = Harness::with_stores(Stores { ballots, counters }, database, "").await;
         harness.config.gone_seconds = 10;
-        Self { harness, bus: connect(url).await, accepted: AtomicU64::new(0) }
+        Self {
+            harness,
+            bus: connect(url).await,
+            accepted: AtomicU64::new(0),
+        }
     }
 
     /// Starts a counting process that connects to the broker at this URL.
     pub async fn start_process(&self, url: &str) -> Process {
         let bus = connect(url).await;
         let log = FlakyLog::new(self.harness.stores.ballots.clone());
-        let stores = Stores { ballots: log.clone(), ..self.harness.stores.clone() };
+        let stores = Stores {
+            ballots: log.clone(),
+            ..self.harness.stores.clone()
+        };
         let mut context = self.harness.context.clone();
         context.bus = bus;
-        let (tally, stop) = (TallyService::new(&context, stores, &self.harness.config), CancellationToken::new());
+        let (tally, stop) = (
+            TallyService::new(&context, stores, &self.harness.config),
+            CancellationToken::new(),
+        );
         let (counted, config, stopped) = (tally.clone(), self.harness.config.clone(), stop.clone());
-        let counting = tokio::spawn(async move { tally::run_counting(&counted, &config, stopped).await });
-        Process { tally, log, stop, counting }
+        let counting =
+            tokio::spawn(async move { tally::run_counting(&counted, &config, stopped).await });
+        Process {
+            tally,
+            log,
+            stop,
+            counting,
+        }
     }
 
     /// Publishes a batch until it is confirmed, as ingest does.
@@ -99,15 +129,29 @@ impl BrokerHarness {
             Timestamp::now(),
             batch.body.clone(),
         );
-        let route = Route::Ballots { key: "votes.test".into(), group, index };
-        until("it is confirmed", LONG, || self.bus.publish(&route, message.clone())).await.expect("it is confirmed");
-        self.accepted.fetch_add(u64::from(decoded.header.ballots), Ordering::SeqCst);
+        let route = Route::Ballots {
+            key: "votes.test".into(),
+            group,
+            index,
+        };
+        until("it is confirmed", LONG, || {
+            self.bus.publish(&route, message.clone())
+        })
+        .await
+        .expect("it is confirmed");
+        self.accepted
+            .fetch_add(u64::from(decoded.header.ballots), Ordering::SeqCst);
     }
 
     /// Publishes a batch with one ballot.
     pub async fn publish_ballot(&self, index: usize) {
         let id = Uuid::now_v7().to_string();
-        self.publish(&VOTES, index, &self.harness.batch(&[(id.as_str(), "x", None)])).await;
+        self.publish(
+            &VOTES,
+            index,
+            &self.harness.batch(&[(id.as_str(), "x", None)]),
+        )
+        .await;
     }
 
     /// Publishes a beat, which confirms all earlier batches.
@@ -118,11 +162,24 @@ impl BrokerHarness {
     /// Audits the contest and checks that a settled audit is complete.
     pub async fn audit(&self, process: &Process) -> Audit {
         let accepted = self.accepted.load(Ordering::SeqCst);
-        let audit =
-            until("an audit", LONG, || process.tally.audit(&self.harness.contest.name)).await.expect("an audit");
-        assert!(!audit.settled || audit.accepted >= accepted, "settled, but {accepted} were accepted: {audit:?}");
-        assert!(!audit.settled || audit.accepted == audit.received, "settled, but incomplete: {audit:?}");
-        assert_eq!((audit.lost, audit.abandoned), (0, 0), "nothing was lost or given up: {audit:?}");
+        let audit = until("an audit", LONG, || {
+            process.tally.audit(&self.harness.contest.name)
+        })
+        .await
+        .expect("an audit");
+        assert!(
+            !audit.settled || audit.accepted >= accepted,
+            "settled, but {accepted} were accepted: {audit:?}"
+        );
+        assert!(
+            !audit.settled || audit.accepted == audit.received,
+            "settled, but incomplete: {audit:?}"
+        );
+        assert_eq!(
+            (audit.lost, audit.abandoned),
+            (0, 0),
+            "nothing was lost or given up: {audit:?}"
+        );
         audit
     }
 
@@ -130,7 +187,11 @@ impl BrokerHarness {
     pub async fn wait_until_settled(&self, process: &Process) -> Audit {
         let settled = until("a settled audit", 2 * LONG, async || {
             let audit = self.audit(process).await;
-            if audit.settled { Ok(audit) } else { Err(format!("{audit:?}")) }
+            if audit.settled {
+                Ok(audit)
+            } else {
+                Err(format!("{audit:?}"))
+            }
         });
         settled.await.expect("it settles")
     }
@@ -140,7 +201,9 @@ impl Process {
     /// Stops gracefully.
     pub async fn stop(self) {
         self.stop.cancel();
-        testkit::await_within("draining", LONG, self.counting).await.expect("no panic");
+        testkit::await_within("draining", LONG, self.counting)
+            .await
+            .expect("no panic");
     }
 
     /// Stops immediately, including its reports.
@@ -161,13 +224,29 @@ pub struct Relay {
 impl Relay {
     /// Forwards to the broker at this URL.
     pub async fn start(url: &str) -> Self {
-        let (credentials, target) = url.trim_start_matches("amqp://").split_once('@').expect("credentials");
+        let (credentials, target) = url
+            .trim_start_matches("amqp://")
+            .split_once('@')
+            .expect("credentials");
         let (address, vhost) = target.split_once('/').expect("a virtual host");
-        let listener = TcpListener::bind("127.0.0.1:0").await.expect("a port of loopback is free");
-        let own = listener.local_addr().expect("a bound listener has an address");
-        let (cut, open, address) = (watch::Sender::new(0), Arc::new(AtomicBool::new(true)), address.to_owned());
+        let listener = TcpListener::bind("127.0.0.1:0")
+            .await
+            .expect("a port of loopback is free");
+        let own = listener
+            .local_addr()
+            .expect("a bound listener has an address");
+        let (cut, open, address) = (
+            watch::Sender::new(0),
+            Arc::new(AtomicBool::new(true)),
+            address.to_owned(),
+        );
         let relaying = tokio::spawn(relay(listener, address, cut.subscribe(), open.clone()));
-        Self { url: format!("amqp://{credentials}@{own}/{vhost}"), cut, open, relaying }
+        Self {
+            url: format!("amqp://{credentials}@{own}/{vhost}"),
+            cut,
+            open,
+            relaying,
+        }
     }
 
     /// Cuts all connections without notifying either end.
@@ -187,12 +266,19 @@ impl Drop for Relay {
     }
 }
 
-async fn relay(listener: TcpListener, address: String, cut: watch::Receiver<u64>, open: Arc<AtomicBool>) {
+async fn relay(
+    listener: TcpListener,
+    address: String,
+    cut: watch::Receiver<u64>,
+    open: Arc<AtomicBool>,
+) {
     while let Ok((mut client, _)) = listener.accept().await {
         if !open.load(Ordering::SeqCst) {
             continue;
         }
-        let Ok(mut broker) = TcpStream::connect(&address).await else { continue };
+        let Ok(mut broker) = TcpStream::connect(&address).await else {
+            continue;
+        };
         let mut cut = cut.clone();
         cut.mark_unchanged();
         tokio::spawn(async move {

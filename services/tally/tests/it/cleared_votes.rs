@@ -16,9 +16,16 @@ async fn a_late_batch_stays_in_its_round_and_its_voter_votes_again(harness: Harn
         gate.round = second;
         Ok::<_, Infallible>(())
     };
-    let gate = harness.context.contest_records().change_gate(name, start).await.expect("a new round").gate;
-    let real =
-        harness.batch_with_header(&[("1", "real", Some("ana"))], |header| header.contest = second.name_log(name));
+    let gate = harness
+        .context
+        .contest_records()
+        .change_gate(name, start)
+        .await
+        .expect("a new round")
+        .gate;
+    let real = harness.batch_with_header(&[("1", "real", Some("ana"))], |header| {
+        header.contest = second.name_log(name)
+    });
     for batch in [real, late] {
         expect_counted(&harness.new_counter().count_batches(&[batch]).await);
     }
@@ -29,9 +36,21 @@ async fn a_late_batch_stays_in_its_round_and_its_voter_votes_again(harness: Harn
         .expect("an answer")
         .counts()
         .clone();
-    assert_eq!((counts.totals.counted, counts.counters.get("names\u{1f}real")), (1, Some(&1)));
+    assert_eq!(
+        (
+            counts.totals.counted,
+            counts.counters.get("names\u{1f}real")
+        ),
+        (1, Some(&1))
+    );
     assert!(!counts.counters.contains_key("names\u{1f}rehearsal"));
-    assert_eq!((harness.count_votes("rehearsal").await, harness.count_votes("real").await), (1, 0));
+    assert_eq!(
+        (
+            harness.count_votes("rehearsal").await,
+            harness.count_votes("real").await
+        ),
+        (1, 0)
+    );
 }
 
 on_both!("voters: {max_ballots: 1}\n": a_late_batch_stays_in_its_round_and_its_voter_votes_again);

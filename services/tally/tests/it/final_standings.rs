@@ -27,29 +27,80 @@ async fn standings_become_final_some_seconds_after_the_close() {
         expect_counted(&harness.new_counter().count_batches(&[batch]).await);
     }
     let (began, closed) = (Instant::now(), Timestamp::now());
-    let gate = Gate { steps: vec![GateStep { open: false, at: closed }], ..Gate::default() };
-    let standing =
-        async || harness.tally.read_standings_data(Arc::new(harness.contest.clone()), &gate).await.expect("standings");
+    let gate = Gate {
+        steps: vec![GateStep {
+            open: false,
+            at: closed,
+        }],
+        ..Gate::default()
+    };
+    let standing = async || {
+        harness
+            .tally
+            .read_standings_data(Arc::new(harness.contest.clone()), &gate)
+            .await
+            .expect("standings")
+    };
     let state = standing().await;
-    assert!(!state.is_final, "{}final already", mark_if_late(began, Duration::from_secs(5)));
-    assert!(state.status.settled, "{}not settled", mark_if_late(began, FIRST_AUDIT_TIMEOUT));
-    testkit::until("they are final", LONG, async || if standing().await.is_final { Ok(()) } else { Err("not yet") })
-        .await
-        .expect("they are final");
+    assert!(
+        !state.is_final,
+        "{}final already",
+        mark_if_late(began, Duration::from_secs(5))
+    );
+    assert!(
+        state.status.settled,
+        "{}not settled",
+        mark_if_late(began, FIRST_AUDIT_TIMEOUT)
+    );
+    testkit::until("they are final", LONG, async || {
+        if standing().await.is_final {
+            Ok(())
+        } else {
+            Err("not yet")
+        }
+    })
+    .await
+    .expect("they are final");
     assert!(Timestamp::now().duration_since(closed) >= SignedDuration::from_secs(5));
     // The standings stay final while the queues have messages of other contests.
-    let message = Message::binary(EVENT_TYPE, "1".to_owned(), "contests/other", Timestamp::now(), bytes::Bytes::new());
-    harness.context.bus.publish(&Route::Queue(&VOTES), message).await.expect("confirmed");
-    testkit::until("an audit sees it", LONG, async || if is_settled(&harness).await { Err("not yet") } else { Ok(()) })
+    let message = Message::binary(
+        EVENT_TYPE,
+        "1".to_owned(),
+        "contests/other",
+        Timestamp::now(),
+        bytes::Bytes::new(),
+    );
+    harness
+        .context
+        .bus
+        .publish(&Route::Queue(&VOTES), message)
         .await
-        .expect("an audit sees it");
+        .expect("confirmed");
+    testkit::until("an audit sees it", LONG, async || {
+        if is_settled(&harness).await {
+            Err("not yet")
+        } else {
+            Ok(())
+        }
+    })
+    .await
+    .expect("an audit sees it");
     let state = standing().await;
     assert!(state.status.settled && state.is_final);
     // After a new ballot, the standings are no longer final.
-    expect_counted(&harness.new_counter().count_batches(&[harness.batch(&[("b", "x", None)])]).await);
+    expect_counted(
+        &harness
+            .new_counter()
+            .count_batches(&[harness.batch(&[("b", "x", None)])])
+            .await,
+    );
     testkit::until("it is counted", LONG, async || {
         let state = standing().await;
-        if state.status.version == 3 && !state.is_final { Ok(()) } else { Err(format!("{:?}", state.status)) }
+        if state.status.version == 3 && !state.is_final {
+            Ok(())
+        } else {
+            Err(format!("{:?}", state.status))
+        }
     })
     .await
     .expect("it is counted, and not final");
@@ -65,15 +116,32 @@ async fn standings_are_not_final_while_an_ingest_does_not_know_of_the_close() {
     for batch in [harness.batch(&[("a", "x", None)]), harness.batch(&[])] {
         expect_counted(&harness.new_counter().count_batches(&[batch]).await);
     }
-    let gate = Gate { steps: vec![GateStep { open: false, at: Timestamp::now() }], ..Gate::default() };
+    let gate = Gate {
+        steps: vec![GateStep {
+            open: false,
+            at: Timestamp::now(),
+        }],
+        ..Gate::default()
+    };
     let close = |stored: &mut Gate| {
         *stored = gate.clone();
         Ok::<_, String>(())
     };
-    harness.context.contest_records().change_gate(&harness.contest.name, close).await.expect("changed");
+    harness
+        .context
+        .contest_records()
+        .change_gate(&harness.contest.name, close)
+        .await
+        .expect("changed");
     let report_stale_gates = async || {
         let read_at = Timestamp::now() - SignedDuration::from_mins(1);
-        let (signal, id) = (Signal::StaleGates { sender: Uuid::from_u128(5), read_at }, Uuid::now_v7());
+        let (signal, id) = (
+            Signal::StaleGates {
+                sender: Uuid::from_u128(5),
+                read_at,
+            },
+            Uuid::now_v7(),
+        );
         let message = Message::binary(
             Signal::EVENT_TYPE,
             id.to_string(),
@@ -81,18 +149,37 @@ async fn standings_are_not_final_while_an_ingest_does_not_know_of_the_close() {
             Timestamp::now(),
             bytes::Bytes::new(),
         );
-        harness.context.bus.publish(&Route::Queue(&VOTES), message).await.expect("confirmed");
+        harness
+            .context
+            .bus
+            .publish(&Route::Queue(&VOTES), message)
+            .await
+            .expect("confirmed");
     };
-    let standing =
-        async || harness.tally.read_standings_data(Arc::new(harness.contest.clone()), &gate).await.expect("standings");
+    let standing = async || {
+        harness
+            .tally
+            .read_standings_data(Arc::new(harness.contest.clone()), &gate)
+            .await
+            .expect("standings")
+    };
     for _ in 0..8 {
         report_stale_gates().await;
-        assert!(!standing().await.is_final, "an ingest does not know of the close");
+        assert!(
+            !standing().await.is_final,
+            "an ingest does not know of the close"
+        );
         tokio::time::sleep(Duration::from_secs(1)).await;
     }
-    testkit::until("they are final", LONG, async || if standing().await.is_final { Ok(()) } else { Err("not yet") })
-        .await
-        .expect("the ingest reads gates again, or is gone");
+    testkit::until("they are final", LONG, async || {
+        if standing().await.is_final {
+            Ok(())
+        } else {
+            Err("not yet")
+        }
+    })
+    .await
+    .expect("the ingest reads gates again, or is gone");
     stop.cancel();
     counting.await.expect("no panic");
 }
@@ -107,8 +194,17 @@ async fn standings_are_final_after_a_restart_while_another_contest_is_busy() {
     let log = FlakyLog::new(harness.stores.ballots.clone());
     let restarted = harness.with_log(log.clone());
     let (stop, other) = (CancellationToken::new(), definition("other", ""));
-    restarted.context.contest_records().put_definition(&other).await.expect("stored");
-    let (tally, config, ended) = (restarted.tally.clone(), restarted.config.clone(), stop.clone());
+    restarted
+        .context
+        .contest_records()
+        .put_definition(&other)
+        .await
+        .expect("stored");
+    let (tally, config, ended) = (
+        restarted.tally.clone(),
+        restarted.config.clone(),
+        stop.clone(),
+    );
     let counting = tokio::spawn(async move { tally::run_counting(&tally, &config, ended).await });
     // The other contest's batch stays in flight.
     log.block_calls("log_batches");
@@ -116,16 +212,49 @@ async fn standings_are_final_after_a_restart_while_another_contest_is_busy() {
         (header.contest, header.revision) = (other.name.clone(), other.revision());
     });
     let id = Uuid::now_v7().to_string();
-    let message = Message::binary(EVENT_TYPE, id, "contests/other", Timestamp::now(), batch.body);
-    restarted.context.bus.publish(&Route::Queue(&VOTES), message).await.expect("confirmed");
-    let is_in_flight = async || if log.count_calls("log_batches") > 0 { Ok(()) } else { Err("not yet") };
-    testkit::until("the batch is in flight", LONG, is_in_flight).await.expect("it is in flight");
+    let message = Message::binary(
+        EVENT_TYPE,
+        id,
+        "contests/other",
+        Timestamp::now(),
+        batch.body,
+    );
+    restarted
+        .context
+        .bus
+        .publish(&Route::Queue(&VOTES), message)
+        .await
+        .expect("confirmed");
+    let is_in_flight = async || {
+        if log.count_calls("log_batches") > 0 {
+            Ok(())
+        } else {
+            Err("not yet")
+        }
+    };
+    testkit::until("the batch is in flight", LONG, is_in_flight)
+        .await
+        .expect("it is in flight");
     let closed = Timestamp::now() - SignedDuration::from_mins(1);
-    let gate = Gate { steps: vec![GateStep { open: false, at: closed }], ..Gate::default() };
+    let gate = Gate {
+        steps: vec![GateStep {
+            open: false,
+            at: closed,
+        }],
+        ..Gate::default()
+    };
     testkit::until("they are final", Duration::from_secs(10), async || {
         let contest = Arc::new(restarted.contest.clone());
-        let state = restarted.tally.read_standings_data(contest, &gate).await.expect("standings");
-        if state.is_final { Ok(()) } else { Err(format!("{:?}", state.status)) }
+        let state = restarted
+            .tally
+            .read_standings_data(contest, &gate)
+            .await
+            .expect("standings");
+        if state.is_final {
+            Ok(())
+        } else {
+            Err(format!("{:?}", state.status))
+        }
     })
     .await
     .expect("they are final");
@@ -139,15 +268,25 @@ async fn standings_are_final_after_a_restart_while_another_contest_is_busy() {
 async fn standings_become_final_again_after_late_batches() {
     let harness = Harness::embedded("").await;
     let gate = Gate {
-        steps: vec![GateStep { open: false, at: Timestamp::now() - SignedDuration::from_mins(1) }],
+        steps: vec![GateStep {
+            open: false,
+            at: Timestamp::now() - SignedDuration::from_mins(1),
+        }],
         ..Gate::default()
     };
     let become_final = async |version| {
         testkit::until("they are final", LONG, async || {
-            let state =
-                harness.tally.read_standings_data(Arc::new(harness.contest.clone()), &gate).await.expect("standings");
+            let state = harness
+                .tally
+                .read_standings_data(Arc::new(harness.contest.clone()), &gate)
+                .await
+                .expect("standings");
             let right = state.is_final && state.status.settled && state.status.version == version;
-            if right { Ok(()) } else { Err(format!("{:?}, final: {}", state.status, state.is_final)) }
+            if right {
+                Ok(())
+            } else {
+                Err(format!("{:?}, final: {}", state.status, state.is_final))
+            }
         })
         .await
         .expect("they are final");
@@ -157,7 +296,12 @@ async fn standings_become_final_again_after_late_batches() {
         *stored = gate.clone();
         Ok::<_, String>(())
     };
-    harness.context.contest_records().change_gate(&harness.contest.name, close).await.expect("changed");
+    harness
+        .context
+        .contest_records()
+        .change_gate(&harness.contest.name, close)
+        .await
+        .expect("changed");
     // Each pass counts two batches: one with a ballot, and a beat.
     for version in [2, 4] {
         for batch in [harness.batch(&[("a", "x", None)]), harness.batch(&[])] {
@@ -176,7 +320,11 @@ async fn a_closed_contest_without_ballots_is_shown_as_final() {
     // If the first regular audit is not settled, the next one follows a minute later.
     testkit::until("it is final", LONG * 2, async || {
         let (_, shown) = served.get("").await;
-        if shown["final"] == true { Ok(()) } else { Err(shown.to_string()) }
+        if shown["final"] == true {
+            Ok(())
+        } else {
+            Err(shown.to_string())
+        }
     })
     .await
     .expect("it is final");

@@ -8,8 +8,8 @@ use std::{
 
 use async_trait::async_trait;
 use ballots::{
-    BallotCounts, BallotLog, Error, InFlightReport, IncomingBatch, KeyDigest, LedgerContest, LedgerSums, LogPage,
-    LogQuery, StoredEntry,
+    BallotCounts, BallotLog, Error, InFlightReport, IncomingBatch, KeyDigest, LedgerContest,
+    LedgerSums, LogPage, LogQuery, StoredEntry,
 };
 use contests::{BallotVerdict, LedgerEntry};
 use futures::stream::BoxStream;
@@ -36,7 +36,11 @@ struct State {
 
 impl FlakyLog {
     pub fn new(inner: Arc<dyn BallotLog>) -> Arc<Self> {
-        Arc::new(Self { inner, state: Mutex::default(), blocked: watch::Sender::default() })
+        Arc::new(Self {
+            inner,
+            state: Mutex::default(),
+            blocked: watch::Sender::default(),
+        })
     }
 
     /// Refuses these calls from now on. An empty `contest` means any.
@@ -76,16 +80,30 @@ impl FlakyLog {
         let mut state = self.state.lock();
         *state.calls.entry(call).or_default() += 1;
         assert!(state.panicking != Some(call), "{call} panics on purpose");
-        let refused = state.refused.iter().any(|(name, of)| *name == call && (of.is_empty() || of == contest));
-        if refused { Err(Error(format!("{call} is refused"))) } else { Ok(()) }
+        let refused = state
+            .refused
+            .iter()
+            .any(|(name, of)| *name == call && (of.is_empty() || of == contest));
+        if refused {
+            Err(Error(format!("{call} is refused")))
+        } else {
+            Ok(())
+        }
     }
 }
 
 #[async_trait]
 impl BallotLog for FlakyLog {
-    async fn log_batches(&self, batches: &[IncomingBatch<'_>]) -> Result<Vec<Vec<BallotVerdict>>, Error> {
+    async fn log_batches(
+        &self,
+        batches: &[IncomingBatch<'_>],
+    ) -> Result<Vec<Vec<BallotVerdict>>, Error> {
         self.check_call("log_batches", "")?;
-        self.blocked.subscribe().wait_for(|blocked| *blocked != Some("log_batches")).await.expect("the sender lives");
+        self.blocked
+            .subscribe()
+            .wait_for(|blocked| *blocked != Some("log_batches"))
+            .await
+            .expect("the sender lives");
         self.inner.log_batches(batches).await
     }
 
@@ -102,7 +120,11 @@ impl BallotLog for FlakyLog {
 
     async fn delete_round(&self, contest: &str, time: Duration) -> Result<bool, Error> {
         self.check_call("delete_round", contest)?;
-        self.blocked.subscribe().wait_for(|blocked| *blocked != Some("delete_round")).await.expect("the sender lives");
+        self.blocked
+            .subscribe()
+            .wait_for(|blocked| *blocked != Some("delete_round"))
+            .await
+            .expect("the sender lives");
 
         if self.state.lock().endless_round.as_deref() == Some(contest) {
             tokio::time::sleep(time).await;
@@ -111,7 +133,11 @@ impl BallotLog for FlakyLog {
         self.inner.delete_round(contest, time).await
     }
 
-    async fn forget_voter(&self, contest: &str, voter: &contests::forgetting::Forgetting) -> Result<u64, Error> {
+    async fn forget_voter(
+        &self,
+        contest: &str,
+        voter: &contests::forgetting::Forgetting,
+    ) -> Result<u64, Error> {
         self.check_call("forget_voter", contest)?;
         self.inner.forget_voter(contest, voter).await
     }
@@ -127,11 +153,19 @@ impl BallotLog for FlakyLog {
     }
 
     async fn write_entries(&self, entries: &[LedgerEntry]) -> Result<Vec<StoredEntry>, Error> {
-        self.blocked.subscribe().wait_for(|blocked| *blocked != Some("write_entries")).await.expect("the sender lives");
+        self.blocked
+            .subscribe()
+            .wait_for(|blocked| *blocked != Some("write_entries"))
+            .await
+            .expect("the sender lives");
         self.inner.write_entries(entries).await
     }
 
-    fn stream_entries<'a>(&'a self, contest: &str, after: Option<Uuid>) -> BoxStream<'a, Result<StoredEntry, Error>> {
+    fn stream_entries<'a>(
+        &'a self,
+        contest: &str,
+        after: Option<Uuid>,
+    ) -> BoxStream<'a, Result<StoredEntry, Error>> {
         self.inner.stream_entries(contest, after)
     }
 
@@ -145,10 +179,16 @@ impl BallotLog for FlakyLog {
         generation: u32,
         before: Timestamp,
     ) -> BoxStream<'a, Result<LedgerEntry, Error>> {
-        self.inner.stream_entries_by_durable_generation(contest, generation, before)
+        self.inner
+            .stream_entries_by_durable_generation(contest, generation, before)
     }
 
-    async fn mark_durable(&self, contest: &str, generation: u32, batches: &[Uuid]) -> Result<(), Error> {
+    async fn mark_durable(
+        &self,
+        contest: &str,
+        generation: u32,
+        batches: &[Uuid],
+    ) -> Result<(), Error> {
         self.inner.mark_durable(contest, generation, batches).await
     }
 
@@ -156,7 +196,11 @@ impl BallotLog for FlakyLog {
         self.inner.register_entries(entries).await
     }
 
-    async fn count_durable_entries(&self, contest: &str, generation: u32) -> Result<BTreeMap<u16, u64>, Error> {
+    async fn count_durable_entries(
+        &self,
+        contest: &str,
+        generation: u32,
+    ) -> Result<BTreeMap<u16, u64>, Error> {
         self.check_call("count_durable_entries", contest)?;
         self.inner.count_durable_entries(contest, generation).await
     }
@@ -180,11 +224,19 @@ impl BallotLog for FlakyLog {
         self.inner.query_log(contest, query).await
     }
 
-    async fn read_counted(&self, contest: &str, entries: &[&LedgerEntry]) -> Result<Vec<ballots::LoggedBallot>, Error> {
+    async fn read_counted(
+        &self,
+        contest: &str,
+        entries: &[&LedgerEntry],
+    ) -> Result<Vec<ballots::LoggedBallot>, Error> {
         self.inner.read_counted(contest, entries).await
     }
 
-    async fn find_decided(&self, contest: &str, id: &str) -> Result<Option<ballots::LoggedBallot>, Error> {
+    async fn find_decided(
+        &self,
+        contest: &str,
+        id: &str,
+    ) -> Result<Option<ballots::LoggedBallot>, Error> {
         self.inner.find_decided(contest, id).await
     }
 
@@ -197,8 +249,15 @@ impl BallotLog for FlakyLog {
         self.inner.sum_ledger(contest).await
     }
 
-    async fn sum_ballots_up_to(&self, contest: &str, producer: Uuid, number: u64) -> Result<u64, Error> {
-        self.inner.sum_ballots_up_to(contest, producer, number).await
+    async fn sum_ballots_up_to(
+        &self,
+        contest: &str,
+        producer: Uuid,
+        number: u64,
+    ) -> Result<u64, Error> {
+        self.inner
+            .sum_ballots_up_to(contest, producer, number)
+            .await
     }
 
     async fn delete_expired(&self, contest: &str, before: Timestamp) -> Result<u64, Error> {
@@ -221,7 +280,12 @@ impl BallotLog for FlakyLog {
         self.inner.withdraw_report(process).await
     }
 
-    async fn set_lease(&self, work: &str, holder: Uuid, time: std::time::Duration) -> Result<bool, Error> {
+    async fn set_lease(
+        &self,
+        work: &str,
+        holder: Uuid,
+        time: std::time::Duration,
+    ) -> Result<bool, Error> {
         self.check_call("set_lease", "")?;
         self.inner.set_lease(work, holder, time).await
     }

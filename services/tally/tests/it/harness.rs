@@ -55,7 +55,9 @@ pub type Cast<'a> = (&'a str, &'a str, Option<&'a str>);
 
 impl Harness {
     pub async fn embedded(voters: &str) -> Self {
-        Self::new(Kind::Embedded, voters).await.expect("embedded parts are always there")
+        Self::new(Kind::Embedded, voters)
+            .await
+            .expect("embedded parts are always there")
     }
 
     /// Returns `None`, with a message, if the servers are not installed. `settle_seconds` is 0, so counted entries are
@@ -64,14 +66,30 @@ impl Harness {
         let database = Database::open_temporary().expect("a database");
         let stores = match kind {
             Kind::Embedded => Stores {
-                ballots: Arc::new(EmbeddedBallots::open(database.clone()).await.expect("tables")),
-                counters: Arc::new(EmbeddedCounterStore::open(database.clone()).await.expect("tables")),
+                ballots: Arc::new(
+                    EmbeddedBallots::open(database.clone())
+                        .await
+                        .expect("tables"),
+                ),
+                counters: Arc::new(
+                    EmbeddedCounterStore::open(database.clone())
+                        .await
+                        .expect("tables"),
+                ),
             },
             Kind::Real => {
                 let (mongo, redis) = (Mongo::shared().await?, RedisCluster::shared().await?);
                 Stores {
-                    ballots: Arc::new(MongoBallots::connect(&mongo.url(&random_name())).await.expect("it answers")),
-                    counters: Arc::new(RedisCounterStore::connect(&redis.url()).await.expect("it answers")),
+                    ballots: Arc::new(
+                        MongoBallots::connect(&mongo.url(&random_name()))
+                            .await
+                            .expect("it answers"),
+                    ),
+                    counters: Arc::new(
+                        RedisCounterStore::connect(&redis.url())
+                            .await
+                            .expect("it answers"),
+                    ),
                 }
             }
         };
@@ -79,18 +97,42 @@ impl Harness {
     }
 
     pub async fn with_stores(stores: Stores, database: Database, voters: &str) -> Self {
-        let blobs = RecordedBlobs::new(Arc::new(EmbeddedBlobs::open(database.clone()).await.expect("tables")));
+        let blobs = RecordedBlobs::new(Arc::new(
+            EmbeddedBlobs::open(database.clone()).await.expect("tables"),
+        ));
         let records = Records::new(blobs.clone());
-        let states = Arc::new(EmbeddedStateStore::open(database.clone()).await.expect("tables"));
+        let states = Arc::new(
+            EmbeddedStateStore::open(database.clone())
+                .await
+                .expect("tables"),
+        );
         let bus = Arc::new(EmbeddedBus::open(database).await.expect("tables"));
         let access = Access::allow_local(records.clone(), Tenant::local());
         let context = Context::new("tally", bus, records, states, access);
         // Tests with real servers share the counters in Redis, so each needs its own contest.
         let contest = definition(&format!("c{}", &random_name()[..20]), voters);
-        context.contest_records().put_definition(&contest).await.expect("stored");
-        let config = Config { listen: None, sweep_seconds: 1, settle_seconds: 0, ..Config::default() };
+        context
+            .contest_records()
+            .put_definition(&contest)
+            .await
+            .expect("stored");
+        let config = Config {
+            listen: None,
+            sweep_seconds: 1,
+            settle_seconds: 0,
+            ..Config::default()
+        };
         let tally = TallyService::new(&context, stores.clone(), &config);
-        Self { tally, context, stores, blobs, contest, config, number: AtomicU64::new(0), ballots: AtomicU64::new(0) }
+        Self {
+            tally,
+            context,
+            stores,
+            blobs,
+            contest,
+            config,
+            number: AtomicU64::new(0),
+            ballots: AtomicU64::new(0),
+        }
     }
 
     /// Replaces the ballot log.
@@ -114,13 +156,21 @@ impl Harness {
     }
 
     /// Returns the next batch of the only producer.
-    pub fn batch_with_header(&self, casts: &[Cast<'_>], change: impl FnOnce(&mut BatchHeader)) -> DeliveredBatch {
+    pub fn batch_with_header(
+        &self,
+        casts: &[Cast<'_>],
+        change: impl FnOnce(&mut BatchHeader),
+    ) -> DeliveredBatch {
         let mut segments = Vec::new();
         for (id, name, voter) in casts {
             // If the contest limits the ballots per voter, every ballot needs a voter.
             let voter = voter.or(self.contest.voters.max_ballots.and(Some(id)));
             let values = vec![FieldValue::Text((*name).into()), FieldValue::Integer(3)];
-            let ballot = Ballot { id: Some((*id).into()), voter: voter.map(|voter| voter.to_owned().into()), values };
+            let ballot = Ballot {
+                id: Some((*id).into()),
+                voter: voter.map(|voter| voter.to_owned().into()),
+                values,
+            };
             append_single_ballot(&mut segments, "", Uuid::nil(), &ballot);
         }
         self.batch_of_segments(u32::try_from(casts.len()).expect("few"), &segments, change)
@@ -144,14 +194,18 @@ impl Harness {
             producer: Uuid::from_u128(7),
             number,
             ballots,
-            cumulative: self.ballots.fetch_add(ballots.into(), Ordering::Relaxed) + u64::from(ballots),
+            cumulative: self.ballots.fetch_add(ballots.into(), Ordering::Relaxed)
+                + u64::from(ballots),
             confirmed: number - 1,
             last: false,
             time: Timestamp::now(),
             fields: self.contest.field_headers(),
         };
         change(&mut header);
-        DeliveredBatch { group: &VOTES, body: Bytes::from(header.encode(segments)) }
+        DeliveredBatch {
+            group: &VOTES,
+            body: Bytes::from(header.encode(segments)),
+        }
     }
 
     /// Returns the sum over all slots, without cached values.
@@ -159,20 +213,35 @@ impl Harness {
         let gate = contests::Gate::default();
         let state = testkit::until("standings", LONG, || async {
             let uncached = TallyService::new(&self.context, self.stores.clone(), &self.config);
-            uncached.read_standings_data(Arc::new(self.contest.clone()), &gate).await
+            uncached
+                .read_standings_data(Arc::new(self.contest.clone()), &gate)
+                .await
         });
         state.await.expect("standings").counts().clone()
     }
 
     pub async fn count_votes(&self, name: &str) -> i64 {
-        self.read_counts().await.counters.get(&format!("names\u{1f}{name}")).copied().unwrap_or(0)
+        self.read_counts()
+            .await
+            .counters
+            .get(&format!("names\u{1f}{name}"))
+            .copied()
+            .unwrap_or(0)
     }
 
     /// Waits until ledger, log and counters agree.
     pub async fn expect_agreement(&self) {
         let verified = testkit::until("all agree", LONG, || async {
-            let verified = self.tally.verify(&self.contest.name, false).await.map_err(|e| e.to_string())?;
-            if verified.agrees { Ok(()) } else { Err(format!("{verified:?}")) }
+            let verified = self
+                .tally
+                .verify(&self.contest.name, false)
+                .await
+                .map_err(|e| e.to_string())?;
+            if verified.agrees {
+                Ok(())
+            } else {
+                Err(format!("{verified:?}"))
+            }
         });
         verified.await.expect("ledger, log and counters agree");
     }
@@ -182,17 +251,32 @@ impl Harness {
 #[track_caller]
 pub fn expect_counted(results: &[Result<(), CountError>]) {
     assert!(!results.is_empty(), "each batch has a result");
-    let errors: Vec<&CountError> = results.iter().filter_map(|result| result.as_ref().err()).collect();
+    let errors: Vec<&CountError> = results
+        .iter()
+        .filter_map(|result| result.as_ref().err())
+        .collect();
     let is_late = |error: &&CountError| {
         let signs = ["no answer within", "timed out", "took too long"];
         matches!(error, CountError::Retry(reason) if signs.iter().any(|sign| reason.contains(sign)))
     };
-    assert!(errors.is_empty(), "{}{errors:?}", if errors.iter().all(is_late) { TIMED_OUT } else { "" });
+    assert!(
+        errors.is_empty(),
+        "{}{errors:?}",
+        if errors.iter().all(is_late) {
+            TIMED_OUT
+        } else {
+            ""
+        }
+    );
 }
 
 /// Returns the mark of a time-out if a deadline of tally has passed, and otherwise an empty text.
 pub fn mark_if_late(began: Instant, limit: Duration) -> &'static str {
-    if began.elapsed() >= limit { TIMED_OUT } else { "" }
+    if began.elapsed() >= limit {
+        TIMED_OUT
+    } else {
+        ""
+    }
 }
 
 fn random_name() -> String {

@@ -27,8 +27,16 @@ const BATCHES: usize = 120;
 async fn create_producer() -> Harness {
     let database = Database::open_temporary().expect("a database");
     let stores = Stores {
-        ballots: Arc::new(EmbeddedBallots::open(database.clone()).await.expect("tables")),
-        counters: Arc::new(EmbeddedCounterStore::open(database.clone()).await.expect("tables")),
+        ballots: Arc::new(
+            EmbeddedBallots::open(database.clone())
+                .await
+                .expect("tables"),
+        ),
+        counters: Arc::new(
+            EmbeddedCounterStore::open(database.clone())
+                .await
+                .expect("tables"),
+        ),
     };
     Harness::with_stores(stores, database, "").await
 }
@@ -38,12 +46,28 @@ async fn publish(bus: &RabbitMqBus, producer: &Harness, first: usize, batches: u
         let ids: Vec<String> = (n * 10..n * 10 + 11).map(|id| id.to_string()).collect();
         let casts: Vec<_> = ids.iter().map(|id| (id.as_str(), "x", None)).collect();
         let last = n + 1 == BATCHES;
-        let body = producer.batch_with_header(&casts, |header| header.last = last).body;
-        let message = Message::binary(EVENT_TYPE, n.to_string(), &producer.contest.name, Timestamp::now(), body);
+        let body = producer
+            .batch_with_header(&casts, |header| header.last = last)
+            .body;
+        let message = Message::binary(
+            EVENT_TYPE,
+            n.to_string(),
+            &producer.contest.name,
+            Timestamp::now(),
+            body,
+        );
         let key: Arc<str> = format!("votes.{}", producer.contest.name).into();
-        let route = Route::Ballots { key, group: &VOTES, index: n % 3 };
+        let route = Route::Ballots {
+            key,
+            group: &VOTES,
+            index: n % 3,
+        };
         async move {
-            until("it is confirmed", LONG, || bus.publish(&route, message.clone())).await.expect("it is confirmed");
+            until("it is confirmed", LONG, || {
+                bus.publish(&route, message.clone())
+            })
+            .await
+            .expect("it is confirmed");
         }
     });
     join_all(publishing).await;
@@ -51,7 +75,11 @@ async fn publish(bus: &RabbitMqBus, producer: &Harness, first: usize, batches: u
 
 async fn get_json(url: &str, contest: &str, what: &str) -> Result<Value, String> {
     let url = format!("{url}/contests/{contest}/{what}");
-    let request = if what == "verify" { testkit::http().post(url) } else { testkit::http().get(url) };
+    let request = if what == "verify" {
+        testkit::http().post(url)
+    } else {
+        testkit::http().get(url)
+    };
     let answer = request.send().await.map_err(|e| e.to_string())?;
     let body = answer.text().await.map_err(|e| e.to_string())?;
     serde_json::from_str(&body).map_err(|e| format!("{e}: {body}"))
@@ -60,19 +88,30 @@ async fn get_json(url: &str, contest: &str, what: &str) -> Result<Value, String>
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "servers"]
 async fn ballots_count_once_although_processes_are_killed_and_paused() {
-    let (Some(broker), Some(redis), Some(mongo)) =
-        (testkit::RabbitMq::start(1).await, RedisCluster::shared().await, Mongo::start().await)
-    else {
+    let (Some(broker), Some(redis), Some(mongo)) = (
+        testkit::RabbitMq::start(1).await,
+        RedisCluster::shared().await,
+        Mongo::start().await,
+    ) else {
         return;
     };
     bootstrap::install_tls();
     let (folder, producer) = (Folder::new("records"), create_producer().await);
     let records = format!("file://{}", folder.path().display());
     let blobs = ObjectBlobs::open(&records, &Options::default()).expect("a folder");
-    ContestRecords::new(Arc::new(blobs)).put_definition(&producer.contest).await.expect("stored");
+    ContestRecords::new(Arc::new(blobs))
+        .put_definition(&producer.contest)
+        .await
+        .expect("stored");
     let amqp = broker.url(0);
-    let config = rabbitmq::Config { urls: vec![amqp.clone()], prefix: String::new(), name: "test".to_owned() };
-    let bus = RabbitMqBus::connect(config).await.expect("the broker answers");
+    let config = rabbitmq::Config {
+        urls: vec![amqp.clone()],
+        prefix: String::new(),
+        name: "test".to_owned(),
+    };
+    let bus = RabbitMqBus::connect(config)
+        .await
+        .expect("the broker answers");
     let (redis, database) = (redis.url(), mongo.url("marea"));
     let variables = [
         ("MAREA_AMQP", amqp.as_str()),
@@ -102,7 +141,11 @@ async fn ballots_count_once_although_processes_are_killed_and_paused() {
     let expected = (BATCHES * 10 + 1, BATCHES - 1);
     until("all are counted", 2 * LONG, || async {
         let standings = get_json(two.url(), contest, "standings").await?;
-        let of = |name: &str| standings["totals"][name].as_u64().and_then(|n| usize::try_from(n).ok());
+        let of = |name: &str| {
+            standings["totals"][name]
+                .as_u64()
+                .and_then(|n| usize::try_from(n).ok())
+        };
         if (of("counted"), of("duplicate")) == (Some(expected.0), Some(expected.1)) {
             Ok(())
         } else {
@@ -115,10 +158,16 @@ async fn ballots_count_once_although_processes_are_killed_and_paused() {
     // The killed process may still have batches until the broker notices that it is gone.
     let audit = until("the audit settles", 3 * LONG, || async {
         let audit = get_json(one.url(), contest, "audit").await?;
-        if audit["settled"] == Value::Bool(true) { Ok(audit) } else { Err(audit.to_string()) }
+        if audit["settled"] == Value::Bool(true) {
+            Ok(audit)
+        } else {
+            Err(audit.to_string())
+        }
     });
     let audit = audit.await.expect("the audit settles");
     assert_eq!(audit["received"], audit["accepted"], "{audit}");
-    let verified = get_json(one.url(), contest, "verify").await.expect("an answer");
+    let verified = get_json(one.url(), contest, "verify")
+        .await
+        .expect("an answer");
     assert_eq!(verified["agrees"], Value::Bool(true), "{verified}");
 }

@@ -30,7 +30,11 @@ impl Harness {
     /// Changes the contest's JSON, and stores the result as its current revision.
     async fn redefine(&mut self, change: impl FnOnce(&mut Value)) {
         self.contest = self.change_definition(change);
-        self.context.contest_records().put_definition(&self.contest).await.expect("stored");
+        self.context
+            .contest_records()
+            .put_definition(&self.contest)
+            .await
+            .expect("stored");
     }
 
     fn change_definition(&self, change: impl FnOnce(&mut Value)) -> Definition {
@@ -48,18 +52,35 @@ impl Harness {
     /// Counts a batch as versions before 0.7.0 did.
     async fn count_without_revision(&self, batch: DeliveredBatch) {
         let counter = self.new_counter();
-        let mut entry = counter.log_ballots(&[batch]).await.expect("logged").remove(0).expect("an entry");
-        entry.increments.retain(|increment| !increment.tally.starts_with('~'));
+        let mut entry = counter
+            .log_ballots(&[batch])
+            .await
+            .expect("logged")
+            .remove(0)
+            .expect("an entry");
+        entry
+            .increments
+            .retain(|increment| !increment.tally.starts_with('~'));
         let stored = counter.write_entries(&[entry]).await.expect("written");
-        counter.update_counters(stored, Timestamp::now() + SignedDuration::from_mins(1)).await.expect("counted");
+        counter
+            .update_counters(stored, Timestamp::now() + SignedDuration::from_mins(1))
+            .await
+            .expect("counted");
     }
 
     /// Reads the standings from a new replica. Fails if they are settled while a ranking is catching up.
     async fn read_standings(&self) -> Result<Standings, String> {
         let replica = TallyService::new(&self.context, self.stores.clone(), &self.config);
-        let data = replica.read_standings_data(Arc::new(self.contest.clone()), &Gate::default()).await;
-        let standings = data.map_err(|error| error.to_string())?.rank(<_>::default());
-        assert!(!(standings.settled && is_catching_up(&standings)), "{standings:?}");
+        let data = replica
+            .read_standings_data(Arc::new(self.contest.clone()), &Gate::default())
+            .await;
+        let standings = data
+            .map_err(|error| error.to_string())?
+            .rank(<_>::default());
+        assert!(
+            !(standings.settled && is_catching_up(&standings)),
+            "{standings:?}"
+        );
         Ok(standings)
     }
 
@@ -67,12 +88,23 @@ impl Harness {
     async fn wait_for_ranking(&self, tally: &str) -> String {
         let complete = testkit::until("the rankings have caught up", LONG, || async {
             let standings = self.read_standings().await?;
-            if is_catching_up(&standings) { Err(format!("{standings:?}")) } else { Ok(standings) }
+            if is_catching_up(&standings) {
+                Err(format!("{standings:?}"))
+            } else {
+                Ok(standings)
+            }
         });
         let ranking = &complete.await.expect("the rankings catch up").tallies[tally];
 
-        let mut words: Vec<String> = ranking.rows.iter().map(|row| row.key.concat() + &row.format_value()).collect();
-        for (name, ballots) in [("left_out", ranking.gaps.left_out), ("other_limit", ranking.gaps.other_limit)] {
+        let mut words: Vec<String> = ranking
+            .rows
+            .iter()
+            .map(|row| row.key.concat() + &row.format_value())
+            .collect();
+        for (name, ballots) in [
+            ("left_out", ranking.gaps.left_out),
+            ("other_limit", ranking.gaps.other_limit),
+        ] {
             words.extend((ballots > 0).then(|| format!("{name}={ballots}")));
         }
         words.join(" ")
@@ -80,12 +112,19 @@ impl Harness {
 
     async fn list_entries(&self) -> Vec<LedgerEntry> {
         let entries = self.stores.ballots.stream_entries(&self.contest.name, None);
-        entries.map_ok(|stored| stored.entry).try_collect().await.expect("the ledger")
+        entries
+            .map_ok(|stored| stored.entry)
+            .try_collect()
+            .await
+            .expect("the ledger")
     }
 }
 
 fn is_catching_up(standings: &Standings) -> bool {
-    standings.tallies.values().any(|ranking| ranking.gaps.catching_up.is_some())
+    standings
+        .tallies
+        .values()
+        .any(|ranking| ranking.gaps.catching_up.is_some())
 }
 
 fn add_total(contest: &mut Value) {
@@ -94,64 +133,150 @@ fn add_total(contest: &mut Value) {
 
 async fn a_late_tally_counts_each_earlier_ballot_once_on_any_replica(mut harness: Harness) {
     let first_revision = harness.contest.clone();
-    harness.count(harness.batch(&[("1", "a", None), ("2", "b", None)])).await;
-    harness.count(harness.batch(&[("1", "a", None), ("3", "a", None)])).await;
+    harness
+        .count(harness.batch(&[("1", "a", None), ("2", "b", None)]))
+        .await;
+    harness
+        .count(harness.batch(&[("1", "a", None), ("3", "a", None)]))
+        .await;
     let delayed = harness.batch(&[("4", "b", None)]);
     let before = harness.list_entries().await;
     harness.redefine(add_total).await;
 
     // A process has crashed between the ledger and the counters.
-    let supplement = Supplement::new(Addition::Tally("total".to_owned()), &harness.contest, &first_revision);
-    let rows = harness.stores.ballots.read_counted(&harness.contest.name, &[&before[1]]).await.expect("the log");
-    assert_eq!(rows.iter().map(|row| row.id.as_str()).collect::<Vec<_>>(), ["3"]);
-    let values = rows[0].values.iter().map(|(_, value)| value.clone()).collect();
-    let entry = supplement.create_entry(&before[1], &[CountedBallot { tenant: "", id: "3", values }]);
-    harness.new_counter().write_entries(&[entry]).await.expect("written");
+    let supplement = Supplement::new(
+        Addition::Tally("total".to_owned()),
+        &harness.contest,
+        &first_revision,
+    );
+    let rows = harness
+        .stores
+        .ballots
+        .read_counted(&harness.contest.name, &[&before[1]])
+        .await
+        .expect("the log");
+    assert_eq!(
+        rows.iter().map(|row| row.id.as_str()).collect::<Vec<_>>(),
+        ["3"]
+    );
+    let values = rows[0]
+        .values
+        .iter()
+        .map(|(_, value)| value.clone())
+        .collect();
+    let entry = supplement.create_entry(
+        &before[1],
+        &[CountedBallot {
+            tenant: "",
+            id: "3",
+            values,
+        }],
+    );
+    harness
+        .new_counter()
+        .write_entries(&[entry])
+        .await
+        .expect("written");
 
-    let progress = harness.read_standings().await.expect("standings").tallies["total"].gaps.catching_up;
-    assert_eq!(progress.map(|progress| (progress.done, progress.total)), Some((0, 3)));
+    let progress = harness.read_standings().await.expect("standings").tallies["total"]
+        .gaps
+        .catching_up;
+    assert_eq!(
+        progress.map(|progress| (progress.done, progress.total)),
+        Some((0, 3))
+    );
     harness.count(harness.batch(&[("5", "a", None)])).await;
     assert_eq!(harness.wait_for_ranking("total").await, "a9 b3");
 
     harness.count(delayed).await;
     assert_eq!(harness.wait_for_ranking("total").await, "a9 b6");
     harness.expect_agreement().await;
-    harness.tally.rebuild(&harness.contest.name).await.expect("rebuilt");
+    harness
+        .tally
+        .rebuild(&harness.contest.name)
+        .await
+        .expect("rebuilt");
     assert_eq!(harness.wait_for_ranking("total").await, "a9 b6");
 
     let after = harness.list_entries().await;
-    assert!(before.iter().all(|entry| after.contains(entry)), "entries never change");
-    let audit = harness.tally.audit(&harness.contest.name).await.expect("an audit");
-    assert_eq!((audit.totals.batches, audit.totals.counted, audit.producers.len()), (after.len() as u64, 5, 1));
+    assert!(
+        before.iter().all(|entry| after.contains(entry)),
+        "entries never change"
+    );
+    let audit = harness
+        .tally
+        .audit(&harness.contest.name)
+        .await
+        .expect("an audit");
+    assert_eq!(
+        (
+            audit.totals.batches,
+            audit.totals.counted,
+            audit.producers.len()
+        ),
+        (after.len() as u64, 5, 1)
+    );
 }
 
 async fn strikes_before_and_after_a_late_tally_apply_to_it(mut harness: Harness) {
-    harness.count(harness.batch(&[("1", "a", Some("trial")), ("2", "b", None), ("3", "c", None)])).await;
-    let voter = StrikeCommand { voter: Some("trial".to_owned()), ..StrikeCommand::default() };
+    harness
+        .count(harness.batch(&[
+            ("1", "a", Some("trial")),
+            ("2", "b", None),
+            ("3", "c", None),
+        ]))
+        .await;
+    let voter = StrikeCommand {
+        voter: Some("trial".to_owned()),
+        ..StrikeCommand::default()
+    };
     harness.count(harness.batch_of_strike(&voter)).await;
-    harness.redefine(|contest| contest["tallies"]["best"] = json!({ "by": ["name"], "best": "rank" })).await;
+    harness
+        .redefine(|contest| contest["tallies"]["best"] = json!({ "by": ["name"], "best": "rank" }))
+        .await;
     assert_eq!(harness.wait_for_ranking("best").await, "b3 c3");
 
     harness.count(harness.batch(&[("4", "d", None)])).await;
     for id in ["2", "4"] {
-        harness.count(harness.batch_of_strike(&strike_ballot(id, false))).await;
+        harness
+            .count(harness.batch_of_strike(&strike_ballot(id, false)))
+            .await;
     }
     assert_eq!(harness.wait_for_ranking("best").await, "c3");
 
-    harness.count(harness.batch_of_strike(&StrikeCommand { undo: true, ..voter })).await;
+    harness
+        .count(harness.batch_of_strike(&StrikeCommand {
+            undo: true,
+            ..voter
+        }))
+        .await;
     assert_eq!(harness.wait_for_ranking("best").await, "a3 c3");
     harness.expect_agreement().await;
 }
 
 async fn a_ranking_says_which_ballots_it_cannot_count(mut harness: Harness) {
     let expired = Timestamp::now() - SignedDuration::from_hours(48);
-    harness.count(harness.batch_with_header(&[("1", "a", None)], |header| header.time = expired)).await;
+    harness
+        .count(harness.batch_with_header(&[("1", "a", None)], |header| header.time = expired))
+        .await;
     let yesterday = expired + SignedDuration::from_hours(24);
-    assert_eq!(harness.stores.ballots.delete_expired(&harness.contest.name, yesterday).await.expect("deleted"), 1);
+    assert_eq!(
+        harness
+            .stores
+            .ballots
+            .delete_expired(&harness.contest.name, yesterday)
+            .await
+            .expect("deleted"),
+        1
+    );
     harness.count(harness.batch(&[("2", "a", None)])).await;
 
-    harness.redefine(|contest| contest["hidden"] = json!(["rank"])).await;
-    harness.count(harness.batch(&[("3", "b", None), ("4", "b", None)])).await;
+    harness
+        .redefine(|contest| contest["hidden"] = json!(["rank"]))
+        .await;
+    harness
+        .count(harness.batch(&[("3", "b", None), ("4", "b", None)]))
+        .await;
     harness
         .redefine(|contest| {
             add_total(contest);
@@ -161,13 +286,24 @@ async fn a_ranking_says_which_ballots_it_cannot_count(mut harness: Harness) {
         })
         .await;
 
-    assert_eq!(harness.wait_for_ranking("total").await, "a3 left_out=3 other_limit=4");
-    assert_eq!(harness.wait_for_ranking("towns").await, "left_out=4 other_limit=4");
-    assert_eq!(harness.wait_for_ranking("names").await, "a2 b2 other_limit=4");
+    assert_eq!(
+        harness.wait_for_ranking("total").await,
+        "a3 left_out=3 other_limit=4"
+    );
+    assert_eq!(
+        harness.wait_for_ranking("towns").await,
+        "left_out=4 other_limit=4"
+    );
+    assert_eq!(
+        harness.wait_for_ranking("names").await,
+        "a2 b2 other_limit=4"
+    );
 }
 
 async fn a_closed_round_of_an_earlier_version_changes_only_with_a_rebuild(mut harness: Harness) {
-    harness.count_without_revision(harness.batch(&[("1", "a", None), ("2", "b", None)])).await;
+    harness
+        .count_without_revision(harness.batch(&[("1", "a", None), ("2", "b", None)]))
+        .await;
 
     // An earlier version adds the tally, and the contest closes.
     harness.contest = harness.change_definition(|contest| {
@@ -175,16 +311,34 @@ async fn a_closed_round_of_an_earlier_version_changes_only_with_a_rebuild(mut ha
         contest["open"] = json!({ "to": "2020-01-01T00:00:00Z" });
     });
     let records = harness.context.contest_records();
-    records.put_definition(&harness.contest).await.expect("stored");
+    records
+        .put_definition(&harness.contest)
+        .await
+        .expect("stored");
     let marker = format!("_contests/{}/recount", harness.contest.name);
-    blobs::Blobs::delete(&*harness.blobs, &marker).await.expect("deleted");
-    harness.count_without_revision(harness.batch(&[("3", "a", None)])).await;
+    blobs::Blobs::delete(&*harness.blobs, &marker)
+        .await
+        .expect("deleted");
+    harness
+        .count_without_revision(harness.batch(&[("3", "a", None)]))
+        .await;
 
     assert_eq!(harness.wait_for_ranking("total").await, "a3");
-    let verified = harness.tally.verify(&harness.contest.name, false).await.expect("compared");
-    assert_eq!((verified.agrees, verified.gaps), (false, [("total".to_owned(), 2)].into()));
+    let verified = harness
+        .tally
+        .verify(&harness.contest.name, false)
+        .await
+        .expect("compared");
+    assert_eq!(
+        (verified.agrees, verified.gaps),
+        (false, [("total".to_owned(), 2)].into())
+    );
 
-    harness.tally.rebuild(&harness.contest.name).await.expect("rebuilt");
+    harness
+        .tally
+        .rebuild(&harness.contest.name)
+        .await
+        .expect("rebuilt");
     let standings = harness.read_standings().await.expect("standings");
     assert!(!is_catching_up(&standings), "the rebuild has waited");
     assert_eq!(harness.wait_for_ranking("total").await, "a6 b3");
@@ -194,19 +348,37 @@ async fn a_closed_round_of_an_earlier_version_changes_only_with_a_rebuild(mut ha
 #[tokio::test(flavor = "multi_thread")]
 async fn a_wider_limit_is_reported_only_if_the_earlier_one_has_refused_a_ballot() {
     let mut harness = Harness::embedded("voters: {max_ballots: 1}").await;
-    harness.count(harness.batch(&[("1", "a", Some("ana"))])).await;
-    harness.redefine(|contest| contest["voters"]["max_ballots"] = json!(2)).await;
-    harness.count(harness.batch(&[("2", "b", Some("bo")), ("3", "b", Some("bo")), ("4", "b", Some("bo"))])).await;
+    harness
+        .count(harness.batch(&[("1", "a", Some("ana"))]))
+        .await;
+    harness
+        .redefine(|contest| contest["voters"]["max_ballots"] = json!(2))
+        .await;
+    harness
+        .count(harness.batch(&[
+            ("2", "b", Some("bo")),
+            ("3", "b", Some("bo")),
+            ("4", "b", Some("bo")),
+        ]))
+        .await;
     assert_eq!(harness.wait_for_ranking("names").await, "b2 a1");
 
-    harness.redefine(|contest| contest["voters"]["max_ballots"] = json!(3)).await;
-    assert_eq!(harness.wait_for_ranking("names").await, "b2 a1 other_limit=2");
+    harness
+        .redefine(|contest| contest["voters"]["max_ballots"] = json!(3))
+        .await;
+    assert_eq!(
+        harness.wait_for_ranking("names").await,
+        "b2 a1 other_limit=2"
+    );
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_tally_that_this_version_adds_counts_the_ballots_of_an_earlier_one_even_after_the_close() {
+async fn a_tally_that_this_version_adds_counts_the_ballots_of_an_earlier_one_even_after_the_close()
+{
     let mut harness = Harness::embedded("open: {to: 2020-01-01T00:00:00Z}").await;
-    harness.count_without_revision(harness.batch(&[("1", "a", None), ("2", "a", None)])).await;
+    harness
+        .count_without_revision(harness.batch(&[("1", "a", None), ("2", "a", None)]))
+        .await;
     harness.redefine(add_total).await;
     assert_eq!(harness.wait_for_ranking("total").await, "a6");
 }

@@ -9,8 +9,10 @@ fn all_missing_settings_are_named_at_once() {
     let output = command.output().expect("started");
 
     let error = String::from_utf8_lossy(&output.stderr);
-    let named: Vec<_> =
-        error.lines().filter_map(|line| line.strip_prefix("  the setting `")?.split('`').next()).collect();
+    let named: Vec<_> = error
+        .lines()
+        .filter_map(|line| line.strip_prefix("  the setting `")?.split('`').next())
+        .collect();
     assert_eq!(named, ["blobs", "amqp", "redis", "mongo"], "{error}");
     assert_eq!(output.status.code(), Some(2));
 }

@@ -14,9 +14,19 @@ use crate::{
 
 async fn store_count(harness: &Harness, contest: &str, producer: u128) {
     let producer = Uuid::from_u128(producer);
-    let count =
-        AcceptedCount { producer, ballots: 1, confirmed: 1, ballots_up_to_confirmed: 1, time: Timestamp::now() };
-    harness.context.contest_records().put_accepted(contest, &count, CountSource::Producer).await.expect("stored");
+    let count = AcceptedCount {
+        producer,
+        ballots: 1,
+        confirmed: 1,
+        ballots_up_to_confirmed: 1,
+        time: Timestamp::now(),
+    };
+    harness
+        .context
+        .contest_records()
+        .put_accepted(contest, &count, CountSource::Producer)
+        .await
+        .expect("stored");
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -26,10 +36,20 @@ async fn quiet_contests_are_not_audited_again_until_one_loses_a_ballot() {
     let harness = harness.with_log(log.clone());
     for number in 0..10 {
         let contest = definition(&format!("c{number}"), "");
-        harness.context.contest_records().put_definition(&contest).await.expect("stored");
+        harness
+            .context
+            .contest_records()
+            .put_definition(&contest)
+            .await
+            .expect("stored");
         let batch = harness.batch_with_header(&[("a", "x", None)], |header| {
             (header.contest, header.revision) = (contest.name.clone(), contest.revision());
-            (header.number, header.cumulative, header.confirmed, header.last) = (1, 1, 0, true);
+            (
+                header.number,
+                header.cumulative,
+                header.confirmed,
+                header.last,
+            ) = (1, 1, 0, true);
         });
         expect_counted(&harness.new_counter().count_batches(&[batch]).await);
         store_count(&harness, &contest.name, 7).await;
@@ -46,7 +66,11 @@ async fn quiet_contests_are_not_audited_again_until_one_loses_a_ballot() {
         let mut requests = harness.blobs.take_requests();
         requests.retain(|request| !request.starts_with("get _organized/"));
         let is_cheap = sums == 1 && requests == ["list _accepted/", "list _contests/"];
-        if is_cheap { Ok(()) } else { Err(format!("{sums} sums, {requests:?}")) }
+        if is_cheap {
+            Ok(())
+        } else {
+            Err(format!("{sums} sums, {requests:?}"))
+        }
     })
     .await
     .expect("it reads none");
@@ -55,7 +79,10 @@ async fn quiet_contests_are_not_audited_again_until_one_loses_a_ballot() {
     store_count(&harness, "c3", 8).await;
     harness.tally.audit_all().await.expect("audited");
     log.refuse_calls("sum_ledger", "");
-    let standings = harness.tally.read_standings_data(Arc::new(definition("c3", "")), &Gate::default()).await;
+    let standings = harness
+        .tally
+        .read_standings_data(Arc::new(definition("c3", "")), &Gate::default())
+        .await;
     let status = standings.expect("standings").status;
     assert_eq!((status.lost, status.settled), (1, false));
 }

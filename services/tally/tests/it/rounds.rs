@@ -24,8 +24,15 @@ fn soon() -> Timestamp {
 }
 
 async fn log_entries(harness: &Harness, delivered: &[DeliveredBatch]) -> Vec<LedgerEntry> {
-    let logged = harness.new_counter().log_ballots(delivered).await.expect("logged");
-    logged.into_iter().map(|logged| logged.expect("it fits")).collect()
+    let logged = harness
+        .new_counter()
+        .log_ballots(delivered)
+        .await
+        .expect("logged");
+    logged
+        .into_iter()
+        .map(|logged| logged.expect("it fits"))
+        .collect()
 }
 
 async fn count_all(harness: &Harness, delivered: &[DeliveredBatch]) {
@@ -40,9 +47,17 @@ async fn a_crash_after_any_step_counts_once(harness: Harness) {
         if crash_after >= 1 {
             let entries = log_entries(&harness, &batch).await;
             if crash_after >= 2 {
-                let stored = harness.new_counter().write_entries(&entries).await.expect("written");
+                let stored = harness
+                    .new_counter()
+                    .write_entries(&entries)
+                    .await
+                    .expect("written");
                 if crash_after >= 3 {
-                    harness.new_counter().update_counters(stored, soon()).await.expect("counted");
+                    harness
+                        .new_counter()
+                        .update_counters(stored, soon())
+                        .await
+                        .expect("counted");
                 }
             }
         }
@@ -52,20 +67,33 @@ async fn a_crash_after_any_step_counts_once(harness: Harness) {
             expect_counted(&done);
         }
         assert_eq!(harness.count_votes("x").await, crash_after + 1);
-        assert_eq!(harness.read_counts().await.totals.duplicate, u64::try_from(crash_after + 1).expect("small"));
+        assert_eq!(
+            harness.read_counts().await.totals.duplicate,
+            u64::try_from(crash_after + 1).expect("small")
+        );
     }
     harness.expect_agreement().await;
 }
 
 async fn a_batch_handled_concurrently_counts_once(harness: Harness) {
-    let casts: Vec<(String, String)> = (0..50).map(|n| (n.to_string(), format!("v{}", n % 10))).collect();
-    let casts: Vec<_> = casts.iter().map(|(id, voter)| (id.as_str(), "x", Some(voter.as_str()))).collect();
+    let casts: Vec<(String, String)> = (0..50)
+        .map(|n| (n.to_string(), format!("v{}", n % 10)))
+        .collect();
+    let casts: Vec<_> = casts
+        .iter()
+        .map(|(id, voter)| (id.as_str(), "x", Some(voter.as_str())))
+        .collect();
     let batch = [harness.batch(&casts)];
     let replicas: Vec<_> = (0..4).map(|_| harness.new_replica()).collect();
-    let done = join_all(replicas.iter().map(|counter| counter.count_batches(&batch))).await.concat();
+    let done = join_all(replicas.iter().map(|counter| counter.count_batches(&batch)))
+        .await
+        .concat();
     expect_counted(&done);
     let totals = harness.read_counts().await.totals;
-    assert_eq!((totals.batches, totals.counted, totals.over_limit), (1, 20, 30));
+    assert_eq!(
+        (totals.batches, totals.counted, totals.over_limit),
+        (1, 20, 30)
+    );
     harness.expect_agreement().await;
 }
 
@@ -76,18 +104,32 @@ async fn ids_count_once_in_one_batch_and_in_several(harness: Harness) {
     count_all(&harness, &[retry, first]).await;
     let counts = harness.read_counts().await;
     let totals = counts.totals;
-    assert_eq!((totals.counted, totals.duplicate, totals.conflicting), (3, 3, 1));
+    assert_eq!(
+        (totals.counted, totals.duplicate, totals.conflicting),
+        (3, 3, 1)
+    );
     // Both batches were in one round, so either `b` may count. The sum is the same: 3 votes, and a rank of 3 for each.
-    let of_tallies = counts.counters.iter().filter(|(name, _)| name.starts_with(char::is_alphabetic));
+    let of_tallies = counts
+        .counters
+        .iter()
+        .filter(|(name, _)| name.starts_with(char::is_alphabetic));
     assert_eq!(of_tallies.map(|(_, amount)| amount).sum::<i64>(), 3 + 9);
     assert_eq!(totals.received(), 6);
     harness.expect_agreement().await;
 }
 
 async fn a_voter_cannot_exceed_the_limit_with_concurrent_ballots(harness: Harness) {
-    let batches: Vec<_> = (0..6).map(|n| [harness.batch(&[(&format!("i{n}"), "x", Some("v"))])]).collect();
+    let batches: Vec<_> = (0..6)
+        .map(|n| [harness.batch(&[(&format!("i{n}"), "x", Some("v"))])])
+        .collect();
     let replicas: Vec<_> = (0..6).map(|_| harness.new_replica()).collect();
-    join_all(replicas.iter().zip(&batches).map(|(counter, batch)| counter.count_batches(batch))).await;
+    join_all(
+        replicas
+            .iter()
+            .zip(&batches)
+            .map(|(counter, batch)| counter.count_batches(batch)),
+    )
+    .await;
     let totals = harness.read_counts().await.totals;
     assert_eq!((totals.counted, totals.over_limit), (2, 4));
     for batch in &batches {
@@ -102,17 +144,33 @@ async fn a_process_that_was_paused_does_not_count_a_durable_entry_again(harness:
     let batch = [harness.batch(&[("a", "x", None)])];
     let entries = log_entries(&harness, &batch).await;
     let until = Timestamp::now();
-    let stored = harness.new_counter().write_entries(&entries).await.expect("written");
+    let stored = harness
+        .new_counter()
+        .write_entries(&entries)
+        .await
+        .expect("written");
     let mut forgotten = 0;
-    testkit::until("it is settled and forgotten", crate::harness::LONG, || async {
-        let swept = harness.tally.sweep(true).await.map_err(|e| e.to_string())?;
-        if swept.forgotten > 0 { Ok(swept) } else { Err(format!("{swept:?}")) }
-    })
+    testkit::until(
+        "it is settled and forgotten",
+        crate::harness::LONG,
+        || async {
+            let swept = harness.tally.sweep(true).await.map_err(|e| e.to_string())?;
+            if swept.forgotten > 0 {
+                Ok(swept)
+            } else {
+                Err(format!("{swept:?}"))
+            }
+        },
+    )
     .await
     .map(|swept| forgotten = swept.forgotten)
     .expect("it is settled and forgotten");
     assert_eq!(forgotten, 1);
-    let done = harness.new_counter().update_counters(stored, until).await.expect("an answer");
+    let done = harness
+        .new_counter()
+        .update_counters(stored, until)
+        .await
+        .expect("an answer");
     assert!(matches!(done[..], [Err(CountError::Retry(_))]), "{done:?}");
     count_all(&harness, &batch).await;
     assert_eq!(harness.count_votes("x").await, 1);

@@ -30,21 +30,40 @@ on_both! {
 }
 
 pub async fn is_settled(harness: &Harness) -> bool {
-    harness.tally.audit(&harness.contest.name).await.expect("an audit").settled
+    harness
+        .tally
+        .audit(&harness.contest.name)
+        .await
+        .expect("an audit")
+        .settled
 }
 
 /// Waits until the contest is settled, or no longer settled.
 async fn wait_until_settled_is(harness: &Harness, wanted: bool) {
-    testkit::until("the contest is settled, or not any more", LONG, async || {
-        if is_settled(harness).await == wanted { Ok(()) } else { Err(format!("settled is not {wanted}")) }
-    })
+    testkit::until(
+        "the contest is settled, or not any more",
+        LONG,
+        async || {
+            if is_settled(harness).await == wanted {
+                Ok(())
+            } else {
+                Err(format!("settled is not {wanted}"))
+            }
+        },
+    )
     .await
     .expect("it becomes so in time");
 }
 
 fn message(harness: &Harness, body: bytes::Bytes) -> Message {
     let subject = format!("contests/{}", harness.contest.name);
-    Message::binary(EVENT_TYPE, Uuid::now_v7().to_string(), &subject, Timestamp::now(), body)
+    Message::binary(
+        EVENT_TYPE,
+        Uuid::now_v7().to_string(),
+        &subject,
+        Timestamp::now(),
+        body,
+    )
 }
 
 async fn a_beat_does_not_settle_while_batches_wait_or_are_delayed(harness: Harness) {
@@ -54,32 +73,68 @@ async fn a_beat_does_not_settle_while_batches_wait_or_are_delayed(harness: Harne
     assert!(is_settled(&harness).await);
     // The next batch is accepted, but no process consumes it yet.
     let message = message(&harness, harness.batch(&[("b", "x", None)]).body);
-    harness.context.bus.publish(&Route::Delayed(Delay::S1, &VOTES), message).await.expect("confirmed");
+    harness
+        .context
+        .bus
+        .publish(&Route::Delayed(Delay::S1, &VOTES), message)
+        .await
+        .expect("confirmed");
     testkit::until("its delay is over", LONG, async || {
-        let audit = harness.tally.audit(&harness.contest.name).await.map_err(|e| e.to_string())?;
-        assert!(!audit.settled && audit.in_flight.at_most.is_none(), "{audit:?}");
-        let waiting = harness.context.bus.queue_depth(VOTES.name).await.map_err(|e| e.to_string())?.ready;
-        if waiting == 1 { Ok(()) } else { Err("it is delayed".to_owned()) }
+        let audit = harness
+            .tally
+            .audit(&harness.contest.name)
+            .await
+            .map_err(|e| e.to_string())?;
+        assert!(
+            !audit.settled && audit.in_flight.at_most.is_none(),
+            "{audit:?}"
+        );
+        let waiting = harness
+            .context
+            .bus
+            .queue_depth(VOTES.name)
+            .await
+            .map_err(|e| e.to_string())?
+            .ready;
+        if waiting == 1 {
+            Ok(())
+        } else {
+            Err("it is delayed".to_owned())
+        }
     })
     .await
     .expect("its delay is over");
     let gate = Gate::default();
-    let state = harness.tally.read_standings_data(Arc::new(harness.contest.clone()), &gate).await.expect("standings");
+    let state = harness
+        .tally
+        .read_standings_data(Arc::new(harness.contest.clone()), &gate)
+        .await
+        .expect("standings");
     assert!(!state.status.settled);
     let stop = CancellationToken::new();
     let counting = {
         let (tally, config, stop) = (harness.tally.clone(), harness.config.clone(), stop.clone());
         tokio::spawn(async move { tally::run_counting(&tally, &config, stop).await })
     };
-    testkit::until(
-        "it is counted",
-        LONG,
-        async || if harness.count_votes("x").await == 2 { Ok(()) } else { Err("not yet") },
-    )
+    testkit::until("it is counted", LONG, async || {
+        if harness.count_votes("x").await == 2 {
+            Ok(())
+        } else {
+            Err("not yet")
+        }
+    })
     .await
     .expect("it is counted");
-    assert!(!is_settled(&harness).await, "its producer's next beat is missing");
-    expect_counted(&harness.new_counter().count_batches(&[harness.batch(&[])]).await);
+    assert!(
+        !is_settled(&harness).await,
+        "its producer's next beat is missing"
+    );
+    expect_counted(
+        &harness
+            .new_counter()
+            .count_batches(&[harness.batch(&[])])
+            .await,
+    );
     wait_until_settled_is(&harness, true).await;
     stop.cancel();
     counting.await.expect("no panic");
@@ -87,23 +142,50 @@ async fn a_beat_does_not_settle_while_batches_wait_or_are_delayed(harness: Harne
 
 async fn standings_are_not_settled_while_the_counters_lag_behind_the_ledger(harness: Harness) {
     let batch = [harness.batch(&[("a", "x", None)])];
-    let entry = harness.new_counter().log_ballots(&batch).await.expect("logged").remove(0).expect("it fits");
-    let stored = harness.new_counter().write_entries(&[entry]).await.expect("written");
-    expect_counted(&harness.new_counter().count_batches(&[harness.batch(&[])]).await);
+    let entry = harness
+        .new_counter()
+        .log_ballots(&batch)
+        .await
+        .expect("logged")
+        .remove(0)
+        .expect("it fits");
+    let stored = harness
+        .new_counter()
+        .write_entries(&[entry])
+        .await
+        .expect("written");
+    expect_counted(
+        &harness
+            .new_counter()
+            .count_batches(&[harness.batch(&[])])
+            .await,
+    );
     assert!(is_settled(&harness).await, "the ledger has all");
     let standing = async || {
         let definition = Arc::new(harness.contest.clone());
-        let state = harness.tally.read_standings_data(definition, &Gate::default()).await.expect("standings");
+        let state = harness
+            .tally
+            .read_standings_data(definition, &Gate::default())
+            .await
+            .expect("standings");
         (state.status, state.counts().totals.counted)
     };
     // Simulates a crash between ledger and counters.
     let (StandingsStatus { settled, .. }, counted) = standing().await;
     assert_eq!((settled, counted), (false, 0));
     let soon = Timestamp::now() + SignedDuration::from_secs(60);
-    harness.new_counter().update_counters(stored, soon).await.expect("counted");
+    harness
+        .new_counter()
+        .update_counters(stored, soon)
+        .await
+        .expect("counted");
     testkit::until("it is settled", LONG, async || {
         let (StandingsStatus { settled, .. }, counted) = standing().await;
-        if (settled, counted) == (true, 1) { Ok(()) } else { Err(format!("{settled} {counted}")) }
+        if (settled, counted) == (true, 1) {
+            Ok(())
+        } else {
+            Err(format!("{settled} {counted}"))
+        }
     })
     .await
     .expect("it is settled");
@@ -114,23 +196,39 @@ async fn standings_are_not_settled_while_the_counters_lag_behind_the_ledger(harn
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "servers"]
 async fn batches_of_other_processes_keep_a_contest_from_settling() {
-    let Some(harness) = Harness::new(Kind::Real, "").await else { return };
-    expect_counted(&harness.new_counter().count_batches(&[harness.batch(&[])]).await);
+    let Some(harness) = Harness::new(Kind::Real, "").await else {
+        return;
+    };
+    expect_counted(
+        &harness
+            .new_counter()
+            .count_batches(&[harness.batch(&[])])
+            .await,
+    );
     wait_until_settled_is(&harness, true).await;
     let name = harness.contest.name.clone();
     let report_of = |number: u64, last: Option<u64>| InFlightReport {
         process: Uuid::from_u128(99),
         times_caught_up: number,
         check: number,
-        busy_contests: last.map(|last| BTreeMap::from([(name.clone(), last)])).unwrap_or_default(),
+        busy_contests: last
+            .map(|last| BTreeMap::from([(name.clone(), last)]))
+            .unwrap_or_default(),
         busy_since: last
-            .map(|last| BTreeMap::from([(name.clone(), if last == number { 0 } else { number + 1 })]))
+            .map(|last| {
+                BTreeMap::from([(name.clone(), if last == number { 0 } else { number + 1 })])
+            })
             .unwrap_or_default(),
         ..InFlightReport::default()
     };
     let log = &harness.stores.ballots;
-    log.publish_report(&report_of(1, None)).await.expect("an answer");
-    assert!(!is_settled(&harness).await, "a silent process may have batches in flight");
+    log.publish_report(&report_of(1, None))
+        .await
+        .expect("an answer");
+    assert!(
+        !is_settled(&harness).await,
+        "a silent process may have batches in flight"
+    );
     let expect_with_reports = async |is_busy: bool, wanted: bool| {
         let finished = CancellationToken::new();
         let reporting = async {
@@ -157,7 +255,9 @@ async fn batches_of_other_processes_keep_a_contest_from_settling() {
     };
     expect_with_reports(true, false).await;
     expect_with_reports(false, true).await;
-    log.withdraw_report(Uuid::from_u128(99)).await.expect("an answer");
+    log.withdraw_report(Uuid::from_u128(99))
+        .await
+        .expect("an answer");
     wait_until_settled_is(&harness, true).await;
 }
 
@@ -172,25 +272,47 @@ async fn standings_are_served_while_the_log_does_not_answer() {
     }
     let standing = async || {
         let definition = Arc::new(harness.contest.clone());
-        harness.tally.read_standings_data(definition, &Gate::default()).await
+        harness
+            .tally
+            .read_standings_data(definition, &Gate::default())
+            .await
     };
     let began = Instant::now();
     let status = standing().await.expect("standings").status;
-    assert!(status.settled, "{}not settled", mark_if_late(began, FIRST_AUDIT_TIMEOUT));
+    assert!(
+        status.settled,
+        "{}not settled",
+        mark_if_late(began, FIRST_AUDIT_TIMEOUT)
+    );
     for call in ["sum_ledger", "list_contests"] {
         log.refuse_calls(call, "");
     }
-    testkit::until("it is not known any more whether it is settled", LONG, async || {
-        let state = standing().await.expect("standings are served");
-        if state.status.settled { Err("settled") } else { Ok(()) }
-    })
+    testkit::until(
+        "it is not known any more whether it is settled",
+        LONG,
+        async || {
+            let state = standing().await.expect("standings are served");
+            if state.status.settled {
+                Err("settled")
+            } else {
+                Ok(())
+            }
+        },
+    )
     .await
     .expect("standings are served");
-    assert_eq!(standing().await.expect("standings").counts().totals.counted, 1);
+    assert_eq!(
+        standing().await.expect("standings").counts().totals.counted,
+        1
+    );
     log.answer_again();
     testkit::until("it is settled again", LONG, async || {
         let state = standing().await.expect("standings");
-        if state.status.settled { Ok(()) } else { Err("not settled") }
+        if state.status.settled {
+            Ok(())
+        } else {
+            Err("not settled")
+        }
     })
     .await
     .expect("it is settled again");
@@ -202,10 +324,19 @@ async fn concurrent_callers_share_one_reading_of_the_ledger() {
     let mut harness = Harness::embedded("").await;
     let log = FlakyLog::new(harness.stores.ballots.clone());
     harness = harness.with_log(log.clone());
-    expect_counted(&harness.new_counter().count_batches(&[harness.batch(&[("a", "x", None)])]).await);
+    expect_counted(
+        &harness
+            .new_counter()
+            .count_batches(&[harness.batch(&[("a", "x", None)])])
+            .await,
+    );
     let began = Instant::now();
     let gate = Gate::default();
-    let standing = || harness.tally.read_standings_data(Arc::new(harness.contest.clone()), &gate);
+    let standing = || {
+        harness
+            .tally
+            .read_standings_data(Arc::new(harness.contest.clone()), &gate)
+    };
     join_all((0..200).map(|_| standing())).await;
     join_all((0..200).map(|_| harness.tally.audit(&harness.contest.name))).await;
     let seconds = usize::try_from(began.elapsed().as_secs()).expect("few");
@@ -221,10 +352,24 @@ async fn a_contest_that_cannot_be_swept_does_not_affect_others() {
     let log = FlakyLog::new(harness.stores.ballots.clone());
     harness = harness.with_log(log.clone());
     let batch = [harness.batch(&[("a", "x", None)])];
-    let entry = harness.new_counter().log_ballots(&batch).await.expect("logged").remove(0).expect("it fits");
+    let entry = harness
+        .new_counter()
+        .log_ballots(&batch)
+        .await
+        .expect("logged")
+        .remove(0)
+        .expect("it fits");
     // Sorted before the other contest.
-    let bad = contests::LedgerEntry { batch: Uuid::now_v7(), contest: "a".to_owned(), ..entry.clone() };
-    harness.new_counter().write_entries(&[bad, entry]).await.expect("written");
+    let bad = contests::LedgerEntry {
+        batch: Uuid::now_v7(),
+        contest: "a".to_owned(),
+        ..entry.clone()
+    };
+    harness
+        .new_counter()
+        .write_entries(&[bad, entry])
+        .await
+        .expect("written");
     log.refuse_calls("count_durable_entries", "a");
     assert!(harness.tally.sweep(true).await.is_err());
     assert_eq!(harness.count_votes("x").await, 1);
@@ -235,12 +380,25 @@ async fn contests_are_audited_without_requests() {
     let harness = Harness::embedded("").await;
     let flaky = FlakyLog::new(harness.stores.ballots.clone());
     let harness = harness.with_log(flaky.clone());
-    expect_counted(&harness.new_counter().count_batches(&[harness.batch(&[("a", "x", None)])]).await);
+    expect_counted(
+        &harness
+            .new_counter()
+            .count_batches(&[harness.batch(&[("a", "x", None)])])
+            .await,
+    );
     let stop = CancellationToken::new();
     let (tally, config, ended) = (harness.tally.clone(), harness.config.clone(), stop.clone());
     let running = tokio::spawn(async move { tally::run_counting(&tally, &config, ended).await });
-    let audited = || async { if flaky.count_calls("sum_ledger") > 0 { Ok(()) } else { Err("not yet") } };
-    testkit::until("an audit", LONG, audited).await.expect("it is made");
+    let audited = || async {
+        if flaky.count_calls("sum_ledger") > 0 {
+            Ok(())
+        } else {
+            Err("not yet")
+        }
+    };
+    testkit::until("an audit", LONG, audited)
+        .await
+        .expect("it is made");
     stop.cancel();
     running.await.expect("it ends");
 }

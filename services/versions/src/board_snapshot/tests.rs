@@ -6,7 +6,8 @@ use std::{
 use jiff::{SignedDuration, Timestamp};
 use task_model::{Tenant, TenantName};
 use version_board::{
-    ControllerKind, HistoryEntry, Name, PodCounts, Release, ReportSource, RunningWorkload, ServiceHistory,
+    ControllerKind, HistoryEntry, Name, PodCounts, Release, ReportSource, RunningWorkload,
+    ServiceHistory,
 };
 
 use super::{BoardInput, BoardSnapshot};
@@ -34,10 +35,27 @@ fn environment(place: usize) -> Name {
 
 fn history(service: usize) -> KnownHistory {
     let mut history = ServiceHistory::default();
-    for (place, release) in (0..ENVIRONMENTS).flat_map(|place| (0..RELEASES).map(move |release| (place, release))) {
-        let (by, link) = (Some("Ada".to_owned()), Some(format!("https://ci.example/{service}/{release}")));
-        let (at, release) = (time(release * 3_600 + place), Some(Release::of_image(&image(service, release))));
-        history.insert(environment(place), HistoryEntry { at, release, by, link, source: ReportSource::Pipeline });
+    for (place, release) in
+        (0..ENVIRONMENTS).flat_map(|place| (0..RELEASES).map(move |release| (place, release)))
+    {
+        let (by, link) = (
+            Some("Ada".to_owned()),
+            Some(format!("https://ci.example/{service}/{release}")),
+        );
+        let (at, release) = (
+            time(release * 3_600 + place),
+            Some(Release::of_image(&image(service, release))),
+        );
+        history.insert(
+            environment(place),
+            HistoryEntry {
+                at,
+                release,
+                by,
+                link,
+                source: ReportSource::Pipeline,
+            },
+        );
     }
     KnownHistory::new(1, &history)
 }
@@ -55,7 +73,13 @@ fn observe(place: usize) -> ObservedEnvironment {
             images: [image(service, release).into()].into(),
             is_main_image_known: true,
             has_images_of_pods: false,
-            pods: PodCounts { desired: 3, desired_updated: 3, total: 3, updated: 3, ready: 3 },
+            pods: PodCounts {
+                desired: 3,
+                desired_updated: 3,
+                total: 3,
+                updated: 3,
+                ready: 3,
+            },
             is_observed: true,
             stall: None,
             is_progressing: false,
@@ -64,7 +88,11 @@ fn observe(place: usize) -> ObservedEnvironment {
             incomplete_since: None,
             trial: None,
         };
-        let key = WorkloadKey { namespace: "shop".into(), name: name.into(), kind: ControllerKind::Deployment };
+        let key = WorkloadKey {
+            namespace: "shop".into(),
+            name: name.into(),
+            kind: ControllerKind::Deployment,
+        };
         observed.set_workload(key, workload, time(0));
     }
     observed
@@ -78,7 +106,13 @@ fn compute(
     let mut owners = NamespaceOwners::new(true);
     owners.replace_tenants(vec![], vec![]);
     let deadline = SignedDuration::from_mins(10);
-    let input = BoardInput { tenant, services: Some(services), environments, owners: &owners, deadline };
+    let input = BoardInput {
+        tenant,
+        services: Some(services),
+        environments,
+        owners: &owners,
+        deadline,
+    };
     input.compute(time(RELEASES * 3_600), 0)
 }
 
@@ -87,15 +121,25 @@ fn a_large_board_is_computed_fast_in_little_memory() {
     testkit::require_linux!("measuring memory");
     let read_memory = || testkit::processes::read_memory(std::process::id(), "VmRSS") << 10;
     let before = read_memory();
-    let services = (0..SERVICES).map(|n| (format!("service-{n}").parse().unwrap(), history(n))).collect();
-    let environments: Vec<_> = (0..ENVIRONMENTS).map(|place| (environment(place), Some(observe(place)))).collect();
+    let services = (0..SERVICES)
+        .map(|n| (format!("service-{n}").parse().unwrap(), history(n)))
+        .collect();
+    let environments: Vec<_> = (0..ENVIRONMENTS)
+        .map(|place| (environment(place), Some(observe(place))))
+        .collect();
     let tenant = Tenant::local().name;
     let began = Instant::now();
     let snapshot = compute(&tenant, &services, &environments);
     let took = began.elapsed();
     let memory = read_memory().saturating_sub(before);
     assert_eq!(snapshot.board.services.len(), SERVICES);
-    assert!(snapshot.board.services.iter().all(|row| row.cells.len() == ENVIRONMENTS));
+    assert!(
+        snapshot
+            .board
+            .services
+            .iter()
+            .all(|row| row.cells.len() == ENVIRONMENTS)
+    );
     // Unoptimized code takes many times as long.
     let limit = Duration::from_millis(if cfg!(debug_assertions) { 5_000 } else { 50 });
     testkit::compare_speed("computing a large board", took, limit);
@@ -106,24 +150,45 @@ fn a_large_board_is_computed_fast_in_little_memory() {
 fn changes_appear_after_the_clock_was_set_back() {
     let snapshot = compute(&Tenant::local().name, &BTreeMap::new(), &[]);
     let (now, changes) = (snapshot.at, snapshot.changes);
-    assert!(snapshot.is_current(now, changes + 1), "many changes at once are collected");
+    assert!(
+        snapshot.is_current(now, changes + 1),
+        "many changes at once are collected"
+    );
     assert!(!snapshot.is_current(now - SignedDuration::from_hours(1), changes + 1));
 }
 
 #[test]
 fn a_row_has_no_environments_of_other_services() {
-    let names: Vec<Name> = ["checkout", "payments"].map(|name| name.parse().unwrap()).to_vec();
+    let names: Vec<Name> = ["checkout", "payments"]
+        .map(|name| name.parse().unwrap())
+        .to_vec();
     let services = names.iter().map(|name| {
         let mut history = ServiceHistory::default();
         let preview = format!("preview-of-{name}").parse().unwrap();
         let release = Some(Release::of_image("shop/web:1"));
-        let entry = HistoryEntry { at: time(0), release, by: None, link: None, source: ReportSource::Pipeline };
+        let entry = HistoryEntry {
+            at: time(0),
+            release,
+            by: None,
+            link: None,
+            source: ReportSource::Pipeline,
+        };
         history.insert(preview, entry);
         (name.clone(), KnownHistory::new(1, &history))
     });
-    let (services, owners, tenant) = (services.collect(), NamespaceOwners::new(true), Tenant::local().name);
+    let (services, owners, tenant) = (
+        services.collect(),
+        NamespaceOwners::new(true),
+        Tenant::local().name,
+    );
     let deadline = SignedDuration::from_mins(10);
-    let input = BoardInput { tenant: &tenant, services: Some(&services), environments: &[], owners: &owners, deadline };
+    let input = BoardInput {
+        tenant: &tenant,
+        services: Some(&services),
+        environments: &[],
+        owners: &owners,
+        deadline,
+    };
     input.visit_rows(|row| assert_eq!(row.environments.len(), 1, "{}", row.name));
     assert_eq!(input.compute(time(1), 0).board.environments.len(), 2);
 }

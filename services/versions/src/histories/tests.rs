@@ -17,7 +17,10 @@ const INVALID: &str = "_versions/shop/search/000000000001";
 const REPLACE_BYTES_BY_TEXT: &str = "UPDATE blobs SET body = 'text' WHERE key = ?1";
 
 fn checkout() -> ServiceKey {
-    ServiceKey { tenant: "shop".parse().unwrap(), service: "checkout".parse().unwrap() }
+    ServiceKey {
+        tenant: "shop".parse().unwrap(),
+        service: "checkout".parse().unwrap(),
+    }
 }
 
 /// Reports to another process that a version was deployed in this hour.
@@ -26,10 +29,20 @@ async fn report(blobs: Arc<dyn Blobs>, hour: i64) -> ReportEffect {
 }
 
 async fn report_to(histories: &Histories, hour: i64) -> ReportEffect {
-    let release = Some(Release { version: Some(hour.to_string()), ..Release::default() });
+    let release = Some(Release {
+        version: Some(hour.to_string()),
+        ..Release::default()
+    });
     let at = Timestamp::from_second(1_700_000_000 + 3_600 * hour).unwrap();
-    let entry = HistoryEntry { at, release, by: None, link: None, source: ReportSource::Pipeline };
-    let insert = |history: &mut ServiceHistory| history.insert("pro".parse().unwrap(), entry.clone());
+    let entry = HistoryEntry {
+        at,
+        release,
+        by: None,
+        link: None,
+        source: ReportSource::Pipeline,
+    };
+    let insert =
+        |history: &mut ServiceHistory| history.insert("pro".parse().unwrap(), entry.clone());
     histories.change(&checkout(), insert).await.unwrap()
 }
 
@@ -37,7 +50,13 @@ async fn report_to(histories: &Histories, hour: i64) -> ReportEffect {
 fn find_version(histories: &Histories) -> Option<String> {
     let (summaries, key) = (histories.summaries(), checkout());
     let known = summaries.get(&key.tenant)?.get(&key.service)?;
-    known.summary.wanted(&"pro".parse().unwrap())?.release.as_ref()?.version.clone()
+    known
+        .summary
+        .wanted(&"pro".parse().unwrap())?
+        .release
+        .as_ref()?
+        .version
+        .clone()
 }
 
 /// Moment at which another process reports version 2.
@@ -76,7 +95,12 @@ impl Blobs for ContestedBlobs {
         self.inner.get(key).await
     }
 
-    async fn list(&self, prefix: &str, after: Option<&str>, limit: usize) -> Result<Vec<BlobEntry>, Error> {
+    async fn list(
+        &self,
+        prefix: &str,
+        after: Option<&str>,
+        limit: usize,
+    ) -> Result<Vec<BlobEntry>, Error> {
         self.inner.list(prefix, after, limit).await
     }
 
@@ -87,18 +111,33 @@ impl Blobs for ContestedBlobs {
 
 /// Reports version 1 while another process reports version 2, which is newer.
 async fn report_against(rival: RivalReport) -> ReportEffect {
-    let inner = EmbeddedBlobs::open(Database::open_temporary().unwrap()).await.unwrap();
-    report(Arc::new(ContestedBlobs { inner, rival: Mutex::new(Some(rival)) }), 1).await
+    let inner = EmbeddedBlobs::open(Database::open_temporary().unwrap())
+        .await
+        .unwrap();
+    report(
+        Arc::new(ContestedBlobs {
+            inner,
+            rival: Mutex::new(Some(rival)),
+        }),
+        1,
+    )
+    .await
 }
 
 #[tokio::test]
 async fn an_old_report_that_loses_a_race_is_late() {
-    assert_eq!(report_against(RivalReport::BeforeCreate).await, ReportEffect::Late);
+    assert_eq!(
+        report_against(RivalReport::BeforeCreate).await,
+        ReportEffect::Late
+    );
 }
 
 #[tokio::test]
 async fn a_report_that_was_stored_before_a_newer_one_was_current() {
-    assert_eq!(report_against(RivalReport::AfterCreate).await, ReportEffect::Current);
+    assert_eq!(
+        report_against(RivalReport::AfterCreate).await,
+        ReportEffect::Current
+    );
 }
 
 #[tokio::test]
@@ -106,19 +145,31 @@ async fn a_change_is_returned_after_another_history_could_not_be_read() {
     let database = Database::open_temporary().unwrap();
     let blobs = Arc::new(EmbeddedBlobs::open(database.clone()).await.unwrap());
     let store = HistoryStore::new(blobs.clone());
-    let outcome = store.create_next(&checkout(), 0, &ServiceHistory::default()).await.unwrap();
+    let outcome = store
+        .create_next(&checkout(), 0, &ServiceHistory::default())
+        .await
+        .unwrap();
     assert_eq!(outcome, CreateOutcome::Created);
     blobs.put(INVALID, Bytes::new()).await.unwrap();
-    database.write_statement(|tx| tx.execute(REPLACE_BYTES_BY_TEXT, [INVALID])).await.unwrap();
+    database
+        .write_statement(|tx| tx.execute(REPLACE_BYTES_BY_TEXT, [INVALID]))
+        .await
+        .unwrap();
 
     let histories = Histories::new(store);
     // The reads have no fixed order, and the first error ends them.
     let read_one = || async {
         let failed = histories.refresh().await;
         assert!(matches!(failed, Err(Error::Unavailable(_))), "{failed:?}");
-        if histories.summaries().is_empty() { Err("only the invalid one was read") } else { Ok(()) }
+        if histories.summaries().is_empty() {
+            Err("only the invalid one was read")
+        } else {
+            Ok(())
+        }
     };
-    testkit::until("the valid history", Duration::from_secs(60), read_one).await.unwrap();
+    testkit::until("the valid history", Duration::from_secs(60), read_one)
+        .await
+        .unwrap();
     blobs.put(INVALID, Bytes::new()).await.unwrap();
     assert!(histories.refresh().await.unwrap());
     assert!(!histories.refresh().await.unwrap());
@@ -126,14 +177,21 @@ async fn a_change_is_returned_after_another_history_could_not_be_read() {
 
 #[tokio::test]
 async fn reports_after_the_restore_of_an_older_backup_are_shown() {
-    let blobs = Arc::new(EmbeddedBlobs::open(Database::open_temporary().unwrap()).await.unwrap());
+    let blobs = Arc::new(
+        EmbeddedBlobs::open(Database::open_temporary().unwrap())
+            .await
+            .unwrap(),
+    );
     let histories = Histories::new(HistoryStore::new(blobs.clone()));
     for hour in 1..=3 {
         report_to(&histories, hour).await;
     }
     let restore_first = async || {
         for number in 2..=3 {
-            blobs.delete(&format!("_versions/shop/checkout/{number:012}")).await.unwrap();
+            blobs
+                .delete(&format!("_versions/shop/checkout/{number:012}"))
+                .await
+                .unwrap();
         }
     };
     restore_first().await;
@@ -150,11 +208,18 @@ async fn reports_after_the_restore_of_an_older_backup_are_shown() {
 
 #[tokio::test]
 async fn services_leave_the_board_when_another_process_deletes_their_histories() {
-    let blobs = Arc::new(EmbeddedBlobs::open(Database::open_temporary().unwrap()).await.unwrap());
+    let blobs = Arc::new(
+        EmbeddedBlobs::open(Database::open_temporary().unwrap())
+            .await
+            .unwrap(),
+    );
     let histories = Histories::new(HistoryStore::new(blobs.clone()));
     report_to(&histories, 1).await;
     assert!(!histories.refresh().await.unwrap());
-    HistoryStore::new(blobs).delete_tenant(&checkout().tenant).await.unwrap();
+    HistoryStore::new(blobs)
+        .delete_tenant(&checkout().tenant)
+        .await
+        .unwrap();
     assert!(histories.refresh().await.unwrap());
     assert_eq!(find_version(&histories), None);
     assert!(!histories.refresh().await.unwrap());

@@ -29,11 +29,23 @@ impl Blobs for LossyBlobs {
 
     async fn get(&self, key: &str) -> Result<Option<Bytes>, Error> {
         let is_lost = key.starts_with(task_records::VERSION_HISTORIES)
-            && self.lost_reads.fetch_update(Relaxed, Relaxed, |left| left.checked_sub(1)).is_ok();
-        if is_lost { Ok(None) } else { self.inner.get(key).await }
+            && self
+                .lost_reads
+                .fetch_update(Relaxed, Relaxed, |left| left.checked_sub(1))
+                .is_ok();
+        if is_lost {
+            Ok(None)
+        } else {
+            self.inner.get(key).await
+        }
     }
 
-    async fn list(&self, prefix: &str, after: Option<&str>, limit: usize) -> Result<Vec<BlobEntry>, Error> {
+    async fn list(
+        &self,
+        prefix: &str,
+        after: Option<&str>,
+        limit: usize,
+    ) -> Result<Vec<BlobEntry>, Error> {
         self.inner.list(prefix, after, limit).await
     }
 
@@ -43,18 +55,29 @@ impl Blobs for LossyBlobs {
 }
 
 async fn open_store(lost_reads: usize) -> HistoryStore {
-    let inner = EmbeddedBlobs::open(Database::open_temporary().unwrap()).await.unwrap();
-    HistoryStore::new(Arc::new(LossyBlobs { inner, lost_reads: lost_reads.into() }))
+    let inner = EmbeddedBlobs::open(Database::open_temporary().unwrap())
+        .await
+        .unwrap();
+    HistoryStore::new(Arc::new(LossyBlobs {
+        inner,
+        lost_reads: lost_reads.into(),
+    }))
 }
 
 fn checkout() -> ServiceKey {
-    ServiceKey { tenant: "shop".parse().unwrap(), service: "checkout".parse().unwrap() }
+    ServiceKey {
+        tenant: "shop".parse().unwrap(),
+        service: "checkout".parse().unwrap(),
+    }
 }
 
 /// Stores a history, and reads it while the store loses reads.
 async fn read_history(lost_reads: usize) -> Result<(u64, ServiceHistory), Error> {
     let store = open_store(lost_reads).await;
-    let outcome = store.create_next(&checkout(), 0, &ServiceHistory::default()).await.unwrap();
+    let outcome = store
+        .create_next(&checkout(), 0, &ServiceHistory::default())
+        .await
+        .unwrap();
     assert_eq!(outcome, CreateOutcome::Created);
     store.read_last(&checkout()).await
 }
@@ -83,7 +106,10 @@ async fn a_number_is_taken_only_by_a_different_history() {
         (1, &other, CreateOutcome::Created),
         (0, &one, CreateOutcome::Overtaken),
     ] {
-        assert_eq!(store.create_next(&key, last, history).await.unwrap(), expected);
+        assert_eq!(
+            store.create_next(&key, last, history).await.unwrap(),
+            expected
+        );
     }
     assert_eq!(store.read_last(&key).await.unwrap(), (2, other));
 }

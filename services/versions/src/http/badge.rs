@@ -63,14 +63,25 @@ pub async fn show_badge(
     Query(query): Query<BadgeQuery>,
     headers: HeaderMap,
 ) -> Result<Response, HttpError> {
-    let tenant = versions.find_badge_tenant(&headers, query.tenant.as_deref()).await?;
-    let asked = query.environment.as_deref().map(parse_environment).transpose()?;
+    let tenant = versions
+        .find_badge_tenant(&headers, query.tenant.as_deref())
+        .await?;
+    let asked = query
+        .environment
+        .as_deref()
+        .map(parse_environment)
+        .transpose()?;
     versions.await_first_state().await?;
     let row = versions.find_row(&tenant, &service)?;
     let environment = asked.or_else(|| versions.find_last_environment(&row));
-    let title = environment.iter().fold(service.to_string(), |title, name| format!("{title} {name}"));
+    let title = environment
+        .iter()
+        .fold(service.to_string(), |title, name| format!("{title} {name}"));
     let cell = environment.and_then(|name| row.cells.get(&name));
-    let headers = [(header::CONTENT_TYPE, "image/svg+xml"), (header::CACHE_CONTROL, "no-cache")];
+    let headers = [
+        (header::CONTENT_TYPE, "image/svg+xml"),
+        (header::CACHE_CONTROL, "no-cache"),
+    ];
     Ok((headers, draw_badge(&title, cell)).into_response())
 }
 
@@ -78,20 +89,31 @@ impl Versions {
     /// Returns the last environment of the settings that has the service, else any other one.
     fn find_last_environment(&self, row: &ServiceRow) -> Option<Name> {
         let configured = self.0.parts.iter().rev().map(|part| &part.name);
-        configured.chain(row.cells.keys()).find(|name| row.cells.contains_key(*name)).cloned()
+        configured
+            .chain(row.cells.keys())
+            .find(|name| row.cells.contains_key(*name))
+            .cloned()
     }
 
     /// Returns the caller's tenant. Without a token, returns the named one if its badges are public.
-    async fn find_badge_tenant(&self, headers: &HeaderMap, named: Option<&str>) -> Result<TenantName, HttpError> {
-        let token =
-            single_header(headers, header::AUTHORIZATION.as_str())?.map(|value| value.to_str().unwrap_or("not text"));
+    async fn find_badge_tenant(
+        &self,
+        headers: &HeaderMap,
+        named: Option<&str>,
+    ) -> Result<TenantName, HttpError> {
+        let token = single_header(headers, header::AUTHORIZATION.as_str())?
+            .map(|value| value.to_str().unwrap_or("not text"));
         match self.0.context.access.authenticate(token).await {
             Ok(caller) => {
                 caller.require_scope(Scope::Read)?;
                 Ok(caller.tenant.name.clone())
             }
             Err(AccessError::Missing) => {
-                let public = self.0.public_badges.iter().find(|tenant| Some(tenant.as_str()) == named);
+                let public = self
+                    .0
+                    .public_badges
+                    .iter()
+                    .find(|tenant| Some(tenant.as_str()) == named);
                 public.cloned().ok_or_else(|| AccessError::Missing.into())
             }
             Err(error) => Err(error.into()),
@@ -135,6 +157,12 @@ fn shorten(text: &str) -> String {
 
 /// Escapes markup, and replaces the characters that XML does not allow in any form.
 fn escape_xml(text: &str) -> String {
-    let text = text.replace(|c: char| c.is_control() || matches!(c, '\u{fffe}' | '\u{ffff}'), "\u{fffd}");
-    text.replace('&', "&amp;").replace('<', "&lt;").replace('>', "&gt;").replace('"', "&quot;")
+    let text = text.replace(
+        |c: char| c.is_control() || matches!(c, '\u{fffe}' | '\u{ffff}'),
+        "\u{fffd}",
+    );
+    text.replace('&', "&amp;")
+        .replace('<', "&lt;")
+        .replace('>', "&gt;")
+        .replace('"', "&quot;")
 }

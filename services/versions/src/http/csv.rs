@@ -5,17 +5,19 @@ use version_board::{Name, VersionBoard, VersionCell};
 #[cfg(test)]
 mod tests;
 
-const HEADER: &str =
-    "service,environment,state,version,wanted,commit,ready,desired,by,at,behind_releases,behind_days,text,link\r\n";
+const HEADER: &str = "service,environment,state,version,wanted,commit,ready,desired,by,at,behind_releases,behind_days,text,link\r\n";
 
 /// Encodes a board.
 pub fn encode_board(board: &VersionBoard) -> String {
     let mut csv = HEADER.to_owned();
     for row in &board.services {
-        let in_order =
-            board.environments.iter().filter_map(|column| Some((&column.name, row.cells.get(&column.name)?)));
+        let in_order = board
+            .environments
+            .iter()
+            .filter_map(|column| Some((&column.name, row.cells.get(&column.name)?)));
         for (environment, cell) in in_order {
-            let fields = list_fields(&row.name, environment, cell).map(|field| escape_field(&field));
+            let fields =
+                list_fields(&row.name, environment, cell).map(|field| escape_field(&field));
             csv.push_str(&fields.join(","));
             csv.push_str("\r\n");
         }
@@ -47,6 +49,14 @@ fn list_fields(service: &Name, environment: &Name, cell: &VersionCell) -> [Strin
 fn escape_field(field: &str) -> String {
     // Spreadsheets run a text that begins like this as a formula.
     let is_formula = field.starts_with(['=', '+', '-', '@', '\t', '\r']);
-    let field = if is_formula { format!("'{field}") } else { field.to_owned() };
-    if field.contains([',', '"', '\n', '\r']) { format!("\"{}\"", field.replace('"', "\"\"")) } else { field }
+    let field = if is_formula {
+        format!("'{field}")
+    } else {
+        field.to_owned()
+    };
+    if field.contains([',', '"', '\n', '\r']) {
+        format!("\"{}\"", field.replace('"', "\"\""))
+    } else {
+        field
+    }
 }

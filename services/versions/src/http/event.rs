@@ -57,24 +57,34 @@ pub async fn report_event(
 async fn read_event(request: Request) -> Result<ServiceEvent, HttpError> {
     if !has_media_type(request.headers(), &MEDIA_TYPES) {
         let detail = "expected `Content-Type: application/json` or `application/cloudevents+json`";
-        return Err(HttpError::new(StatusCode::UNSUPPORTED_MEDIA_TYPE, "unsupported-media-type", detail));
+        return Err(HttpError::new(
+            StatusCode::UNSUPPORTED_MEDIA_TYPE,
+            "unsupported-media-type",
+            detail,
+        ));
     }
     let body = read_body(request).await?;
     if body.len() > MAX_EVENT_BYTES {
         let detail = format!("the body is larger than {MAX_EVENT_BYTES} bytes");
-        return Err(HttpError::new(StatusCode::PAYLOAD_TOO_LARGE, "too-large", detail));
+        return Err(HttpError::new(
+            StatusCode::PAYLOAD_TOO_LARGE,
+            "too-large",
+            detail,
+        ));
     }
     let invalid = |path: String, message: String| {
         let problem = Problem::error("invalid_json", &message).at(path);
         HttpError::bad_request("invalid-json", format!("the event is not valid: {message}"))
             .with_problems(vec![problem])
     };
-    let mut event: Value = serde_json::from_slice(&body).map_err(|error| invalid(String::new(), error.to_string()))?;
+    let mut event: Value =
+        serde_json::from_slice(&body).map_err(|error| invalid(String::new(), error.to_string()))?;
     // In structured mode, the CDEvent is the data of the CloudEvent.
     if event.get("context").is_none()
         && let Some(data) = event.get_mut("data")
     {
         event = data.take();
     }
-    serde_path_to_error::deserialize(event).map_err(|error| invalid(error.path().to_string(), error.to_string()))
+    serde_path_to_error::deserialize(event)
+        .map_err(|error| invalid(error.path().to_string(), error.to_string()))
 }

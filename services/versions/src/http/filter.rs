@@ -54,13 +54,19 @@ pub struct BoardFilter {
 
 /// Parses the query parameter `environment`.
 pub fn parse_environment(text: &str) -> Result<Name, HttpError> {
-    text.parse::<Name>().map_err(|error| HttpError::invalid_parameter("environment", error.to_string()))
+    text.parse::<Name>()
+        .map_err(|error| HttpError::invalid_parameter("environment", error.to_string()))
 }
 
 impl BoardQuery {
     /// Returns the selection.
     pub fn filter(&self) -> Result<BoardFilter, HttpError> {
-        let names = self.environment.as_deref().unwrap_or_default().split(',').filter(|name| !name.trim().is_empty());
+        let names = self
+            .environment
+            .as_deref()
+            .unwrap_or_default()
+            .split(',')
+            .filter(|name| !name.trim().is_empty());
         let names = names.map(parse_environment);
         let search = self.search.as_deref().unwrap_or_default().trim();
         if search.chars().count() > MAX_SEARCH_LENGTH {
@@ -71,7 +77,12 @@ impl BoardQuery {
         }
         let environments = names.collect::<Result<_, _>>()?;
         let search = search.to_lowercase();
-        Ok(BoardFilter { environments, search, problems: self.problems, drift: self.drift })
+        Ok(BoardFilter {
+            environments,
+            search,
+            problems: self.problems,
+            drift: self.drift,
+        })
     }
 
     /// Returns true if the parameter `format` asks for CSV, and false if it asks for JSON. `None` without the
@@ -81,15 +92,22 @@ impl BoardQuery {
             None => Ok(None),
             Some("csv") => Ok(Some(true)),
             Some("json") => Ok(Some(false)),
-            Some(_) => Err(HttpError::invalid_parameter("format", "expected csv or json")),
+            Some(_) => Err(HttpError::invalid_parameter(
+                "format",
+                "expected csv or json",
+            )),
         }
     }
 
     /// Returns the time to wait for a change.
     pub fn wait(&self) -> Result<Option<Duration>, HttpError> {
-        let Some(text) = &self.wait else { return Ok(None) };
+        let Some(text) = &self.wait else {
+            return Ok(None);
+        };
         let wait = document::duration::parse(text).filter(|wait| *wait <= MAX_WAIT);
-        wait.map(Some).ok_or_else(|| HttpError::invalid_parameter("wait", "expected a time up to 60s, for example 20s"))
+        wait.map(Some).ok_or_else(|| {
+            HttpError::invalid_parameter("wait", "expected a time up to 60s, for example 20s")
+        })
     }
 }
 
@@ -99,15 +117,26 @@ impl BoardFilter {
         if *self == Self::default() {
             return board.clone();
         }
-        let is_selected = |name: &Name| self.environments.is_empty() || self.environments.contains(name);
+        let is_selected =
+            |name: &Name| self.environments.is_empty() || self.environments.contains(name);
         let rows = board.services.iter().filter_map(|row| {
             let cells = row.cells.iter().filter(|(name, _)| is_selected(name));
-            let row =
-                ServiceRow { name: row.name.clone(), cells: cells.map(|(k, v)| (k.clone(), v.clone())).collect() };
+            let row = ServiceRow {
+                name: row.name.clone(),
+                cells: cells.map(|(k, v)| (k.clone(), v.clone())).collect(),
+            };
             self.matches(&row).then_some(row)
         });
-        let environments = board.environments.iter().filter(|column| is_selected(&column.name)).cloned().collect();
-        Arc::new(VersionBoard { environments, services: rows.collect() })
+        let environments = board
+            .environments
+            .iter()
+            .filter(|column| is_selected(&column.name))
+            .cloned()
+            .collect();
+        Arc::new(VersionBoard {
+            environments,
+            services: rows.collect(),
+        })
     }
 
     fn matches(&self, row: &ServiceRow) -> bool {
@@ -115,7 +144,8 @@ impl BoardFilter {
         let is_found = || {
             contains(row.name.as_str(), &self.search)
                 || row.cells.iter().any(|(name, cell)| {
-                    contains(name.as_str(), &self.search) || texts(cell).any(|text| contains(&text, &self.search))
+                    contains(name.as_str(), &self.search)
+                        || texts(cell).any(|text| contains(&text, &self.search))
                 })
         };
         !row.cells.is_empty()
@@ -129,12 +159,29 @@ impl BoardFilter {
 fn texts(cell: &VersionCell) -> impl Iterator<Item = Cow<'_, str>> {
     // The web page shows the same words for a missing person.
     let person = cell.by.as_deref().unwrap_or("person unknown");
-    let required = [cell.explain(), cell.state.as_str().into(), cell.version.as_str().into(), person.into()];
+    let required = [
+        cell.explain(),
+        cell.state.as_str().into(),
+        cell.version.as_str().into(),
+        person.into(),
+    ];
     let optional = [&cell.wanted, &cell.commit, &cell.image, &cell.link];
-    let known = required.into_iter().chain(optional.into_iter().flatten().map(|text| text.as_str().into()));
+    let known = required.into_iter().chain(
+        optional
+            .into_iter()
+            .flatten()
+            .map(|text| text.as_str().into()),
+    );
     // People type a time with a space, programs with a `T`.
-    let times = cell.at.into_iter().flat_map(|at| [at.to_string(), at.strftime("%Y-%m-%d %H:%M").to_string()]);
-    known.chain(times.chain(cell.behind.as_ref().map(ToString::to_string)).map(Cow::Owned))
+    let times = cell
+        .at
+        .into_iter()
+        .flat_map(|at| [at.to_string(), at.strftime("%Y-%m-%d %H:%M").to_string()]);
+    known.chain(
+        times
+            .chain(cell.behind.as_ref().map(ToString::to_string))
+            .map(Cow::Owned),
+    )
 }
 
 fn contains(text: &str, part: &str) -> bool {

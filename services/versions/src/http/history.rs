@@ -56,15 +56,26 @@ pub async fn list_deployments(
     if !(1..=MAX_LIMIT).contains(&limit) {
         return Err(HttpError::invalid_parameter("limit", "expected 1 to 1000"));
     }
-    let environment = query.environment.as_deref().map(parse_environment).transpose()?;
-    let key = ServiceKey { tenant: caller.tenant.name.clone(), service };
+    let environment = query
+        .environment
+        .as_deref()
+        .map(parse_environment)
+        .transpose()?;
+    let key = ServiceKey {
+        tenant: caller.tenant.name.clone(),
+        service,
+    };
     let mut deployments = DeployedRelease::list(&versions.0.histories.read(&key).await?);
     if deployments.is_empty() {
         // The service may run without any record yet.
         versions.await_first_state().await?;
         versions.find_row(&key.tenant, &key.service)?;
     }
-    deployments.retain(|one| environment.as_ref().is_none_or(|wanted| one.environment == *wanted));
+    deployments.retain(|one| {
+        environment
+            .as_ref()
+            .is_none_or(|wanted| one.environment == *wanted)
+    });
     deployments.truncate(limit);
     Ok(Json(deployments))
 }

@@ -60,13 +60,28 @@ pub async fn list_versions(
     versions.await_first_state().await?;
     if wants_csv.unwrap_or_else(|| accepts(&headers, "text/csv")) {
         let csv = encode_board(&filter.apply(&versions.board(&tenant).board));
-        let disposition = (header::CONTENT_DISPOSITION, "attachment; filename=\"versions.csv\"");
-        return Ok(([(header::CONTENT_TYPE, "text/csv; charset=utf-8"), disposition], csv).into_response());
+        let disposition = (
+            header::CONTENT_DISPOSITION,
+            "attachment; filename=\"versions.csv\"",
+        );
+        return Ok((
+            [
+                (header::CONTENT_TYPE, "text/csv; charset=utf-8"),
+                disposition,
+            ],
+            csv,
+        )
+            .into_response());
     }
     if accepts(&headers, "text/event-stream") {
         return Ok(stream_board(versions, tenant, filter, &headers));
     }
-    Ok(answer_json(&headers, versions.await_board(&tenant, &filter, &headers, wait.unwrap_or_default()).await))
+    Ok(answer_json(
+        &headers,
+        versions
+            .await_board(&tenant, &filter, &headers, wait.unwrap_or_default())
+            .await,
+    ))
 }
 
 fn answer_json(asked: &HeaderMap, board: EncodedJson) -> Response {

@@ -10,7 +10,9 @@ use bootstrap::{
 };
 use jiff::Timestamp;
 use task_model::{Problem, access::Scope};
-use version_board::{DeploymentReport, Name, ReportBody, ReportEffect, VersionBoard, api::ReportReceipt};
+use version_board::{
+    DeploymentReport, Name, ReportBody, ReportEffect, VersionBoard, api::ReportReceipt,
+};
 
 use crate::{Versions, history_store::ServiceKey};
 
@@ -57,9 +59,14 @@ pub async fn report_deployment(
 
 /// Answers 400 with all problems of a report.
 pub fn refuse(problems: Vec<Problem>) -> HttpError {
-    let shown = problems.first().map(|problem| format!("`{}`: {}", problem.field, problem.message));
-    HttpError::bad_request("invalid-json", format!("the report is not valid: {}", shown.unwrap_or_default()))
-        .with_problems(problems)
+    let shown = problems
+        .first()
+        .map(|problem| format!("`{}`: {}", problem.field, problem.message));
+    HttpError::bad_request(
+        "invalid-json",
+        format!("the report is not valid: {}", shown.unwrap_or_default()),
+    )
+    .with_problems(problems)
 }
 
 impl Versions {
@@ -70,26 +77,50 @@ impl Versions {
         report: DeploymentReport,
     ) -> Result<(StatusCode, Json<ReportReceipt>), HttpError> {
         let tenant = &caller.tenant.name;
-        let key = ServiceKey { tenant: tenant.clone(), service: report.service.clone() };
+        let key = ServiceKey {
+            tenant: tenant.clone(),
+            service: report.service.clone(),
+        };
         self.check_history_limit(&key)?;
         if report.entry.release.is_some() {
             self.check_board_limits(&key, &report.environment)?;
         } else {
             self.check_removal_limit(&key, &report.environment)?;
         }
-        let outcome = self.0.histories.change(&key, |history| report.clone().add_to(history)).await?;
+        let outcome = self
+            .0
+            .histories
+            .change(&key, |history| report.clone().add_to(history))
+            .await?;
         self.expire_board(tenant);
         metrics::counter!("versions_reports_total", "outcome" => outcome.as_str()).increment(1);
-        let status = if outcome == ReportEffect::Repeated { StatusCode::OK } else { StatusCode::CREATED };
-        let DeploymentReport { service, environment, .. } = report;
-        Ok((status, Json(ReportReceipt { service, environment, outcome })))
+        let status = if outcome == ReportEffect::Repeated {
+            StatusCode::OK
+        } else {
+            StatusCode::CREATED
+        };
+        let DeploymentReport {
+            service,
+            environment,
+            ..
+        } = report;
+        Ok((
+            status,
+            Json(ReportReceipt {
+                service,
+                environment,
+                outcome,
+            }),
+        ))
     }
 
     /// Checks that the service has a history or may get one.
     fn check_history_limit(&self, key: &ServiceKey) -> Result<(), HttpError> {
         let summaries = self.0.histories.summaries();
         let services = summaries.get(&key.tenant);
-        if services.is_some_and(|services| services.len() >= MAX_HISTORIES && !services.contains_key(&key.service)) {
+        if services.is_some_and(|services| {
+            services.len() >= MAX_HISTORIES && !services.contains_key(&key.service)
+        }) {
             return Err(exceed_quota(format!(
                 "{MAX_HISTORIES} services were reported, the maximum, including removed ones"
             )));
@@ -99,14 +130,25 @@ impl Versions {
 
     /// Checks that a removal is about a known deployment, or that there is room for it.
     fn check_removal_limit(&self, key: &ServiceKey, environment: &Name) -> Result<(), HttpError> {
-        if self.find_row(&key.tenant, &key.service).is_ok_and(|row| row.cells.contains_key(environment)) {
+        if self
+            .find_row(&key.tenant, &key.service)
+            .is_ok_and(|row| row.cells.contains_key(environment))
+        {
             return Ok(());
         }
         let summaries = self.0.histories.summaries();
-        let Some(services) = summaries.get(&key.tenant) else { return Ok(()) };
-        let is_known =
-            services.get(&key.service).is_some_and(|known| known.summary.last_deployment(environment).is_some());
-        let count = || services.values().map(|known| known.summary.count_needless_removals()).sum::<usize>();
+        let Some(services) = summaries.get(&key.tenant) else {
+            return Ok(());
+        };
+        let is_known = services
+            .get(&key.service)
+            .is_some_and(|known| known.summary.last_deployment(environment).is_some());
+        let count = || {
+            services
+                .values()
+                .map(|known| known.summary.count_needless_removals())
+                .sum::<usize>()
+        };
         if is_known || count() < MAX_NEEDLESS_REMOVALS {
             return Ok(());
         }
@@ -120,14 +162,21 @@ impl Versions {
     /// Checks that the board shows the service and the environment, or has room for them.
     fn check_board_limits(&self, key: &ServiceKey, environment: &Name) -> Result<(), HttpError> {
         let refuse_new = |limit: usize, items: &str| {
-            Err(exceed_quota(format!("the board has {limit} {items}, the maximum; report old ones as removed")))
+            Err(exceed_quota(format!(
+                "the board has {limit} {items}, the maximum; report old ones as removed"
+            )))
         };
         let board = self.board(&key.tenant).board.clone();
-        let VersionBoard { environments, services } = &*board;
+        let VersionBoard {
+            environments,
+            services,
+        } = &*board;
         if services.len() >= MAX_SERVICES && services.iter().all(|row| row.name != key.service) {
             return refuse_new(MAX_SERVICES, "services");
         }
-        if environments.len() >= MAX_ENVIRONMENTS && environments.iter().all(|one| one.name != *environment) {
+        if environments.len() >= MAX_ENVIRONMENTS
+            && environments.iter().all(|one| one.name != *environment)
+        {
             return refuse_new(MAX_ENVIRONMENTS, "environments");
         }
         Ok(())

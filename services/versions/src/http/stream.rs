@@ -34,12 +34,25 @@ impl<'a> BoardChange<'a> {
     fn new(old: &'a VersionBoard, new: &'a VersionBoard) -> Self {
         // Rows are sorted by name.
         fn find<'r>(board: &'r VersionBoard, name: &Name) -> Option<&'r ServiceRow> {
-            board.services.binary_search_by(|row| row.name.cmp(name)).ok().map(|place| &board.services[place])
+            board
+                .services
+                .binary_search_by(|row| row.name.cmp(name))
+                .ok()
+                .map(|place| &board.services[place])
         }
         Self {
             environments: &new.environments,
-            services: new.services.iter().filter(|row| find(old, &row.name) != Some(*row)).collect(),
-            removed: old.services.iter().map(|row| &row.name).filter(|name| find(new, name).is_none()).collect(),
+            services: new
+                .services
+                .iter()
+                .filter(|row| find(old, &row.name) != Some(*row))
+                .collect(),
+            removed: old
+                .services
+                .iter()
+                .map(|row| &row.name)
+                .filter(|name| find(new, name).is_none())
+                .collect(),
         }
     }
 }
@@ -54,9 +67,20 @@ struct BoardStream {
 }
 
 /// Streams the selected part of a tenant's board.
-pub fn stream_board(versions: Versions, tenant: TenantName, filter: BoardFilter, headers: &HeaderMap) -> Response {
+pub fn stream_board(
+    versions: Versions,
+    tenant: TenantName,
+    filter: BoardFilter,
+    headers: &HeaderMap,
+) -> Response {
     let token = headers.get(header::AUTHORIZATION).cloned();
-    let stream = BoardStream { versions, tenant, filter, token, sent: None };
+    let stream = BoardStream {
+        versions,
+        tenant,
+        filter,
+        token,
+        sent: None,
+    };
     stream_events(stream, |mut stream| async move {
         let event = stream.next_event().await?;
         Some((event, stream))
@@ -67,7 +91,13 @@ impl BoardStream {
     /// Returns the next event. `None` ends the stream: the process stops, or the token is no longer valid.
     async fn next_event(&mut self) -> Option<Event> {
         loop {
-            self.versions.0.context.access.recheck_token(self.token.as_ref(), Scope::Read).await.ok()?;
+            self.versions
+                .0
+                .context
+                .access
+                .recheck_token(self.token.as_ref(), Scope::Read)
+                .await
+                .ok()?;
             let snapshot = self.versions.board(&self.tenant);
             let board = self.filter.apply(&snapshot.board);
             if self.sent.as_ref() != Some(&board) {
@@ -75,7 +105,11 @@ impl BoardStream {
                 self.sent = Some(board);
                 return Some(event);
             }
-            if !self.versions.wait_for_change(&snapshot, TOKEN_CHECK_INTERVAL).await {
+            if !self
+                .versions
+                .wait_for_change(&snapshot, TOKEN_CHECK_INTERVAL)
+                .await
+            {
                 return None;
             }
         }
@@ -84,9 +118,13 @@ impl BoardStream {
 
 fn create_event(sent: Option<&VersionBoard>, board: &VersionBoard, encoded: &EncodedJson) -> Event {
     let event = match sent {
-        None => Event::default().event("board").data(String::from_utf8_lossy(&encoded.json)),
+        None => Event::default()
+            .event("board")
+            .data(String::from_utf8_lossy(&encoded.json)),
         Some(sent) => {
-            let event = Event::default().event("changes").json_data(BoardChange::new(sent, board));
+            let event = Event::default()
+                .event("changes")
+                .json_data(BoardChange::new(sent, board));
             event.expect("a board has string keys only")
         }
     };

@@ -1,9 +1,14 @@
 use jiff::{SignedDuration, Timestamp};
 use serde_json::{Value, json};
 use task_model::trial::{COPY_LABEL, STEP_ANNOTATION, TrialStep};
-use version_board::{BoardClock, ControllerKind, PodCounts, PodFailure, RolloutState, RunningWorkload, Stall};
+use version_board::{
+    BoardClock, ControllerKind, PodCounts, PodFailure, RolloutState, RunningWorkload, Stall,
+};
 
-use super::{PodObject, WorkloadKey, WorkloadObject, describe_copy, describe_pod, describe_workload, is_service};
+use super::{
+    PodObject, WorkloadKey, WorkloadObject, describe_copy, describe_pod, describe_workload,
+    is_service,
+};
 
 fn deployment(status: &Value) -> WorkloadObject {
     let fields = json!({"f:spec": {"f:template": {"f:spec": {}}}});
@@ -28,14 +33,34 @@ fn deployment(status: &Value) -> WorkloadObject {
 
 #[test]
 fn only_the_needed_fields_are_kept() {
-    let status = json!({"observedGeneration": 2, "replicas": 4, "updatedReplicas": 2, "readyReplicas": 3});
+    let status =
+        json!({"observedGeneration": 2, "replicas": 4, "updatedReplicas": 2, "readyReplicas": 3});
     let object = deployment(&status);
     assert!(!format!("{:?}", object.spec).contains("hidden"));
     let workload = describe_workload(ControllerKind::Deployment, &object);
-    assert_eq!(workload.pods, PodCounts { desired: 3, desired_updated: 3, total: 4, updated: 2, ready: 3 });
-    assert_eq!(workload.images.iter().map(|image| &**image).collect::<Vec<_>>(), ["shop/checkout:1.4.2", "envoy:1"]);
+    assert_eq!(
+        workload.pods,
+        PodCounts {
+            desired: 3,
+            desired_updated: 3,
+            total: 4,
+            updated: 2,
+            ready: 3
+        }
+    );
+    assert_eq!(
+        workload
+            .images
+            .iter()
+            .map(|image| &**image)
+            .collect::<Vec<_>>(),
+        ["shop/checkout:1.4.2", "envoy:1"]
+    );
     assert_eq!(workload.labeled_service.unwrap().as_str(), "checkout");
-    assert_eq!(workload.images_changed, Some("2026-12-01T09:00:00Z".parse().unwrap()));
+    assert_eq!(
+        workload.images_changed,
+        Some("2026-12-01T09:00:00Z".parse().unwrap())
+    );
     assert!(workload.is_observed);
 }
 
@@ -47,12 +72,21 @@ fn each_kind_counts_its_pods_in_its_own_way() {
         (pods.desired, pods.desired_updated, pods.ready)
     };
     let nodes = json!({"desiredNumberScheduled": 5, "updatedNumberScheduled": 5, "numberReady": 4});
-    assert_eq!(count(ControllerKind::DaemonSet, json!({}), &nodes), (5, 5, 4));
+    assert_eq!(
+        count(ControllerKind::DaemonSet, json!({}), &nodes),
+        (5, 5, 4)
+    );
     let ready = json!({"replicas": 3, "readyReplicas": 3});
     let partial = json!({"replicas": 3, "updateStrategy": {"rollingUpdate": {"partition": 1}}});
-    assert_eq!(count(ControllerKind::StatefulSet, partial, &ready), (3, 2, 3));
+    assert_eq!(
+        count(ControllerKind::StatefulSet, partial, &ready),
+        (3, 2, 3)
+    );
     let manual = json!({"replicas": 3, "updateStrategy": {"type": "OnDelete"}});
-    assert_eq!(count(ControllerKind::StatefulSet, manual, &ready), (3, 0, 3));
+    assert_eq!(
+        count(ControllerKind::StatefulSet, manual, &ready),
+        (3, 0, 3)
+    );
 }
 
 #[test]
@@ -62,22 +96,33 @@ fn a_workload_without_labels_has_those_of_its_pods() {
         let object = json!({"metadata": {"name": "web"}, "spec": {"template": template}});
         let object: WorkloadObject = serde_json::from_value(object).unwrap();
         let workload = describe_workload(ControllerKind::Deployment, &object);
-        (workload.labeled_service.map(|name| name.to_string()), workload.own_name.unwrap().to_string())
+        (
+            workload.labeled_service.map(|name| name.to_string()),
+            workload.own_name.unwrap().to_string(),
+        )
     };
-    assert_eq!(find(json!({"app": "menu"})), (Some("menu".to_owned()), "web".to_owned()));
+    assert_eq!(
+        find(json!({"app": "menu"})),
+        (Some("menu".to_owned()), "web".to_owned())
+    );
     assert_eq!(find(json!({"tier": "front"})), (None, "web".to_owned()));
 }
 
 #[test]
 fn names_of_images_are_short_and_visible() {
     let endless = format!("checkout:{}", "1".repeat(1_000_000));
-    let images = ["a\u{1b}[2J:1\u{202e}", endless.as_str()].into_iter().chain(std::iter::repeat_n("b", 1_000));
+    let images = ["a\u{1b}[2J:1\u{202e}", endless.as_str()]
+        .into_iter()
+        .chain(std::iter::repeat_n("b", 1_000));
     let containers: Vec<_> = images.map(|image| json!({"image": image})).collect();
     let template = json!({"spec": {"containers": containers}});
     let object = json!({"metadata": {"name": "web"}, "spec": {"template": template}});
     let object: WorkloadObject = serde_json::from_value(object).unwrap();
     let images = describe_workload(ControllerKind::Deployment, &object).images;
-    assert_eq!((&*images[0], images[1].len(), images.len()), ("a\u{fffd}[2J:1\u{fffd}", 512, 20));
+    assert_eq!(
+        (&*images[0], images[1].len(), images.len()),
+        ("a\u{fffd}[2J:1\u{fffd}", 512, 20)
+    );
 }
 
 #[test]
@@ -85,7 +130,11 @@ fn a_deadline_of_an_earlier_rollout_does_not_count() {
     let late = |time: &str| {
         let reason = "ProgressDeadlineExceeded";
         let condition = json!({"type": "Progressing", "status": "False", "reason": reason, "lastUpdateTime": time});
-        describe_workload(ControllerKind::Deployment, &deployment(&json!({"conditions": [condition]}))).stall
+        describe_workload(
+            ControllerKind::Deployment,
+            &deployment(&json!({"conditions": [condition]})),
+        )
+        .stall
     };
     assert_eq!(late("2026-12-01T09:10:00Z"), Some(Stall::Deadline));
     assert_eq!(late("2026-12-01T08:00:00Z"), None);
@@ -95,7 +144,11 @@ fn a_deadline_of_an_earlier_rollout_does_not_count() {
 fn the_cluster_watches_over_a_rollout_until_its_end() {
     let is_progressing = |status: &str, reason: &str| {
         let condition = json!({"type": "Progressing", "status": status, "reason": reason});
-        describe_workload(ControllerKind::Deployment, &deployment(&json!({"conditions": [condition]}))).is_progressing
+        describe_workload(
+            ControllerKind::Deployment,
+            &deployment(&json!({"conditions": [condition]})),
+        )
+        .is_progressing
     };
     assert!(is_progressing("True", "ReplicaSetUpdated"));
     assert!(!is_progressing("True", "NewReplicaSetAvailable"));
@@ -110,7 +163,10 @@ fn a_workload_without_status_is_not_observed() {
 fn pod(owner: &Value, container: &Value) -> PodObject {
     let metadata = json!({"name": "p", "namespace": "shop", "ownerReferences": [owner]});
     let status = json!({"phase": "Pending", "containerStatuses": [container]});
-    serde_json::from_value(json!({"metadata": metadata, "spec": {"containers": []}, "status": status})).unwrap()
+    serde_json::from_value(
+        json!({"metadata": metadata, "spec": {"containers": []}, "status": status}),
+    )
+    .unwrap()
 }
 
 fn find_pod_problem(pod: &PodObject) -> Option<(WorkloadKey, PodFailure)> {
@@ -124,9 +180,14 @@ fn owner(kind: &str, name: &str) -> Value {
 
 #[test]
 fn a_pod_problem_belongs_to_the_workload() {
-    let waiting = json!({"state": {"waiting": {"reason": "ImagePullBackOff", "message": "secret"}}});
-    let (key, problem) = find_pod_problem(&pod(&owner("ReplicaSet", "check-out-7d4b9"), &waiting)).unwrap();
-    assert_eq!((&*key.namespace, &*key.name, key.kind), ("shop", "check-out", ControllerKind::Deployment));
+    let waiting =
+        json!({"state": {"waiting": {"reason": "ImagePullBackOff", "message": "secret"}}});
+    let (key, problem) =
+        find_pod_problem(&pod(&owner("ReplicaSet", "check-out-7d4b9"), &waiting)).unwrap();
+    assert_eq!(
+        (&*key.namespace, &*key.name, key.kind),
+        ("shop", "check-out", ControllerKind::Deployment)
+    );
     assert_eq!(problem, PodFailure::ImagePull);
     let (key, _) = find_pod_problem(&pod(&owner("StatefulSet", "db"), &waiting)).unwrap();
     assert_eq!((&*key.name, key.kind), ("db", ControllerKind::StatefulSet));
@@ -136,17 +197,21 @@ fn a_pod_problem_belongs_to_the_workload() {
 #[test]
 fn a_crashing_container_has_a_problem_between_its_restarts() {
     let last = json!({"terminated": {"reason": "Error", "exitCode": 3}});
-    let running = json!({"ready": false, "restartCount": 2, "state": {"running": {}}, "lastState": last});
+    let running =
+        json!({"ready": false, "restartCount": 2, "state": {"running": {}}, "lastState": last});
     let found = find_pod_problem(&pod(&owner("DaemonSet", "agent"), &running));
     assert_eq!(found.unwrap().1, PodFailure::Crash(Some(3)));
-    let once = json!({"ready": false, "restartCount": 1, "state": {"running": {}}, "lastState": last});
+    let once =
+        json!({"ready": false, "restartCount": 1, "state": {"running": {}}, "lastState": last});
     assert!(find_pod_problem(&pod(&owner("DaemonSet", "agent"), &once)).is_none());
-    let ready = json!({"ready": true, "restartCount": 2, "state": {"running": {}}, "lastState": last});
+    let ready =
+        json!({"ready": true, "restartCount": 2, "state": {"running": {}}, "lastState": last});
     assert!(find_pod_problem(&pod(&owner("DaemonSet", "agent"), &ready)).is_none());
 }
 
 fn describe(kind: ControllerKind, spec: &Value, status: &Value) -> RunningWorkload {
-    let object = json!({"metadata": {"name": "web", "generation": 4}, "spec": spec, "status": status});
+    let object =
+        json!({"metadata": {"name": "web", "generation": 4}, "spec": spec, "status": status});
     describe_workload(kind, &serde_json::from_value(object).unwrap())
 }
 
@@ -157,7 +222,8 @@ fn template() -> Value {
 #[test]
 fn the_container_of_the_service_is_found_among_sidecars() {
     let find_main = |name: &str, image: &str| {
-        let containers = json!([{"name": "linkerd-proxy", "image": "mesh:2"}, {"name": name, "image": image}]);
+        let containers =
+            json!([{"name": "linkerd-proxy", "image": "mesh:2"}, {"name": name, "image": image}]);
         let spec = json!({"template": {"spec": {"containers": containers}}});
         let workload = describe(ControllerKind::Deployment, &spec, &Value::Null);
         assert_eq!(&*workload.images[0], image);
@@ -171,11 +237,18 @@ fn the_container_of_the_service_is_found_among_sidecars() {
 fn the_pods_say_what_runs_while_the_update_strategy_holds_back_the_template() {
     let needs_pods = |strategy: &Value, observed: i64, updated: u32| {
         let spec = json!({"replicas": 2, "updateStrategy": strategy, "template": template()});
-        let status = json!({"observedGeneration": observed, "replicas": 2, "updatedReplicas": updated});
+        let status =
+            json!({"observedGeneration": observed, "replicas": 2, "updatedReplicas": updated});
         describe(ControllerKind::StatefulSet, &spec, &status).has_images_of_pods
     };
-    for strategy in [json!({"type": "OnDelete"}), json!({"rollingUpdate": {"partition": 2}})] {
-        assert!(needs_pods(&strategy, 4, 0) && needs_pods(&strategy, 3, 2), "{strategy}");
+    for strategy in [
+        json!({"type": "OnDelete"}),
+        json!({"rollingUpdate": {"partition": 2}}),
+    ] {
+        assert!(
+            needs_pods(&strategy, 4, 0) && needs_pods(&strategy, 3, 2),
+            "{strategy}"
+        );
         assert!(!needs_pods(&strategy, 4, 1), "{strategy}");
     }
     assert!(!needs_pods(&json!({"type": "RollingUpdate"}), 4, 0));
@@ -188,10 +261,19 @@ fn an_argo_rollout_has_the_state_of_its_phase() {
             "observedGeneration": observed, "phase": phase, "replicas": 4, "updatedReplicas": updated,
             "readyReplicas": 2,
         });
-        let mut rollout = describe(ControllerKind::Rollout, &json!({"replicas": 2, "template": template()}), &status);
+        let mut rollout = describe(
+            ControllerKind::Rollout,
+            &json!({"replicas": 2, "template": template()}),
+            &status,
+        );
         rollout.incomplete_since = Some(Timestamp::UNIX_EPOCH);
         let mut clock = BoardClock::new(Timestamp::UNIX_EPOCH + SignedDuration::from_hours(5));
-        (rollout.is_observed, rollout.assess_rollout(None, SignedDuration::from_mins(10), &mut clock).state)
+        (
+            rollout.is_observed,
+            rollout
+                .assess_rollout(None, SignedDuration::from_mins(10), &mut clock)
+                .state,
+        )
     };
     assert_eq!(assess("4", "Healthy", 2), (true, RolloutState::Complete));
     assert_eq!(assess("4", "Paused", 1), (true, RolloutState::Rolling));
@@ -204,19 +286,29 @@ fn an_argo_rollout_without_a_template_is_known_by_its_pods() {
     let spec = json!({"workloadRef": {"kind": "Deployment", "name": "web"}});
     assert!(describe(ControllerKind::Rollout, &spec, &Value::Null).has_images_of_pods);
     let labels = json!({"app": "site", "rollouts-pod-template-hash": "7d4b9"});
-    let metadata =
-        json!({"namespace": "shop", "labels": labels, "ownerReferences": [owner("ReplicaSet", "web-7d4b9")]});
-    let pod = json!({"metadata": metadata, "spec": template()["spec"], "status": {"phase": "Running"}});
+    let metadata = json!({"namespace": "shop", "labels": labels, "ownerReferences": [owner("ReplicaSet", "web-7d4b9")]});
+    let pod =
+        json!({"metadata": metadata, "spec": template()["spec"], "status": {"phase": "Running"}});
     let pod = describe_pod(&serde_json::from_value(pod).unwrap()).unwrap();
-    assert_eq!((pod.owner.kind, &*pod.owner.name), (ControllerKind::Rollout, "web"));
-    assert_eq!((pod.labeled_service.unwrap().as_str(), &*pod.images.images[0]), ("site", "shop/web:7"));
+    assert_eq!(
+        (pod.owner.kind, &*pod.owner.name),
+        (ControllerKind::Rollout, "web")
+    );
+    assert_eq!(
+        (
+            pod.labeled_service.unwrap().as_str(),
+            &*pod.images.images[0]
+        ),
+        ("site", "shop/web:7")
+    );
 }
 
 #[test]
 fn the_workers_of_a_computation_are_no_service() {
     let mut object = deployment(&Value::Null);
     assert!(is_service(&object));
-    object.metadata.annotations = Some([("marea.dev/computation".to_owned(), "command".to_owned())].into());
+    object.metadata.annotations =
+        Some([("marea.dev/computation".to_owned(), "command".to_owned())].into());
     assert!(!is_service(&object));
 }
 

@@ -1,5 +1,7 @@
 use jiff::{SignedDuration, Timestamp};
-use version_board::{BoardClock, ControllerKind, PodCounts, PodFailure, RolloutState, RunningTrial, RunningWorkload};
+use version_board::{
+    BoardClock, ControllerKind, PodCounts, PodFailure, RolloutState, RunningTrial, RunningWorkload,
+};
 
 use super::{ObservedEnvironment, PodKey, WatchScope};
 use crate::{
@@ -12,7 +14,11 @@ fn time(minute: i64) -> Timestamp {
 }
 
 fn key(namespace: &str, name: &str) -> WorkloadKey {
-    WorkloadKey { namespace: namespace.into(), name: name.into(), kind: ControllerKind::Deployment }
+    WorkloadKey {
+        namespace: namespace.into(),
+        name: name.into(),
+        kind: ControllerKind::Deployment,
+    }
 }
 
 fn workload(image: &str, ready: u32, changed: i64) -> RunningWorkload {
@@ -24,7 +30,13 @@ fn workload(image: &str, ready: u32, changed: i64) -> RunningWorkload {
         images: [image.into()].into(),
         is_main_image_known: true,
         has_images_of_pods: false,
-        pods: PodCounts { desired: 3, desired_updated: 3, total: 3, updated: 3, ready },
+        pods: PodCounts {
+            desired: 3,
+            desired_updated: 3,
+            total: 3,
+            updated: 3,
+            ready,
+        },
         is_observed: true,
         stall: None,
         is_progressing: false,
@@ -36,30 +48,58 @@ fn workload(image: &str, ready: u32, changed: i64) -> RunningWorkload {
 }
 
 fn healthy_pod(image: &str, created: i64) -> ObservedPod {
-    let images = PodImages { images: [image.into()].into(), is_main_known: true };
-    ObservedPod { owner: key("shop", "a"), problem: None, labeled_service: None, images, created: Some(time(created)) }
+    let images = PodImages {
+        images: [image.into()].into(),
+        is_main_known: true,
+    };
+    ObservedPod {
+        owner: key("shop", "a"),
+        problem: None,
+        labeled_service: None,
+        images,
+        created: Some(time(created)),
+    }
 }
 
 fn scope(namespace: Option<&str>) -> WatchScope {
-    WatchScope { kind: Some(ControllerKind::Deployment), namespace: namespace.map(Into::into) }
+    WatchScope {
+        kind: Some(ControllerKind::Deployment),
+        namespace: namespace.map(Into::into),
+    }
 }
 
 #[test]
 fn an_environment_is_known_after_every_list() {
     let scopes = [scope(Some("shop")), scope(Some("payments"))];
     let mut environment = ObservedEnvironment::new(scopes.clone());
-    environment.replace_workloads(&scopes[0], vec![(key("shop", "a"), workload("a:1", 3, 0))], time(0));
+    environment.replace_workloads(
+        &scopes[0],
+        vec![(key("shop", "a"), workload("a:1", 3, 0))],
+        time(0),
+    );
     assert!(!environment.is_complete());
-    environment.replace_workloads(&scopes[1], vec![(key("payments", "b"), workload("b:1", 3, 0))], time(0));
+    environment.replace_workloads(
+        &scopes[1],
+        vec![(key("payments", "b"), workload("b:1", 3, 0))],
+        time(0),
+    );
     assert!(environment.is_complete());
     environment.replace_workloads(&scopes[0], vec![], time(1));
-    assert_eq!(environment.workloads().map(|(key, _)| &*key.name).collect::<Vec<_>>(), ["b"]);
+    assert_eq!(
+        environment
+            .workloads()
+            .map(|(key, _)| &*key.name)
+            .collect::<Vec<_>>(),
+        ["b"]
+    );
 }
 
 #[test]
 fn the_time_without_all_pods_begins_again_with_a_new_image() {
     let mut environment = ObservedEnvironment::new([]);
-    let since = |environment: &ObservedEnvironment| environment.workloads().next().unwrap().1.incomplete_since;
+    let since = |environment: &ObservedEnvironment| {
+        environment.workloads().next().unwrap().1.incomplete_since
+    };
     environment.set_workload(key("shop", "a"), workload("a:1", 3, 0), time(0));
     assert_eq!(since(&environment), None);
     environment.set_workload(key("shop", "a"), workload("a:2", 1, 1), time(1));
@@ -78,7 +118,13 @@ fn a_restart_is_a_rollout_until_its_last_pod_is_ready() {
         environment.set_workload(key("shop", "a"), restarted, time(minute));
         let (_, known) = environment.workloads().next().unwrap();
         assert_eq!(known.images_changed, Some(time(0)));
-        known.assess_rollout(None, SignedDuration::from_mins(10), &mut BoardClock::new(time(minute))).state
+        known
+            .assess_rollout(
+                None,
+                SignedDuration::from_mins(10),
+                &mut BoardClock::new(time(minute)),
+            )
+            .state
     };
     assert_eq!(observe(0, true, 3, 3), RolloutState::Complete);
     assert_eq!(observe(60, false, 3, 3), RolloutState::Rolling);
@@ -93,22 +139,43 @@ fn a_restart_is_a_rollout_until_its_last_pod_is_ready() {
 #[test]
 fn parts_of_kubernetes_are_left_out() {
     let mut environment = ObservedEnvironment::new([]);
-    assert!(!environment.set_workload(key("kube-system", "coredns"), workload("coredns:1", 3, 0), time(0)));
+    assert!(!environment.set_workload(
+        key("kube-system", "coredns"),
+        workload("coredns:1", 3, 0),
+        time(0)
+    ));
     assert_eq!(environment.workloads().count(), 0);
 }
 
 #[test]
 fn the_worst_problem_counts_until_its_pod_recovers() {
     let mut environment = ObservedEnvironment::new([]);
-    let pod = |name: &str| PodKey { namespace: "shop".into(), name: name.into() };
+    let pod = |name: &str| PodKey {
+        namespace: "shop".into(),
+        name: name.into(),
+    };
     let own = key("shop", "a");
-    let with_problem = |problem| Some(ObservedPod { problem: Some(problem), ..healthy_pod("a:1", 0) });
+    let with_problem = |problem| {
+        Some(ObservedPod {
+            problem: Some(problem),
+            ..healthy_pod("a:1", 0)
+        })
+    };
     assert!(environment.set_pod(pod("1"), with_problem(PodFailure::Unschedulable)));
     assert!(environment.set_pod(pod("2"), with_problem(PodFailure::ImagePull)));
     assert_eq!(environment.worst_problems()[&own], PodFailure::ImagePull);
     assert!(environment.set_pod(pod("2"), None));
-    assert_eq!(environment.worst_problems()[&own], PodFailure::Unschedulable);
-    environment.replace_pods(&WatchScope { kind: None, namespace: None }, vec![]);
+    assert_eq!(
+        environment.worst_problems()[&own],
+        PodFailure::Unschedulable
+    );
+    environment.replace_pods(
+        &WatchScope {
+            kind: None,
+            namespace: None,
+        },
+        vec![],
+    );
     assert!(environment.worst_problems().is_empty());
 }
 
@@ -116,22 +183,41 @@ fn the_worst_problem_counts_until_its_pod_recovers() {
 fn a_failure_ends_by_itself() {
     let mut environment = ObservedEnvironment::new([]);
     environment.set_failure("no answer", time(0), SignedDuration::from_secs(20));
-    assert_eq!(environment.failure(&mut BoardClock::new(time(0))), Some("no answer"));
+    assert_eq!(
+        environment.failure(&mut BoardClock::new(time(0))),
+        Some("no answer")
+    );
     assert_eq!(environment.failure(&mut BoardClock::new(time(1))), None);
 }
 
 #[test]
 fn a_workload_whose_template_no_pod_has_shows_the_images_of_its_pods() {
     let mut environment = ObservedEnvironment::new([]);
-    let pod = |name: &str| PodKey { namespace: "shop".into(), name: name.into() };
+    let pod = |name: &str| PodKey {
+        namespace: "shop".into(),
+        name: name.into(),
+    };
     let show = |environment: &ObservedEnvironment| {
         let (_, known) = environment.workloads().next().unwrap();
         (known.images[0].to_string(), known.images_changed)
     };
-    let held_back = RunningWorkload { has_images_of_pods: true, images_changed: None, ..workload("a:3", 3, 9) };
+    let held_back = RunningWorkload {
+        has_images_of_pods: true,
+        images_changed: None,
+        ..workload("a:3", 3, 9)
+    };
     environment.set_workload(key("shop", "a"), held_back.clone(), time(9));
-    let listed = vec![(pod("0"), Some(healthy_pod("a:1", 0))), (pod("1"), Some(healthy_pod("a:1", 1)))];
-    environment.replace_pods(&WatchScope { kind: None, namespace: None }, listed);
+    let listed = vec![
+        (pod("0"), Some(healthy_pod("a:1", 0))),
+        (pod("1"), Some(healthy_pod("a:1", 1))),
+    ];
+    environment.replace_pods(
+        &WatchScope {
+            kind: None,
+            namespace: None,
+        },
+        listed,
+    );
     assert_eq!(show(&environment), ("a:1".to_owned(), Some(time(0))));
     assert!(!environment.set_workload(key("shop", "a"), held_back, time(10)));
     assert!(environment.set_pod(pod("1"), Some(healthy_pod("a:2", 5))));
@@ -144,10 +230,19 @@ fn a_workload_whose_template_no_pod_has_shows_the_images_of_its_pods() {
 fn a_workload_shows_a_trial_as_long_as_its_copy_exists() {
     let mut environment = ObservedEnvironment::new([]);
     let list_steps = |environment: &ObservedEnvironment| {
-        environment.workloads().map(|(_, one)| one.trial.as_ref().map(|trial| trial.step)).collect::<Vec<_>>()
+        environment
+            .workloads()
+            .map(|(_, one)| one.trial.as_ref().map(|trial| trial.step))
+            .collect::<Vec<_>>()
     };
-    let trial = RunningTrial { step: "canary", images: ["a:2".into()].into() };
-    let copy = ObservedCopy { original: key("shop", "a"), trial };
+    let trial = RunningTrial {
+        step: "canary",
+        images: ["a:2".into()].into(),
+    };
+    let copy = ObservedCopy {
+        original: key("shop", "a"),
+        trial,
+    };
     assert!(environment.set_copy(&key("shop", "a-trial"), Some(copy.clone())));
     environment.set_workload(key("other", "a"), workload("a:1", 3, 0), time(0));
     environment.set_workload(key("shop", "a"), workload("a:1", 3, 0), time(0));

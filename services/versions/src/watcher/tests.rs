@@ -23,11 +23,14 @@ use super::watch_part;
 use crate::{ClusterAccess, Config, EnvironmentPart, Versions};
 
 const HOUR: Duration = Duration::from_secs(3_600);
-const EMPTY_LIST: &str = r#"{"kind": "List", "apiVersion": "v1", "metadata": {"resourceVersion": "7"}, "items": []}"#;
+const EMPTY_LIST: &str =
+    r#"{"kind": "List", "apiVersion": "v1", "metadata": {"resourceVersion": "7"}, "items": []}"#;
 
 /// Watches a cluster for an hour of simulated time. Returns the problem that the board then shows. `respond` gets the
 /// path and query of each request.
-async fn watch_for_an_hour<F>(respond: impl Fn(String) -> F + Send + 'static) -> Option<&'static str>
+async fn watch_for_an_hour<F>(
+    respond: impl Fn(String) -> F + Send + 'static,
+) -> Option<&'static str>
 where
     F: Future<Output = Response<Body>> + Send + 'static,
 {
@@ -36,8 +39,14 @@ where
         async move { Ok::<_, Infallible>(response.await) }
     });
     let cluster = Some(ClusterAccess::Client(Client::new(service, "default")));
-    let part = EnvironmentPart { name: "pro".parse().unwrap(), cluster, namespaces: vec![] };
-    let blobs = EmbeddedBlobs::open(Database::open_temporary().unwrap()).await.unwrap();
+    let part = EnvironmentPart {
+        name: "pro".parse().unwrap(),
+        cluster,
+        namespaces: vec![],
+    };
+    let blobs = EmbeddedBlobs::open(Database::open_temporary().unwrap())
+        .await
+        .unwrap();
     let records = Records::new(Arc::new(blobs));
     let access = Access::require_tokens(records.clone(), &Secret::default());
     let context = RecordsContext::with_records("versions", records, access);
@@ -45,18 +54,35 @@ where
     tokio::time::pause();
     assert!(timeout(HOUR, watch_part(&versions, &part)).await.is_err());
     let environments = versions.0.environments.read();
-    environments[0].1.as_ref().unwrap().failure(&mut BoardClock::new(Timestamp::now()))
+    environments[0]
+        .1
+        .as_ref()
+        .unwrap()
+        .failure(&mut BoardClock::new(Timestamp::now()))
 }
 
 #[tokio::test]
 async fn a_cluster_that_accepts_requests_and_never_responds_is_a_problem() {
-    assert_eq!(watch_for_an_hour(|_| pending()).await, Some("the cluster does not answer"));
+    assert_eq!(
+        watch_for_an_hour(|_| pending()).await,
+        Some("the cluster does not answer")
+    );
 }
 
 #[tokio::test]
 async fn a_server_that_is_no_cluster_is_a_problem() {
-    let respond = |_| ready(Response::builder().status(404).body(Body::from("404 page not found")).unwrap());
-    assert_eq!(watch_for_an_hour(respond).await, Some("the cluster does not answer"));
+    let respond = |_| {
+        ready(
+            Response::builder()
+                .status(404)
+                .body(Body::from("404 page not found"))
+                .unwrap(),
+        )
+    };
+    assert_eq!(
+        watch_for_an_hour(respond).await,
+        Some("the cluster does not answer")
+    );
 }
 
 async fn interrupt_after(seconds: u64) -> io::Result<Bytes> {
@@ -67,8 +93,11 @@ async fn interrupt_after(seconds: u64) -> io::Result<Bytes> {
 async fn watch_with_interruptions(seconds: u64) -> Option<&'static str> {
     let respond = move |uri: String| {
         let is_watch = uri.contains("watch=true");
-        let body =
-            if is_watch { Body::from_stream(stream::once(interrupt_after(seconds))) } else { Body::from(EMPTY_LIST) };
+        let body = if is_watch {
+            Body::from_stream(stream::once(interrupt_after(seconds)))
+        } else {
+            Body::from(EMPTY_LIST)
+        };
         ready(Response::new(body))
     };
     watch_for_an_hour(respond).await
@@ -87,18 +116,29 @@ async fn watches_that_all_fail_within_seconds_are_a_problem() {
 #[tokio::test]
 async fn a_proxy_that_closes_every_watch_immediately_is_a_problem() {
     let respond = |uri: String| {
-        ready(Response::new(if uri.contains("watch=true") { Body::empty() } else { Body::from(EMPTY_LIST) }))
+        ready(Response::new(if uri.contains("watch=true") {
+            Body::empty()
+        } else {
+            Body::from(EMPTY_LIST)
+        }))
     };
-    assert_eq!(watch_for_an_hour(respond).await, Some("the cluster does not answer"));
+    assert_eq!(
+        watch_for_an_hour(respond).await,
+        Some("the cluster does not answer")
+    );
 }
 
 #[tokio::test]
 async fn a_watch_begins_after_the_last_page_of_the_list() {
     let respond = |uri: String| {
         let body = match (uri.contains("watch=true"), uri.contains("continue=next")) {
-            (false, false) => Body::from(r#"{"metadata": {"resourceVersion": "6", "continue": "next"}, "items": []}"#),
+            (false, false) => Body::from(
+                r#"{"metadata": {"resourceVersion": "6", "continue": "next"}, "items": []}"#,
+            ),
             (false, true) => Body::from(EMPTY_LIST),
-            (true, _) if uri.contains("resourceVersion=7") => Body::from_stream(stream::once(interrupt_after(60))),
+            (true, _) if uri.contains("resourceVersion=7") => {
+                Body::from_stream(stream::once(interrupt_after(60)))
+            }
             (true, _) => Body::empty(),
         };
         ready(Response::new(body))
@@ -110,7 +150,10 @@ async fn a_watch_begins_after_the_last_page_of_the_list() {
 async fn watch_without_rollouts(status: u16) -> Option<&'static str> {
     let respond = move |uri: String| {
         let response = if uri.starts_with("/apis/argoproj.io/v1alpha1/rollouts") {
-            Response::builder().status(status).body(Body::empty()).unwrap()
+            Response::builder()
+                .status(status)
+                .body(Body::empty())
+                .unwrap()
         } else if uri.contains("watch=true") {
             Response::new(Body::from_stream(stream::once(interrupt_after(60))))
         } else {
@@ -133,5 +176,8 @@ async fn a_role_without_argo_rollouts_is_no_problem() {
 
 #[tokio::test]
 async fn argo_rollouts_that_cannot_be_listed_are_a_problem() {
-    assert_eq!(watch_without_rollouts(500).await, Some("the cluster does not answer"));
+    assert_eq!(
+        watch_without_rollouts(500).await,
+        Some("the cluster does not answer")
+    );
 }

@@ -56,16 +56,25 @@ fn answer(query: &ListQuery, number: usize, create: fn(usize) -> Value) -> Respo
     }
     let start = query.r#continue.unwrap_or(0);
     let end = number.min(start + query.limit.unwrap_or(number));
-    let next = if end < number { end.to_string() } else { String::new() };
+    let next = if end < number {
+        end.to_string()
+    } else {
+        String::new()
+    };
     let items: Vec<_> = (start..end).map(create).collect();
     let metadata = json!({"resourceVersion": "7", "continue": next});
-    Json(json!({"kind": "List", "apiVersion": "v1", "metadata": metadata, "items": items})).into_response()
+    Json(json!({"kind": "List", "apiVersion": "v1", "metadata": metadata, "items": items}))
+        .into_response()
 }
 
 fn create_template(service: usize) -> Value {
-    let variable = |number| json!({"name": format!("SETTING_{number}"), "value": "a value of usual length"});
+    let variable =
+        |number| json!({"name": format!("SETTING_{number}"), "value": "a value of usual length"});
     let variables: Vec<_> = (0..VARIABLES).map(variable).collect();
-    let image = format!("registry.example.org/shop/service-{service:04}:1.{}.0", service % 7);
+    let image = format!(
+        "registry.example.org/shop/service-{service:04}:1.{}.0",
+        service % 7
+    );
     let container = json!({"name": "web", "image": image, "env": variables});
     json!({"metadata": {"labels": {"app": name(service)}}, "spec": {"containers": [container]}})
 }
@@ -96,8 +105,10 @@ fn create_pod(number: usize) -> Value {
         "apiVersion": "apps/v1", "kind": "ReplicaSet", "name": format!("{}-7d4b", name(service)), "uid": "1",
         "controller": true,
     });
-    let metadata = json!({"name": format!("pod-{number}"), "namespace": "shop", "ownerReferences": [owner]});
-    let container = json!({"name": "web", "ready": true, "restartCount": 0, "state": {"running": {}}});
+    let metadata =
+        json!({"name": format!("pod-{number}"), "namespace": "shop", "ownerReferences": [owner]});
+    let container =
+        json!({"name": "web", "ready": true, "restartCount": 0, "state": {"running": {}}});
     let status = json!({"phase": "Running", "containerStatuses": [container]});
     json!({"metadata": metadata, "spec": create_template(service)["spec"], "status": status})
 }

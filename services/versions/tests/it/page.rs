@@ -21,17 +21,27 @@ pub struct Page {
 impl Page {
     /// Opens the page of the tenant `shop`.
     pub async fn open(replica: &Replica) -> Self {
-        let request = replica.request(Method::GET, "/versions").header("accept", "text/event-stream");
+        let request = replica
+            .request(Method::GET, "/versions")
+            .header("accept", "text/event-stream");
         let response = request.send().await.unwrap();
         assert_eq!(response.status(), 200);
-        Self { response, unread: String::new(), rows: BTreeMap::new() }
+        Self {
+            response,
+            unread: String::new(),
+            rows: BTreeMap::new(),
+        }
     }
 
     /// Waits until the cell of `checkout` fits, however long that takes.
     pub async fn await_cell(&mut self, environment: &str, fits: impl Fn(&Value) -> bool) -> Value {
         let deadline = Instant::now() + SOON;
         loop {
-            let cell = self.rows.get("checkout").map(|row| row["cells"][environment].clone()).unwrap_or_default();
+            let cell = self
+                .rows
+                .get("checkout")
+                .map(|row| row["cells"][environment].clone())
+                .unwrap_or_default();
             if fits(&cell) {
                 return cell;
             }
@@ -41,7 +51,11 @@ impl Page {
     }
 
     /// Waits until the cell of `checkout` fits, and compares the time with [`MAX_DELAY`].
-    pub async fn await_cell_at_once(&mut self, environment: &str, fits: impl Fn(&Value) -> bool) -> Value {
+    pub async fn await_cell_at_once(
+        &mut self,
+        environment: &str,
+        fits: impl Fn(&Value) -> bool,
+    ) -> Value {
         let began = Instant::now();
         let cell = self.await_cell(environment, fits).await;
         testkit::compare_speed("a change reaches the board", began.elapsed(), MAX_DELAY);
@@ -55,16 +69,24 @@ impl Page {
                 self.unread = rest;
                 break event;
             }
-            let chunk = self.response.chunk().await.unwrap().expect("the stream goes on");
+            let chunk = self
+                .response
+                .chunk()
+                .await
+                .unwrap()
+                .expect("the stream goes on");
             self.unread.push_str(std::str::from_utf8(&chunk).unwrap());
         };
-        let Some(data) = event.lines().find_map(|line| line.strip_prefix("data: ")) else { return };
+        let Some(data) = event.lines().find_map(|line| line.strip_prefix("data: ")) else {
+            return;
+        };
         let data: Value = serde_json::from_str(data).unwrap();
         for removed in data["removed"].as_array().into_iter().flatten() {
             self.rows.remove(removed.as_str().unwrap());
         }
         for row in data["services"].as_array().unwrap() {
-            self.rows.insert(row["name"].as_str().unwrap().to_owned(), row.clone());
+            self.rows
+                .insert(row["name"].as_str().unwrap().to_owned(), row.clone());
         }
     }
 }

@@ -20,7 +20,9 @@ async fn concurrent_reports_at_two_replicas_are_all_kept() {
         let (_, history) = replica.get("/versions/checkout/history").await;
         assert_eq!(history.as_array().unwrap().len(), 12);
         let is_newest = |row: &serde_json::Value| row["cells"]["pro"]["version"] == "12";
-        replica.await_json("/versions/checkout", "the newest report", is_newest).await;
+        replica
+            .await_json("/versions/checkout", "the newest report", is_newest)
+            .await;
     }
 }
 
@@ -32,9 +34,11 @@ async fn a_report_appears_on_the_open_pages_of_other_replicas_within_two_seconds
     // Each report falls into another moment of the replica's regular work.
     for number in 1..=5 {
         let version = number.to_string();
-        let report = json!({"service": "checkout", "environment": "pro", "version": version, "by": "Ada"});
+        let report =
+            json!({"service": "checkout", "environment": "pro", "version": version, "by": "Ada"});
         assert_eq!(receiver.report(&report).await.0, 201);
-        page.await_cell_at_once("pro", |cell| cell["version"] == version).await;
+        page.await_cell_at_once("pro", |cell| cell["version"] == version)
+            .await;
     }
 }
 
@@ -42,8 +46,13 @@ async fn a_report_appears_on_the_open_pages_of_other_replicas_within_two_seconds
 async fn a_new_replica_never_shows_an_empty_board() {
     let world = World::new().await;
     let first = world.start().await;
-    first.report(&json!({"service": "checkout", "environment": "pro", "version": "1"})).await;
+    first
+        .report(&json!({"service": "checkout", "environment": "pro", "version": "1"}))
+        .await;
     let second = world.start().await;
     let (status, board) = second.get("/versions").await;
-    assert_eq!((status, &board["services"][0]["name"]), (200, &json!("checkout")));
+    assert_eq!(
+        (status, &board["services"][0]["name"]),
+        (200, &json!("checkout"))
+    );
 }

@@ -24,7 +24,11 @@ impl WebPage {
         let request = request.header(COOKIE, format!("marea_token={}", world.shop.expose()));
         let response = request.send().await.unwrap();
         assert_eq!(response.status(), 200);
-        Self { response, unread: vec![], _console: console }
+        Self {
+            response,
+            unread: vec![],
+            _console: console,
+        }
     }
 
     /// Waits until an event has this text.
@@ -49,7 +53,12 @@ impl WebPage {
                 let event: Vec<u8> = self.unread.drain(..end + 2).collect();
                 return String::from_utf8(event).unwrap();
             }
-            let chunk = self.response.chunk().await.unwrap().expect("the stream goes on");
+            let chunk = self
+                .response
+                .chunk()
+                .await
+                .unwrap()
+                .expect("the stream goes on");
             self.unread.extend_from_slice(&chunk);
         }
     }
@@ -58,9 +67,13 @@ impl WebPage {
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "servers"]
 async fn a_rollout_a_broken_image_and_a_change_by_hand_are_on_the_web_page_within_two_seconds() {
-    let Some(world) = World::with_cluster().await else { return };
+    let Some(world) = World::with_cluster().await else {
+        return;
+    };
     let replica = world.start().await;
-    replica.report(&json!({"service": "checkout", "environment": "pro", "version": "1"})).await;
+    replica
+        .report(&json!({"service": "checkout", "environment": "pro", "version": "1"}))
+        .await;
     for environment in 0..3 {
         world.deploy(environment, "1").await;
     }
@@ -68,7 +81,9 @@ async fn a_rollout_a_broken_image_and_a_change_by_hand_are_on_the_web_page_withi
     page.await_text("data-environment=\\\"PRO\\\"").await;
     world.set_image(0, "1.7-rollout", None).await;
     page.await_text_at_once("1.7-rollout").await;
-    world.set_image(1, "1.8-broken", Some("ImagePullBackOff")).await;
+    world
+        .set_image(1, "1.8-broken", Some("ImagePullBackOff"))
+        .await;
     world.await_broken_pod(1).await;
     page.await_text_at_once("the image cannot be pulled").await;
     world.set_image(2, "2", None).await;

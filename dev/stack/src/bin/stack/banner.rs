@@ -44,7 +44,14 @@ fn prepare_shell(stack: &Stack, programs: &Path) -> Result<String> {
     let bin = stack.folder().join("bin");
     std::fs::create_dir(&bin)?;
     symlink(programs.join("marea"), bin.join("marea"))?;
-    symlink(stack.kubernetes.kubectl().context("kubectl is not installed")?.get_program(), bin.join("kubectl"))?;
+    symlink(
+        stack
+            .kubernetes
+            .kubectl()
+            .context("kubectl is not installed")?
+            .get_program(),
+        bin.join("kubectl"),
+    )?;
 
     let kubeconfig = stack.folder().join("kubeconfig");
     symlink(stack.kubeconfig()?, &kubeconfig)?;

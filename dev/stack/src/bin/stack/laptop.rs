@@ -22,8 +22,12 @@ const REQUEST_TARGETS: [(&str, u32); 3] = [("ingest", 3), ("entrypoint", 10), ("
 /// The same for consumers that also answer requests. It is the second metric of their autoscalers.
 const POLLING_TARGETS: [(&str, u32); 2] = [("status-worker", 10), ("tally", 10)];
 /// Messages per pod. A consumer that keeps up has only a few.
-const QUEUE_TARGETS: [(&str, u32); 4] =
-    [("yaml-manager", 1), ("cluster-applier", 1), ("status-worker", 2), ("tally", 2)];
+const QUEUE_TARGETS: [(&str, u32); 4] = [
+    ("yaml-manager", 1),
+    ("cluster-applier", 1),
+    ("status-worker", 2),
+    ("tally", 2),
+];
 
 /// Roles that an installation grants in the namespaces of its tenants, and their services. The tenant `local` may use
 /// every namespace, and has no account of its own.
@@ -36,7 +40,10 @@ const TENANT_ROLES: [(&str, &str); 5] = [
 ];
 
 pub fn choose_options(listen: SocketAddr, programs: &Path) -> StackOptions {
-    let with_access: Vec<&str> = SERVICES.into_iter().filter(|service| *service != "console").collect();
+    let with_access: Vec<&str> = SERVICES
+        .into_iter()
+        .filter(|service| *service != "console")
+        .collect();
     let mut patches = vec![
         // Nothing would run in the pods of the servers.
         leave_out("StatefulSet", ""),
@@ -44,11 +51,19 @@ pub fn choose_options(listen: SocketAddr, programs: &Path) -> StackOptions {
         set_variable(&with_access.join("|"), "MAREA_ACCESS", "local"),
         set_variable("cluster-applier", "MAREA_WATCH_NAMESPACES", ""),
         set_variable("autoscaler", "MAREA_SCALING_NAMESPACES", ""),
-        set_variable("versions", "MAREA_ENVIRONMENT_NAMESPACES", "dev=marea+default"),
+        set_variable(
+            "versions",
+            "MAREA_ENVIRONMENT_NAMESPACES",
+            "dev=marea+default",
+        ),
     ];
     patches.extend(list_autoscaler_patches());
 
-    let key = format!("{:032x}{:032x}", rand::random::<u128>(), rand::random::<u128>());
+    let key = format!(
+        "{:032x}{:032x}",
+        rand::random::<u128>(),
+        rand::random::<u128>()
+    );
     let mut objects = vec![create_secret("marea-keys", "secrets-key", &key)];
     objects.extend(TENANT_ROLES.map(|(role, service)| grant_everywhere(role, service)));
 
@@ -74,14 +89,19 @@ fn list_autoscaler_patches() -> Vec<Value> {
 
     let mut patches = vec![patch("HorizontalPodAutoscaler", ".*", &limits)];
     patches.extend(REQUEST_TARGETS.map(|(service, target)| set_target(service, 0, "pods", target)));
-    patches.extend(QUEUE_TARGETS.map(|(service, target)| set_target(service, 0, "external", target)));
+    patches
+        .extend(QUEUE_TARGETS.map(|(service, target)| set_target(service, 0, "external", target)));
     patches.extend(POLLING_TARGETS.map(|(service, target)| set_target(service, 1, "pods", target)));
     patches
 }
 
 fn set_target(service: &str, position: usize, metric_type: &str, target: u32) -> Value {
     let path = format!("/spec/metrics/{position}/{metric_type}/target/averageValue");
-    patch("HorizontalPodAutoscaler", service, &json!([{"op": "replace", "path": path, "value": target.to_string()}]))
+    patch(
+        "HorizontalPodAutoscaler",
+        service,
+        &json!([{"op": "replace", "path": path, "value": target.to_string()}]),
+    )
 }
 
 fn grant_everywhere(role: &str, service: &str) -> Value {

@@ -45,7 +45,9 @@ async fn main() -> ExitCode {
 }
 
 fn parse_address(text: &str) -> Result<SocketAddr> {
-    let address = text.replacen("localhost:", "127.0.0.1:", 1).parse::<SocketAddr>();
+    let address = text
+        .replacen("localhost:", "127.0.0.1:", 1)
+        .parse::<SocketAddr>();
     let address = address.context("expected an address with a port, such as 127.0.0.1:8090")?;
     ensure!(
         address.ip().is_loopback(),
@@ -73,13 +75,19 @@ async fn await_stop() -> Result<()> {
 async fn serve(listen: SocketAddr) -> Result<()> {
     let began = Instant::now();
     let listen = check_port(listen)?;
-    let programs = std::env::current_exe()?.parent().context("this program is in no folder")?.to_owned();
+    let programs = std::env::current_exe()?
+        .parent()
+        .context("this program is in no folder")?
+        .to_owned();
 
     let stack = Box::pin(Stack::start(laptop::choose_options(listen, &programs))).await?;
     eprintln!("[stack] waiting for the first metrics");
     await_autoscalers(&stack).await?;
 
-    print!("{}", banner::describe_stack(&stack, &programs, began.elapsed())?);
+    print!(
+        "{}",
+        banner::describe_stack(&stack, &programs, began.elapsed())?
+    );
     std::future::pending().await
 }
 
@@ -100,11 +108,28 @@ fn check_port(mut listen: SocketAddr) -> Result<SocketAddr> {
 
 /// Waits until each HorizontalPodAutoscaler has its metric.
 async fn await_autoscalers(stack: &Stack) -> Result<()> {
-    let mut kubectl = tokio::process::Command::from(stack.kubernetes.kubectl().context("kubectl is not installed")?);
-    kubectl.args(["wait", "hpa", "--all", "--all-namespaces", "--for=condition=ScalingActive"]);
-    kubectl.arg(format!("--timeout={}s", METRICS_TIMEOUT.as_secs())).env("KUBECACHEDIR", stack.folder());
+    let mut kubectl = tokio::process::Command::from(
+        stack
+            .kubernetes
+            .kubectl()
+            .context("kubectl is not installed")?,
+    );
+    kubectl.args([
+        "wait",
+        "hpa",
+        "--all",
+        "--all-namespaces",
+        "--for=condition=ScalingActive",
+    ]);
+    kubectl
+        .arg(format!("--timeout={}s", METRICS_TIMEOUT.as_secs()))
+        .env("KUBECACHEDIR", stack.folder());
 
     let output = kubectl.kill_on_drop(true).output().await?;
-    ensure!(output.status.success(), "the autoscalers get no metrics: {}", String::from_utf8_lossy(&output.stderr));
+    ensure!(
+        output.status.success(),
+        "the autoscalers get no metrics: {}",
+        String::from_utf8_lossy(&output.stderr)
+    );
     Ok(())
 }

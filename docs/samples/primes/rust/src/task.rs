@@ -3,7 +3,9 @@
 use std::{env, time::Duration};
 
 use anyhow::{Context, Result};
-use lapin::{Channel, Connection, ConnectionProperties, options::QueueDeclareOptions, types::FieldTable};
+use lapin::{
+    Channel, Connection, ConnectionProperties, options::QueueDeclareOptions, types::FieldTable,
+};
 use object_store::{ObjectStore, path::Path};
 
 /// Connection attempts, for about a minute: network policies may refuse the first connections of a new pod.
@@ -26,14 +28,23 @@ pub struct Task {
 
 impl Task {
     pub async fn connect() -> Result<Self> {
-        let read = |name: &str| env::var(name).with_context(|| format!("the variable {name} is missing"));
-        let properties = ConnectionProperties::default().with_connection_name(read("HOSTNAME")?.into());
+        let read =
+            |name: &str| env::var(name).with_context(|| format!("the variable {name} is missing"));
+        let properties =
+            ConnectionProperties::default().with_connection_name(read("HOSTNAME")?.into());
         let connection = connect_with_retries(&read("AMQP_URL")?, properties).await?;
         let channel = connection.create_channel().await?;
-        channel.queue_declare("work".into(), QueueDeclareOptions::durable(), FieldTable::default()).await?;
+        channel
+            .queue_declare(
+                "work".into(),
+                QueueDeclareOptions::durable(),
+                FieldTable::default(),
+            )
+            .await?;
         // The storage may have no TLS inside the cluster.
         let options = env::vars().chain([("AWS_ALLOW_HTTP".to_owned(), "true".to_owned())]);
-        let (storage, folder) = object_store::parse_url_opts(&read("STORAGE_URL")?.parse()?, options)?;
+        let (storage, folder) =
+            object_store::parse_url_opts(&read("STORAGE_URL")?.parse()?, options)?;
         Ok(Self {
             channel,
             storage,
@@ -47,7 +58,10 @@ impl Task {
 }
 
 /// Connects to RabbitMQ, and retries if that fails.
-async fn connect_with_retries(url: &str, properties: ConnectionProperties) -> lapin::Result<Connection> {
+async fn connect_with_retries(
+    url: &str,
+    properties: ConnectionProperties,
+) -> lapin::Result<Connection> {
     for _ in 1..MAX_CONNECTION_ATTEMPTS {
         match Connection::connect(url, properties.clone()).await {
             Ok(connection) => return Ok(connection),

@@ -48,7 +48,10 @@ impl SplitSettings {
     /// Does the work of a chunk.
     pub fn compute(&self, chunk: u32) -> ChunkResult {
         let tile = Tile::of(chunk, self.chunks).render();
-        ChunkResult { count: self.draw(chunk), tile: STANDARD.encode(tile) }
+        ChunkResult {
+            count: self.draw(chunk),
+            tile: STANDARD.encode(tile),
+        }
     }
 
     /// Returns the estimate of π, and a PNG file of all tiles with the estimate on it.
@@ -56,7 +59,10 @@ impl SplitSettings {
         let pi = estimate(results);
         let mut picture = Picture::new();
         for (chunk, result) in (0..self.chunks).zip(results) {
-            picture.paste(&Tile::of(chunk, self.chunks), &STANDARD.decode(&result.tile)?);
+            picture.paste(
+                &Tile::of(chunk, self.chunks),
+                &STANDARD.decode(&result.tile)?,
+            );
         }
         picture.write_label(&format!("π ≈ {pi:.5}"));
         Ok((pi, picture.encode()?))
@@ -71,7 +77,10 @@ impl SplitSettings {
             let y: f64 = random.random();
             u64::from(x * x + y * y <= 1.0)
         };
-        Count { samples, inside: (0..samples).map(|_| inside()).sum() }
+        Count {
+            samples,
+            inside: (0..samples).map(|_| inside()).sum(),
+        }
     }
 }
 

@@ -81,7 +81,9 @@ impl Settings {
 
     /// Returns the name of this computation; `None` if it has its own virtual host and folder.
     fn run(&self) -> Option<&str> {
-        self.run.as_deref().or(self.storage_url.is_none().then_some("demo"))
+        self.run
+            .as_deref()
+            .or(self.storage_url.is_none().then_some("demo"))
     }
 }
 
@@ -98,7 +100,9 @@ async fn main() -> ExitCode {
             Role::Work => roles::work(&settings).await,
             Role::Join => roles::join(&settings).await,
         };
-        let Err(error) = done else { return ExitCode::SUCCESS };
+        let Err(error) = done else {
+            return ExitCode::SUCCESS;
+        };
         eprintln!("error: {error:#}");
         attempts += 1;
         let awaits_server = is_server_error(&error) && began.elapsed() < CONNECTION_TIME;

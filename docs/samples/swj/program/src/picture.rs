@@ -40,14 +40,21 @@ impl Tile {
     pub fn of(chunk: u32, chunks: u32) -> Self {
         let chunk = chunk as usize;
         let chunks = chunks as usize;
-        let wanted = (chunks as f64 * HEIGHT as f64 / WIDTH as f64).sqrt().round() as usize;
+        let wanted = (chunks as f64 * HEIGHT as f64 / WIDTH as f64)
+            .sqrt()
+            .round() as usize;
         let lines = wanted.clamp(1, chunks);
         let line = ((chunk + 1) * lines - 1) / chunks;
         let first = |line: usize| line * chunks / lines;
         let place = chunk - first(line);
         let places = first(line + 1) - first(line);
-        let part = |size: usize, number: usize, count: usize| size * number / count..size * (number + 1) / count;
-        Self { columns: part(WIDTH, place, places), rows: part(HEIGHT, line, lines) }
+        let part = |size: usize, number: usize, count: usize| {
+            size * number / count..size * (number + 1) / count
+        };
+        Self {
+            columns: part(WIDTH, place, places),
+            rows: part(HEIGHT, line, lines),
+        }
     }
 
     /// Returns the size of the pixels.
@@ -62,8 +69,13 @@ impl Tile {
 
     /// Returns the pixels, row by row.
     pub fn render(&self) -> Vec<u8> {
-        let pixels = self.rows.clone().flat_map(|row| self.columns.clone().map(move |column| (column, row)));
-        pixels.flat_map(|(column, row)| render_pixel(column, row)).collect()
+        let pixels = self
+            .rows
+            .clone()
+            .flat_map(|row| self.columns.clone().map(move |column| (column, row)));
+        pixels
+            .flat_map(|(column, row)| render_pixel(column, row))
+            .collect()
     }
 }
 
@@ -75,7 +87,9 @@ pub struct Picture {
 impl Picture {
     /// Returns a black picture.
     pub fn new() -> Self {
-        Self { pixels: vec![0; WIDTH * HEIGHT * PIXEL_BYTES] }
+        Self {
+            pixels: vec![0; WIDTH * HEIGHT * PIXEL_BYTES],
+        }
     }
 
     /// Copies the pixels of a tile to their place.
@@ -116,9 +130,13 @@ fn render_pixel(column: usize, row: usize) -> [u8; PIXEL_BYTES] {
         (pixel as f64 + (point as f64 + 0.5) / POINTS_PER_PIXEL as f64 - size as f64 / 2.0) * step
     };
     let mut sum = [0.0; PIXEL_BYTES];
-    for (across, down) in (0..POINTS_PER_PIXEL).flat_map(|a| (0..POINTS_PER_PIXEL).map(move |d| (a, d))) {
+    for (across, down) in
+        (0..POINTS_PER_PIXEL).flat_map(|a| (0..POINTS_PER_PIXEL).map(move |d| (a, d)))
+    {
         let color = color_point(place(column, across, WIDTH), -place(row, down, HEIGHT));
-        sum.iter_mut().zip(color).for_each(|(sum, value)| *sum += value);
+        sum.iter_mut()
+            .zip(color)
+            .for_each(|(sum, value)| *sum += value);
     }
     sum.map(|value| (value / (POINTS_PER_PIXEL * POINTS_PER_PIXEL) as f64 * 255.0).round() as u8)
 }

@@ -23,13 +23,25 @@ const CHECK_INTERVAL: Duration = Duration::from_secs(2);
 /// Stores the plan and queues all chunks without a result.
 pub async fn split(settings: &Settings) -> Result<()> {
     let store = Store::open(settings)?;
-    store.create("plan", &SplitSettings { samples: settings.samples, chunks: settings.chunks.max(1) }).await?;
+    store
+        .create(
+            "plan",
+            &SplitSettings {
+                samples: settings.samples,
+                chunks: settings.chunks.max(1),
+            },
+        )
+        .await?;
     let plan: SplitSettings = store.get("plan").await?.context("the plan is gone")?;
     let queues = Queues::connect(settings).await?;
     let stored = store.list_results().await?;
     let missing = (0..plan.chunks).filter(|chunk| !stored.contains(chunk));
     let publish = async |chunk| queues.publish("work", chunk).await;
-    stream::iter(missing).map(publish).buffer_unordered(MAX_CONCURRENT_REQUESTS).try_collect::<()>().await?;
+    stream::iter(missing)
+        .map(publish)
+        .buffer_unordered(MAX_CONCURRENT_REQUESTS)
+        .try_collect::<()>()
+        .await?;
     println!("split {} samples into {} chunks", plan.samples, plan.chunks);
     Ok(())
 }
@@ -46,14 +58,22 @@ pub async fn work(settings: &Settings) -> Result<()> {
             future::Either::Left((next, _)) => next,
             future::Either::Right(_) => return Ok(()),
         };
-        handle(&store, &queues, next.context("the broker closed the queue")??).await?;
+        handle(
+            &store,
+            &queues,
+            next.context("the broker closed the queue")??,
+        )
+        .await?;
     }
 }
 
 /// Stores the result, reports it, and then acknowledges the chunk. After a crash in between, the chunk is harmlessly
 /// delivered again.
 async fn handle(store: &Store, queues: &Queues, delivery: Delivery) -> Result<()> {
-    let plan: SplitSettings = store.get("plan").await?.context("no plan: was `split` run?")?;
+    let plan: SplitSettings = store
+        .get("plan")
+        .await?
+        .context("no plan: was `split` run?")?;
     let chunk: u32 = std::str::from_utf8(&delivery.data)?.parse()?;
     // An earlier run may have left chunks that the plan does not have.
     if chunk < plan.chunks && store.get::<ChunkResult>(&result(chunk)).await?.is_none() {
@@ -70,9 +90,17 @@ pub async fn join(settings: &Settings) -> Result<()> {
     let store = Store::open(settings)?;
     let queues = Queues::connect(settings).await?;
     let plan = await_results(&store, queues.consume("done").await?).await?;
-    let read = async |chunk| store.get::<ChunkResult>(&result(chunk)).await?.context("a result is gone");
-    let results: Vec<ChunkResult> =
-        stream::iter(0..plan.chunks).map(read).buffered(MAX_CONCURRENT_REQUESTS).try_collect().await?;
+    let read = async |chunk| {
+        store
+            .get::<ChunkResult>(&result(chunk))
+            .await?
+            .context("a result is gone")
+    };
+    let results: Vec<ChunkResult> = stream::iter(0..plan.chunks)
+        .map(read)
+        .buffered(MAX_CONCURRENT_REQUESTS)
+        .try_collect()
+        .await?;
     let summary = format!("from {} samples in {} chunks", plan.samples, plan.chunks);
     let (pi, picture) = tokio::task::spawn_blocking(move || plan.join(&results)).await??;
     store.replace_file("sum", serde_json::to_vec(&pi)?).await?;
@@ -95,8 +123,13 @@ async fn await_results(store: &Store, mut done: Consumer) -> Result<SplitSetting
         }
         // Listing thousands of results takes the store a while, so they are not counted as long as reports arrive.
         for _ in 0..missing {
-            let Ok(report) = tokio::time::timeout(CHECK_INTERVAL, done.next()).await else { break };
-            report.context("the broker closed the queue")??.ack(BasicAckOptions::default()).await?;
+            let Ok(report) = tokio::time::timeout(CHECK_INTERVAL, done.next()).await else {
+                break;
+            };
+            report
+                .context("the broker closed the queue")??
+                .ack(BasicAckOptions::default())
+                .await?;
         }
     }
 }

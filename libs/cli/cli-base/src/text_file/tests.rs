@@ -2,13 +2,19 @@ use std::fs;
 
 use super::*;
 
-fn examine(bytes: &[u8], encoding: Option<&'static Encoding>) -> Result<(TextFile, String), Failure> {
+fn examine(
+    bytes: &[u8],
+    encoding: Option<&'static Encoding>,
+) -> Result<(TextFile, String), Failure> {
     let dir = tempfile::tempdir().expect("a folder");
     let path = dir.path().join("songs.csv");
     fs::write(&path, bytes).expect("written");
     let file = TextFile::examine(&path, encoding, "cast")?;
     let mut text = String::new();
-    file.open().expect("there").read_to_string(&mut text).expect("UTF-8");
+    file.open()
+        .expect("there")
+        .read_to_string(&mut text)
+        .expect("UTF-8");
     Ok((file, text))
 }
 
@@ -17,7 +23,9 @@ fn refusal(bytes: &[u8], encoding: Option<&'static Encoding>) -> String {
 }
 
 fn utf16(text: &str, mark: [u8; 2], bytes: impl Fn(u16) -> [u8; 2]) -> Vec<u8> {
-    mark.into_iter().chain(text.encode_utf16().flat_map(bytes)).collect()
+    mark.into_iter()
+        .chain(text.encode_utf16().flat_map(bytes))
+        .collect()
 }
 
 #[test]
@@ -38,10 +46,17 @@ fn a_file_that_was_only_saved_again_has_the_same_text() {
         let (file, read) = examine(&bytes, None).expect("decoded");
         assert_eq!(file.text_digest, plain.text_digest, "{read:?}");
         assert_ne!(file.digest, plain.digest);
-        assert_eq!(read.lines().collect::<Vec<_>>()[..4], text.lines().collect::<Vec<_>>()[..]);
+        assert_eq!(
+            read.lines().collect::<Vec<_>>()[..4],
+            text.lines().collect::<Vec<_>>()[..]
+        );
     }
-    let (windows, read) = examine(&WINDOWS_1252.encode(text).0, Some(WINDOWS_1252)).expect("decoded");
-    assert_eq!((read.as_str(), windows.text_digest), (text, plain.text_digest));
+    let (windows, read) =
+        examine(&WINDOWS_1252.encode(text).0, Some(WINDOWS_1252)).expect("decoded");
+    assert_eq!(
+        (read.as_str(), windows.text_digest),
+        (text, plain.text_digest)
+    );
 }
 
 #[test]
@@ -62,24 +77,40 @@ fn characters_may_span_two_chunks() {
 #[test]
 fn bytes_of_another_encoding_are_refused_by_line_with_the_way_out() {
     let said = refusal(b"song,stars\nLuna,3\n\xd1and\xfa,5\n", None);
-    assert!(said.contains("songs.csv:3: this line is not UTF-8; nothing was cast"), "{said}");
-    assert!(said.contains("--encoding windows-1252 the line reads `Ñandú,5`"), "{said}");
+    assert!(
+        said.contains("songs.csv:3: this line is not UTF-8; nothing was cast"),
+        "{said}"
+    );
+    assert!(
+        said.contains("--encoding windows-1252 the line reads `Ñandú,5`"),
+        "{said}"
+    );
 }
 
 #[test]
 fn a_broken_character_does_not_change_the_encoding_of_a_utf_8_file() {
     let bytes = [b"Caf\xe9,4\n", "Ñandú,3\nMás,5\n".as_bytes()].concat();
     let said = refusal(&bytes, None);
-    assert!(said.contains("songs.csv:1:") && said.contains("most other lines are UTF-8: correct this one"), "{said}");
+    assert!(
+        said.contains("songs.csv:1:")
+            && said.contains("most other lines are UTF-8: correct this one"),
+        "{said}"
+    );
     let said = refusal(&bytes, Some(WINDOWS_1252));
-    assert!(said.contains("is UTF-8, and would be misread") && said.contains("leave out --encoding"), "{said}");
+    assert!(
+        said.contains("is UTF-8, and would be misread") && said.contains("leave out --encoding"),
+        "{said}"
+    );
 }
 
 #[test]
 fn workbooks_and_compressed_files_are_named_as_such() {
     assert!(refusal(b"PK\x03\x04xyz", None).contains("CSV UTF-8"));
     let said = refusal(b"\x1f\x8b\x08xyz", None);
-    assert!(said.contains("gunzip < ") && said.contains("songs.csv > NEW"), "{said}");
+    assert!(
+        said.contains("gunzip < ") && said.contains("songs.csv > NEW"),
+        "{said}"
+    );
 }
 
 #[test]
@@ -87,6 +118,12 @@ fn a_damaged_file_is_reported_in_the_encoding_of_its_byte_order_mark() {
     let mut bytes = utf16("song\nLuna\n", [0xff, 0xfe], u16::to_le_bytes);
     bytes.push(b'x');
     let said = refusal(&bytes, None);
-    assert!(said.contains("songs.csv:3: this line is not UTF-16LE; nothing was cast"), "{said}");
-    assert!(said.contains("the file is damaged") && !said.contains("--encoding"), "{said}");
+    assert!(
+        said.contains("songs.csv:3: this line is not UTF-16LE; nothing was cast"),
+        "{said}"
+    );
+    assert!(
+        said.contains("the file is damaged") && !said.contains("--encoding"),
+        "{said}"
+    );
 }

@@ -78,7 +78,9 @@ pub fn report_removed_rows(path: &Path, journal: &Journal) -> CommandResult {
     let removed = journal.count_unmatched_rows()?;
     if removed > 0 {
         let file = path.display();
-        report!("note: ballots accepted earlier that have no row in {file} now, and still count: {removed}");
+        report!(
+            "note: ballots accepted earlier that have no row in {file} now, and still count: {removed}"
+        );
     }
     Ok(())
 }
@@ -103,9 +105,13 @@ fn compare_rows(
     let mut found = Comparison::default();
     let mut earlier = journal.load_earlier_rows()?;
     while let Some(record) = records.next().map_err(|e| unreadable(path, &e))? {
-        let Some(ballot) = record.ballot else { continue };
+        let Some(ballot) = record.ballot else {
+            continue;
+        };
         found.ballots += 1;
-        let Ok(ballot) = ballot.and_then(|ballot| values::convert(contest, ballot)) else { continue };
+        let Ok(ballot) = ballot.and_then(|ballot| values::convert(contest, ballot)) else {
+            continue;
+        };
         found.without_id += usize::from(ballot.get("id").is_none_or(serde_json::Value::is_null));
         let row = journal.match_row(&mut earlier, digest_content(&ballot))?;
         found.accepted_before += usize::from(matches!(row, RowMatch::Accepted(_)));

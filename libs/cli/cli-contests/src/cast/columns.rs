@@ -45,35 +45,77 @@ impl ExpectedColumns<'_> {
 
     /// Returns the names that columns may have.
     pub fn list_names(&self) -> ColumnNames {
-        let fields = self.contest.and_then(|contest| contest.more.get("definition")?.get("fields")?.as_object());
-        let find_title = |field: &Value| field.get("title").and_then(Value::as_str).map(str::to_owned);
-        let mut labels: Vec<_> =
-            fields.into_iter().flatten().map(|(name, field)| (name.clone(), find_title(field))).collect();
+        let fields = self
+            .contest
+            .and_then(|contest| contest.more.get("definition")?.get("fields")?.as_object());
+        let find_title = |field: &Value| {
+            field
+                .get("title")
+                .and_then(Value::as_str)
+                .map(str::to_owned)
+        };
+        let mut labels: Vec<_> = fields
+            .into_iter()
+            .flatten()
+            .map(|(name, field)| (name.clone(), find_title(field)))
+            .collect();
         let are_known = !labels.is_empty();
         labels.extend(COMMON_FIELDS.map(|name| (name.to_owned(), None)));
-        ColumnNames { labels, are_known, ignored: self.ignored.iter().map(|name| normalize_name(name)).collect() }
+        ColumnNames {
+            labels,
+            are_known,
+            ignored: self
+                .ignored
+                .iter()
+                .map(|name| normalize_name(name))
+                .collect(),
+        }
     }
 
     /// Returns the decimal fields, each with the range of its whole numbers.
     pub fn list_decimal_fields(&self) -> Vec<(String, RangeInclusive<i64>)> {
-        let fields = self.definition().map(|definition| definition.fields).unwrap_or_default();
-        let ranges = fields.into_iter().filter(|field| field.decimals > 0 && !field.is_duration).filter_map(|field| {
-            let FieldType::Integer { min, max } = field.field_type else { return None };
-            let scale = decimal::scale(field.decimals);
-            Some((field.name, min / scale..=max / scale))
-        });
+        let fields = self
+            .definition()
+            .map(|definition| definition.fields)
+            .unwrap_or_default();
+        let ranges = fields
+            .into_iter()
+            .filter(|field| field.decimals > 0 && !field.is_duration)
+            .filter_map(|field| {
+                let FieldType::Integer { min, max } = field.field_type else {
+                    return None;
+                };
+                let scale = decimal::scale(field.decimals);
+                Some((field.name, min / scale..=max / scale))
+            });
         ranges.collect()
     }
 
     /// Returns the required fields that no column holds, each between backticks.
     pub fn list_missing_fields(&self, columns: &[Column]) -> Vec<String> {
-        let Some(definition) = self.definition() else { return vec![] };
-        let is_export = columns.iter().any(|column| matches!(column, Column::Export(_)));
+        let Some(definition) = self.definition() else {
+            return vec![];
+        };
+        let is_export = columns
+            .iter()
+            .any(|column| matches!(column, Column::Export(_)));
         let needs_voter = definition.voters.required && !is_export;
-        let fields = definition.fields.iter().filter(|field| !field.optional && !field.draw);
-        let required = fields.map(|field| field.name.as_str()).chain(needs_voter.then_some("voter"));
-        let is_held = |name: &str| columns.iter().any(|column| matches!(column, Column::Field(held) if held == name));
-        required.filter(|name| !is_held(name)).map(|name| format!("`{name}`")).collect()
+        let fields = definition
+            .fields
+            .iter()
+            .filter(|field| !field.optional && !field.draw);
+        let required = fields
+            .map(|field| field.name.as_str())
+            .chain(needs_voter.then_some("voter"));
+        let is_held = |name: &str| {
+            columns
+                .iter()
+                .any(|column| matches!(column, Column::Field(held) if held == name))
+        };
+        required
+            .filter(|name| !is_held(name))
+            .map(|name| format!("`{name}`"))
+            .collect()
     }
 }
 
@@ -102,10 +144,16 @@ impl ColumnNames {
             return Column::Unnamed;
         }
         // `marea contest export` writes `fields.time` for a field `time`, because `time` is that of the ballot.
-        if let Some(field) = name.strip_prefix("fields.").filter(|field| self.is_field(field)) {
+        if let Some(field) = name
+            .strip_prefix("fields.")
+            .filter(|field| self.is_field(field))
+        {
             return Column::Field(field.to_owned());
         }
-        let labels = self.labels.iter().map(|(name, title)| (name.as_str(), title.as_deref()));
+        let labels = self
+            .labels
+            .iter()
+            .map(|(name, title)| (name.as_str(), title.as_deref()));
         let found = find_label(labels, name).and_then(|position| self.labels.get(position));
         if found.is_none() && ROW_NUMBER_NAMES.contains(&name) {
             return Column::Ignored;

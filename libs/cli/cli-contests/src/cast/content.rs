@@ -9,7 +9,10 @@ use super::Fields;
 /// Digests the fields of a ballot, whose values must have the contest's types. With a million rows, one file in 37
 /// million has two different ballots with the same digest.
 pub fn digest_content(ballot: &Fields) -> i64 {
-    let mut fields: Vec<(&String, &Value)> = ballot.iter().filter(|(_, value)| !value.is_null()).collect();
+    let mut fields: Vec<(&String, &Value)> = ballot
+        .iter()
+        .filter(|(_, value)| !value.is_null())
+        .collect();
     fields.sort_unstable_by_key(|(name, _)| *name);
     let mut hash = Sha256::new();
     for (name, value) in fields {
@@ -32,7 +35,12 @@ pub fn digest_id(id: &str) -> i64 {
 
 fn first_64_bits(hash: Sha256) -> i64 {
     let digest: [u8; 32] = hash.finalize().into();
-    i64::from_be_bytes(digest.first_chunk().copied().expect("a digest has 32 bytes"))
+    i64::from_be_bytes(
+        digest
+            .first_chunk()
+            .copied()
+            .expect("a digest has 32 bytes"),
+    )
 }
 
 #[cfg(test)]
@@ -42,18 +50,28 @@ mod tests {
     use super::*;
 
     fn digest(ballot: Value) -> i64 {
-        let Value::Object(fields) = ballot else { panic!("an object") };
+        let Value::Object(fields) = ballot else {
+            panic!("an object")
+        };
         digest_content(&fields)
     }
 
     #[test]
     fn equal_ballots_have_one_digest_however_they_are_written() {
         let ballot = digest(json!({ "song": "Luna", "stars": 5 }));
-        assert_eq!(ballot, digest(json!({ "stars": "5", "song": " Luna ", "year": null })));
-        assert_eq!(digest(json!({ "song": "Corazón" })), digest(json!({ "song": "Corazo\u{301}n" })));
-        for other in
-            [json!({ "song": "Luna", "stars": 4 }), json!({ "song": "Luna" }), json!({ "song": "Luna5", "stars": "" })]
-        {
+        assert_eq!(
+            ballot,
+            digest(json!({ "stars": "5", "song": " Luna ", "year": null }))
+        );
+        assert_eq!(
+            digest(json!({ "song": "Corazón" })),
+            digest(json!({ "song": "Corazo\u{301}n" }))
+        );
+        for other in [
+            json!({ "song": "Luna", "stars": 4 }),
+            json!({ "song": "Luna" }),
+            json!({ "song": "Luna5", "stars": "" }),
+        ] {
             assert_ne!(ballot, digest(other));
         }
     }

@@ -34,16 +34,27 @@ pub enum ExportColumn {
 pub fn find_export_columns(names: &[String], columns: &mut [Column], expected: &ColumnNames) {
     let holds_no_field = |columns: &[Column], position: &usize| match &columns[*position] {
         Column::Field(field) if expected.is_field(field) => {
-            columns.iter().filter(|other| **other == columns[*position]).count() > 1
+            columns
+                .iter()
+                .filter(|other| **other == columns[*position])
+                .count()
+                > 1
         }
         _ => true,
     };
     let find = |columns: &[Column], name: &str| {
-        names.iter().position(|own| own == name).filter(|position| holds_no_field(columns, position))
+        names
+            .iter()
+            .position(|own| own == name)
+            .filter(|position| holds_no_field(columns, position))
     };
 
-    let Some(verdict) = find(columns, "verdict") else { return };
-    columns[verdict] = Column::Export(ExportColumn::Verdict { is_ignored: columns[verdict] == Column::Ignored });
+    let Some(verdict) = find(columns, "verdict") else {
+        return;
+    };
+    columns[verdict] = Column::Export(ExportColumn::Verdict {
+        is_ignored: columns[verdict] == Column::Ignored,
+    });
     if let Some(time) = find(columns, "time") {
         columns[time] = Column::Ignored;
     }
@@ -72,7 +83,9 @@ impl ExportColumn {
             Self::Verdict { is_ignored: true } => {}
             Self::Verdict { is_ignored: false } => {
                 let advice = "if the table is no export of a contest, add --ignore-column verdict";
-                return Err(format!("verdict: this contest has no such field; {advice} [unknown_field]"));
+                return Err(format!(
+                    "verdict: this contest has no such field; {advice} [unknown_field]"
+                ));
             }
             Self::Removed => {
                 row.insert(REMOVED.to_owned(), cell.into());
@@ -94,7 +107,10 @@ pub struct ExportReader {
 
 impl ExportReader {
     pub fn new(needs_voters: bool) -> Self {
-        Self { needs_voters, ..Self::default() }
+        Self {
+            needs_voters,
+            ..Self::default()
+        }
     }
 
     /// Returns `None` for a row that does not count. Where voters were hidden, each ballot gets one of its own, because
@@ -103,7 +119,10 @@ impl ExportReader {
         match ExportedRow::read(row) {
             ExportedRow::Ballot(mut ballot) => {
                 if self.needs_voters && !ballot.contains_key("voter") {
-                    let name = ballot.get("id").and_then(Value::as_str).map_or_else(|| line.to_string(), str::to_owned);
+                    let name = ballot
+                        .get("id")
+                        .and_then(Value::as_str)
+                        .map_or_else(|| line.to_string(), str::to_owned);
                     ballot.insert("voter".to_owned(), format!("exported-{name}").into());
                 }
                 Some(ballot)
@@ -121,7 +140,14 @@ impl ExportReader {
             return;
         }
         let rows = format_count(self.skipped.values().sum::<u64>(), "row");
-        let reasons: Vec<String> = self.skipped.iter().map(|(reason, rows)| format!("{rows} {reason}")).collect();
-        report!("note: skipped {rows} of the export that must not count: {}", reasons.join(", "));
+        let reasons: Vec<String> = self
+            .skipped
+            .iter()
+            .map(|(reason, rows)| format!("{rows} {reason}"))
+            .collect();
+        report!(
+            "note: skipped {rows} of the export that must not count: {}",
+            reasons.join(", ")
+        );
     }
 }

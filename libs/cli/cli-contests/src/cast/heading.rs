@@ -57,18 +57,32 @@ impl Heading {
     ) -> Result<Option<Self>, Failure> {
         let names = expected.list_names();
         let mut candidates = list_candidates(file, &names)?;
-        let Some(first) = candidates.first() else { return Ok(None) };
+        let Some(first) = candidates.first() else {
+            return Ok(None);
+        };
         let name = file.path().display();
-        let refuse = |found| missing_heading(&format!("{name}:{}", first.row.line), &first.text(), found, expected);
+        let refuse = |found| {
+            missing_heading(
+                &format!("{name}:{}", first.row.line),
+                &first.text(),
+                found,
+                expected,
+            )
+        };
         let position = find_heading(&candidates, &names, expected).ok_or_else(|| refuse(None))?;
         let above = &candidates[..position];
         let best = &candidates[position];
         let definition = expected.definition();
-        if names.are_known && above.iter().any(|row| best.reads_ballot(row, definition.as_ref())) {
+        if names.are_known
+            && above
+                .iter()
+                .any(|row| best.reads_ballot(row, definition.as_ref()))
+        {
             return Err(refuse(Some(best.row.line)));
         }
         let best = candidates.swap_remove(position);
-        let mut next = || read_row(reader, Dialect::UNKNOWN, lines).map_err(|e| unreadable(file.path(), &e));
+        let mut next =
+            || read_row(reader, Dialect::UNKNOWN, lines).map_err(|e| unreadable(file.path(), &e));
         while next()?.is_some_and(|row| row.line < best.row.line) {}
         if let Some((first, second)) = best.duplicate_field() {
             return Err(duplicate_column(&name.to_string(), first, second));
@@ -76,12 +90,21 @@ impl Heading {
         let missing = expected.list_missing_fields(&best.columns);
         let unknown = best.list_unknown(&names);
         if !unknown.is_empty() {
-            return Err(unknown_columns(&name.to_string(), &unknown, &missing, expected));
+            return Err(unknown_columns(
+                &name.to_string(),
+                &unknown,
+                &missing,
+                expected,
+            ));
         }
         if !missing.is_empty() {
             let columns = choose_form(missing.len(), "column", "columns");
-            let message = format!("{name} has no {columns} {}, which every ballot needs", missing.join(" and "));
-            return Err(Failure::usage(message).hint("add what is missing, or name the right contest: --contest NAME"));
+            let message = format!(
+                "{name} has no {columns} {}, which every ballot needs",
+                missing.join(" and ")
+            );
+            return Err(Failure::usage(message)
+                .hint("add what is missing, or name the right contest: --contest NAME"));
         }
         Ok(Some(Self {
             id_column: best.find_id_column(),
@@ -97,8 +120,14 @@ impl Heading {
     /// Returns true if a cell of a decimal field may hold thousands, such as `12.000` in a table with semicolons. The
     /// field's type does not decide that if it has three decimals or more.
     pub fn may_be_thousands(&self, field: &str, cell: &str) -> bool {
-        let Some((_, range)) = self.decimal_fields.iter().find(|(name, _)| name == field) else { return false };
-        let separator = if self.dialect.separators == b";" { '.' } else { ',' };
+        let Some((_, range)) = self.decimal_fields.iter().find(|(name, _)| name == field) else {
+            return false;
+        };
+        let separator = if self.dialect.separators == b";" {
+            '.'
+        } else {
+            ','
+        };
         parse_grouped(cell, separator).is_some_and(|number| range.contains(&number))
     }
 }
@@ -108,8 +137,12 @@ fn list_candidates(file: &TextFile, names: &ColumnNames) -> Result<Vec<HeadingCa
     let failed = |e| unreadable(file.path(), &e);
     let mut reader = file.open().map_err(failed)?;
     let mut lines = 0;
-    let rows = std::iter::from_fn(|| read_row(&mut reader, Dialect::UNKNOWN, &mut lines).transpose());
-    let mut rows: Vec<Row> = rows.take(MAX_ROWS_SEARCHED).collect::<Result<_, _>>().map_err(failed)?;
+    let rows =
+        std::iter::from_fn(|| read_row(&mut reader, Dialect::UNKNOWN, &mut lines).transpose());
+    let mut rows: Vec<Row> = rows
+        .take(MAX_ROWS_SEARCHED)
+        .collect::<Result<_, _>>()
+        .map_err(failed)?;
     let declared = rows.first().and_then(declared_separator);
     rows.drain(..usize::from(declared.is_some()));
     let separators = match declared {
@@ -117,38 +150,79 @@ fn list_candidates(file: &TextFile, names: &ColumnNames) -> Result<Vec<HeadingCa
         None if names.are_known => SEPARATORS.chunks(1).collect(),
         None => vec![guess_separator(&rows)],
     };
-    Ok(rows.into_iter().map(|row| HeadingCandidate::new(row, &separators, names)).collect())
+    Ok(rows
+        .into_iter()
+        .map(|row| HeadingCandidate::new(row, &separators, names))
+        .collect())
 }
 
 /// Returns the separator that splits the most rows into the same number of cells.
 fn guess_separator(rows: &[Row]) -> &'static [u8] {
     let rate = |separators: &&'static [u8]| {
-        let dialect = Dialect { separators, spaced: true };
-        let widths: Vec<usize> =
-            rows.iter().map(|row| split_cells(&String::from_utf8_lossy(&row.text), dialect).len()).collect();
+        let dialect = Dialect {
+            separators,
+            spaced: true,
+        };
+        let widths: Vec<usize> = rows
+            .iter()
+            .map(|row| split_cells(&String::from_utf8_lossy(&row.text), dialect).len())
+            .collect();
         let count_equal = |width: &usize| widths.iter().filter(|other| *other == width).count();
-        let common = widths.iter().filter(|width| **width > 1).map(|width| (count_equal(width), *width)).max();
+        let common = widths
+            .iter()
+            .filter(|width| **width > 1)
+            .map(|width| (count_equal(width), *width))
+            .max();
         // Texts in a single column may contain any separator.
         common.filter(|(count, _)| 2 * count > rows.len())
     };
-    SEPARATORS.chunks(1).rev().max_by_key(rate).expect("there are separators")
+    SEPARATORS
+        .chunks(1)
+        .rev()
+        .max_by_key(rate)
+        .expect("there are separators")
 }
 
 /// Returns the position of the heading: the first row that names all required fields, else the one with the most known
 /// columns. Without a contest, it is the first row that has a word in most columns and is no comment.
-fn find_heading(rows: &[HeadingCandidate], names: &ColumnNames, expected: &ExpectedColumns<'_>) -> Option<usize> {
+fn find_heading(
+    rows: &[HeadingCandidate],
+    names: &ColumnNames,
+    expected: &ExpectedColumns<'_>,
+) -> Option<usize> {
     if !names.are_known {
-        let width = rows.iter().filter(|row| !row.is_comment()).map(|row| row.known).max()?;
-        let position = rows.iter().position(|row| !row.is_comment() && 2 * row.known > width)?;
-        let is_number = |name: &&String| name.replace(',', ".").parse::<f64>().is_ok_and(f64::is_finite);
-        return rows[position].names.iter().find(is_number).is_none().then_some(position);
+        let width = rows
+            .iter()
+            .filter(|row| !row.is_comment())
+            .map(|row| row.known)
+            .max()?;
+        let position = rows
+            .iter()
+            .position(|row| !row.is_comment() && 2 * row.known > width)?;
+        let is_number = |name: &&String| {
+            name.replace(',', ".")
+                .parse::<f64>()
+                .is_ok_and(f64::is_finite)
+        };
+        return rows[position]
+            .names
+            .iter()
+            .find(is_number)
+            .is_none()
+            .then_some(position);
     }
     let is_complete = |row: &HeadingCandidate| {
         let is_comment = row.is_comment() && !row.list_unknown(names).is_empty();
         row.known > 0 && !is_comment && expected.list_missing_fields(&row.columns).is_empty()
     };
-    let most = rows.iter().map(|row| row.known).max().filter(|most| *most > 0)?;
-    rows.iter().position(is_complete).or_else(|| rows.iter().position(|row| row.known == most))
+    let most = rows
+        .iter()
+        .map(|row| row.known)
+        .max()
+        .filter(|most| *most > 0)?;
+    rows.iter()
+        .position(is_complete)
+        .or_else(|| rows.iter().position(|row| row.known == most))
 }
 
 /// A row, read as a heading.
@@ -174,16 +248,27 @@ impl HeadingCandidate {
         let readings = separators.iter().map(|separator| {
             let dialect = Dialect::of_heading(&text, separator);
             let names = split_cells(&text, dialect);
-            let mut columns: Vec<Column> = names.iter().map(|name| expected.find_column(name)).collect();
+            let mut columns: Vec<Column> = names
+                .iter()
+                .map(|name| expected.find_column(name))
+                .collect();
             if expected.are_known {
                 find_export_columns(&names, &mut columns, expected);
             }
             let known = columns.iter().filter(is_known).count();
             (dialect, names, columns, known)
         });
-        let (dialect, names, columns, known) =
-            readings.rev().max_by_key(|(.., known)| *known).expect("there are separators");
-        Self { row, dialect, names, columns, known }
+        let (dialect, names, columns, known) = readings
+            .rev()
+            .max_by_key(|(.., known)| *known)
+            .expect("there are separators");
+        Self {
+            row,
+            dialect,
+            names,
+            columns,
+            known,
+        }
     }
 
     fn text(&self) -> String {
@@ -192,7 +277,8 @@ impl HeadingCandidate {
 
     /// Returns true if the row begins with `#` or `//`. A column may be called `#`.
     fn is_comment(&self) -> bool {
-        let is_marked = |cell: &String| cell.starts_with("//") || (cell.starts_with('#') && cell != "#");
+        let is_marked =
+            |cell: &String| cell.starts_with("//") || (cell.starts_with('#') && cell != "#");
         self.names.first().is_some_and(is_marked) || self.names == ["#"]
     }
 
@@ -200,22 +286,40 @@ impl HeadingCandidate {
     /// cell above several columns is a title.
     fn reads_ballot(&self, other: &Self, definition: Option<&Definition>) -> bool {
         let cells = split_cells(&other.text(), self.dialect);
-        if other.is_comment() || cells.iter().filter(|cell| !cell.is_empty()).count() < self.known.min(2) {
+        if other.is_comment()
+            || cells.iter().filter(|cell| !cell.is_empty()).count() < self.known.min(2)
+        {
             return false;
         }
         // This version may be unable to read the contest.
-        let Some(definition) = definition else { return true };
-        let find_cell = |name: &str| {
-            let position = self.columns.iter().position(|column| matches!(column, Column::Field(own) if own == name));
-            position.and_then(|position| cells.get(position)).map_or("", String::as_str)
+        let Some(definition) = definition else {
+            return true;
         };
-        let values = definition.fields.iter().map(|field| FieldValue::Text(find_cell(&field.name).into()));
-        definition.check_values("", find_cell("voter"), values.collect()).is_ok()
+        let find_cell = |name: &str| {
+            let position = self
+                .columns
+                .iter()
+                .position(|column| matches!(column, Column::Field(own) if own == name));
+            position
+                .and_then(|position| cells.get(position))
+                .map_or("", String::as_str)
+        };
+        let values = definition
+            .fields
+            .iter()
+            .map(|field| FieldValue::Text(find_cell(&field.name).into()));
+        definition
+            .check_values("", find_cell("voter"), values.collect())
+            .is_ok()
     }
 
     /// Returns the names of two columns that hold the same field.
     fn duplicate_field(&self) -> Option<(&str, &str)> {
-        let fields = self.columns.iter().zip(&self.names).filter(|(column, _)| matches!(column, Column::Field(_)));
+        let fields = self
+            .columns
+            .iter()
+            .zip(&self.names)
+            .filter(|(column, _)| matches!(column, Column::Field(_)));
         let fields: Vec<_> = fields.collect();
         fields.iter().enumerate().find_map(|(at, (column, name))| {
             let earlier = fields.iter().take(at).find(|(other, _)| other == column)?;
@@ -226,14 +330,19 @@ impl HeadingCandidate {
     /// Returns the columns that are not fields of the contest.
     fn list_unknown(&self, expected: &ColumnNames) -> Vec<&str> {
         let unknown = self.columns.iter().filter_map(|column| match column {
-            Column::Field(name) if expected.are_known && !expected.is_field(name) => Some(name.as_str()),
+            Column::Field(name) if expected.are_known && !expected.is_field(name) => {
+                Some(name.as_str())
+            }
             _ => None,
         });
         unknown.collect()
     }
 
     fn find_id_column(&self) -> Option<String> {
-        let position = self.columns.iter().position(|column| matches!(column, Column::Field(name) if name == "id"))?;
+        let position = self
+            .columns
+            .iter()
+            .position(|column| matches!(column, Column::Field(name) if name == "id"))?;
         self.names.get(position).cloned()
     }
 }

@@ -24,7 +24,8 @@ const MAX_TARGETS: u32 = 10;
 /// Number of digits of [`TextFile::digest`] in each generated id.
 const PREFIX_DIGITS: usize = 32;
 /// Selects the casts for one contest on one installation. An unknown installation matches every other.
-const TARGET_CONDITION: &str = "contest = ?1 AND (installation = ?2 OR installation = '' OR ?2 = '')";
+const TARGET_CONDITION: &str =
+    "contest = ?1 AND (installation = ?2 OR installation = '' OR ?2 = '')";
 
 /// Open journal.
 pub struct Journal {
@@ -97,8 +98,18 @@ impl Journal {
         let contest = contest.to_owned();
         let installation = installation.to_owned();
         let cast = Cast::default();
-        let mut journal = Self { database, path, contest, installation, cast, resends_rows: false };
-        journal.cast = journal.last_cast().map_err(|e| journal_failure(&journal.path, &e))?.unwrap_or_default();
+        let mut journal = Self {
+            database,
+            path,
+            contest,
+            installation,
+            cast,
+            resends_rows: false,
+        };
+        journal.cast = journal
+            .last_cast()
+            .map_err(|e| journal_failure(&journal.path, &e))?
+            .unwrap_or_default();
         Ok(journal)
     }
 
@@ -115,16 +126,32 @@ impl Journal {
             "SELECT EXISTS (SELECT 1 FROM casts WHERE {TARGET_CONDITION} AND \
              (unlisted > 0 OR EXISTS (SELECT 1 FROM ballots WHERE cast_id = casts.id)))"
         );
-        let cast_before = self.database.query_row(&query, params![self.contest, self.installation], |row| row.get(0));
-        Ok(if cast_before.map_err(|e| self.failure(&e))? { PreviousCast::OtherText } else { PreviousCast::Nothing })
+        let cast_before =
+            self.database
+                .query_row(&query, params![self.contest, self.installation], |row| {
+                    row.get(0)
+                });
+        Ok(if cast_before.map_err(|e| self.failure(&e))? {
+            PreviousCast::OtherText
+        } else {
+            PreviousCast::Nothing
+        })
     }
 
     /// Returns the number of the file's ballots if this installation has already accepted all of them.
     pub fn count_cast_before(&self, file: &TextFile) -> Result<Option<u64>, Failure> {
-        let Cast { installation, accepted, rejected, only_new, ended, .. } = &self.cast;
+        let Cast {
+            installation,
+            accepted,
+            rejected,
+            only_new,
+            ended,
+            ..
+        } = &self.cast;
         let is_known = !self.installation.is_empty() && *installation == self.installation;
         let is_complete = is_known && *ended && !only_new && *accepted > 0 && *rejected == 0;
-        let is_repeated = is_complete && self.compare_with_last_cast(file)? == PreviousCast::SameText;
+        let is_repeated =
+            is_complete && self.compare_with_last_cast(file)? == PreviousCast::SameText;
         Ok(is_repeated.then_some(*accepted))
     }
 
@@ -146,7 +173,10 @@ impl Journal {
                (SELECT contest, installation FROM casts GROUP BY contest, installation ORDER BY max(id) DESC LIMIT ?1)",
             [MAX_TARGETS],
         )?;
-        transaction.execute("DELETE FROM ballots WHERE cast_id NOT IN (SELECT id FROM casts)", [])?;
+        transaction.execute(
+            "DELETE FROM ballots WHERE cast_id NOT IN (SELECT id FROM casts)",
+            [],
+        )?;
         transaction.commit()?;
         self.cast = self.last_cast()?.unwrap_or_default();
         Ok(())
@@ -155,11 +185,20 @@ impl Journal {
     /// Resumes the last cast of the same text. Starts again from the first row, with the same ids, in these cases: that
     /// cast was complete or limited to new rows, its installation is unknown, or the caller needs the `refused` rows
     /// and the journal does not list them.
-    pub fn resume(&mut self, file: &TextFile, chosen: Option<RowSelection>, refused: bool) -> CommandResult {
+    pub fn resume(
+        &mut self,
+        file: &TextFile,
+        chosen: Option<RowSelection>,
+        refused: bool,
+    ) -> CommandResult {
         let is_known = !self.installation.is_empty() && !self.cast.installation.is_empty();
         let accepted = self.cast.accepted;
         if !is_known && !self.cast.ended && accepted > 0 {
-            let ballots = format_phrase(accepted, "ballot of this file was", "ballots of this file were");
+            let ballots = format_phrase(
+                accepted,
+                "ballot of this file was",
+                "ballots of this file were",
+            );
             report!(
                 "note: starting from the first row: {ballots} cast before, but the token may not \
                  read which server has them; each counts once"
@@ -197,7 +236,10 @@ impl Journal {
             params![self.contest, self.installation, file.text_digest, file.digest],
             |row| row.get(0).map(to_unsigned),
         );
-        found.optional().map(Option::unwrap_or_default).map_err(|e| self.failure(&e))
+        found
+            .optional()
+            .map(Option::unwrap_or_default)
+            .map_err(|e| self.failure(&e))
     }
 
     /// Returns the prefix of every generated id.
@@ -213,9 +255,18 @@ impl Journal {
         if !self.cast.only_new && self.cast.accepted > 0 {
             self.forget_earlier_casts().map_err(|e| self.failure(&e))?;
         }
-        let is_empty = self.database.query_row("SELECT NOT EXISTS (SELECT 1 FROM ballots)", [], |row| row.get(0));
+        let is_empty =
+            self.database
+                .query_row("SELECT NOT EXISTS (SELECT 1 FROM ballots)", [], |row| {
+                    row.get(0)
+                });
         let is_empty = is_empty.map_err(|e| self.failure(&e))?;
-        let Self { database, path, cast, .. } = self;
+        let Self {
+            database,
+            path,
+            cast,
+            ..
+        } = self;
         drop(database);
         if is_empty {
             std::fs::remove_file(&path)
@@ -231,7 +282,10 @@ impl Journal {
             params![self.contest, self.cast.installation, self.cast.id],
         )?;
         if forgotten > 0 {
-            transaction.execute("DELETE FROM ballots WHERE cast_id NOT IN (SELECT id FROM casts)", [])?;
+            transaction.execute(
+                "DELETE FROM ballots WHERE cast_id NOT IN (SELECT id FROM casts)",
+                [],
+            )?;
         }
         transaction.commit()
     }
@@ -241,8 +295,11 @@ impl Journal {
     }
 
     fn last_cast(&self) -> rusqlite::Result<Option<Cast>> {
-        let query = format!("SELECT * FROM casts WHERE {TARGET_CONDITION} ORDER BY id DESC LIMIT 1");
-        self.database.query_row(&query, [&self.contest, &self.installation], read_cast).optional()
+        let query =
+            format!("SELECT * FROM casts WHERE {TARGET_CONDITION} ORDER BY id DESC LIMIT 1");
+        self.database
+            .query_row(&query, [&self.contest, &self.installation], read_cast)
+            .optional()
     }
 
     fn failure(&self, error: &rusqlite::Error) -> Failure {
@@ -267,9 +324,23 @@ fn save(database: &Connection, cast: &Cast) -> rusqlite::Result<()> {
     let mut update = database.prepare_cached(
         "UPDATE casts SET next = ?2, accepted = ?3, rejected = ?4, ended = ?5, gave_ids = ?6, unlisted = ?7 WHERE id = ?1",
     )?;
-    let Cast { id, next, accepted, rejected, ended, gave_ids, unlisted, .. } = cast;
-    let [next, accepted, rejected, unlisted] = [*next, *accepted, *rejected, *unlisted].map(to_signed);
-    update.execute(params![id, next, accepted, rejected, ended, gave_ids, unlisted]).map(drop)
+    let Cast {
+        id,
+        next,
+        accepted,
+        rejected,
+        ended,
+        gave_ids,
+        unlisted,
+        ..
+    } = cast;
+    let [next, accepted, rejected, unlisted] =
+        [*next, *accepted, *rejected, *unlisted].map(to_signed);
+    update
+        .execute(params![
+            id, next, accepted, rejected, ended, gave_ids, unlisted
+        ])
+        .map(drop)
 }
 
 fn read_cast(row: &Row<'_>) -> rusqlite::Result<Cast> {

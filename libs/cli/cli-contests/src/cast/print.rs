@@ -7,8 +7,8 @@ use contests::{Ballot, Definition, FieldValue, ballot::BallotError};
 use serde_json::Value;
 
 use super::{
-    Fields, columns::ExpectedColumns, empty_file, problems::ProblemPrinter, records::Records, text::TextFile,
-    unreadable, values,
+    Fields, columns::ExpectedColumns, empty_file, problems::ProblemPrinter, records::Records,
+    text::TextFile, unreadable, values,
 };
 use crate::options::FileFormat;
 
@@ -29,11 +29,18 @@ pub fn print_ballots(
 ) -> CommandResult {
     let mut out = BufWriter::new(ui.writer());
     let checked = check_ballots(file, records, expected, |definition, ballot| {
-        Ok(writeln!(out, "{}", Value::Object(list_fields(definition, ballot)))?)
+        Ok(writeln!(
+            out,
+            "{}",
+            Value::Object(list_fields(definition, ballot))
+        )?)
     })?;
     out.flush()?;
     match checked {
-        CheckedBallots { valid: 0, invalid: 0 } => Err(empty_file(file.path(), format)),
+        CheckedBallots {
+            valid: 0,
+            invalid: 0,
+        } => Err(empty_file(file.path(), format)),
         CheckedBallots { invalid: 0, .. } => Ok(()),
         _ => Err(Failure::reported()),
     }
@@ -53,10 +60,16 @@ pub fn check_ballots(
     let mut problems = ProblemPrinter::new(file.path(), records.is_array());
     let mut checked = CheckedBallots::default();
     while let Some(record) = records.next().map_err(|e| unreadable(file.path(), &e))? {
-        let Some(ballot) = record.ballot else { continue };
+        let Some(ballot) = record.ballot else {
+            continue;
+        };
         let converted = ballot.and_then(|ballot| values::convert(expected.contest, ballot));
         let json = converted.map(|ballot| Value::Object(ballot).to_string());
-        match json.as_deref().map_err(String::clone).and_then(|json| check_ballot(&definition, json)) {
+        match json
+            .as_deref()
+            .map_err(String::clone)
+            .and_then(|json| check_ballot(&definition, json))
+        {
             Ok(ballot) => {
                 checked.valid += 1;
                 use_ballot(&definition, ballot)?;
@@ -76,7 +89,9 @@ fn check_ballot<'j>(definition: &Definition, json: &'j str) -> Result<Ballot<'j>
     match definition.parse_ballot(json.as_bytes(), None) {
         Ok(ballot) => Ok(ballot),
         Err(BallotError::Invalid(faults)) => {
-            let faults = faults.iter().map(|fault| format!("{}: {} [{}]", fault.field, fault.message, fault.code));
+            let faults = faults
+                .iter()
+                .map(|fault| format!("{}: {} [{}]", fault.field, fault.message, fault.code));
             Err(faults.collect::<Vec<_>>().join("; "))
         }
         Err(BallotError::Json(error)) => Err(error.to_string()),
@@ -84,11 +99,22 @@ fn check_ballot<'j>(definition: &Definition, json: &'j str) -> Result<Ballot<'j>
 }
 
 fn list_fields(definition: &Definition, ballot: Ballot<'_>) -> Fields {
-    let values = definition.fields.iter().zip(ballot.values).filter_map(|(field, value)| match value {
-        FieldValue::Missing => None,
-        FieldValue::Text(text) => Some((field.name.clone(), text.into())),
-        FieldValue::Integer(units) => Some((field.name.clone(), field.to_json(units))),
-    });
+    let values =
+        definition
+            .fields
+            .iter()
+            .zip(ballot.values)
+            .filter_map(|(field, value)| match value {
+                FieldValue::Missing => None,
+                FieldValue::Text(text) => Some((field.name.clone(), text.into())),
+                FieldValue::Integer(units) => Some((field.name.clone(), field.to_json(units))),
+            });
     let names = [("id", ballot.id), ("voter", ballot.voter)];
-    values.chain(names.into_iter().filter_map(|(name, text)| Some((name.to_owned(), text?.into())))).collect()
+    values
+        .chain(
+            names
+                .into_iter()
+                .filter_map(|(name, text)| Some((name.to_owned(), text?.into()))),
+        )
+        .collect()
 }

@@ -22,14 +22,22 @@ pub struct ProblemPrinter {
 impl ProblemPrinter {
     /// Creates a printer for a file, which may be a JSON array.
     pub fn new(file: &Path, is_array: bool) -> Self {
-        Self { file: file.display().to_string(), is_array, found: 0 }
+        Self {
+            file: file.display().to_string(),
+            is_array,
+            found: 0,
+        }
     }
 
     /// Prints a problem, up to a limit.
     pub fn print_problem(&mut self, position: u64, message: &str) {
         self.found += 1;
         if self.found <= MAX_SHOWN_PROBLEMS {
-            report!("{}: {}", self.describe_position(position), escape_controls(message));
+            report!(
+                "{}: {}",
+                self.describe_position(position),
+                escape_controls(message)
+            );
         }
         if self.found == MAX_SHOWN_PROBLEMS + 1 {
             report!("further problems are not shown");
@@ -37,14 +45,27 @@ impl ProblemPrinter {
     }
 
     /// Prints a warning about different ballots with the same id.
-    pub fn print_shared_id(&self, SharedId { first, last, ballots }: SharedId) {
+    pub fn print_shared_id(
+        &self,
+        SharedId {
+            first,
+            last,
+            ballots,
+        }: SharedId,
+    ) {
         let first = self.describe_position(first);
         let unit = if self.is_array { "ballot" } else { "line" };
-        report!("{first}: {ballots} different ballots, up to {unit} {last}, have the same id: only one of them counts");
+        report!(
+            "{first}: {ballots} different ballots, up to {unit} {last}, have the same id: only one of them counts"
+        );
     }
 
     fn describe_position(&self, position: u64) -> String {
         let file = &self.file;
-        if self.is_array { format!("{file}, ballot {position}") } else { format!("{file}:{position}") }
+        if self.is_array {
+            format!("{file}, ballot {position}")
+        } else {
+            format!("{file}:{position}")
+        }
     }
 }

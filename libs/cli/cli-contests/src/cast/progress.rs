@@ -19,7 +19,11 @@ pub struct Progress {
 impl Progress {
     /// Creates the progress of a file of this many bytes.
     pub fn new(bytes: u64) -> Self {
-        Self { bytes, shown: None, terminal: io::stderr().is_terminal() }
+        Self {
+            bytes,
+            shown: None,
+            terminal: io::stderr().is_terminal(),
+        }
     }
 
     /// Updates the line, if stderr is a terminal and the last update was long enough ago.
@@ -29,7 +33,10 @@ impl Progress {
         }
         self.shown = Some(Instant::now());
         let percent = (read.saturating_mul(100) / self.bytes.max(1)).min(100);
-        eprint!("\r{percent:>3} %  accepted {}, rejected {}\x1b[K", cast.accepted, cast.rejected);
+        eprint!(
+            "\r{percent:>3} %  accepted {}, rejected {}\x1b[K",
+            cast.accepted, cast.rejected
+        );
     }
 
     /// Clears the line.

@@ -66,7 +66,11 @@ impl Records {
     ///
     /// # Errors
     /// Fails if the heading does not match, a quote is never closed, or an array is not JSON.
-    pub fn open(file: &TextFile, format: FileFormat, expected: &ExpectedColumns<'_>) -> Result<Self, Failure> {
+    pub fn open(
+        file: &TextFile,
+        format: FileFormat,
+        expected: &ExpectedColumns<'_>,
+    ) -> Result<Self, Failure> {
         let failed = |e: io::Error| unreadable(file.path(), &e);
         let mut reader = file.open().map_err(failed)?;
         let mut line = 0;
@@ -79,20 +83,40 @@ impl Records {
                 None => Source::Empty,
             },
             // A line that begins with `[` is never a ballot.
-            FileFormat::Ndjson if !begins_with(&mut reader, b'[').map_err(failed)? => Source::Lines(reader),
-            FileFormat::Ndjson | FileFormat::Json => Source::Array(read_array(reader).map_err(failed)?.into_iter()),
+            FileFormat::Ndjson if !begins_with(&mut reader, b'[').map_err(failed)? => {
+                Source::Lines(reader)
+            }
+            FileFormat::Ndjson | FileFormat::Json => {
+                Source::Array(read_array(reader).map_err(failed)?.into_iter())
+            }
         };
 
         let voter = Column::Field("voter".to_owned());
-        let has_voters = matches!(&source, Source::Table(_, heading) if heading.columns.contains(&voter));
-        let needs_voters = expected.definition().is_some_and(|definition| definition.voters.required);
+        let has_voters =
+            matches!(&source, Source::Table(_, heading) if heading.columns.contains(&voter));
+        let needs_voters = expected
+            .definition()
+            .is_some_and(|definition| definition.voters.required);
         let export = ExportReader::new(needs_voters && !has_voters);
-        Ok(Self { source, names: expected.list_names(), export, line, file_bytes: file.bytes })
+        Ok(Self {
+            source,
+            names: expected.list_names(),
+            export,
+            line,
+            file_bytes: file.bytes,
+        })
     }
 
     /// Prints a note if a title or comments above a table's heading are skipped.
     pub fn report_title(&self, file: &TextFile) {
-        if let Source::Table(_, Heading { line_below_title: Some(line), .. }) = &self.source {
+        if let Source::Table(
+            _,
+            Heading {
+                line_below_title: Some(line),
+                ..
+            },
+        ) = &self.source
+        {
             report!(
                 "note: the header row of {} is in line {line}; the lines above it are skipped",
                 file.path().display()
@@ -102,7 +126,9 @@ impl Records {
 
     /// Returns the names of a table's columns, without ignored ones.
     pub fn list_columns(&self) -> Vec<&str> {
-        let Source::Table(_, heading) = &self.source else { return vec![] };
+        let Source::Table(_, heading) = &self.source else {
+            return vec![];
+        };
         let names = heading.columns.iter().filter_map(|column| match column {
             Column::Field(name) => Some(name.as_str()),
             _ => None,
@@ -141,7 +167,9 @@ impl Records {
     pub fn bytes_read(&self) -> u64 {
         match &self.source {
             Source::Lines(reader) | Source::Table(reader, _) => reader.get_ref().read,
-            Source::Array(rest) => self.file_bytes * self.line / (self.line + rest.len() as u64).max(1),
+            Source::Array(rest) => {
+                self.file_bytes * self.line / (self.line + rest.len() as u64).max(1)
+            }
             Source::Empty => 0,
         }
     }
@@ -156,22 +184,34 @@ impl Records {
                 Box::<str>::from(item).into_string().into_bytes()
             }),
             Source::Table(reader, heading) => {
-                let Some(row) = read_row(reader, heading.dialect, &mut self.line)? else { return Ok(None) };
+                let Some(row) = read_row(reader, heading.dialect, &mut self.line)? else {
+                    return Ok(None);
+                };
                 let ballot = match parse_row(heading, &row.text) {
                     Some(Ok(exported)) if ExportedRow::is_row(&exported) => {
                         self.export.read_row(exported, row.line).map(Ok)
                     }
                     other => other,
                 };
-                return Ok(Some(FileBallot { line: row.line, ballot, text: row.text }));
+                return Ok(Some(FileBallot {
+                    line: row.line,
+                    ballot,
+                    text: row.text,
+                }));
             }
         };
-        Ok(text.map(|text| FileBallot { line: self.line, ballot: self.parse_json(&text), text }))
+        Ok(text.map(|text| FileBallot {
+            line: self.line,
+            ballot: self.parse_json(&text),
+            text,
+        }))
     }
 
     fn parse_json(&mut self, json: &[u8]) -> Option<Result<Fields, String>> {
         let object = match parse_object(json) {
-            Ok(object) if ExportedRow::is_row(&object) => self.export.read_row(object, self.line)?,
+            Ok(object) if ExportedRow::is_row(&object) => {
+                self.export.read_row(object, self.line)?
+            }
             Ok(object) => object,
             Err(problem) => return Some(Err(problem)),
         };
@@ -204,26 +244,41 @@ fn read_array(reader: impl io::Read) -> io::Result<Vec<Box<RawValue>>> {
     let mut bytes = Vec::new();
     reader.take(MAX_JSON_BYTES + 1).read_to_end(&mut bytes)?;
     if bytes.len() as u64 > MAX_JSON_BYTES {
-        return Err(io::Error::other("a JSON array is read as a whole, at most 256 MiB; use NDJSON"));
+        return Err(io::Error::other(
+            "a JSON array is read as a whole, at most 256 MiB; use NDJSON",
+        ));
     }
     let is_array = bytes.trim_ascii_start().first() == Some(&b'[');
     let read = match is_array {
         true => serde_json::from_slice(&bytes),
-        false => serde_json::Deserializer::from_slice(&bytes).into_iter().collect(),
+        false => serde_json::Deserializer::from_slice(&bytes)
+            .into_iter()
+            .collect(),
     };
     read.map_err(|e| io::Error::other(format!("expected JSON: {e}{}", name_cause(&bytes, &e))))
 }
 
 /// Names the cause of a syntax error if it is a common mistake in JSON.
 fn name_cause(json: &[u8], error: &serde_json::Error) -> String {
-    let line = json.split(|byte| *byte == b'\n').nth(error.line().saturating_sub(1)).unwrap_or_default();
-    let rest = line.get(error.column().saturating_sub(1)..).unwrap_or_default();
-    let first = rest.utf8_chunks().next().and_then(|chunk| chunk.valid().chars().next()).filter(|_| error.is_syntax());
+    let line = json
+        .split(|byte| *byte == b'\n')
+        .nth(error.line().saturating_sub(1))
+        .unwrap_or_default();
+    let rest = line
+        .get(error.column().saturating_sub(1)..)
+        .unwrap_or_default();
+    let first = rest
+        .utf8_chunks()
+        .next()
+        .and_then(|chunk| chunk.valid().chars().next())
+        .filter(|_| error.is_syntax());
     let cause = match first {
         Some('`') => "remove the lines with ```, which are Markdown".to_owned(),
         Some('/' | '#') => "JSON has no comments".to_owned(),
         Some('\'' | '“' | '”') => "write texts in straight double quotes".to_owned(),
-        _ if rest.starts_with(b"NaN") || rest.starts_with(b"Infinity") => "NaN and Infinity are no numbers".to_owned(),
+        _ if rest.starts_with(b"NaN") || rest.starts_with(b"Infinity") => {
+            "NaN and Infinity are no numbers".to_owned()
+        }
         _ => match first.and_then(|first| document::find_stray_character(&first.to_string())) {
             Some(stray) => format!("this is {}", stray.description),
             None => return String::new(),
@@ -242,14 +297,22 @@ fn survey_table(
 ) -> Result<Vec<Option<char>>, Failure> {
     let definition = expected.definition();
     let may_be_numeric = |column: &Column| match (column, &definition) {
-        (Column::Field(name), Some(contest)) => contest
-            .field_position(name)
-            .is_some_and(|position| matches!(contest.fields[position].field_type, FieldType::Integer { .. })),
+        (Column::Field(name), Some(contest)) => {
+            contest.field_position(name).is_some_and(|position| {
+                matches!(
+                    contest.fields[position].field_type,
+                    FieldType::Integer { .. }
+                )
+            })
+        }
         (Column::Field(name), None) => !COMMON_FIELDS.contains(&name.as_str()),
         _ => false,
     };
-    let mut surveys: Vec<_> =
-        heading.columns.iter().map(|column| may_be_numeric(column).then(NotationSurvey::default)).collect();
+    let mut surveys: Vec<_> = heading
+        .columns
+        .iter()
+        .map(|column| may_be_numeric(column).then(NotationSurvey::default))
+        .collect();
 
     let failed = |e: io::Error| unreadable(file.path(), &e);
     let mut reader = file.open().map_err(failed)?;
@@ -266,13 +329,22 @@ fn survey_table(
         if row.line > heading_line && surveys.iter().any(Option::is_some) {
             let cells = split_cells(&String::from_utf8_lossy(&row.text), heading.dialect);
             for (survey, cell) in surveys.iter_mut().zip(cells) {
-                survey.iter_mut().for_each(|survey| survey.add_cell(cell.trim()));
+                survey
+                    .iter_mut()
+                    .for_each(|survey| survey.add_cell(cell.trim()));
             }
         }
     }
 
-    let usual_mark = if heading.dialect.separators == b";" { ',' } else { '.' };
-    Ok(surveys.iter().map(|survey| survey.as_ref()?.find_separator(usual_mark)).collect())
+    let usual_mark = if heading.dialect.separators == b";" {
+        ','
+    } else {
+        '.'
+    };
+    Ok(surveys
+        .iter()
+        .map(|survey| survey.as_ref()?.find_separator(usual_mark))
+        .collect())
 }
 
 /// Parses a row of a table, that of an export as its JSON. Returns `None` for an empty row. Ignored columns do
@@ -285,7 +357,11 @@ fn parse_row(heading: &Heading, text: &[u8]) -> Option<Result<Fields, String>> {
     let cells = split_cells(&String::from_utf8_lossy(text), heading.dialect);
     let mut fields = Fields::new();
     let mut exported = Fields::new();
-    for (at, mut cell) in cells.into_iter().enumerate().filter(|(_, cell)| !cell.is_empty()) {
+    for (at, mut cell) in cells
+        .into_iter()
+        .enumerate()
+        .filter(|(_, cell)| !cell.is_empty())
+    {
         if let Some(&Some(separator)) = heading.separators.get(at)
             && parse_grouped(cell.trim(), separator).is_some()
         {
@@ -294,8 +370,11 @@ fn parse_row(heading: &Heading, text: &[u8]) -> Option<Result<Fields, String>> {
 
         match heading.columns.get(at) {
             Some(Column::Field(name)) if heading.may_be_thousands(name, &cell) => {
-                let advice = "write numbers without thousands separators, and decimals with the other mark";
-                return Some(Err(format!("{name}: `{cell}` may be thousands or decimals; {advice} [wrong_type]")));
+                let advice =
+                    "write numbers without thousands separators, and decimals with the other mark";
+                return Some(Err(format!(
+                    "{name}: `{cell}` may be thousands or decimals; {advice} [wrong_type]"
+                )));
             }
             Some(Column::Field(name)) => {
                 fields.insert(name.clone(), cell.into());
@@ -309,7 +388,10 @@ fn parse_row(heading: &Heading, text: &[u8]) -> Option<Result<Fields, String>> {
             // pandas and R save the numbers of rows there.
             Some(Column::Unnamed) if at == 0 && cell.bytes().all(|byte| byte.is_ascii_digit()) => {}
             Some(Column::Unnamed) | None => {
-                let message = format!("cell {} has no name above it, found `{cell}` [wrong_cells]", at + 1);
+                let message = format!(
+                    "cell {} has no name above it, found `{cell}` [wrong_cells]",
+                    at + 1
+                );
                 return Some(Err(message));
             }
         }
@@ -329,7 +411,10 @@ fn parse_object(json: &[u8]) -> Result<Fields, String> {
         Err(error) if error.is_data() => Err("expected a JSON object [not_an_object]".to_owned()),
         // Only a single line gets here: an array was parsed as a whole.
         Err(error) => {
-            let message = format!("expected JSON: {error}{} [not_json]", name_cause(json, &error));
+            let message = format!(
+                "expected JSON: {error}{} [not_json]",
+                name_cause(json, &error)
+            );
             Err(message.replace(" at line 1 column ", " in column "))
         }
     }

@@ -45,20 +45,33 @@ impl Request {
         if !self.ballots.is_empty() {
             self.body.push(b',');
         }
-        self.ballots.push(Pending { sent, line, text, start: self.body.len() });
+        self.ballots.push(Pending {
+            sent,
+            line,
+            text,
+            start: self.body.len(),
+        });
         self.body.extend(json.as_bytes());
     }
 
     /// Returns true if the request should be sent, given the maximum number of ballots. The number of records is
     /// limited as well, so that progress is stored even while no row has to be sent.
     pub fn is_full(&self, ballots: usize) -> bool {
-        self.ballots.len() >= ballots || self.body.len() > MAX_REQUEST_BYTES || self.records >= 10 * ballots as u64
+        self.ballots.len() >= ballots
+            || self.body.len() > MAX_REQUEST_BYTES
+            || self.records >= 10 * ballots as u64
     }
 
     /// Returns a range of the ballots as a JSON array.
     pub fn json(&self, from: usize, to: usize) -> Vec<u8> {
-        let start = self.ballots.get(from).map_or(self.body.len(), |ballot| ballot.start);
-        let end = self.ballots.get(to).map_or(self.body.len(), |next| next.start - 1);
+        let start = self
+            .ballots
+            .get(from)
+            .map_or(self.body.len(), |ballot| ballot.start);
+        let end = self
+            .ballots
+            .get(to)
+            .map_or(self.body.len(), |next| next.start - 1);
         [b"[", self.body.get(start..end).unwrap_or_default(), b"]"].concat()
     }
 }
@@ -78,16 +91,27 @@ impl RequestResult {
     ///
     /// # Errors
     /// Fails if the whole request was refused or got no answer.
-    pub fn read(answer: Result<CastAnswer, Error>, sent: usize, contest: &str) -> Result<Self, Failure> {
+    pub fn read(
+        answer: Result<CastAnswer, Error>,
+        sent: usize,
+        contest: &str,
+    ) -> Result<Self, Failure> {
         let (accepted, faults) = match answer {
             Ok(answer) => (answer.accepted, answer.rejected),
             Err(Error::Refused(refusal)) if refusal.body.status == 422 => (0, refusal.rejected),
             Err(error) => return Err(request_failure(error, contest)),
         };
         if accepted == 0 {
-            return Ok(Self { faults, refused: (0..sent).collect(), known: sent });
+            return Ok(Self {
+                faults,
+                refused: (0..sent).collect(),
+                known: sent,
+            });
         }
-        let refused: BTreeSet<usize> = faults.iter().filter_map(|fault| usize::try_from(fault.position).ok()).collect();
+        let refused: BTreeSet<usize> = faults
+            .iter()
+            .filter_map(|fault| usize::try_from(fault.position).ok())
+            .collect();
         let count = sent.saturating_sub(usize::try_from(accepted).unwrap_or(sent));
         let known = match refused.last() {
             _ if refused.len() >= count => sent,
@@ -99,7 +123,11 @@ impl RequestResult {
                 )));
             }
         };
-        Ok(Self { faults, refused, known })
+        Ok(Self {
+            faults,
+            refused,
+            known,
+        })
     }
 }
 
@@ -107,8 +135,17 @@ impl RequestResult {
 ///
 /// Only a refusal of the first attempt proves that: after a retry, the attempt before may have been accepted. So the
 /// first attempt is made without the client's retries.
-pub async fn cast_first(client: &Client, contest: &str, ballots: Vec<u8>) -> (Result<CastAnswer, Error>, bool) {
-    match client.clone().retry_for(Duration::ZERO).cast(contest, ballots.clone()).await {
+pub async fn cast_first(
+    client: &Client,
+    contest: &str,
+    ballots: Vec<u8>,
+) -> (Result<CastAnswer, Error>, bool) {
+    match client
+        .clone()
+        .retry_for(Duration::ZERO)
+        .cast(contest, ballots.clone())
+        .await
+    {
         Err(error) if error.is_temporary() => (client.cast(contest, ballots).await, false),
         answer => {
             let is_refused = matches!(answer, Err(Error::Refused(_)));

@@ -29,16 +29,30 @@ pub struct RowNumbers {
 
 impl RowNumbers {
     /// Returns the column if the file has one.
-    pub fn find(file: &TextFile, format: FileFormat, expected: &ExpectedColumns<'_>) -> Result<Option<Self>, Failure> {
+    pub fn find(
+        file: &TextFile,
+        format: FileFormat,
+        expected: &ExpectedColumns<'_>,
+    ) -> Result<Option<Self>, Failure> {
         if format != FileFormat::Csv {
             return Ok(None);
         }
         let mut records = Records::open(file, format, expected)?;
-        let Some(column) = records.id_column().filter(|name| *name != "id").map(str::to_owned) else { return Ok(None) };
+        let Some(column) = records
+            .id_column()
+            .filter(|name| *name != "id")
+            .map(str::to_owned)
+        else {
+            return Ok(None);
+        };
         let mut numbers = Vec::new();
         while let Some(record) = records.next().map_err(|e| unreadable(file.path(), &e))? {
-            let Some(Ok(ballot)) = &record.ballot else { continue };
-            let Some(id) = ballot.get("id").and_then(|id| id.as_str()) else { continue };
+            let Some(Ok(ballot)) = &record.ballot else {
+                continue;
+            };
+            let Some(id) = ballot.get("id").and_then(|id| id.as_str()) else {
+                continue;
+            };
             match id.parse::<u32>() {
                 Ok(number) if number <= MAX_ROW_NUMBER => numbers.push(number),
                 _ => return Ok(None),
@@ -46,22 +60,41 @@ impl RowNumbers {
         }
         numbers.sort_unstable();
         let step = numbers.len().div_ceil(MAX_SAMPLED_IDS).max(1);
-        let mut sample: Vec<u32> = numbers.iter().step_by(step).chain(numbers.last()).copied().collect();
+        let mut sample: Vec<u32> = numbers
+            .iter()
+            .step_by(step)
+            .chain(numbers.last())
+            .copied()
+            .collect();
         sample.dedup();
-        let is_secret = expected.definition().is_some_and(|definition| definition.is_secret());
-        Ok((!sample.is_empty()).then_some(Self { column, sample, is_secret }))
+        let is_secret = expected
+            .definition()
+            .is_some_and(|definition| definition.is_secret());
+        Ok((!sample.is_empty()).then_some(Self {
+            column,
+            sample,
+            is_secret,
+        }))
     }
 
     /// Fails if the contest has ballots with these ids, or if that cannot be checked.
-    pub async fn refuse_used_ids(&self, client: &Client, contest: &str, file: &TextFile) -> CommandResult {
+    pub async fn refuse_used_ids(
+        &self,
+        client: &Client,
+        contest: &str,
+        file: &TextFile,
+    ) -> CommandResult {
         let finding = match self.is_in_log(client, contest).await? {
             Some(false) => return Ok(()),
             Some(true) => format!("already belong to other ballots of {contest}"),
-            None => format!("only number its rows, and may already belong to other ballots of {contest}"),
+            None => format!(
+                "only number its rows, and may already belong to other ballots of {contest}"
+            ),
         };
         let column = &self.column;
         let file = file.path().display();
-        let message = format!("the ids in the column `{column}` of {file} {finding}; nothing was sent");
+        let message =
+            format!("the ids in the column `{column}` of {file} {finding}; nothing was sent");
         Err(Failure::usage(escape_controls(&message)).hint(format_args!(
             "if these are the answers of another form, count all of them: --ignore-column {column}. If rows with the same id \
              are the same ballot, count each once: --keep-ids"
@@ -71,7 +104,9 @@ impl RowNumbers {
     /// Waits until the log shows the ids, so that a cast that follows at once finds them there.
     pub async fn wait_for_log(&self, client: &Client, contest: &str) {
         let deadline = Instant::now() + LOG_TIMEOUT;
-        while matches!(self.is_in_log(client, contest).await, Ok(Some(false))) && Instant::now() < deadline {
+        while matches!(self.is_in_log(client, contest).await, Ok(Some(false)))
+            && Instant::now() < deadline
+        {
             tokio::time::sleep(LOG_PAUSE).await;
         }
     }
@@ -83,7 +118,10 @@ impl RowNumbers {
         }
         let client = client.clone().retry_for(RETRY_TIME);
         for id in self.sample.iter().map(u32::to_string) {
-            match client.ballots(contest, &[("id", id.as_str()), ("limit", "1")]).await {
+            match client
+                .ballots(contest, &[("id", id.as_str()), ("limit", "1")])
+                .await
+            {
                 Ok(page) if page.ballots.is_empty() => {}
                 Ok(_) => return Ok(Some(true)),
                 Err(error) if error.is_temporary() => return Err(error.into()),

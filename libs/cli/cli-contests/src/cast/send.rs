@@ -71,7 +71,11 @@ impl BallotSender {
             file: file.path().to_owned(),
             progress: Progress::new(file.bytes),
             refused,
-            earlier: if journal.cast.only_new { Some(journal.load_earlier_rows()?) } else { None },
+            earlier: if journal.cast.only_new {
+                Some(journal.load_earlier_rows()?)
+            } else {
+                None
+            },
             matched_rows: 0,
             resumed_accepted: journal.cast.accepted,
             resumed_at: journal.cast.next,
@@ -98,7 +102,11 @@ impl BallotSender {
         }
         let rejected_file = self.refused.map(RefusedRows::finish).transpose()?.flatten();
         // Some rows match because this cast itself got them accepted before it was interrupted.
-        let own_rows = if self.earlier.is_some() { self.resumed_accepted } else { 0 };
+        let own_rows = if self.earlier.is_some() {
+            self.resumed_accepted
+        } else {
+            0
+        };
         let cast = self.journal.finish()?;
         Ok(Summary {
             accepted: cast.accepted,
@@ -135,18 +143,28 @@ impl BallotSender {
     }
 
     /// Skips a record that was processed before the cast was interrupted.
-    fn skip_record(&mut self, record: FileBallot, skipped: &mut Vec<SentBallot>, is_last: bool) -> CommandResult {
+    fn skip_record(
+        &mut self,
+        record: FileBallot,
+        skipped: &mut Vec<SentBallot>,
+        is_last: bool,
+    ) -> CommandResult {
         let FileBallot { line, ballot, text } = record;
         if self.journal.cast.unlisted > 0 {
             // An older version began the cast, and stored only the number of rows.
             if let Some(Ok(ballot)) = ballot.map(|ballot| self.convert(ballot)) {
                 let origin = self.journal.origin_at(line);
                 let content = digest_content(&ballot);
-                skipped.push(SentBallot { origin, content, own_id: own_id(&ballot) });
+                skipped.push(SentBallot {
+                    origin,
+                    content,
+                    own_id: own_id(&ballot),
+                });
             }
             if is_last || skipped.len() == BALLOTS_PER_REQUEST {
                 self.journal.record_sent(skipped)?;
-                let accepted: Vec<BallotOrigin> = skipped.drain(..).map(|ballot| ballot.origin).collect();
+                let accepted: Vec<BallotOrigin> =
+                    skipped.drain(..).map(|ballot| ballot.origin).collect();
                 self.journal.record_answer(&accepted, &[])?;
             }
         } else if ballot.is_some()
@@ -164,7 +182,14 @@ impl BallotSender {
 
     fn add_record(&mut self, request: &mut Request, record: FileBallot) -> CommandResult {
         request.records += 1;
-        let FileBallot { line, ballot: Some(ballot), text } = record else { return Ok(()) };
+        let FileBallot {
+            line,
+            ballot: Some(ballot),
+            text,
+        } = record
+        else {
+            return Ok(());
+        };
         let mut ballot = match self.convert(ballot) {
             Ok(ballot) => ballot,
             Err(message) => {
@@ -200,8 +225,21 @@ impl BallotSender {
             self.refuse_row(request, line, text, message);
             return Ok(());
         }
-        let text = if self.refused.is_some() { text } else { Vec::new() };
-        request.add(&json, SentBallot { origin, content, own_id }, line, text);
+        let text = if self.refused.is_some() {
+            text
+        } else {
+            Vec::new()
+        };
+        request.add(
+            &json,
+            SentBallot {
+                origin,
+                content,
+                own_id,
+            },
+            line,
+            text,
+        );
         Ok(())
     }
 
@@ -239,13 +277,26 @@ impl BallotSender {
             }
             let outcome = RequestResult::read(answer, to - from, &self.contest_name)?;
             for fault in &outcome.faults {
-                let ballot = usize::try_from(fault.position).ok().and_then(|at| request.ballots.get(from + at));
-                request.problems.push((ballot.map(|ballot| ballot.line).unwrap_or_default(), fault.fault()));
+                let ballot = usize::try_from(fault.position)
+                    .ok()
+                    .and_then(|at| request.ballots.get(from + at));
+                request.problems.push((
+                    ballot.map(|ballot| ballot.line).unwrap_or_default(),
+                    fault.fault(),
+                ));
             }
-            for (at, ballot) in request.ballots.iter_mut().skip(from).take(outcome.known).enumerate() {
+            for (at, ballot) in request
+                .ballots
+                .iter_mut()
+                .skip(from)
+                .take(outcome.known)
+                .enumerate()
+            {
                 if outcome.refused.contains(&at) {
                     refused.push(ballot.sent.origin);
-                    request.refused_rows.push((ballot.line, std::mem::take(&mut ballot.text)));
+                    request
+                        .refused_rows
+                        .push((ballot.line, std::mem::take(&mut ballot.text)));
                 } else {
                     accepted.push(ballot.sent.origin);
                 }
@@ -270,33 +321,55 @@ impl BallotSender {
     }
 
     /// Prints problems and collects refused rows, in the order of the file.
-    fn report_refusals(&mut self, mut problems: Vec<(u64, String)>, mut rows: Vec<(u64, Vec<u8>)>) -> CommandResult {
+    fn report_refusals(
+        &mut self,
+        mut problems: Vec<(u64, String)>,
+        mut rows: Vec<(u64, Vec<u8>)>,
+    ) -> CommandResult {
         problems.sort_by_key(|(line, _)| *line);
         if !problems.is_empty() {
             self.progress.clear();
         }
-        problems.iter().for_each(|(line, message)| self.problems.print_problem(*line, message));
-        let Some(refused) = &mut self.refused else { return Ok(()) };
+        problems
+            .iter()
+            .for_each(|(line, message)| self.problems.print_problem(*line, message));
+        let Some(refused) = &mut self.refused else {
+            return Ok(());
+        };
         rows.sort_by_key(|(line, _)| *line);
         rows.iter().try_for_each(|(_, text)| refused.add(text))
     }
 
     /// Prints a note if the log already has the first ballot. Answers do not show duplicates.
     async fn report_repeat(&self, request: &Request) {
-        let Ok(Some(first)) = serde_json::from_slice::<Vec<Fields>>(&request.json(0, 1)).map(|mut all| all.pop())
+        let Ok(Some(first)) =
+            serde_json::from_slice::<Vec<Fields>>(&request.json(0, 1)).map(|mut all| all.pop())
         else {
             return;
         };
-        let Some(id) = first.get("id").and_then(Value::as_str) else { return };
+        let Some(id) = first.get("id").and_then(Value::as_str) else {
+            return;
+        };
         let query = [("id", id), ("limit", "1")];
-        let asked = tokio::time::timeout(REPEAT_CHECK_TIMEOUT, self.client.ballots(&self.contest_name, &query)).await;
+        let asked = tokio::time::timeout(
+            REPEAT_CHECK_TIMEOUT,
+            self.client.ballots(&self.contest_name, &query),
+        )
+        .await;
         // The token may allow casting but not reading.
         if let Ok(Ok(page)) = asked
             && !page.ballots.is_empty()
         {
             // A file with the same bytes gives its ballots the same ids.
-            let has_generated_id = request.ballots.first().is_some_and(|ballot| ballot.sent.own_id.is_none());
-            let advice = if has_generated_id { "; if these are other ballots, add a column `id`" } else { "" };
+            let has_generated_id = request
+                .ballots
+                .first()
+                .is_some_and(|ballot| ballot.sent.own_id.is_none());
+            let advice = if has_generated_id {
+                "; if these are other ballots, add a column `id`"
+            } else {
+                ""
+            };
             report!(
                 "note: {} was cast before, at least in part; ballots that were counted then do not count again{advice}",
                 self.file.display()
@@ -307,5 +380,8 @@ impl BallotSender {
 
 /// Digests the id of a ballot. An id of `null` counts as none, because the server would generate a new one each time.
 fn own_id(ballot: &Fields) -> Option<i64> {
-    ballot.get("id").filter(|id| !id.is_null()).map(|id| digest_id(id.as_str().unwrap_or_default()))
+    ballot
+        .get("id")
+        .filter(|id| !id.is_null())
+        .map(|id| digest_id(id.as_str().unwrap_or_default()))
 }

@@ -18,7 +18,10 @@ pub struct NotationSurvey {
 impl NotationSurvey {
     /// Looks at a trimmed cell.
     pub fn add_cell(&mut self, cell: &str) {
-        if self.has_texts || cell.bytes().all(|byte| byte.is_ascii_digit()) || decimal::is_missing_mark(cell) {
+        if self.has_texts
+            || cell.bytes().all(|byte| byte.is_ascii_digit())
+            || decimal::is_missing_mark(cell)
+        {
             return;
         }
 
@@ -27,7 +30,10 @@ impl NotationSurvey {
         } else if decimal::round(cell, MAX_DECIMALS).is_none() {
             self.has_texts = true;
         } else if !decimal::has_thousands_separators(cell) {
-            self.decimal_marks.extend(cell.chars().filter(|character| matches!(character, '.' | ',')));
+            self.decimal_marks.extend(
+                cell.chars()
+                    .filter(|character| matches!(character, '.' | ',')),
+            );
         }
     }
 
@@ -35,8 +41,12 @@ impl NotationSurvey {
     /// goes with the table's separator of cells: a column that certainly uses it has thousands at the other mark.
     pub fn find_separator(&self, usual_mark: char) -> Option<char> {
         let other_mark = if usual_mark == ',' { '.' } else { ',' };
-        let implied = self.decimal_marks.contains(&usual_mark).then_some(other_mark);
+        let implied = self
+            .decimal_marks
+            .contains(&usual_mark)
+            .then_some(other_mark);
         let separator = self.separators.first().copied().or(implied)?;
-        (self.separators.len() <= 1 && !self.decimal_marks.contains(&separator) && !self.has_texts).then_some(separator)
+        (self.separators.len() <= 1 && !self.decimal_marks.contains(&separator) && !self.has_texts)
+            .then_some(separator)
     }
 }

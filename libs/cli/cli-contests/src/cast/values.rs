@@ -22,8 +22,11 @@ mod tests;
 pub fn convert(contest: Option<&Contest>, ballot: Fields) -> Result<Fields, String> {
     let convert_one = |(field, value): (String, Value)| {
         let value = match field.as_str() {
-            "id" | "voter" => convert_name(value).map_err(|problem| format!("{field}: {problem}"))?,
-            _ => convert_field(contest, &field, value).map_err(|problem| format!("{field}: {problem}"))?,
+            "id" | "voter" => {
+                convert_name(value).map_err(|problem| format!("{field}: {problem}"))?
+            }
+            _ => convert_field(contest, &field, value)
+                .map_err(|problem| format!("{field}: {problem}"))?,
         };
         Ok((field, value))
     };
@@ -31,10 +34,15 @@ pub fn convert(contest: Option<&Contest>, ballot: Fields) -> Result<Fields, Stri
 }
 
 fn convert_field(contest: Option<&Contest>, field: &str, value: Value) -> Result<Value, String> {
-    let keys = contest.and_then(|contest| contest.more.get("definition")?.get("fields")?.get(field));
+    let keys =
+        contest.and_then(|contest| contest.more.get("definition")?.get("fields")?.get(field));
     let Some(keys) = keys else { return Ok(value) };
-    let decimals = keys["decimals"].as_u64().and_then(|decimals| u8::try_from(decimals).ok());
-    let decimals = decimals.filter(|decimals| *decimals <= MAX_DECIMALS).unwrap_or(0);
+    let decimals = keys["decimals"]
+        .as_u64()
+        .and_then(|decimals| u8::try_from(decimals).ok());
+    let decimals = decimals
+        .filter(|decimals| *decimals <= MAX_DECIMALS)
+        .unwrap_or(0);
 
     let notation = match keys["type"].as_str() {
         Some("integer" | "decimal") if keys["round"] == true => Notation::Rounded,
@@ -43,7 +51,11 @@ fn convert_field(contest: Option<&Contest>, field: &str, value: Value) -> Result
         Some(_) => return Ok(convert_text(value)),
         None => return Ok(value),
     };
-    if keys["optional"] == true && value.as_str().is_some_and(|text| decimal::is_missing_mark(text.trim())) {
+    if keys["optional"] == true
+        && value
+            .as_str()
+            .is_some_and(|text| decimal::is_missing_mark(text.trim()))
+    {
         return Ok(Value::Null);
     }
     convert_number(value, decimals, notation)
@@ -74,17 +86,32 @@ fn convert_number(value: Value, decimals: u8, notation: Notation) -> Result<Valu
         Notation::Rounded => decimal::parse_rounded(&text, decimals),
         Notation::Time => duration::parse(&text, decimals),
     };
-    units.map(|units| Value::from(decimal::to_json(units, decimals))).ok_or_else(|| {
-        let expected = match (notation, decimals) {
-            (Notation::Time, _) => format!("a time such as 24:43, with at most {}", format_count(decimals, "decimal")),
-            (Notation::Rounded, _) => "a number".to_owned(),
-            (Notation::Exact, 0) => "a whole number".to_owned(),
-            _ => format!("a number with at most {}", format_count(decimals, "decimal")),
-        };
-        let is_grouped = value.is_string() && decimal::has_thousands_separators(&text);
-        let advice = if is_grouped { "; write numbers without thousands separators" } else { "" };
-        format!("expected {expected}, found `{}`{advice} [wrong_type]", truncate(&text))
-    })
+    units
+        .map(|units| Value::from(decimal::to_json(units, decimals)))
+        .ok_or_else(|| {
+            let expected = match (notation, decimals) {
+                (Notation::Time, _) => format!(
+                    "a time such as 24:43, with at most {}",
+                    format_count(decimals, "decimal")
+                ),
+                (Notation::Rounded, _) => "a number".to_owned(),
+                (Notation::Exact, 0) => "a whole number".to_owned(),
+                _ => format!(
+                    "a number with at most {}",
+                    format_count(decimals, "decimal")
+                ),
+            };
+            let is_grouped = value.is_string() && decimal::has_thousands_separators(&text);
+            let advice = if is_grouped {
+                "; write numbers without thousands separators"
+            } else {
+                ""
+            };
+            format!(
+                "expected {expected}, found `{}`{advice} [wrong_type]",
+                truncate(&text)
+            )
+        })
 }
 
 /// Converts a value to text. A number that a tool wrote without quotes keeps its digits.
@@ -101,7 +128,11 @@ fn convert_name(value: Value) -> Result<Value, String> {
     let text = match value {
         Value::String(text) => join_lines(text.into()),
         Value::Number(number) if !number.is_f64() => return Ok(number.to_string().into()),
-        Value::Number(_) => return Err("expected a text, found a number that is rounded; put it in quotes".to_owned()),
+        Value::Number(_) => {
+            return Err(
+                "expected a text, found a number that is rounded; put it in quotes".to_owned(),
+            );
+        }
         other => return Ok(other),
     };
     if is_rounded(&text) {
@@ -115,10 +146,14 @@ fn convert_name(value: Value) -> Result<Value, String> {
 
 /// Returns true for numbers in the notation that spreadsheets use for long ones: `1.75929E+17`.
 fn is_rounded(text: &str) -> bool {
-    let Some((digits, exponent)) = text.trim().split_once(['e', 'E']) else { return false };
+    let Some((digits, exponent)) = text.trim().split_once(['e', 'E']) else {
+        return false;
+    };
     let (whole, fraction) = digits.split_once(['.', ',']).unwrap_or((digits, ""));
     let all_digits = |text: &str| text.bytes().all(|byte| byte.is_ascii_digit());
-    let exponent = exponent.strip_prefix('+').filter(|exponent| all_digits(exponent));
+    let exponent = exponent
+        .strip_prefix('+')
+        .filter(|exponent| all_digits(exponent));
     whole.len() == 1
         && all_digits(whole)
         && all_digits(fraction)
@@ -129,5 +164,9 @@ fn is_rounded(text: &str) -> bool {
 
 fn truncate(text: &str) -> String {
     const SHOWN: usize = 40;
-    if text.chars().count() <= SHOWN { text.to_owned() } else { text.chars().take(SHOWN).chain(['…']).collect() }
+    if text.chars().count() <= SHOWN {
+        text.to_owned()
+    } else {
+        text.chars().take(SHOWN).chain(['…']).collect()
+    }
 }

@@ -6,15 +6,23 @@ use cli_base::{CommandResult, report, ui::format_count};
 use contests::spelling::normalized;
 use serde_json::Value;
 
-use super::{columns::ExpectedColumns, content::digest_id, records::Records, text::TextFile, unreadable};
+use super::{
+    columns::ExpectedColumns, content::digest_id, records::Records, text::TextFile, unreadable,
+};
 use crate::options::FileFormat;
 
 /// Maximum number of voters that are remembered, which takes about 50 MB.
 const MAX_REMEMBERED_VOTERS: usize = 1_000_000;
 
 /// Prints one warning for the whole file. It names lines instead of voters, who may be hidden.
-pub fn warn_about_letter_case(file: &TextFile, format: FileFormat, expected: &ExpectedColumns<'_>) -> CommandResult {
-    let Some(definition) = expected.definition() else { return Ok(()) };
+pub fn warn_about_letter_case(
+    file: &TextFile,
+    format: FileFormat,
+    expected: &ExpectedColumns<'_>,
+) -> CommandResult {
+    let Some(definition) = expected.definition() else {
+        return Ok(());
+    };
     if (definition.voters.max_ballots.is_none() && !definition.voters.corrections)
         || definition.voters.ignores_case
         || definition.needs_proof()
@@ -27,8 +35,12 @@ pub fn warn_about_letter_case(file: &TextFile, format: FileFormat, expected: &Ex
     let mut first_pair = None;
     let mut ballots = 0;
     while let Some(record) = records.next().map_err(|e| unreadable(file.path(), &e))? {
-        let Some(Ok(ballot)) = &record.ballot else { continue };
-        let Some(voter) = ballot.get("voter").and_then(Value::as_str) else { continue };
+        let Some(Ok(ballot)) = &record.ballot else {
+            continue;
+        };
+        let Some(voter) = ballot.get("voter").and_then(Value::as_str) else {
+            continue;
+        };
         let voter = normalized(voter.trim());
         let key = digest_id(&voter.to_lowercase());
         let spelling = digest_id(&voter);
@@ -44,7 +56,11 @@ pub fn warn_about_letter_case(file: &TextFile, format: FileFormat, expected: &Ex
         }
     }
     if let Some((first, second)) = first_pair {
-        let unit = if records.is_array() { "ballots" } else { "lines" };
+        let unit = if records.is_array() {
+            "ballots"
+        } else {
+            "lines"
+        };
         report!(
             "warning: {}: voters that differ only in letter case count as different people ({}, first in {unit} {first} \
              and {second}); to treat them as one, a contest needs `voters: {{ignore_case: true}}` before its first ballot",

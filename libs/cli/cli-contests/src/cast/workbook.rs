@@ -42,17 +42,29 @@ pub fn is_workbook(path: &Path) -> bool {
 }
 
 fn has_extension(path: &Path, extensions: &[&str]) -> bool {
-    path.extension().is_some_and(|own| extensions.iter().any(|extension| own.eq_ignore_ascii_case(extension)))
+    path.extension().is_some_and(|own| {
+        extensions
+            .iter()
+            .any(|extension| own.eq_ignore_ascii_case(extension))
+    })
 }
 
 /// Reads the chosen sheet. Its path is `FILE#SHEET`, so that each sheet has a journal of its own.
-pub fn read_sheet(path: &Path, options: &ReadingOptions, participle: &str) -> Result<TextFile, Failure> {
+pub fn read_sheet(
+    path: &Path,
+    options: &ReadingOptions,
+    participle: &str,
+) -> Result<TextFile, Failure> {
     check_workbook(path, options)?;
-    let mut workbook: Workbook = calamine::open_workbook(path).map_err(|e| damaged_workbook(path, &e))?;
+    let mut workbook: Workbook =
+        calamine::open_workbook(path).map_err(|e| damaged_workbook(path, &e))?;
     let sheet = choose_sheet(&workbook, path, options)?;
     let table = convert_sheet(&mut workbook, &sheet, path)?;
     let mut name = path.as_os_str().to_owned();
-    name.push(format!("#{}", sheet.replace(|c: char| !c.is_alphanumeric() && !" -.".contains(c), "_")));
+    name.push(format!(
+        "#{}",
+        sheet.replace(|c: char| !c.is_alphanumeric() && !" -.".contains(c), "_")
+    ));
     TextFile::from_text(PathBuf::from(name), &table, participle)
 }
 
@@ -60,41 +72,68 @@ fn check_workbook(path: &Path, options: &ReadingOptions) -> Result<(), Failure> 
     let shown = path.display();
     let bytes = fs::metadata(path).map_err(|e| unreadable(path, &e))?.len();
     if !has_extension(path, &EXTENSIONS) {
-        return Err(Failure::usage(format!("{shown} is a kind of workbook that cannot be read"))
-            .hint("in the spreadsheet, save it as .xlsx or as `CSV UTF-8`, and use that file"));
+        return Err(
+            Failure::usage(format!("{shown} is a kind of workbook that cannot be read"))
+                .hint("in the spreadsheet, save it as .xlsx or as `CSV UTF-8`, and use that file"),
+        );
     }
     if bytes > MAX_WORKBOOK_MIB << 20 {
         return Err(too_large(path));
     }
     if options.encoding.is_some() {
-        return Err(Failure::usage("a workbook has no encoding to choose").hint("leave out --encoding"));
+        return Err(
+            Failure::usage("a workbook has no encoding to choose").hint("leave out --encoding")
+        );
     }
     Ok(())
 }
 
 /// Returns the name of the sheet that `--sheet` names, or of the first visible one.
-fn choose_sheet(workbook: &Workbook, path: &Path, options: &ReadingOptions) -> Result<String, Failure> {
-    let sheets = || workbook.sheets_metadata().iter().filter(|sheet| sheet.typ == SheetType::WorkSheet);
+fn choose_sheet(
+    workbook: &Workbook,
+    path: &Path,
+    options: &ReadingOptions,
+) -> Result<String, Failure> {
+    let sheets = || {
+        workbook
+            .sheets_metadata()
+            .iter()
+            .filter(|sheet| sheet.typ == SheetType::WorkSheet)
+    };
     let found = match &options.sheet {
         Some(name) => sheets().find(|sheet| sheet.name.to_lowercase() == name.to_lowercase()),
         None => sheets().find(|sheet| sheet.visible == SheetVisible::Visible),
     };
-    let names = escape_controls(&sheets().map(|sheet| format!("`{}`", sheet.name)).collect::<Vec<_>>().join(", "));
+    let names = escape_controls(
+        &sheets()
+            .map(|sheet| format!("`{}`", sheet.name))
+            .collect::<Vec<_>>()
+            .join(", "),
+    );
     let Some(found) = found else {
-        let wanted = options.sheet.as_ref().map_or("visible sheet".to_owned(), |name| format!("sheet `{name}`"));
-        return Err(Failure::usage(format!("{} has no {wanted}", path.display()))
-            .hint(format_args!("choose one of {names} with --sheet NAME")));
+        let wanted = options
+            .sheet
+            .as_ref()
+            .map_or("visible sheet".to_owned(), |name| format!("sheet `{name}`"));
+        return Err(
+            Failure::usage(format!("{} has no {wanted}", path.display()))
+                .hint(format_args!("choose one of {names} with --sheet NAME")),
+        );
     };
     if options.sheet.is_none() && sheets().count() > 1 {
         let name = escape_controls(&found.name);
-        report!("note: reading only the sheet `{name}` of {names}; choose another with --sheet NAME");
+        report!(
+            "note: reading only the sheet `{name}` of {names}; choose another with --sheet NAME"
+        );
     }
     Ok(found.name.clone())
 }
 
 /// Reads cell by cell, because a range would take memory for every empty cell before the last used one.
 fn convert_sheet(workbook: &mut Workbook, sheet: &str, path: &Path) -> Result<String, Failure> {
-    let mut cells = workbook.worksheet_cells_reader(sheet).map_err(|e| damaged_workbook(path, &e))?;
+    let mut cells = workbook
+        .worksheet_cells_reader(sheet)
+        .map_err(|e| damaged_workbook(path, &e))?;
     let mut table = String::new();
     let mut last_row = 0;
     let mut last_column = None::<u32>;
@@ -104,8 +143,14 @@ fn convert_sheet(workbook: &mut Workbook, sheet: &str, path: &Path) -> Result<St
         if text.is_empty() {
             continue;
         }
-        if row >= MAX_ROWS || column >= MAX_COLUMNS || (row, Some(column)) <= (last_row, last_column) {
-            return Err(damaged_workbook(path, &XlsxError::Unexpected("a cell is out of place")));
+        if row >= MAX_ROWS
+            || column >= MAX_COLUMNS
+            || (row, Some(column)) <= (last_row, last_column)
+        {
+            return Err(damaged_workbook(
+                path,
+                &XlsxError::Unexpected("a cell is out of place"),
+            ));
         }
         let first_column = last_column.filter(|_| row == last_row).unwrap_or(0);
         table.extend(iter::repeat_n('\n', (row - last_row) as usize));
@@ -126,7 +171,9 @@ fn format_cell(value: &DataRef<'_>) -> String {
         DataRef::Empty => String::new(),
         DataRef::Int(number) => number.to_string(),
         DataRef::Float(number) => format_number(*number),
-        DataRef::String(text) | DataRef::DateTimeIso(text) | DataRef::DurationIso(text) => format_text(text),
+        DataRef::String(text) | DataRef::DateTimeIso(text) | DataRef::DurationIso(text) => {
+            format_text(text)
+        }
         DataRef::SharedString(text) => format_text(text),
         DataRef::Bool(flag) => flag.to_string().to_uppercase(),
         DataRef::DateTime(time) => format_time(time),
@@ -140,7 +187,10 @@ fn format_number(number: f64) -> String {
         // This notation is refused for ids and voters, whose last digits are lost.
         return format!("{number:.5E}").replace('E', "E+");
     }
-    format!("{number:.14e}").parse::<f64>().unwrap_or(number).to_string()
+    format!("{number:.14e}")
+        .parse::<f64>()
+        .unwrap_or(number)
+        .to_string()
 }
 
 /// Formats a date as `2026-03-02`, with the time unless it is midnight, and a time or a duration as `9:05:00`
@@ -148,9 +198,17 @@ fn format_number(number: f64) -> String {
 fn format_time(time: &ExcelDateTime) -> String {
     if time.is_duration() || time.as_f64() < 1.0 {
         let milliseconds = (time.as_f64() * SECONDS_PER_DAY * 1_000.0).round() as i64;
-        let (seconds, fraction) = (milliseconds / 1_000, format!(".{:03}", milliseconds.abs() % 1_000));
+        let (seconds, fraction) = (
+            milliseconds / 1_000,
+            format!(".{:03}", milliseconds.abs() % 1_000),
+        );
         let fraction = fraction.trim_end_matches('0').trim_end_matches('.');
-        return format!("{}:{:02}:{:02}{fraction}", seconds / 3_600, seconds / 60 % 60, seconds % 60);
+        return format!(
+            "{}:{:02}:{:02}{fraction}",
+            seconds / 3_600,
+            seconds / 60 % 60,
+            seconds % 60
+        );
     }
     match time.to_ymd_hms_milli() {
         (year, month, day, 0, 0, 0, _) => format!("{year:04}-{month:02}-{day:02}"),
@@ -161,12 +219,19 @@ fn format_time(time: &ExcelDateTime) -> String {
 }
 
 fn damaged_workbook(path: &Path, error: &XlsxError) -> Failure {
-    Failure::usage(escape_controls(&format!("cannot read {} as a workbook: {error}", path.display())))
-        .hint("in the spreadsheet, save it again as .xlsx without a password, or as `CSV UTF-8`")
+    Failure::usage(escape_controls(&format!(
+        "cannot read {} as a workbook: {error}",
+        path.display()
+    )))
+    .hint("in the spreadsheet, save it again as .xlsx without a password, or as `CSV UTF-8`")
 }
 
 fn too_large(path: &Path) -> Failure {
-    let limits = format!("at most {MAX_WORKBOOK_MIB} MiB, and a sheet at most {MAX_TABLE_MIB} MiB of text");
-    Failure::usage(format!("{} is too large: a workbook may have {limits}", path.display()))
-        .hint("save it as `CSV UTF-8`, which has no limit")
+    let limits =
+        format!("at most {MAX_WORKBOOK_MIB} MiB, and a sheet at most {MAX_TABLE_MIB} MiB of text");
+    Failure::usage(format!(
+        "{} is too large: a workbook may have {limits}",
+        path.display()
+    ))
+    .hint("save it as `CSV UTF-8`, which has no limit")
 }

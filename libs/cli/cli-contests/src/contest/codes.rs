@@ -14,32 +14,55 @@ const CODES_PER_REQUEST: u32 = 10_000;
 pub async fn run(client: &Client, options: &CodesOptions, ui: &mut Ui) -> CommandResult {
     let contest = options.contest.as_str();
     let (codes, base_url) = read_codes(client, options, ui).await?;
-    let shared = client.contest(contest).await.ok().and_then(|contest| contest.shared_address());
+    let shared = client
+        .contest(contest)
+        .await
+        .ok()
+        .and_then(|contest| contest.shared_address());
     if shared.is_some_and(|shared| shared.follows_network) {
-        report!("note: these addresses work only in this network; the codes themselves work in any");
+        report!(
+            "note: these addresses work only in this network; the codes themselves work in any"
+        );
     }
     if matches!(ui.format, OutputFormat::Json | OutputFormat::Yaml) {
         let describe = |(number, code): (u32, &String)| json!({ "number": number, "code": code, "address": format!("{base_url}{}", code_path(contest, code)) });
         let codes: Vec<_> = (options.from..).zip(&codes).map(describe).collect();
-        return Ok(ui.print_json_or_yaml(&json!({ "contest": contest, "codes": codes })).map(drop)?);
+        return Ok(ui
+            .print_json_or_yaml(&json!({ "contest": contest, "codes": codes }))
+            .map(drop)?);
     }
     if ui.format == OutputFormat::Name && !options.output.is_csv() {
         return Ok(ui.print_line(codes.join("\n"))?);
     }
-    Ok(ui.print_text(&format_codes("address", &base_url, contest, options.from, &codes))?)
+    Ok(ui.print_text(&format_codes(
+        "address",
+        &base_url,
+        contest,
+        options.from,
+        &codes,
+    ))?)
 }
 
 /// Returns the codes, and the address at which phones reach Marea.
-async fn read_codes(client: &Client, options: &CodesOptions, ui: &Ui) -> Result<(Vec<String>, String), Failure> {
+async fn read_codes(
+    client: &Client,
+    options: &CodesOptions,
+    ui: &Ui,
+) -> Result<(Vec<String>, String), Failure> {
     let contest = options.contest.as_str();
     let end = options.from.saturating_add(options.count);
     if end > MAX_CODES + 1 {
-        return Err(Failure::usage(format!("codes have the numbers 1 to {MAX_CODES}")).hint("lower --count or --from"));
+        return Err(
+            Failure::usage(format!("codes have the numbers 1 to {MAX_CODES}"))
+                .hint("lower --count or --from"),
+        );
     }
     let mut codes = Vec::new();
     let mut base_url = None::<String>;
     for from in (options.from..end).step_by(CODES_PER_REQUEST as usize) {
-        let answer = client.get_codes(contest, from, CODES_PER_REQUEST.min(end - from)).await;
+        let answer = client
+            .get_codes(contest, from, CODES_PER_REQUEST.min(end - from))
+            .await;
         let page = match answer {
             Err(error) if error.status() == Some(404) && client.contest(contest).await.is_ok() => {
                 return Err(Failure::from(error).hint("create a contest with --voters code"));

@@ -26,8 +26,12 @@ pub async fn verify(client: &Client, contest: &str, ui: &mut Ui) -> CommandResul
         return Err(loss::explain_loss(contest, result.lost));
     }
     if result.moving && !result.gaps.is_empty() {
-        return Err(Failure::failed("earlier ballots are still being counted for a tally that was added later")
-            .hint(format_args!("see the progress with `{{marea}} contest standings {contest} --tally NAME`")));
+        return Err(Failure::failed(
+            "earlier ballots are still being counted for a tally that was added later",
+        )
+        .hint(format_args!(
+            "see the progress with `{{marea}} contest standings {contest} --tally NAME`"
+        )));
     }
     if result.moving {
         return Err(Failure::failed(
@@ -40,7 +44,13 @@ pub async fn verify(client: &Client, contest: &str, ui: &mut Ui) -> CommandResul
 
 /// Describes what differs. Only counters can be rebuilt: they are made from the ledger.
 fn explain_difference(contest: &str, result: &VerifyResult) -> Failure {
-    let VerifyResult { ledger, logged, logged_over_limit, expires, .. } = result;
+    let VerifyResult {
+        ledger,
+        logged,
+        logged_over_limit,
+        expires,
+        ..
+    } = result;
     let log_differs = |name: &str, in_log: u64| {
         let in_ledger = ledger.get(name).copied().unwrap_or_default();
         in_log > in_ledger || (in_log < in_ledger && !expires)
@@ -54,8 +64,9 @@ fn explain_difference(contest: &str, result: &VerifyResult) -> Failure {
             "`{{marea}} contest rebuild {contest}` counts them, or marks the ranking as incomplete; the result may change"
         ));
     }
-    Failure::failed("the counters and the ledger do not agree")
-        .hint(format_args!("rebuild the counters with `{{marea}} contest rebuild {contest}`"))
+    Failure::failed("the counters and the ledger do not agree").hint(format_args!(
+        "rebuild the counters with `{{marea}} contest rebuild {contest}`"
+    ))
 }
 
 /// Prints the totals of the ledger and the counters side by side, then the counters that differ.
@@ -63,21 +74,45 @@ fn print_comparison(contest: &str, result: &VerifyResult, ui: &mut Ui) -> Comman
     let word = match (result.agrees, result.lost) {
         (true, _) => ui.paint(Tone::Good, "agree"),
         (false, 1..) if !result.loss_accepted => ui.paint(Tone::Bad, "lack accepted ballots"),
-        (false, _) if !result.gaps.is_empty() => ui.paint(Tone::Bad, "lack earlier ballots in some tallies"),
+        (false, _) if !result.gaps.is_empty() => {
+            ui.paint(Tone::Bad, "lack earlier ballots in some tallies")
+        }
         (false, _) => ui.paint(Tone::Bad, "do not agree"),
     };
     ui.print_line(format_args!("{contest}: ledger, log and counters {word}"))?;
     let mut table = Table::new(&["TOTAL", "LEDGER", "COUNTERS"]);
     for (name, in_ledger) in &result.ledger {
-        let in_counters = result.counters.get(name).map_or("-".to_owned(), u64::to_string);
-        table.row(vec![name.replace('_', " ").into(), in_ledger.to_string().into(), in_counters.into()]);
+        let in_counters = result
+            .counters
+            .get(name)
+            .map_or("-".to_owned(), u64::to_string);
+        table.row(vec![
+            name.replace('_', " ").into(),
+            in_ledger.to_string().into(),
+            in_counters.into(),
+        ]);
     }
-    for CounterDifference { counter, ledger, counters } in &result.differences {
-        table.row(vec![counter.join(" ").into(), ledger.to_string().into(), counters.to_string().into()]);
+    for CounterDifference {
+        counter,
+        ledger,
+        counters,
+    } in &result.differences
+    {
+        table.row(vec![
+            counter.join(" ").into(),
+            ledger.to_string().into(),
+            counters.to_string().into(),
+        ]);
     }
     table.print(ui)?;
-    let VerifyResult { logged, logged_over_limit, .. } = result;
-    ui.print_line(format_args!("log: {logged} counted, {logged_over_limit} over limit"))?;
+    let VerifyResult {
+        logged,
+        logged_over_limit,
+        ..
+    } = result;
+    ui.print_line(format_args!(
+        "log: {logged} counted, {logged_over_limit} over limit"
+    ))?;
     for (tally, ballots) in &result.gaps {
         ui.print_line(format_args!(
             "the tally {} lacks {}",
@@ -93,7 +128,11 @@ fn print_comparison(contest: &str, result: &VerifyResult, ui: &mut Ui) -> Comman
 
 /// Formats text without quotes, and any other value as JSON.
 fn format_value(value: &Value) -> String {
-    escape_controls(&value.as_str().map_or_else(|| value.to_string(), str::to_owned))
+    escape_controls(
+        &value
+            .as_str()
+            .map_or_else(|| value.to_string(), str::to_owned),
+    )
 }
 
 pub async fn rebuild(client: &Client, contest: &str, ui: &mut Ui) -> CommandResult {

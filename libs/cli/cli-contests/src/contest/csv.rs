@@ -5,7 +5,11 @@ use contests::export::CsvWriter;
 
 /// Refuses `--escape-formulas` for other formats, in which it would have no effect.
 pub fn check_escape_option(escapes_formulas: bool, is_csv: bool) -> CommandResult {
-    if escapes_formulas && !is_csv { Err(Failure::usage("--escape-formulas applies only to CSV")) } else { Ok(()) }
+    if escapes_formulas && !is_csv {
+        Err(Failure::usage("--escape-formulas applies only to CSV"))
+    } else {
+        Ok(())
+    }
 }
 
 /// Warns if the output has texts that a spreadsheet may run.

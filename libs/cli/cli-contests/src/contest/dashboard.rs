@@ -46,7 +46,13 @@ struct PanelColumn {
 
 impl PanelColumn {
     fn new(selector: &str, heading: &str, value_type: &'static str) -> Self {
-        Self { selector: selector.to_owned(), heading: heading.to_owned(), value_type, decimals: 0, mappings: None }
+        Self {
+            selector: selector.to_owned(),
+            heading: heading.to_owned(),
+            value_type,
+            decimals: 0,
+            mappings: None,
+        }
     }
 }
 
@@ -61,7 +67,11 @@ pub async fn run(client: &Client, name: &str, ui: &mut Ui) -> CommandResult {
 fn build_dashboard(definition: &Definition) -> Value {
     let mut panels = vec![build_summary_panel(definition)];
     for (index, tally) in definition.list_charted_tallies().into_iter().enumerate() {
-        let position = definition.tallies.iter().take_while(|other| other.name != tally.name).count();
+        let position = definition
+            .tallies
+            .iter()
+            .take_while(|other| other.name != tally.name)
+            .count();
         let mut panel = build_tally_panel(definition, tally);
         // Links to a panel contain its id, so it does not depend on the board. The summary has the id 1.
         panel["id"] = json!(position + 2);
@@ -87,24 +97,39 @@ fn build_uid(contest: &str) -> String {
     if uid.len() <= MAX_UID_LENGTH {
         return uid;
     }
-    format!("marea-contest-{}", hex::encode(Sha256::digest(contest))).chars().take(MAX_UID_LENGTH).collect()
+    format!("marea-contest-{}", hex::encode(Sha256::digest(contest)))
+        .chars()
+        .take(MAX_UID_LENGTH)
+        .collect()
 }
 
 /// Returns the position of a tally's panel. The first one has the whole width.
 fn place_tally(index: usize) -> Value {
-    let width = if index == 0 { GRID_WIDTH } else { GRID_WIDTH / 2 };
+    let width = if index == 0 {
+        GRID_WIDTH
+    } else {
+        GRID_WIDTH / 2
+    };
     let left = index.saturating_sub(1) % 2 * width;
     json!({ "x": left, "y": SUMMARY_HEIGHT + index.div_ceil(2) * TALLY_HEIGHT, "w": width, "h": TALLY_HEIGHT })
 }
 
 fn build_summary_panel(definition: &Definition) -> Value {
     let columns = [
-        PanelColumn::new("totals.counted", &format!("Counted {}", definition.kind), "number"),
+        PanelColumn::new(
+            "totals.counted",
+            &format!("Counted {}", definition.kind),
+            "number",
+        ),
         PanelColumn::new("state", "State", "string"),
         PanelColumn::new("final", "Final", "string"),
         PanelColumn::new("warning", "Warning", "string"),
     ];
-    let mut panel = build_panel(&format!("/contests/{}/standings?top=1", definition.name), "", &columns);
+    let mut panel = build_panel(
+        &format!("/contests/{}/standings?top=1", definition.name),
+        "",
+        &columns,
+    );
     panel["id"] = json!(1);
     panel["type"] = json!("stat");
     panel["title"] = json!(definition.title);
@@ -120,23 +145,47 @@ fn build_summary_panel(definition: &Definition) -> Value {
 
 /// Returns a bar chart if the longest bar is the winner's, and has one label. Otherwise returns a table with places.
 fn build_tally_panel(definition: &Definition, tally: &Tally) -> Value {
-    let is_plain = tally.then.is_empty() && tally.min_ballots.is_none() && !has_times(definition, tally);
+    let is_plain =
+        tally.then.is_empty() && tally.min_ballots.is_none() && !has_times(definition, tally);
     let is_chart = tally.by.len() == 1 && is_plain && tally.order.is_descending();
     let mut columns = Vec::new();
     if !is_chart {
         // The ballots without any key have the rank 0.
         let mappings = json!({ "0": { "text": NO_VALUE } });
-        columns.push(PanelColumn { mappings: Some(mappings), ..PanelColumn::new("rank", "Place", "number") });
+        columns.push(PanelColumn {
+            mappings: Some(mappings),
+            ..PanelColumn::new("rank", "Place", "number")
+        });
     }
     for (part, field) in tally.by.iter().enumerate() {
-        let column = PanelColumn::new(&format!("key.{part}"), &definition.fields[*field].caption(), "string");
-        columns.push(PanelColumn { mappings: map_colors(definition, *field).filter(|_| is_chart), ..column });
+        let column = PanelColumn::new(
+            &format!("key.{part}"),
+            &definition.fields[*field].caption(),
+            "string",
+        );
+        columns.push(PanelColumn {
+            mappings: map_colors(definition, *field).filter(|_| is_chart),
+            ..column
+        });
     }
-    columns.push(build_value_column(definition, tally, "", &definition.caption_values(tally)));
+    columns.push(build_value_column(
+        definition,
+        tally,
+        "",
+        &definition.caption_values(tally),
+    ));
     for (position, later) in definition.list_tie_breakers(tally).enumerate() {
-        columns.push(build_value_column(definition, later, &format!("then.{position}."), &later.caption()));
+        columns.push(build_value_column(
+            definition,
+            later,
+            &format!("then.{position}."),
+            &later.caption(),
+        ));
     }
-    let url = format!("/contests/{}/standings?tally={}&top={MAX_PANEL_ROWS}", definition.name, tally.name);
+    let url = format!(
+        "/contests/{}/standings?tally={}&top={MAX_PANEL_ROWS}",
+        definition.name, tally.name
+    );
     // The plugin tries GJSON before JSONata, so only GJSON is safe.
     let rows = match is_chart {
         true => format!("tallies.{}.rows", tally.name),
@@ -144,12 +193,15 @@ fn build_tally_panel(definition: &Definition, tally: &Tally) -> Value {
     };
     let mut panel = build_panel(&url, &rows, &columns);
     let explanation = definition.explain_tally(tally);
-    let title = if explanation.is_empty() { tally.caption() } else { format!("{} · {explanation}", tally.caption()) };
+    let title = if explanation.is_empty() {
+        tally.caption()
+    } else {
+        format!("{} · {explanation}", tally.caption())
+    };
     panel["title"] = json!(title);
     panel["type"] = json!(if is_chart { "barchart" } else { "table" });
     if is_chart {
-        panel["options"] =
-            json!({ "orientation": "horizontal", "showValue": "always", "legend": { "showLegend": false } });
+        panel["options"] = json!({ "orientation": "horizontal", "showValue": "always", "legend": { "showLegend": false } });
         if columns[0].mappings.is_some() {
             panel["options"]["colorByField"] = json!(name_column(0));
         }
@@ -160,24 +212,47 @@ fn build_tally_panel(definition: &Definition, tally: &Tally) -> Value {
 /// Returns the colors that the listed values of a field have on Marea's own pages.
 fn map_colors(definition: &Definition, field: usize) -> Option<Value> {
     let values = definition.fields[field].field_type.values();
-    let color =
-        |value: &String| (value.clone(), json!({ "color": format_color(definition.choose_color(field, value)) }));
+    let color = |value: &String| {
+        (
+            value.clone(),
+            json!({ "color": format_color(definition.choose_color(field, value)) }),
+        )
+    };
     (!values.is_empty()).then(|| Value::Object(values.iter().map(color).collect()))
 }
 
 fn has_times(definition: &Definition, tally: &Tally) -> bool {
-    tally.measure.field().is_some_and(|field| definition.fields[field].is_duration)
+    tally
+        .measure
+        .field()
+        .is_some_and(|field| definition.fields[field].is_duration)
 }
 
 /// `prefix` begins the path of the value in a row.
-fn build_value_column(definition: &Definition, tally: &Tally, prefix: &str, heading: &str) -> PanelColumn {
+fn build_value_column(
+    definition: &Definition,
+    tally: &Tally,
+    prefix: &str,
+    heading: &str,
+) -> PanelColumn {
     if has_times(definition, tally) {
         return PanelColumn::new(&format!("{prefix}text"), heading, "string");
     }
 
-    let more_decimals = if matches!(tally.measure, Measure::Average(_)) { AVERAGE_DECIMALS } else { 0 };
-    let decimals = tally.measure.field().map_or(0, |field| definition.fields[field].decimals) + more_decimals;
-    PanelColumn { decimals, ..PanelColumn::new(&format!("{prefix}value"), heading, "number") }
+    let more_decimals = if matches!(tally.measure, Measure::Average(_)) {
+        AVERAGE_DECIMALS
+    } else {
+        0
+    };
+    let decimals = tally
+        .measure
+        .field()
+        .map_or(0, |field| definition.fields[field].decimals)
+        + more_decimals;
+    PanelColumn {
+        decimals,
+        ..PanelColumn::new(&format!("{prefix}value"), heading, "number")
+    }
 }
 
 /// The plugin sorts columns by name and merges those with equal names. A panel has at most ten.
@@ -191,12 +266,20 @@ fn build_panel(url: &str, root_selector: &str, columns: &[PanelColumn]) -> Value
     let mut overrides = Vec::new();
     for (index, column) in columns.iter().enumerate() {
         let name = name_column(index);
-        selectors.push(json!({ "selector": column.selector, "text": name, "type": column.value_type }));
+        selectors
+            .push(json!({ "selector": column.selector, "text": name, "type": column.value_type }));
         let mut properties = vec![json!({ "id": "displayName", "value": column.heading })];
-        properties.extend((column.decimals > 0).then(|| json!({ "id": "decimals", "value": column.decimals })));
-        let mappings = column.mappings.as_ref().map(|options| json!([{ "type": "value", "options": options }]));
+        properties.extend(
+            (column.decimals > 0).then(|| json!({ "id": "decimals", "value": column.decimals })),
+        );
+        let mappings = column
+            .mappings
+            .as_ref()
+            .map(|options| json!([{ "type": "value", "options": options }]));
         properties.extend(mappings.map(|mappings| json!({ "id": "mappings", "value": mappings })));
-        overrides.push(json!({ "matcher": { "id": "byName", "options": name }, "properties": properties }));
+        overrides.push(
+            json!({ "matcher": { "id": "byName", "options": name }, "properties": properties }),
+        );
     }
     let datasource = json!({ "type": "yesoreyeram-infinity-datasource", "uid": "marea" });
     json!({

@@ -35,18 +35,29 @@ const INVALID_PER_THOUSAND: u16 = 100;
 pub fn init(options: &InitOptions, ui: &mut Ui) -> CommandResult {
     let name = &options.name;
     if !is_contest_name(name) {
-        return Err(Failure::usage(format!("`{name}` cannot be a contest's name"))
-            .hint("use 1 to 40 lower case letters, digits and inner hyphens"));
+        return Err(
+            Failure::usage(format!("`{name}` cannot be a contest's name"))
+                .hint("use 1 to 40 lower case letters, digits and inner hyphens"),
+        );
     }
     if name == RESERVED_NAME {
-        return Err(Failure::usage(format!("`{name}` is reserved for Marea itself")).hint("choose another name"));
+        return Err(
+            Failure::usage(format!("`{name}` is reserved for Marea itself"))
+                .hint("choose another name"),
+        );
     }
 
-    let fitted = options.from.as_deref().map(|ballots| fit_contest(ballots, options)).transpose()?;
+    let fitted = options
+        .from
+        .as_deref()
+        .map(|ballots| fit_contest(ballots, options))
+        .transpose()?;
     let text = match (&fitted, options.kind) {
         (Some(fitted), _) => fitted.text.clone(),
         (None, _) if options.reading != ReadingOptions::default() => {
-            return Err(Failure::usage("--format, --sheet, --encoding and --ignore-column need --from FILE"));
+            return Err(Failure::usage(
+                "--format, --sheet, --encoding and --ignore-column need --from FILE",
+            ));
         }
         (None, KindName::Votes) => fill_template(VOTES_TEMPLATE, name),
         (None, KindName::Scores) => fill_template(SCORES_TEMPLATE, name),
@@ -61,8 +72,11 @@ pub fn init(options: &InitOptions, ui: &mut Ui) -> CommandResult {
     }
 
     let path = format!("{name}.yaml");
-    let written =
-        OpenOptions::new().write(true).create_new(true).open(&path).and_then(|mut f| f.write_all(text.as_bytes()));
+    let written = OpenOptions::new()
+        .write(true)
+        .create_new(true)
+        .open(&path)
+        .and_then(|mut f| f.write_all(text.as_bytes()));
     match written {
         Ok(()) => {
             let mut result = json!({ "files": [path] });
@@ -75,8 +89,14 @@ pub fn init(options: &InitOptions, ui: &mut Ui) -> CommandResult {
             }
 
             let sentence = match options.from {
-                Some(_) => format!("wrote {path}; create the contest with `{} contest apply {path}`", ui.program),
-                None => format!("wrote {path}; check it with `{} contest check {path}`", ui.program),
+                Some(_) => format!(
+                    "wrote {path}; create the contest with `{} contest apply {path}`",
+                    ui.program
+                ),
+                None => format!(
+                    "wrote {path}; check it with `{} contest check {path}`",
+                    ui.program
+                ),
             };
             Ok(ui.print_result(&result, &path, sentence)?)
         }
@@ -94,12 +114,15 @@ fn fill_template(template: &str, name: &str) -> String {
     if contests::Definition::parse(&plain).is_ok() {
         return plain;
     }
-    template.replace(": NAME", &format!(": \"{name}\"")).replace("NAME", name)
+    template
+        .replace(": NAME", &format!(": \"{name}\""))
+        .replace("NAME", name)
 }
 
 pub fn check(files: &[PathBuf], ui: &mut Ui) -> CommandResult {
     let sources = Sources::read(files, false).map_err(|failure| {
-        failure.hint("give a contest file or a folder of them; `{marea} contest init NAME` writes one")
+        failure
+            .hint("give a contest file or a folder of them; `{marea} contest init NAME` writes one")
     })?;
     let mut problems = sources.problems.clone();
     problems.extend(sources.files.iter().flat_map(find_problems));
@@ -114,18 +137,28 @@ pub fn check(files: &[PathBuf], ui: &mut Ui) -> CommandResult {
 
 /// Returns the errors and warnings about a file, which must be named after its contest.
 fn find_problems(file: &SourceFile) -> Vec<Problem> {
-    let named = |problem: Problem| Problem { file: file.name.clone(), ..problem };
+    let named = |problem: Problem| Problem {
+        file: file.name.clone(),
+        ..problem
+    };
     let (definition, warnings) = match Definition::parse_with_warnings(&file.content) {
         Ok(parsed) => parsed,
         Err(_) if is_manifest(file) => {
-            let message = "this is a Kubernetes manifest, not a contest file; check it with `marea check`";
+            let message =
+                "this is a Kubernetes manifest, not a contest file; check it with `marea check`";
             return vec![named(Problem::error("not_a_contest", message))];
         }
         Err(problems) => return problems.into_iter().map(named).collect(),
     };
-    let stem = Path::new(&file.name).file_stem().unwrap_or_default().to_string_lossy();
+    let stem = Path::new(&file.name)
+        .file_stem()
+        .unwrap_or_default()
+        .to_string_lossy();
     let misnamed = (stem != definition.name && stem != "stdin").then(|| {
-        let message = format!("the file of contest `{0}` must be called {0}.yaml", definition.name);
+        let message = format!(
+            "the file of contest `{0}` must be called {0}.yaml",
+            definition.name
+        );
         Problem::error("file_name", message).at("name")
     });
     misnamed.into_iter().chain(warnings).map(named).collect()
@@ -133,16 +166,27 @@ fn find_problems(file: &SourceFile) -> Vec<Problem> {
 
 /// Returns true if the file has an object of Kubernetes.
 fn is_manifest(file: &SourceFile) -> bool {
-    manifests::parse_objects(file).objects.iter().any(|object| object.get("apiVersion").is_some())
+    manifests::parse_objects(file)
+        .objects
+        .iter()
+        .any(|object| object.get("apiVersion").is_some())
 }
 
 pub fn generate(options: &GenerateOptions, ui: &mut Ui) -> CommandResult {
     let definition = read_definition(&options.contest)?;
-    let hostile = if options.hostile { INVALID_PER_THOUSAND } else { 0 };
+    let hostile = if options.hostile {
+        INVALID_PER_THOUSAND
+    } else {
+        0
+    };
     let count = usize::try_from(options.count).unwrap_or(usize::MAX);
     // A JSON array with an element that is not JSON would be unreadable as a whole.
-    let fits = |line: &GeneratedLine| options.format != FileFormat::Json || !matches!(line, GeneratedLine::Broken(_));
-    let lines = Generator::new(&definition, options.seed, hostile).filter(fits).take(count);
+    let fits = |line: &GeneratedLine| {
+        options.format != FileFormat::Json || !matches!(line, GeneratedLine::Broken(_))
+    };
+    let lines = Generator::new(&definition, options.seed, hostile)
+        .filter(fits)
+        .take(count);
     let columns = csv_columns(&definition);
     if options.format == FileFormat::Csv {
         ui.print_line(document::csv::csv_line(columns.iter().copied()))?;
@@ -152,7 +196,9 @@ pub fn generate(options: &GenerateOptions, ui: &mut Ui) -> CommandResult {
         match options.format {
             FileFormat::Ndjson => out.write_all(&line.to_json())?,
             FileFormat::Csv => out.write_all(&line.to_csv(&columns))?,
-            FileFormat::Json => out.write_all(&[if i == 0 { b"[" } else { &b",\n"[..] }, &line.to_json()].concat())?,
+            FileFormat::Json => {
+                out.write_all(&[if i == 0 { b"[" } else { &b",\n"[..] }, &line.to_json()].concat())?
+            }
         }
         if options.format != FileFormat::Json {
             out.write_all(b"\n")?;
@@ -171,13 +217,21 @@ fn read_definition(name: &str) -> Result<Definition, Failure> {
     }
     let bytes = fs::read(name).map_err(|e| {
         let samples = samples::all().map(|sample| sample.name).join(", ");
-        Failure::usage(format!("`{name}` is neither a sample ({samples}) nor a file that can be read: {e}"))
-            .hint("for a contest on a server, give its contest file")
+        Failure::usage(format!(
+            "`{name}` is neither a sample ({samples}) nor a file that can be read: {e}"
+        ))
+        .hint("for a contest on a server, give its contest file")
     })?;
     let text = document::decode(&bytes).map_err(|problem| vec![problem]);
-    text.and_then(|text| Definition::parse(&text)).map_err(|problems| {
-        let first = problems.first().map(ToString::to_string).unwrap_or_default();
-        Failure::failed(format!("{name} is not a valid contest: {first}"))
-            .hint(format_args!("see every problem with `{{marea}} contest check {}`", quote_path(Path::new(name))))
-    })
+    text.and_then(|text| Definition::parse(&text))
+        .map_err(|problems| {
+            let first = problems
+                .first()
+                .map(ToString::to_string)
+                .unwrap_or_default();
+            Failure::failed(format!("{name} is not a valid contest: {first}")).hint(format_args!(
+                "see every problem with `{{marea}} contest check {}`",
+                quote_path(Path::new(name))
+            ))
+        })
 }

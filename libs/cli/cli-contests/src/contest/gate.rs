@@ -23,11 +23,29 @@ struct GateReport<'a> {
     opens_at: Option<Timestamp>,
 }
 
-pub async fn set_gate(client: &Client, when: &GateOptions, open: bool, ui: &mut Ui) -> CommandResult {
+pub async fn set_gate(
+    client: &Client,
+    when: &GateOptions,
+    open: bool,
+    ui: &mut Ui,
+) -> CommandResult {
     let GateOptions { contest, at } = when;
-    let GateChange { state, gate, removed_steps, opens_at, .. } =
-        check_answer(client, contest, client.set_gate(contest, open, *at).await).await?;
-    let report = GateReport { contest, open, at: *at, state, steps: gate.steps, removed_steps, opens_at };
+    let GateChange {
+        state,
+        gate,
+        removed_steps,
+        opens_at,
+        ..
+    } = check_answer(client, contest, client.set_gate(contest, open, *at).await).await?;
+    let report = GateReport {
+        contest,
+        open,
+        at: *at,
+        state,
+        steps: gate.steps,
+        removed_steps,
+        opens_at,
+    };
     let text = report.describe(&ui.program);
     Ok(ui.print_result(&report, contest, text)?)
 }
@@ -37,8 +55,11 @@ impl GateReport<'_> {
     fn describe(&self, program: &str) -> String {
         // For the server, a time in the past means now.
         let planned = self.at.filter(|at| *at > Timestamp::now());
-        let mut lines =
-            if self.open { self.describe_opening(planned, program) } else { self.describe_closing(planned, program) };
+        let mut lines = if self.open {
+            self.describe_opening(planned, program)
+        } else {
+            self.describe_closing(planned, program)
+        };
         // A contest that waits for its organizer has a plan that nobody made.
         let is_real = |step: &&GateStep| !step.is_postponement(Timestamp::now());
         lines.extend(self.removed_steps.iter().filter(is_real).map(|step| {
@@ -51,24 +72,39 @@ impl GateReport<'_> {
     /// Also warns if the contest takes ballots before the planned time.
     fn describe_opening(&self, planned: Option<Timestamp>, program: &str) -> Vec<String> {
         let contest = self.contest;
-        let Some(at) = planned else { return vec![format!("{contest} is open")] };
+        let Some(at) = planned else {
+            return vec![format!("{contest} is open")];
+        };
         let opening = format!("{contest} will be open from {at}");
         let (reason, close_at) = match self.opens_at {
-            _ if self.state == ContestState::Open => ("it is open already".to_owned(), String::new()),
-            Some(earlier) if earlier < at => {
-                (format!("its file or another command opens it at {earlier}"), format!(" --at {earlier}"))
+            _ if self.state == ContestState::Open => {
+                ("it is open already".to_owned(), String::new())
             }
+            Some(earlier) if earlier < at => (
+                format!("its file or another command opens it at {earlier}"),
+                format!(" --at {earlier}"),
+            ),
             _ => return vec![opening],
         };
         let close = format!("{program} contest close {contest}{close_at}");
-        vec![opening, format!("{reason}; to take no ballots until {at}, run `{close}`, then this command again")]
+        vec![
+            opening,
+            format!(
+                "{reason}; to take no ballots until {at}, run `{close}`, then this command again"
+            ),
+        ]
     }
 
     fn describe_closing(&self, planned: Option<Timestamp>, program: &str) -> Vec<String> {
         let contest = self.contest;
-        let until = self.opens_at.map(|at| format!(" until {at}, when its file opens it")).unwrap_or_default();
+        let until = self
+            .opens_at
+            .map(|at| format!(" until {at}, when its file opens it"))
+            .unwrap_or_default();
         let mut lines = vec![match planned {
-            Some(at) if self.state != ContestState::Closed => format!("{contest} will be closed from {at}{until}"),
+            Some(at) if self.state != ContestState::Closed => {
+                format!("{contest} will be closed from {at}{until}")
+            }
             // The server stores no command to close a contest that a command has closed already.
             Some(at) if !self.steps.contains(&GateStep { open: false, at }) => format!(
                 "{contest} is closed already, so no plan to close it at {at} was stored; if you open it before, run \
@@ -76,9 +112,9 @@ impl GateReport<'_> {
             ),
             _ => format!("{contest} is closed{until}"),
         }];
-        lines.extend(
-            self.opens_at.map(|at| format!("to keep it closed, run `{program} contest close {contest} --at {at}`")),
-        );
+        lines.extend(self.opens_at.map(|at| {
+            format!("to keep it closed, run `{program} contest close {contest} --at {at}`")
+        }));
         lines
     }
 }

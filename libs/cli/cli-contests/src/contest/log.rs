@@ -3,7 +3,9 @@
 pub(super) mod pages;
 mod printer;
 
-use cli_base::{CommandResult, connect::RETRY_TIME, failure::Failure, options::OutputFormat, report, ui::Ui};
+use cli_base::{
+    CommandResult, connect::RETRY_TIME, failure::Failure, options::OutputFormat, report, ui::Ui,
+};
 use client::{Client, ROUND_PARAMETER, name_field_filter};
 use contests::{
     Definition, Round,
@@ -33,7 +35,13 @@ pub async fn log(client: &Client, options: &BallotLogOptions, ui: &mut Ui) -> Co
         refuse_revealing_options(options, ui)?;
     }
     let filters = list_filters(options, definition.as_ref());
-    let mut pages = Pages::new(client, &options.contest, filters, options.limit(), is_secret);
+    let mut pages = Pages::new(
+        client,
+        &options.contest,
+        filters,
+        options.limit(),
+        is_secret,
+    );
     if options.output.is_csv() {
         let Some(definition) = &definition else {
             return print_csv(&mut pages, None, options.escape_formulas, ui).await;
@@ -50,7 +58,12 @@ pub async fn log(client: &Client, options: &BallotLogOptions, ui: &mut Ui) -> Co
 /// Reads the definition of a contest. Returns `None` if the server does not show it or it cannot be parsed here; the
 /// request for the log then reports any problem.
 async fn read_definition(client: &Client, contest: &str) -> Result<Option<Definition>, Failure> {
-    match client.clone().retry_for(RETRY_TIME).contest_defined(contest).await {
+    match client
+        .clone()
+        .retry_for(RETRY_TIME)
+        .contest_defined(contest)
+        .await
+    {
         Ok((_, definition)) => Ok(Some(definition)),
         Err(client::Error::Unexpected { .. }) => Ok(None),
         Err(error) if error.is_temporary() => Err(error.into()),
@@ -60,16 +73,30 @@ async fn read_definition(client: &Client, contest: &str) -> Result<Option<Defini
 
 /// Refuses options that could link a voter of a secret contest to a choice.
 fn refuse_revealing_options(options: &BallotLogOptions, ui: &Ui) -> CommandResult {
-    let has_filter = options.filters.iter().any(|(name, _)| REVEALING_FILTERS.contains(&name.as_str()));
-    if has_filter || options.since.is_some() || options.until.is_some() || ui.format == OutputFormat::Name {
-        let message = format!("the ballots of `{}` are secret: its log has no ids, voters or times", options.contest);
-        return Err(Failure::usage(message).hint("leave out --since, --until, `-o name`, `id=` and `voter=`"));
+    let has_filter = options
+        .filters
+        .iter()
+        .any(|(name, _)| REVEALING_FILTERS.contains(&name.as_str()));
+    if has_filter
+        || options.since.is_some()
+        || options.until.is_some()
+        || ui.format == OutputFormat::Name
+    {
+        let message = format!(
+            "the ballots of `{}` are secret: its log has no ids, voters or times",
+            options.contest
+        );
+        return Err(Failure::usage(message)
+            .hint("leave out --since, --until, `-o name`, `id=` and `voter=`"));
     }
     Ok(())
 }
 
 /// Returns the filters by parameter.
-fn list_filters(options: &BallotLogOptions, definition: Option<&Definition>) -> Vec<(String, String)> {
+fn list_filters(
+    options: &BallotLogOptions,
+    definition: Option<&Definition>,
+) -> Vec<(String, String)> {
     let mut filters = options.filters.clone();
     if let Some(definition) = definition {
         for (name, value) in &mut filters {
@@ -77,38 +104,73 @@ fn list_filters(options: &BallotLogOptions, definition: Option<&Definition>) -> 
         }
     }
     let times = [("since", options.since), ("until", options.until)];
-    filters.extend(times.into_iter().filter_map(|(key, at)| Some((key.to_owned(), at?.to_string()))));
-    filters.extend(options.verdict.iter().map(|verdict| ("verdict".to_owned(), verdict.clone())));
+    filters.extend(
+        times
+            .into_iter()
+            .filter_map(|(key, at)| Some((key.to_owned(), at?.to_string()))),
+    );
+    filters.extend(
+        options
+            .verdict
+            .iter()
+            .map(|verdict| ("verdict".to_owned(), verdict.clone())),
+    );
     filters.extend(select_round(options.round));
     filters
 }
 
 fn select_round(round: Option<Round>) -> Vec<(String, String)> {
-    round.map(|round| (ROUND_PARAMETER.to_owned(), round.to_string())).into_iter().collect()
+    round
+        .map(|round| (ROUND_PARAMETER.to_owned(), round.to_string()))
+        .into_iter()
+        .collect()
 }
 
 /// Creates the printer. Tables show fields in the order of the contest file, which only the definition has; without it,
 /// columns appear in the order found.
 fn new_printer(definition: Option<&Definition>) -> Printer {
-    let Some(definition) = definition else { return Printer::new(vec![], vec![]) };
-    Printer::new(definition.fields.iter().map(|field| field_column(&field.name)).collect(), shown_columns(definition))
+    let Some(definition) = definition else {
+        return Printer::new(vec![], vec![]);
+    };
+    Printer::new(
+        definition
+            .fields
+            .iter()
+            .map(|field| field_column(&field.name))
+            .collect(),
+        shown_columns(definition),
+    )
 }
 
 pub async fn export(client: &Client, options: &ExportOptions, ui: &mut Ui) -> CommandResult {
     check_escape_option(options.escape_formulas, options.format == FileFormat::Csv)?;
     let definition = read_definition(client, &options.contest).await?;
     let is_secret = definition.as_ref().is_some_and(Definition::is_secret);
-    let mut pages = Pages::new(client, &options.contest, select_round(options.round), usize::MAX, is_secret);
+    let mut pages = Pages::new(
+        client,
+        &options.contest,
+        select_round(options.round),
+        usize::MAX,
+        is_secret,
+    );
     pages.check = definition.as_ref().map(ExportCheck::new);
 
     match options.format {
         FileFormat::Csv => {
-            print_csv(&mut pages, definition.as_ref().map(exported_columns), options.escape_formulas, ui).await?;
+            print_csv(
+                &mut pages,
+                definition.as_ref().map(exported_columns),
+                options.escape_formulas,
+                ui,
+            )
+            .await?;
         }
         FileFormat::Json => print_array(&mut pages, ui).await?,
         FileFormat::Ndjson => {
             while let Some(ballots) = pages.read_next().await? {
-                ballots.iter().try_for_each(|ballot| ui.print_line(json!(ballot)))?;
+                ballots
+                    .iter()
+                    .try_for_each(|ballot| ui.print_line(json!(ballot)))?;
             }
         }
     }
@@ -120,7 +182,9 @@ pub async fn export(client: &Client, options: &ExportOptions, ui: &mut Ui) -> Co
         // The log does not need the counters, so an export must work without them.
         let standings = client.standings(&options.contest, &query).await.ok();
         for obstacle in check.list_obstacles(standings.as_ref()) {
-            report!("warning: a copy of the contest may not get the same standings from this export: {obstacle}");
+            report!(
+                "warning: a copy of the contest may not get the same standings from this export: {obstacle}"
+            );
         }
     }
     Ok(())
@@ -129,7 +193,10 @@ pub async fn export(client: &Client, options: &ExportOptions, ui: &mut Ui) -> Co
 /// Returns the columns of an export. Renames and removals add some.
 fn exported_columns(definition: &Definition) -> Vec<String> {
     let mut columns = shown_columns(definition);
-    let shown = definition.fields.iter().filter(|field| definition.shows_field(&field.name));
+    let shown = definition
+        .fields
+        .iter()
+        .filter(|field| definition.shows_field(&field.name));
     for field in shown.clone().filter(|field| field.has_edits()) {
         columns.push(format!("{CURRENT}.{}", field.name));
     }
@@ -173,10 +240,25 @@ async fn print_ballot_table(
 
 /// Returns every column that the log of a contest may have.
 fn shown_columns(definition: &Definition) -> Vec<String> {
-    let fields = definition.fields.iter().map(|field| field.name.as_str()).filter(|name| definition.shows_field(name));
+    let fields = definition
+        .fields
+        .iter()
+        .map(|field| field.name.as_str())
+        .filter(|name| definition.shows_field(name));
     let voter = (!definition.is_hidden("voter")).then_some("voter");
-    let origin = ["id", "time"].into_iter().filter(|_| !definition.is_secret());
-    fields.map(field_column).chain(voter.into_iter().chain(origin).chain(["verdict"]).map(str::to_owned)).collect()
+    let origin = ["id", "time"]
+        .into_iter()
+        .filter(|_| !definition.is_secret());
+    fields
+        .map(field_column)
+        .chain(
+            voter
+                .into_iter()
+                .chain(origin)
+                .chain(["verdict"])
+                .map(str::to_owned),
+        )
+        .collect()
 }
 
 /// Prints ballots as CSV, with their values as they were cast. If the columns are unknown, those of the first page are
@@ -190,11 +272,16 @@ async fn print_csv(
     let mut writer = CsvWriter::new(escapes_formulas);
     let mut is_first = true;
     while let Some(mut ballots) = pages.read_next().await? {
-        ballots.iter_mut().for_each(|ballot| format_texts(ballot, &mut writer));
+        ballots
+            .iter_mut()
+            .for_each(|ballot| format_texts(ballot, &mut writer));
         let rows: Vec<_> = ballots.iter().map(flatten_ballot).collect();
         let columns: &[String] = known.get_or_insert_with(|| order_columns(&rows, &[]));
         let heading = std::mem::take(&mut is_first).then(|| columns.to_vec());
-        for cells in heading.into_iter().chain(rows.iter().map(|row| order_cells(row, columns))) {
+        for cells in heading
+            .into_iter()
+            .chain(rows.iter().map(|row| order_cells(row, columns)))
+        {
             ui.print_line(csv_line(cells.iter().map(String::as_str)))?;
         }
     }
@@ -215,7 +302,11 @@ fn format_texts(values: &mut Map<String, Value>, writer: &mut CsvWriter) {
 
 /// Returns the column of a field. A field named like a common column, for example `time`, gets a prefix.
 fn field_column(field: &str) -> String {
-    if COMMON_COLUMNS.contains(&field) { format!("fields.{field}") } else { field.to_owned() }
+    if COMMON_COLUMNS.contains(&field) {
+        format!("fields.{field}")
+    } else {
+        field.to_owned()
+    }
 }
 
 /// Returns a ballot's values by column, including those of nested objects.
@@ -224,14 +315,27 @@ fn flatten_ballot(ballot: &Map<String, Value>) -> Vec<(String, String)> {
     for (key, value) in ballot {
         match value {
             Value::Object(inner) if key == CURRENT => {
-                row.extend(inner.iter().map(|(field, value)| (format!("{CURRENT}.{field}"), format_value(value))));
+                row.extend(
+                    inner
+                        .iter()
+                        .map(|(field, value)| (format!("{CURRENT}.{field}"), format_value(value))),
+                );
             }
             Value::Array(fields) if key == REMOVED => {
-                row.push((REMOVED_COLUMN.to_owned(), fields.iter().map(format_value).collect::<Vec<_>>().join(" ")));
+                row.push((
+                    REMOVED_COLUMN.to_owned(),
+                    fields
+                        .iter()
+                        .map(format_value)
+                        .collect::<Vec<_>>()
+                        .join(" "),
+                ));
             }
-            Value::Object(inner) => {
-                row.extend(inner.iter().map(|(key, value)| (field_column(key), format_value(value))))
-            }
+            Value::Object(inner) => row.extend(
+                inner
+                    .iter()
+                    .map(|(key, value)| (field_column(key), format_value(value))),
+            ),
             _ => row.push((key.clone(), format_value(value))),
         }
     }
@@ -259,8 +363,15 @@ fn order_columns(rows: &[Vec<(String, String)>], order: &[String]) -> Vec<String
 }
 
 fn order_cells(row: &[(String, String)], columns: &[String]) -> Vec<String> {
-    let value = |column: &String| row.iter().find(|(key, _)| key == column).map(|(_, value)| value.clone());
-    columns.iter().map(|column| value(column).unwrap_or_default()).collect()
+    let value = |column: &String| {
+        row.iter()
+            .find(|(key, _)| key == column)
+            .map(|(_, value)| value.clone())
+    };
+    columns
+        .iter()
+        .map(|column| value(column).unwrap_or_default())
+        .collect()
 }
 
 #[cfg(test)]

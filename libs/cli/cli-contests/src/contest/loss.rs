@@ -9,21 +9,46 @@ use crate::{options::AcceptLossOptions, requests::check_answer};
 
 pub async fn accept(client: &Client, options: &AcceptLossOptions, ui: &mut Ui) -> CommandResult {
     let name = options.contest.as_str();
-    let mut audit = check_answer(client, name, client.audit_round(name, options.round).await).await?;
+    let mut audit =
+        check_answer(client, name, client.audit_round(name, options.round).await).await?;
     if audit.lost == 0 {
-        return Err(Failure::failed(format!("no ballot of {name} is known to be lost"))
-            .hint(format_args!("see `{{marea}} contest audit {name}`; for an earlier round, name it: --round N")));
+        return Err(
+            Failure::failed(format!("no ballot of {name} is known to be lost")).hint(format_args!(
+                "see `{{marea}} contest audit {name}`; for an earlier round, name it: --round N"
+            )),
+        );
     }
-    let loss = format!("{} of the {} that {name} accepted", audit.lost, format_count(audit.accepted, "ballot"));
+    let loss = format!(
+        "{} of the {} that {name} accepted",
+        audit.lost,
+        format_count(audit.accepted, "ballot")
+    );
     if !audit.loss_accepted {
-        match if options.yes { Some(true) } else { confirm(&format!("Give up {loss}?")) } {
+        match if options.yes {
+            Some(true)
+        } else {
+            confirm(&format!("Give up {loss}?"))
+        } {
             Some(true) => {}
             Some(false) => return Err(Failure::failed("the loss was not accepted")),
-            None => return Err(Failure::usage(format!("this would give up {loss}")).hint("confirm with --yes")),
+            None => {
+                return Err(
+                    Failure::usage(format!("this would give up {loss}")).hint("confirm with --yes")
+                );
+            }
         }
-        audit = check_answer(client, name, client.accept_loss(name, options.round, audit.lost).await).await?;
+        audit = check_answer(
+            client,
+            name,
+            client.accept_loss(name, options.round, audit.lost).await,
+        )
+        .await?;
     }
-    Ok(ui.print_result(&audit, name, format!("gave up {loss}; its standings can become final, and name the loss"))?)
+    Ok(ui.print_result(
+        &audit,
+        name,
+        format!("gave up {loss}; its standings can become final, and name the loss"),
+    )?)
 }
 
 /// Says how many ballots are lost.
@@ -33,7 +58,10 @@ pub fn describe_loss(lost: u64) -> String {
 
 /// Says how many ballots are lost, and that an organizer has accepted it.
 pub fn describe_accepted_loss(lost: u64) -> String {
-    format!("{}; an organizer has accepted the loss", describe_loss(lost))
+    format!(
+        "{}; an organizer has accepted the loss",
+        describe_loss(lost)
+    )
 }
 
 /// Reports a loss that no organizer has accepted.

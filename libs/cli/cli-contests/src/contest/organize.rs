@@ -12,7 +12,10 @@ use cli_base::{
 use cli_platform::{check::print_verdict, sources::Sources};
 use cli_runs::problems::format_problem;
 use client::{Client, ContestSource, Error, PutContestOptions, StoredContest};
-use contests::{Definition, catch_up::RankingGaps, definition::VoterProof, standings::Ranking, templates::Template};
+use contests::{
+    Definition, catch_up::RankingGaps, definition::VoterProof, standings::Ranking,
+    templates::Template,
+};
 use serde::Serialize;
 use serde_json::json;
 use task_model::Problem;
@@ -40,14 +43,25 @@ struct StoreReport<'a> {
 pub async fn create(client: &Client, options: &CreateContestOptions, ui: &mut Ui) -> CommandResult {
     let name = options.name.as_str();
     let answers = options.to_answers();
-    let definition = answers.to_definition(name).map_err(|problems| Failure::usage(describe_problems(&problems)))?;
-    let put_options = PutContestOptions { is_dry_run: options.dry_run, must_be_new: true };
-    let stored = match client.put_contest(name, ContestSource::Template(&answers), put_options).await {
+    let definition = answers
+        .to_definition(name)
+        .map_err(|problems| Failure::usage(describe_problems(&problems)))?;
+    let put_options = PutContestOptions {
+        is_dry_run: options.dry_run,
+        must_be_new: true,
+    };
+    let stored = match client
+        .put_contest(name, ContestSource::Template(&answers), put_options)
+        .await
+    {
         Ok(stored) => stored,
-        Err(error) if error.has_code("name-taken") => return Err(Failure::from(error).hint("choose another name")),
+        Err(error) if error.has_code("name-taken") => {
+            return Err(Failure::from(error).hint("choose another name"));
+        }
         Err(error) => return Err(contest_failure(client, name, error).await),
     };
-    let prints_file = options.dry_run && matches!(ui.format, OutputFormat::Table | OutputFormat::Wide);
+    let prints_file =
+        options.dry_run && matches!(ui.format, OutputFormat::Table | OutputFormat::Wide);
     // `print_stored` warns about a jury.
     if answers.template == Template::Judges
         && answers.voters != VoterProof::Code
@@ -65,22 +79,47 @@ pub async fn create(client: &Client, options: &CreateContestOptions, ui: &mut Ui
 
 pub async fn apply(client: &Client, options: &ApplyContestOptions, ui: &mut Ui) -> CommandResult {
     if options.file.is_dir() {
-        return Err(Failure::usage(format!("{} is a folder; expected one contest file", options.file.display())));
+        return Err(Failure::usage(format!(
+            "{} is a folder; expected one contest file",
+            options.file.display()
+        )));
     }
     let sources = Sources::read(slice::from_ref(&options.file), false)?;
     let Some(file) = sources.files.first() else {
-        let problems = sources.problems.iter().map(|problem| sources.locate(problem.clone())).collect();
+        let problems = sources
+            .problems
+            .iter()
+            .map(|problem| sources.locate(problem.clone()))
+            .collect();
         return refuse_file(problems, ui);
     };
     let locate = |problems: Vec<Problem>| -> Vec<Problem> {
-        problems.into_iter().map(|problem| sources.locate(Problem { file: file.name.clone(), ..problem })).collect()
+        problems
+            .into_iter()
+            .map(|problem| {
+                sources.locate(Problem {
+                    file: file.name.clone(),
+                    ..problem
+                })
+            })
+            .collect()
     };
     let definition = match Definition::parse(&file.content) {
         Ok(definition) => definition,
         Err(problems) => return refuse_file(locate(problems), ui),
     };
-    let put_options = PutContestOptions { is_dry_run: options.dry_run, must_be_new: false };
-    match client.put_contest(&definition.name, ContestSource::File(&file.content), put_options).await {
+    let put_options = PutContestOptions {
+        is_dry_run: options.dry_run,
+        must_be_new: false,
+    };
+    match client
+        .put_contest(
+            &definition.name,
+            ContestSource::File(&file.content),
+            put_options,
+        )
+        .await
+    {
         Ok(mut stored) => {
             stored.warnings = locate(stored.warnings);
             print_stored(client, &stored, &definition, options.dry_run, ui).await?;
@@ -100,7 +139,11 @@ pub async fn apply(client: &Client, options: &ApplyContestOptions, ui: &mut Ui) 
 async fn report_gaps(client: &Client, stored: &StoredContest, ui: &Ui) {
     let name = &stored.contest;
     // The contest is stored, so a failure here is none of the command.
-    let Ok(Ok(standings)) = timeout(STANDINGS_TIMEOUT, client.standings(name, &[("top", "1")])).await else { return };
+    let Ok(Ok(standings)) =
+        timeout(STANDINGS_TIMEOUT, client.standings(name, &[("top", "1")])).await
+    else {
+        return;
+    };
 
     for (tally, Ranking { gaps, .. }) in &standings.tallies {
         if let Some(progress) = gaps.catching_up {
@@ -108,8 +151,17 @@ async fn report_gaps(client: &Client, stored: &StoredContest, ui: &Ui) {
             let command = format!("{} contest standings {name} --tally {tally}", ui.program);
             report!("note: `{tally}` is counting {ballots}; `{command}` shows the progress");
         }
-        if stored.warnings.iter().all(|warning| warning.code != "left_out") {
-            for gap in (RankingGaps { catching_up: None, ..*gaps }).describe() {
+        if stored
+            .warnings
+            .iter()
+            .all(|warning| warning.code != "left_out")
+        {
+            for gap in (RankingGaps {
+                catching_up: None,
+                ..*gaps
+            })
+            .describe()
+            {
                 report!("warning: in `{tally}`, {gap}");
             }
         }
@@ -138,7 +190,10 @@ async fn print_stored(
     dry_run: bool,
     ui: &mut Ui,
 ) -> CommandResult {
-    stored.warnings.iter().for_each(|warning| report!("{}", format_problem(warning, ui)));
+    stored
+        .warnings
+        .iter()
+        .for_each(|warning| report!("{}", format_problem(warning, ui)));
     if definition.has_open_jury() {
         warn_about_spectators();
     }
@@ -150,23 +205,59 @@ async fn print_stored(
         (false, false) => format!("updated {name}"),
     }];
     let has_pages = definition.audience.is_some() && !dry_run;
-    let pages = if has_pages { Some(PublicPages::find(client, name, ui).await) } else { None };
+    let pages = if has_pages {
+        Some(PublicPages::find(client, name, ui).await)
+    } else {
+        None
+    };
     lines.extend(pages.as_ref().map(PublicPages::describe));
-    if has_pages && definition.audience.is_some_and(|audience| audience.voters == VoterProof::Code) {
-        lines.push(format!("voters need codes: {} contest codes {name} --count N", ui.program));
+    if has_pages
+        && definition
+            .audience
+            .is_some_and(|audience| audience.voters == VoterProof::Code)
+    {
+        lines.push(format!(
+            "voters need codes: {} contest codes {name} --count N",
+            ui.program
+        ));
     }
-    Ok(ui.print_result(&StoreReport { stored, dry_run, pages }, name, lines.join("\n"))?)
+    Ok(ui.print_result(
+        &StoreReport {
+            stored,
+            dry_run,
+            pages,
+        },
+        name,
+        lines.join("\n"),
+    )?)
 }
 
 pub async fn copy(client: &Client, options: &CopyOptions, ui: &mut Ui) -> CommandResult {
-    let CopyOptions { contest, name, title } = options;
-    let (_, original) = check_answer(client, contest, client.contest_defined(contest).await).await?;
+    let CopyOptions {
+        contest,
+        name,
+        title,
+    } = options;
+    let (_, original) =
+        check_answer(client, contest, client.contest_defined(contest).await).await?;
     let copy = original.copy(name, title.as_ref().unwrap_or(&original.title));
     let copy = copy.map_err(|problems| Failure::usage(describe_problems(&problems)))?;
-    let put_options = PutContestOptions { must_be_new: true, ..PutContestOptions::default() };
-    match client.put_contest(name, ContestSource::File(copy.canonical_json()), put_options).await {
+    let put_options = PutContestOptions {
+        must_be_new: true,
+        ..PutContestOptions::default()
+    };
+    match client
+        .put_contest(
+            name,
+            ContestSource::File(copy.canonical_json()),
+            put_options,
+        )
+        .await
+    {
         Ok(stored) => print_stored(client, &stored, &copy, false, ui).await,
-        Err(error) if error.has_code("name-taken") => Err(Failure::from(error).hint("choose another name")),
+        Err(error) if error.has_code("name-taken") => {
+            Err(Failure::from(error).hint("choose another name"))
+        }
         Err(error) => Err(contest_failure(client, name, error).await),
     }
 }

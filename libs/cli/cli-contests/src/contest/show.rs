@@ -36,7 +36,9 @@ pub async fn list(client: &Client, ui: &mut Ui) -> CommandResult {
         return Ok(());
     }
     if ui.format == OutputFormat::Name {
-        return Ok(contests.iter().try_for_each(|contest| ui.print_line(&contest.name))?);
+        return Ok(contests
+            .iter()
+            .try_for_each(|contest| ui.print_line(&contest.name))?);
     }
     if contests.is_empty() {
         return Ok(ui.print_line("no contests")?);
@@ -45,7 +47,12 @@ pub async fn list(client: &Client, ui: &mut Ui) -> CommandResult {
     for contest in &contests {
         let (tone, word) = describe_state(contest);
         let state = cell(tone, word);
-        table.row(vec![(&contest.name).into(), contest.kind.as_str().into(), state, (&contest.title).into()]);
+        table.row(vec![
+            (&contest.name).into(),
+            contest.kind.as_str().into(),
+            state,
+            (&contest.title).into(),
+        ]);
     }
     Ok(table.print(ui)?)
 }
@@ -69,25 +76,47 @@ pub async fn show(client: &Client, name: &str, ui: &mut Ui) -> CommandResult {
     Ok(ui.print_text(&manifests::to_yaml(&contest.more.into()))?)
 }
 
-pub async fn audit(client: &Client, name: &str, round: Option<Round>, ui: &mut Ui) -> CommandResult {
+pub async fn audit(
+    client: &Client,
+    name: &str,
+    round: Option<Round>,
+    ui: &mut Ui,
+) -> CommandResult {
     let audit = check_answer(client, name, client.audit_round(name, round).await).await?;
     if ui.print_json_or_yaml(&audit)? {
         return Ok(());
     }
-    let settled = if audit.settled { ui.paint(Tone::Good, "settled") } else { ui.paint(Tone::Busy, "not settled") };
-    let in_round = round.map(|round| format!(", round {round}")).unwrap_or_default();
-    ui.print_line(format_args!("{}{in_round}: {settled}", escape_controls(&audit.contest)))?;
+    let settled = if audit.settled {
+        ui.paint(Tone::Good, "settled")
+    } else {
+        ui.paint(Tone::Busy, "not settled")
+    };
+    let in_round = round
+        .map(|round| format!(", round {round}"))
+        .unwrap_or_default();
+    ui.print_line(format_args!(
+        "{}{in_round}: {settled}",
+        escape_controls(&audit.contest)
+    ))?;
     audit_rows(&audit)
         .into_iter()
-        .filter(|(what, number)| !matches!(*what, "replaced" | "struck" | "rulings" | "lost") || number != "0")
+        .filter(|(what, number)| {
+            !matches!(*what, "replaced" | "struck" | "rulings" | "lost") || number != "0"
+        })
         .try_for_each(|(what, number)| ui.print_line(format_args!("  {what:<12} {number:>12}")))?;
     if audit.loss_accepted {
         ui.print_line(describe_accepted_loss(audit.lost))?;
     } else if audit.lost > 0 {
-        let round = round.map(|round| format!(" --round {round}")).unwrap_or_default();
-        ui.print_line(
-            ui.paint(Tone::Bad, format_args!("{}, so the standings cannot become final", describe_loss(audit.lost))),
-        )?;
+        let round = round
+            .map(|round| format!(" --round {round}"))
+            .unwrap_or_default();
+        ui.print_line(ui.paint(
+            Tone::Bad,
+            format_args!(
+                "{}, so the standings cannot become final",
+                describe_loss(audit.lost)
+            ),
+        ))?;
         let program = ui.program.clone();
         ui.print_line(format_args!(
             "see docs/runbooks/ballots-lost.md; to continue without them: {program} contest accept-loss {name}{round}"

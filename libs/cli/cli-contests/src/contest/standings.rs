@@ -36,12 +36,12 @@ const RECONNECT_PAUSE: Duration = Duration::from_secs(1);
 pub async fn run(client: &Client, options: &StandingsOptions, ui: &mut Ui) -> CommandResult {
     check_escape_option(options.escape_formulas, options.output.is_csv())?;
     if options.watch && options.output.is_csv() {
-        return Err(
-            Failure::usage("CSV is one table, and cannot show changes").hint("leave out --watch, or use -o json")
-        );
+        return Err(Failure::usage("CSV is one table, and cannot show changes")
+            .hint("leave out --watch, or use -o json"));
     }
     let top = options.top().to_string();
-    let top = (options.top() <= MAX_REQUESTED_ROWS && options.key.is_empty()).then_some(("top", top.as_str()));
+    let top = (options.top() <= MAX_REQUESTED_ROWS && options.key.is_empty())
+        .then_some(("top", top.as_str()));
     let tally = options.tally.as_deref().map(|tally| ("tally", tally));
     let round = options.round.map(|round| round.to_string());
     let offset = options.offset.map(|offset| offset.to_string());
@@ -64,17 +64,26 @@ pub async fn run(client: &Client, options: &StandingsOptions, ui: &mut Ui) -> Co
 
 /// Converts a failed request for standings. If only the tally does not exist, the hint names the command that shows the
 /// contest's tallies.
-async fn explain_failure(client: &Client, error: client::Error, options: &StandingsOptions) -> Failure {
+async fn explain_failure(
+    client: &Client,
+    error: client::Error,
+    options: &StandingsOptions,
+) -> Failure {
     let contest = &options.contest;
     if error.has_code("no-row") {
-        return Failure::failed(escape_controls(&format!("the ranking has no row `{}`", options.key.join(" "))));
+        return Failure::failed(escape_controls(&format!(
+            "the ranking has no row `{}`",
+            options.key.join(" ")
+        )));
     }
     if options.tally.is_some()
         && options.round.is_none()
         && error.status() == Some(404)
         && client.contest(contest).await.is_ok()
     {
-        return Failure::from(error).hint(format_args!("list its tallies with `{{marea}} contest show {contest}`"));
+        return Failure::from(error).hint(format_args!(
+            "list its tallies with `{{marea}} contest show {contest}`"
+        ));
     }
     contest_failure(client, contest, error).await
 }
@@ -92,9 +101,13 @@ async fn watch_standings(
         Err(error) => return Err(explain_failure(&client, error, options).await),
     };
     while let Ok(Some(line)) = lines.next().await {
-        let Some(data) = line.strip_prefix("data:") else { continue };
+        let Some(data) = line.strip_prefix("data:") else {
+            continue;
+        };
         // Skips events that are not standings.
-        let Ok(standings) = serde_json::from_str::<Standings>(data.trim_start()) else { continue };
+        let Ok(standings) = serde_json::from_str::<Standings>(data.trim_start()) else {
+            continue;
+        };
         let size = ui.clear_screen()?;
         print_standings(standings, options, size, ui)?;
     }
@@ -108,14 +121,24 @@ fn print_standings(
     size: Option<ScreenSize>,
     ui: &mut Ui,
 ) -> CommandResult {
-    standings.tallies.values_mut().for_each(|ranking| ranking.rows.truncate(options.top()));
+    standings
+        .tallies
+        .values_mut()
+        .for_each(|ranking| ranking.rows.truncate(options.top()));
     if ui.print_json_or_yaml(&standings)? {
         return Ok(());
     }
     let tally = options.tally.as_deref().unwrap_or(&standings.board);
     let ranking = standings.tallies.get(tally).ok_or_else(|| {
-        let known = standings.tallies.keys().map(String::as_str).collect::<Vec<_>>().join(", ");
-        Failure::failed(format!("there is no tally `{tally}`; expected one of {known}"))
+        let known = standings
+            .tallies
+            .keys()
+            .map(String::as_str)
+            .collect::<Vec<_>>()
+            .join(", ");
+        Failure::failed(format!(
+            "there is no tally `{tally}`; expected one of {known}"
+        ))
     })?;
     if options.output.is_csv() {
         if standings.lost > 0 {
@@ -125,7 +148,10 @@ fn print_standings(
     }
     if ui.format == OutputFormat::Name {
         report_warnings(ranking);
-        return Ok(ranking.rows.iter().try_for_each(|row| ui.print_line(escape_controls(&row.key.join(" "))))?);
+        return Ok(ranking
+            .rows
+            .iter()
+            .try_for_each(|row| ui.print_line(escape_controls(&row.key.join(" "))))?);
     }
     let (heading, heading_width) = format_heading(&standings, tally, options.round.is_some(), ui);
     ui.print_line(&heading)?;
@@ -133,7 +159,10 @@ fn print_standings(
     let mut removed = 0;
     if let Some(ScreenSize { columns, lines }) = size {
         // Besides the table, there are the heading, the remarks, a note, and the line of the cursor.
-        let remarks: usize = list_remarks(ranking).iter().map(|(_, text)| text.width().div_ceil(columns)).sum();
+        let remarks: usize = list_remarks(ranking)
+            .iter()
+            .map(|(_, text)| text.width().div_ceil(columns))
+            .sum();
         let others = heading_width.div_ceil(columns) + remarks + 2;
         removed = table.shorten(lines.saturating_sub(others), columns);
     }
@@ -159,14 +188,27 @@ fn report_warnings(ranking: &Ranking) {
 fn list_remarks(ranking: &Ranking) -> Vec<(Tone, String)> {
     let mut remarks = Vec::new();
     if let Some(scores) = ranking.min_ballots {
-        remarks.push((Tone::Dim, format!("a place needs {}", format_count(scores, "score"))));
+        remarks.push((
+            Tone::Dim,
+            format!("a place needs {}", format_count(scores, "score")),
+        ));
     }
-    remarks.extend(ranking.list_warnings().into_iter().map(|warning| (Tone::Busy, format!("warning: {warning}"))));
+    remarks.extend(
+        ranking
+            .list_warnings()
+            .into_iter()
+            .map(|warning| (Tone::Busy, format!("warning: {warning}"))),
+    );
     remarks
 }
 
 /// Returns the heading, and the number of terminal columns that it takes. Color codes take none.
-fn format_heading(standings: &Standings, tally: &str, asks_for_round: bool, ui: &Ui) -> (String, usize) {
+fn format_heading(
+    standings: &Standings,
+    tally: &str,
+    asks_for_round: bool,
+    ui: &Ui,
+) -> (String, usize) {
     let totals = &standings.totals;
     let (tone, state) = match standings.r#final {
         true => (Tone::Good, "final"),
@@ -178,7 +220,14 @@ fn format_heading(standings: &Standings, tally: &str, asks_for_round: bool, ui: 
         (totals.replaced, "replaced"),
         (totals.struck, "struck"),
         (totals.dead, "dead"),
-        (standings.lost, if standings.loss_accepted { "lost and given up" } else { "LOST" }),
+        (
+            standings.lost,
+            if standings.loss_accepted {
+                "lost and given up"
+            } else {
+                "LOST"
+            },
+        ),
     ]
     .into_iter()
     .filter(|(count, _)| *count > 0)
@@ -187,11 +236,20 @@ fn format_heading(standings: &Standings, tally: &str, asks_for_round: bool, ui: 
     let name = escape_controls(&standings.contest);
     let title = escape_controls(&standings.title);
     let names_round = asks_for_round || !standings.round.is_first();
-    let name = if names_round { format!("{name}, round {}", standings.round) } else { name };
+    let name = if names_round {
+        format!("{name}, round {}", standings.round)
+    } else {
+        name
+    };
     let kind = standings.kind.as_str();
     let ballots = choose_form(totals.counted, kind.trim_end_matches('s'), kind);
-    let fill_in =
-        |state: &str| format!("{name}: {title} ({state})  {tally}  {} {ballots}{}", totals.counted, aside.concat());
+    let fill_in = |state: &str| {
+        format!(
+            "{name}: {title} ({state})  {tally}  {} {ballots}{}",
+            totals.counted,
+            aside.concat()
+        )
+    };
     (fill_in(&ui.paint(tone, state)), fill_in(state).width())
 }
 
@@ -199,7 +257,11 @@ pub(super) fn ranking_table(ranking: &Ranking, tally: &str) -> Table {
     let mut titles = vec!["RANK".to_owned()];
     titles.extend(ranking.by.iter().map(|field| field.to_uppercase()));
     let names_tally = !ranking.then.is_empty() && ranking.order.is_descending();
-    titles.push(if names_tally { tally.to_uppercase() } else { describe_values(ranking).to_uppercase() });
+    titles.push(if names_tally {
+        tally.to_uppercase()
+    } else {
+        describe_values(ranking).to_uppercase()
+    });
     titles.extend(ranking.kind.has_score_counts().then(|| "SCORES".to_owned()));
     titles.extend(ranking.then.iter().map(|tally| tally.to_uppercase()));
     titles.push(String::new());
@@ -210,16 +272,34 @@ pub(super) fn ranking_table(ranking: &Ranking, tally: &str) -> Table {
         cells.extend(row.key.iter().map(Into::into));
         cells.push(row.format_value().into());
         if ranking.kind.has_score_counts() {
-            cells.push(row.value.as_ref().map(|_| row.count_scores().to_string()).unwrap_or_default().into());
+            cells.push(
+                row.value
+                    .as_ref()
+                    .map(|_| row.count_scores().to_string())
+                    .unwrap_or_default()
+                    .into(),
+            );
         }
-        let later = (0..ranking.then.len()).map(|column| row.then.get(column).and_then(Option::as_ref));
+        let later =
+            (0..ranking.then.len()).map(|column| row.then.get(column).and_then(Option::as_ref));
         cells.extend(later.map(|value| value.map(RowValue::format).unwrap_or_default().into()));
         cells.push(match ranking.found {
-            Some(found) => cell(Tone::Good, if found.offset == ranking.offset + position { "◀" } else { "" }),
+            Some(found) => cell(
+                Tone::Good,
+                if found.offset == ranking.offset + position {
+                    "◀"
+                } else {
+                    ""
+                },
+            ),
             // Bars compare with the leader, which a later page lacks.
             None => cell(
                 Tone::Good,
-                scale.locate_bar(row).filter(|_| ranking.offset == 0).map(draw_bar).unwrap_or_default(),
+                scale
+                    .locate_bar(row)
+                    .filter(|_| ranking.offset == 0)
+                    .map(draw_bar)
+                    .unwrap_or_default(),
             ),
         });
         table.row(cells);
@@ -232,20 +312,30 @@ pub(super) fn describe_values(ranking: &Ranking) -> String {
     let values = match &ranking.kind {
         RankingKind::Count => "count".to_owned(),
         RankingKind::Sum(field) => format!("sum of {field}"),
-        RankingKind::Average { field, drops_extremes: false } => format!("average of {field}"),
-        RankingKind::Average { field, .. } => format!("average of {field} (without highest and lowest)"),
+        RankingKind::Average {
+            field,
+            drops_extremes: false,
+        } => format!("average of {field}"),
+        RankingKind::Average { field, .. } => {
+            format!("average of {field} (without highest and lowest)")
+        }
         RankingKind::Best(field) => format!("best of {field}"),
     };
-    if ranking.order.is_descending() { values } else { values + " (lowest wins)" }
+    if ranking.order.is_descending() {
+        values
+    } else {
+        values + " (lowest wins)"
+    }
 }
 
 /// Prints how many rows are not shown. `removed` is the number of rows that did not fit on the terminal.
 fn print_notes(ranking: &Ranking, removed: usize, ui: &mut Ui) -> CommandResult {
     let note = match ranking.found {
         Some(found) => Some(format!("row {} of {}", found.offset + 1, ranking.total)),
-        None if ranking.rows.is_empty() && ranking.total > 0 => {
-            Some(format!("the ranking has only {}", format_count(ranking.total, "row")))
-        }
+        None if ranking.rows.is_empty() && ranking.total > 0 => Some(format!(
+            "the ranking has only {}",
+            format_count(ranking.total, "row")
+        )),
         None => describe_hidden_rows(ranking.count_later_rows(), removed),
     };
     if let Some(note) = note {
@@ -271,5 +361,9 @@ fn describe_hidden_rows(beyond_top: usize, removed: usize) -> Option<String> {
 /// Draws a bar between two positions from 0 to 1. Negative bars end where positive ones begin.
 fn draw_bar(ends: [f64; 2]) -> String {
     let [left, right] = ends.map(|end| (end * MAX_BAR_LENGTH).round() as usize);
-    if left == right { String::new() } else { " ".repeat(left) + &"█".repeat(right - left) }
+    if left == right {
+        String::new()
+    } else {
+        " ".repeat(left) + &"█".repeat(right - left)
+    }
 }

@@ -20,7 +20,8 @@ use crate::{options::StrikeOptions, requests::check_answer};
 
 pub async fn run(client: &Client, options: &StrikeOptions, ui: &mut Ui) -> CommandResult {
     let name = options.contest.as_str();
-    let (contest, definition) = check_answer(client, name, client.contest_defined(name).await).await?;
+    let (contest, definition) =
+        check_answer(client, name, client.contest_defined(name).await).await?;
     let gate = contest.gate();
     let command = StrikeCommand {
         voter: options.voter.clone(),
@@ -30,7 +31,12 @@ pub async fn run(client: &Client, options: &StrikeOptions, ui: &mut Ui) -> Comma
         round: Some(gate.round),
     };
     let must_ask = !options.yes && has_shown_result(&definition, &gate, contest.state);
-    let strike = Strike { client, definition: &definition, is_confirmed: options.yes, must_ask };
+    let strike = Strike {
+        client,
+        definition: &definition,
+        is_confirmed: options.yes,
+        must_ask,
+    };
     match command.concerns_judge(&definition) {
         true => strike.apply_to_judge(command, ui).await,
         false => strike.apply_to_ballots(&command, ui).await,
@@ -51,7 +57,8 @@ impl Strike<'_> {
     /// Asks in a terminal. Scripts are not asked.
     fn confirm_change(&self, command: &StrikeCommand, subject: &str) -> CommandResult {
         let action = if command.undo { "Restore" } else { "Strike" };
-        let question = format!("People have seen the result, and this may change it. {action} {subject}?");
+        let question =
+            format!("People have seen the result, and this may change it. {action} {subject}?");
         match self.must_ask && confirm(&question) == Some(false) {
             true => Err(Failure::failed("nothing was changed")),
             false => Ok(()),
@@ -59,7 +66,9 @@ impl Strike<'_> {
     }
 
     async fn apply_to_ballots(&self, command: &StrikeCommand, ui: &mut Ui) -> CommandResult {
-        let Self { client, definition, .. } = *self;
+        let Self {
+            client, definition, ..
+        } = *self;
         let contest = definition.name.as_str();
         if let Err(fault) = command.to_entry(definition) {
             let failure = Failure::usage(format!("{}: {}", fault.field, fault.message));
@@ -69,19 +78,34 @@ impl Strike<'_> {
                 failure
             });
         }
-        let before = check_answer(client, contest, client.find_strike_state(contest, command).await).await?;
+        let before = check_answer(
+            client,
+            contest,
+            client.find_strike_state(contest, command).await,
+        )
+        .await?;
         if let Some(refusal) = before.find_refusal(command, definition) {
             let failure = Failure::failed(escape_controls(&refusal));
             return Err(match &command.voter {
-                Some(_) if !command.undo => failure.hint("if that is the id of a ballot, put --ballot before it"),
+                Some(_) if !command.undo => {
+                    failure.hint("if that is the id of a ballot, put --ballot before it")
+                }
                 _ => failure,
             });
         }
         let subject = escape_controls(&command.describe_subject(definition));
-        let name = command.ballot.as_deref().or(command.voter.as_deref()).unwrap_or_default();
+        let name = command
+            .ballot
+            .as_deref()
+            .or(command.voter.as_deref())
+            .unwrap_or_default();
         let wanted = before.count_changes(command);
         if wanted == 0 {
-            return Ok(ui.print_result(command, name, format_args!("already struck: {subject}"))?);
+            return Ok(ui.print_result(
+                command,
+                name,
+                format_args!("already struck: {subject}"),
+            )?);
         }
         if command.ballot.is_some() && wanted > 1 && !command.undo && !self.is_confirmed {
             let message = format!("{wanted} ballots of different senders have this id");
@@ -90,55 +114,94 @@ impl Strike<'_> {
             }
         }
         self.confirm_change(command, &subject)?;
-        let after = check_answer(client, contest, client.strike_ballots(contest, command, before).await).await?;
+        let after = check_answer(
+            client,
+            contest,
+            client.strike_ballots(contest, command, before).await,
+        )
+        .await?;
         let done = after.struck.abs_diff(before.struck);
         let left = after.count_changes(command);
         let verb = if command.undo { "restored" } else { "struck" };
         if left > 0 {
-            return Err(Failure::failed(format!("{verb} {} so far; {left} are left", format_count(done, "ballot")))
-                .hint(format_args!(
-                    "run this again in a moment; a round can have {MAX_STRUCK_BALLOTS} struck ballots"
-                )));
+            return Err(Failure::failed(format!(
+                "{verb} {} so far; {left} are left",
+                format_count(done, "ballot")
+            ))
+            .hint(format_args!(
+                "run this again in a moment; a round can have {MAX_STRUCK_BALLOTS} struck ballots"
+            )));
         }
         let what = match &command.voter {
-            Some(voter) => format!("{} of {}", format_count(done, "ballot"), escape_controls(voter)),
+            Some(voter) => format!(
+                "{} of {}",
+                format_count(done, "ballot"),
+                escape_controls(voter)
+            ),
             None => subject,
         };
         let advice = match command.voter {
             _ if command.undo => "",
-            Some(_) if !definition.voters.corrections => "; later ones count, and --undo takes this back",
+            Some(_) if !definition.voters.corrections => {
+                "; later ones count, and --undo takes this back"
+            }
             _ => "; --undo takes that back",
         };
         Ok(ui.print_result(command, name, format_args!("{verb} {what}{advice}"))?)
     }
 
     async fn apply_to_judge(&self, typed: StrikeCommand, ui: &mut Ui) -> CommandResult {
-        let Self { client, definition, .. } = *self;
+        let Self {
+            client, definition, ..
+        } = *self;
         let contest = definition.name.as_str();
         let jury = check_answer(client, contest, client.jury(contest).await).await?;
         let judge = typed.voter.as_deref().unwrap_or_default().trim();
         let (name, voter) = find_judge(&jury, contest, judge)?.ok_or_else(|| {
-            Failure::failed(escape_controls(&format!("{contest} has no judge `{judge}`")))
-                .hint(format_args!("list them with `{{marea}} contest jury {contest}`"))
+            Failure::failed(escape_controls(&format!(
+                "{contest} has no judge `{judge}`"
+            )))
+            .hint(format_args!(
+                "list them with `{{marea}} contest jury {contest}`"
+            ))
         })?;
-        let choices = definition.voters.per.map(|per| definition.fields[per].field_type.values()).unwrap_or_default();
+        let choices = definition
+            .voters
+            .per
+            .map(|per| definition.fields[per].field_type.values())
+            .unwrap_or_default();
         let find_choice = |typed: &String| {
-            let found = definition.voters.per.and_then(|per| definition.fields[per].guess_choice(typed));
+            let found = definition
+                .voters
+                .per
+                .and_then(|per| definition.fields[per].guess_choice(typed));
             let unknown = || {
-                escape_controls(&format!("{contest} has no choice `{typed}`; expected one of {}", choices.join(", ")))
+                escape_controls(&format!(
+                    "{contest} has no choice `{typed}`; expected one of {}",
+                    choices.join(", ")
+                ))
             };
-            found.map(str::to_owned).ok_or_else(|| Failure::usage(unknown()))
+            found
+                .map(str::to_owned)
+                .ok_or_else(|| Failure::usage(unknown()))
         };
         let choice = typed.choice.as_ref().map(find_choice).transpose()?;
         let scores = escape_controls(&describe_scores(choice.as_deref(), name));
-        let command = StrikeCommand { voter: Some(voter.to_owned()), choice, ..typed };
+        let command = StrikeCommand {
+            voter: Some(voter.to_owned()),
+            choice,
+            ..typed
+        };
         if let Some(choice) = &command.choice {
             let Some(judge) = jury.judges.iter().find(|judge| judge.voter == voter) else {
                 let message = escape_controls(&format!("all scores of {name} are struck"));
-                return Err(Failure::failed(message).hint("take that back first, with --undo and without --choice"));
+                return Err(Failure::failed(message)
+                    .hint("take that back first, with --undo and without --choice"));
             };
             if !command.undo && !jury.reflects(&command) && judge.missing.contains(choice) {
-                return Err(Failure::failed(escape_controls(&format!("{name} has not scored {choice}"))));
+                return Err(Failure::failed(escape_controls(&format!(
+                    "{name} has not scored {choice}"
+                ))));
             }
         }
         if !jury.reflects(&command) {
@@ -147,9 +210,17 @@ impl Strike<'_> {
         let sentence = match (jury.reflects(&command), command.undo) {
             (true, true) => return Err(Failure::failed(format!("nobody has struck {scores}"))),
             (true, false) => format!("already struck: {scores}"),
-            (false, _) if !check_answer(client, contest, client.strike_judge(contest, &command).await).await? => {
+            (false, _)
+                if !check_answer(
+                    client,
+                    contest,
+                    client.strike_judge(contest, &command).await,
+                )
+                .await? =>
+            {
                 let message = "the entry is stored, but not counted yet";
-                return Err(Failure::failed(message).hint(format_args!("watch `{{marea}} contest jury {contest}`")));
+                return Err(Failure::failed(message)
+                    .hint(format_args!("watch `{{marea}} contest jury {contest}`")));
             }
             (false, true) => format!("restored {scores}"),
             (false, false) => format!("struck {scores}; --undo takes that back"),
@@ -164,17 +235,29 @@ pub(super) fn find_judge<'j>(
     contest: &str,
     typed: &str,
 ) -> Result<Option<(&'j str, &'j str)>, Failure> {
-    let present = jury.judges.iter().map(|judge| (judge.name.as_str(), judge.voter.as_str()));
-    let all: BTreeSet<_> =
-        present.chain(jury.struck.iter().map(|struck| (struck.name.as_str(), struck.voter.as_str()))).collect();
+    let present = jury
+        .judges
+        .iter()
+        .map(|judge| (judge.name.as_str(), judge.voter.as_str()));
+    let all: BTreeSet<_> = present
+        .chain(
+            jury.struck
+                .iter()
+                .map(|struck| (struck.name.as_str(), struck.voter.as_str())),
+        )
+        .collect();
     // Anybody can type any name, also another judge's voter.
     if let Some(exact) = all.iter().find(|(_, voter)| *voter == typed) {
         return Ok(Some(*exact));
     }
     let is_meant = |(name, voter): &&(&str, &str)| {
-        let typed_name = name.rsplit_once(" (code ").map_or(*name, |(typed_name, _)| typed_name);
+        let typed_name = name
+            .rsplit_once(" (code ")
+            .map_or(*name, |(typed_name, _)| typed_name);
         find_code_number(voter) == Some(typed)
-            || [*name, typed_name].iter().any(|name| fold_case(name) == fold_case(typed))
+            || [*name, typed_name]
+                .iter()
+                .any(|name| fold_case(name) == fold_case(typed))
     };
     match all.iter().filter(is_meant).collect::<Vec<_>>()[..] {
         [only] => Ok(Some(*only)),
@@ -185,7 +268,9 @@ pub(super) fn find_judge<'j>(
                 "`{typed}` fits several judges; name one of {}",
                 voters.join(", ")
             )))
-            .hint(format_args!("`{{marea}} contest log {contest}` shows their scores")))
+            .hint(format_args!(
+                "`{{marea}} contest log {contest}` shows their scores"
+            )))
         }
     }
 }

@@ -197,7 +197,12 @@ pub struct RankingOptions {
     #[arg(long, value_name = "COLUMN", requires = "from", conflicts_with_all = ["average", "best"])]
     pub sum: Option<String>,
     /// Rank by the average of this column.
-    #[arg(long, value_name = "COLUMN", requires = "from", conflicts_with = "best")]
+    #[arg(
+        long,
+        value_name = "COLUMN",
+        requires = "from",
+        conflicts_with = "best"
+    )]
     pub average: Option<String>,
     /// Rank by the best value of this column: the highest number, but the lowest time or place.
     #[arg(long, value_name = "COLUMN", requires = "from")]
@@ -293,7 +298,11 @@ pub struct StandingsOptions {
 impl StandingsOptions {
     /// Returns the maximum number of rows.
     pub fn top(&self) -> usize {
-        self.top.unwrap_or(if self.output.is_csv() { usize::MAX } else { DEFAULT_ROWS })
+        self.top.unwrap_or(if self.output.is_csv() {
+            usize::MAX
+        } else {
+            DEFAULT_ROWS
+        })
     }
 }
 
@@ -331,7 +340,11 @@ pub struct BallotLogOptions {
 impl BallotLogOptions {
     /// Returns the maximum number of ballots.
     pub fn limit(&self) -> usize {
-        self.limit.unwrap_or(if self.output.is_csv() { usize::MAX } else { DEFAULT_BALLOTS })
+        self.limit.unwrap_or(if self.output.is_csv() {
+            usize::MAX
+        } else {
+            DEFAULT_BALLOTS
+        })
     }
 }
 
@@ -418,6 +431,8 @@ pub enum RowSelection {
 
 /// Parses `FIELD=VALUE`.
 pub fn parse_pair(text: &str) -> Result<(String, String), String> {
-    let (field, value) = text.split_once('=').ok_or_else(|| format!("`{text}`: expected FIELD=VALUE"))?;
+    let (field, value) = text
+        .split_once('=')
+        .ok_or_else(|| format!("`{text}`: expected FIELD=VALUE"))?;
     Ok((field.to_owned(), value.to_owned()))
 }

@@ -21,7 +21,11 @@ pub struct CreateContestOptions {
     #[arg(long)]
     title: String,
     /// A choice; repeat it for each one. Every template but open-answer needs some.
-    #[arg(long = "choice", value_name = "TEXT", required_unless_present = "template")]
+    #[arg(
+        long = "choice",
+        value_name = "TEXT",
+        required_unless_present = "template"
+    )]
     choices: Vec<String>,
     /// Maximum number of choices per ballot, for several-choices [default: all].
     #[arg(long, value_name = "N", value_parser = parse_number::<usize>)]

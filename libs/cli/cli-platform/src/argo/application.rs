@@ -9,8 +9,12 @@ use crate::options::parse_inner_path;
 /// Address and name of the cluster in which Argo CD itself runs.
 const OWN_CLUSTER: [&str; 2] = ["https://kubernetes.default.svc", "in-cluster"];
 /// Options of a sync that describe what Marea does anyway.
-const NATIVE_OPTIONS: [&str; 4] =
-    ["ServerSideApply=true", "PruneLast=true", "ApplyOutOfSyncOnly=true", "Validate=true"];
+const NATIVE_OPTIONS: [&str; 4] = [
+    "ServerSideApply=true",
+    "PruneLast=true",
+    "ApplyOutOfSyncOnly=true",
+    "Validate=true",
+];
 
 /// An application that can be followed.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -39,26 +43,47 @@ pub enum Skip {
 }
 
 /// Reads an Application. `is_own` recognizes the addresses of the followed repository.
-pub fn read_application(document: &Value, is_own: &dyn Fn(&str) -> bool) -> Result<Application, Skip> {
+pub fn read_application(
+    document: &Value,
+    is_own: &dyn Fn(&str) -> bool,
+) -> Result<Application, Skip> {
     let spec = &document["spec"];
-    let sources = spec["sources"].as_array().filter(|sources| !sources.is_empty());
+    let sources = spec["sources"]
+        .as_array()
+        .filter(|sources| !sources.is_empty());
     let sources = sources.map_or(std::slice::from_ref(&spec["source"]), Vec::as_slice);
     let automated = &spec["syncPolicy"]["automated"];
 
-    if sources.iter().all(|source| source["repoURL"].as_str().is_some_and(|address| !is_own(address))) {
+    if sources.iter().all(|source| {
+        source["repoURL"]
+            .as_str()
+            .is_some_and(|address| !is_own(address))
+    }) {
         return Err(Skip::Foreign("its source is another repository".to_owned()));
     }
     if !automated.is_object() || automated["enabled"] == false {
         return Err(Skip::Foreign("its sync is not automated".to_owned()));
     }
-    let [source] = sources else { return Err(refuse_fields(&["spec.sources".to_owned()])) };
+    let [source] = sources else {
+        return Err(refuse_fields(&["spec.sources".to_owned()]));
+    };
     if !source["repoURL"].is_string() {
-        return Err(Skip::Unsupported("it has no `spec.source.repoURL`".to_owned()));
+        return Err(Skip::Unsupported(
+            "it has no `spec.source.repoURL`".to_owned(),
+        ));
     }
 
     let settings = parse_source(source);
-    let in_source = |fields: Vec<String>| fields.into_iter().map(|field| format!("spec.source.{field}")).collect();
-    let mut fields = Fields { unsupported: in_source(settings.unsupported), ignored: in_source(settings.ignored) };
+    let in_source = |fields: Vec<String>| {
+        fields
+            .into_iter()
+            .map(|field| format!("spec.source.{field}"))
+            .collect()
+    };
+    let mut fields = Fields {
+        unsupported: in_source(settings.unsupported),
+        ignored: in_source(settings.ignored),
+    };
     fields.add_metadata(&document["metadata"]);
     fields.add_spec(spec);
     if !fields.unsupported.is_empty() {
@@ -73,11 +98,15 @@ pub fn read_application(document: &Value, is_own: &dyn Fn(&str) -> bool) -> Resu
         fields.retain(|key, _| ["helm", "directory"].contains(&key.as_str()));
     }
     Ok(Application {
-        name: name.parse().map_err(|error| Skip::Unsupported(format!("{error}")))?,
+        name: name
+            .parse()
+            .map_err(|error| Skip::Unsupported(format!("{error}")))?,
         branch,
-        path: parse_inner_path(&path).map_err(|error| Skip::Unsupported(format!("`spec.source.path`: {error}")))?,
+        path: parse_inner_path(&path)
+            .map_err(|error| Skip::Unsupported(format!("`spec.source.path`: {error}")))?,
         namespace: read_text(spec, "/destination/namespace")?,
-        target: read_text(spec, "/destination/name")?.filter(|name| !OWN_CLUSTER.contains(&name.as_str())),
+        target: read_text(spec, "/destination/name")?
+            .filter(|name| !OWN_CLUSTER.contains(&name.as_str())),
         repair: automated["selfHeal"] == true,
         source,
         ignored: fields.ignored,
@@ -85,7 +114,10 @@ pub fn read_application(document: &Value, is_own: &dyn Fn(&str) -> bool) -> Resu
 }
 
 fn refuse_fields(fields: &[String]) -> Skip {
-    Skip::Unsupported(format!("its objects would differ, because Marea cannot honor {}", fields.join(", ")))
+    Skip::Unsupported(format!(
+        "its objects would differ, because Marea cannot honor {}",
+        fields.join(", ")
+    ))
 }
 
 /// Returns a text unless it is missing or empty. A tag such as `1.10` without quotes would be another number.
@@ -95,7 +127,9 @@ fn read_text(parent: &Value, pointer: &str) -> Result<Option<String>, Skip> {
         Some(Value::String(text)) => Ok((!text.is_empty()).then(|| text.clone())),
         Some(_) => {
             let key = pointer.rsplit('/').next().unwrap_or_default();
-            Err(Skip::Unsupported(format!("`{key}` is not text; put it in quotes")))
+            Err(Skip::Unsupported(format!(
+                "`{key}` is not text; put it in quotes"
+            )))
         }
     }
 }
@@ -113,7 +147,10 @@ impl Fields {
             self.ignored.push("metadata.finalizers".to_owned());
         }
 
-        let annotations = metadata["annotations"].as_object().into_iter().flat_map(|all| all.keys());
+        let annotations = metadata["annotations"]
+            .as_object()
+            .into_iter()
+            .flat_map(|all| all.keys());
         for key in annotations.filter(|key| key.contains("argoproj.io/")) {
             self.ignored.push(format!("the annotation {key}"));
         }
@@ -136,7 +173,11 @@ impl Fields {
 
     fn add_destination(&mut self, destination: &Value) {
         for (key, value) in list_fields(destination) {
-            let address = value.as_str().unwrap_or_default().trim_end_matches('/').trim_end_matches(":443");
+            let address = value
+                .as_str()
+                .unwrap_or_default()
+                .trim_end_matches('/')
+                .trim_end_matches(":443");
             match key {
                 "namespace" | "name" => {}
                 "server" if OWN_CLUSTER.contains(&address.trim_end_matches(".cluster.local")) => {}
@@ -147,18 +188,28 @@ impl Fields {
 
     fn add_policy(&mut self, policy: &Value) {
         if policy["automated"]["prune"] != true {
-            self.ignored.push("the lack of spec.syncPolicy.automated.prune (Marea always prunes)".to_owned());
+            self.ignored.push(
+                "the lack of spec.syncPolicy.automated.prune (Marea always prunes)".to_owned(),
+            );
         }
         for (key, _) in list_fields(&policy["automated"]) {
             if !["enabled", "prune", "selfHeal"].contains(&key) {
-                self.ignored.push(format!("spec.syncPolicy.automated.{key}"));
+                self.ignored
+                    .push(format!("spec.syncPolicy.automated.{key}"));
             }
         }
-        for (key, _) in list_fields(policy).filter(|(key, _)| !["automated", "syncOptions"].contains(key)) {
+        for (key, _) in
+            list_fields(policy).filter(|(key, _)| !["automated", "syncOptions"].contains(key))
+        {
             self.ignored.push(format!("spec.syncPolicy.{key}"));
         }
 
-        for option in policy["syncOptions"].as_array().into_iter().flatten().filter_map(Value::as_str) {
+        for option in policy["syncOptions"]
+            .as_array()
+            .into_iter()
+            .flatten()
+            .filter_map(Value::as_str)
+        {
             let field = format!("spec.syncPolicy.syncOptions {option}");
             if option == "RespectIgnoreDifferences=true" {
                 self.unsupported.push(field);

@@ -11,7 +11,13 @@ use super::{Finding, Outcome, SEE_LOGS, describe_outages, is_refusal};
 use crate::time_limit::limit_time;
 
 /// Parts that are always skipped.
-const HIDDEN_PARTS: [&str; 5] = ["message broker", "yaml-manager", "cluster-applier", "web page", "contest files"];
+const HIDDEN_PARTS: [&str; 5] = [
+    "message broker",
+    "yaml-manager",
+    "cluster-applier",
+    "web page",
+    "contest files",
+];
 
 /// Checks the services that the version, the tasks and the contests do not show, and lists what could not be checked.
 /// `report` is the response to `/readyz`, which may come from any service.
@@ -34,12 +40,32 @@ pub(super) async fn check_services(
     );
     let checks = [
         ("log", "ballot log", "the ballot log can be read", log),
-        ("votes", "ingest", "the service that takes votes answers", Some(votes)),
-        ("scaling", "scaling rules", "scaling rules can be read", Some(rules.map(drop))),
-        ("board", "version board", "the version board can be read", Some(board.map(drop))),
+        (
+            "votes",
+            "ingest",
+            "the service that takes votes answers",
+            Some(votes),
+        ),
+        (
+            "scaling",
+            "scaling rules",
+            "scaling rules can be read",
+            Some(rules.map(drop)),
+        ),
+        (
+            "board",
+            "version board",
+            "the version board can be read",
+            Some(board.map(drop)),
+        ),
     ];
     let mut findings = Vec::from_iter(describe_report(report));
-    let mut skipped = Vec::from_iter(contests.as_ref().is_err_and(is_refusal).then_some("contests"));
+    let mut skipped = Vec::from_iter(
+        contests
+            .as_ref()
+            .is_err_and(is_refusal)
+            .then_some("contests"),
+    );
     for (what, part, success, response) in checks {
         match response {
             Some(Ok(())) => findings.push(Finding::passed(what, success)),
@@ -53,7 +79,12 @@ pub(super) async fn check_services(
     skipped.extend(HIDDEN_PARTS);
     let advice = "these cannot be checked from here; if something does not work, see `kubectl -n marea get pods` or \
                   `docker compose -f docker/compose.yaml ps`, and the log of ingest";
-    findings.push(Finding { outcome: Outcome::Skipped, what: "skipped", text: skipped.join(", "), advice });
+    findings.push(Finding {
+        outcome: Outcome::Skipped,
+        what: "skipped",
+        text: skipped.join(", "),
+        advice,
+    });
     findings
 }
 

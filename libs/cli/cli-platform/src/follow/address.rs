@@ -11,7 +11,9 @@ impl Address {
     pub(super) fn describe(&self) -> String {
         match self.0.split_once("://") {
             Some((scheme, rest)) => format!("{scheme}://{}", &rest[self.find_login().len()..]),
-            None => Path::new(&self.0).canonicalize().map_or(self.0.clone(), |path| path.display().to_string()),
+            None => Path::new(&self.0)
+                .canonicalize()
+                .map_or(self.0.clone(), |path| path.display().to_string()),
         }
     }
 
@@ -20,8 +22,16 @@ impl Address {
         let rest = self.0.split_once("://").map_or("", |(_, rest)| rest);
         let authority = rest.split('/').next().unwrap_or_default();
         // A password with a slash looks like a port that is no number.
-        let after_host = authority.rsplit(['@', ']']).next().unwrap_or_default().split_once(':');
-        let login = if after_host.is_some_and(|(_, port)| port.parse::<u16>().is_err()) { rest } else { authority };
+        let after_host = authority
+            .rsplit(['@', ']'])
+            .next()
+            .unwrap_or_default()
+            .split_once(':');
+        let login = if after_host.is_some_and(|(_, port)| port.parse::<u16>().is_err()) {
+            rest
+        } else {
+            authority
+        };
         login.rfind('@').map_or("", |end| &login[..=end])
     }
 
@@ -34,8 +44,17 @@ impl Address {
             None => described.split_once(':').unwrap_or(("", &described)),
         };
 
-        let host = host.rsplit('@').next().unwrap_or_default().split(':').next().unwrap_or_default();
-        let path = path.trim_matches('/').trim_end_matches(".git").trim_end_matches('/');
+        let host = host
+            .rsplit('@')
+            .next()
+            .unwrap_or_default()
+            .split(':')
+            .next()
+            .unwrap_or_default();
+        let path = path
+            .trim_matches('/')
+            .trim_end_matches(".git")
+            .trim_end_matches('/');
         format!("{host}/{path}").to_lowercase()
     }
 
@@ -45,7 +64,11 @@ impl Address {
             return Self(other.to_owned());
         }
 
-        let whole = if self.0.contains("://") { self.0.clone() } else { self.describe() };
+        let whole = if self.0.contains("://") {
+            self.0.clone()
+        } else {
+            self.describe()
+        };
         let mut base = format!("{}/", whole.trim_end_matches('/'));
         loop {
             if let Some(rest) = other.strip_prefix("../") {
@@ -63,6 +86,9 @@ impl Address {
     /// Returns true for a folder that is neither a clone nor a bare repository.
     pub(super) fn is_plain_folder(&self) -> bool {
         let folder = Path::new(&self.0);
-        folder.is_dir() && [".git", "HEAD"].iter().all(|name| !folder.join(name).exists())
+        folder.is_dir()
+            && [".git", "HEAD"]
+                .iter()
+                .all(|name| !folder.join(name).exists())
     }
 }

@@ -51,14 +51,21 @@ impl Applications {
         let folder = require_path(&mut checkout, Path::new(folder)).await?;
         let is_recursive = options.recursive || !checkout.is_folder(&folder);
         let entries = watch_plain_files(&mut checkout, &folder, is_recursive);
-        let (files, others): (Vec<_>, Vec<_>) = entries.into_iter().partition(|path| checkout.is_file(path));
+        let (files, others): (Vec<_>, Vec<_>) =
+            entries.into_iter().partition(|path| checkout.is_file(path));
         checkout.provide(&files).await?;
 
         // A broken link or submodule holds up no other file.
-        let mut found = Self { head: head.commit().to_owned(), ..Self::default() };
+        let mut found = Self {
+            head: head.commit().to_owned(),
+            ..Self::default()
+        };
         for path in others {
             if let Err(failure) = checkout.provide(std::slice::from_ref(&path)).await {
-                found.skip(&path.to_string_lossy(), Skip::Unsupported(checkout.shorten_paths(failure.message())));
+                found.skip(
+                    &path.to_string_lossy(),
+                    Skip::Unsupported(checkout.shorten_paths(failure.message())),
+                );
             }
         }
         found.pathspecs = checkout.list_pathspecs();
@@ -71,21 +78,35 @@ impl Applications {
 
             let file = file.to_string_lossy();
             match read_documents(&place) {
-                Ok(documents) => {
-                    documents.iter().for_each(|document| found.add_document(document, &file, addresses, options))
-                }
-                Err(failure) => found.skip(&file, Skip::Unsupported(checkout.shorten_paths(failure.message()))),
+                Ok(documents) => documents
+                    .iter()
+                    .for_each(|document| found.add_document(document, &file, addresses, options)),
+                Err(failure) => found.skip(
+                    &file,
+                    Skip::Unsupported(checkout.shorten_paths(failure.message())),
+                ),
             }
         }
 
         if found.subjects.len() > MAX_APPLICATIONS {
-            return Err(Failure::failed(format!("the folder has more than {MAX_APPLICATIONS} Applications; split it")));
+            return Err(Failure::failed(format!(
+                "the folder has more than {MAX_APPLICATIONS} Applications; split it"
+            )));
         }
         Ok(found)
     }
 
-    fn add_document(&mut self, document: &Value, file: &str, addresses: &[String], options: &FollowOptions) {
-        if !document["apiVersion"].as_str().is_some_and(|version| version.starts_with("argoproj.io/")) {
+    fn add_document(
+        &mut self,
+        document: &Value,
+        file: &str,
+        addresses: &[String],
+        options: &FollowOptions,
+    ) {
+        if !document["apiVersion"]
+            .as_str()
+            .is_some_and(|version| version.starts_with("argoproj.io/"))
+        {
             return;
         }
         let name = document["metadata"]["name"].as_str().unwrap_or(file);
@@ -95,18 +116,27 @@ impl Applications {
         }
         if document["kind"] != "Application" {
             let kind = document["kind"].as_str().unwrap_or_default();
-            return self.skip(&format!("{kind}/{name}"), Skip::Foreign("its kind is not `Application`".to_owned()));
+            return self.skip(
+                &format!("{kind}/{name}"),
+                Skip::Foreign("its kind is not `Application`".to_owned()),
+            );
         }
 
         let is_own = |address: &str| addresses.contains(&Address(address.to_owned()).identify());
         match read_application(document, &is_own) {
             Err(skip) => self.skip(name, skip),
-            Ok(application) if self.subjects.contains_key(&application.name) || self.skipped.contains_key(name) => {
+            Ok(application)
+                if self.subjects.contains_key(&application.name)
+                    || self.skipped.contains_key(name) =>
+            {
                 self.skip(name, Skip::Unsupported(String::new()));
             }
             Ok(application) => {
                 if !application.ignored.is_empty() {
-                    self.notes.push(format!("{name}: without effect: {}", application.ignored.join(", ")));
+                    self.notes.push(format!(
+                        "{name}: without effect: {}",
+                        application.ignored.join(", ")
+                    ));
                 }
                 let subject = Subject::from_application(application, file.to_owned(), options);
                 self.subjects.insert(subject.name.clone(), subject);
@@ -116,7 +146,10 @@ impl Applications {
 
     /// Of several Applications with one name, none is followed.
     fn skip(&mut self, name: &str, mut reason: Skip) {
-        let followed = name.parse::<TaskName>().ok().and_then(|name| self.subjects.remove(&name));
+        let followed = name
+            .parse::<TaskName>()
+            .ok()
+            .and_then(|name| self.subjects.remove(&name));
         if followed.is_some() || self.skipped.contains_key(name) {
             reason = Skip::Unsupported("several Applications have this name".to_owned());
         }
@@ -125,6 +158,9 @@ impl Applications {
 
     /// Returns the number of applications and files that are meant to be followed, but are not.
     pub(super) fn count_unsupported(&self) -> usize {
-        self.skipped.values().filter(|skip| matches!(skip, Skip::Unsupported(_))).count()
+        self.skipped
+            .values()
+            .filter(|skip| matches!(skip, Skip::Unsupported(_)))
+            .count()
     }
 }

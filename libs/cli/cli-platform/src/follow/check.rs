@@ -4,7 +4,9 @@ use std::collections::BTreeMap;
 
 use cli_base::failure::Failure;
 use client::Accepted;
-use task_model::{Problem, Provenance, Revision, TaskStatus, provenance::shorten_commit, text::join_lines};
+use task_model::{
+    Problem, Provenance, Revision, TaskStatus, provenance::shorten_commit, text::join_lines,
+};
 
 use super::decision::find_fate;
 use crate::prune_guard::UNCONFIRMED;
@@ -55,32 +57,62 @@ impl HeadCheck {
     pub(super) fn of_failure(state: HeadState, failure: &Failure, change: Provenance) -> Self {
         let mut check = Self::new(state, &join_lines(failure.message()), change);
         if failure.summary() != failure.message() {
-            check.summary = format!("{}; `marea follow` prints the details", join_lines(failure.summary()));
+            check.summary = format!(
+                "{}; `marea follow` prints the details",
+                join_lines(failure.summary())
+            );
         }
         check
     }
 
     pub(super) fn of_contention() -> Self {
-        Self::new(HeadState::Contended, "waiting for another command of the task", Provenance::default())
+        Self::new(
+            HeadState::Contended,
+            "waiting for another command of the task",
+            Provenance::default(),
+        )
     }
 
     /// Describes files whose objects a revision has. `is_sent` says that it was made from them.
-    pub(super) fn of_revision(task: &TaskStatus, number: Revision, is_sent: bool, change: Provenance) -> Self {
-        let Some(revision) = task.find_revision(number) else { return Self::of_contention() };
+    pub(super) fn of_revision(
+        task: &TaskStatus,
+        number: Revision,
+        is_sent: bool,
+        change: Provenance,
+    ) -> Self {
+        let Some(revision) = task.find_revision(number) else {
+            return Self::of_contention();
+        };
         let is_sent = is_sent || revision.provenance.commit == change.commit;
-        let relation = if is_sent { "sent as" } else { "same objects as" };
+        let relation = if is_sent {
+            "sent as"
+        } else {
+            "same objects as"
+        };
 
         match find_fate(task, revision) {
             Ok(running) => {
                 let state = running.state;
                 let name = task.name.clone();
-                let accepted =
-                    Accepted { id: task.id, name, revision: running.revision, state, links: BTreeMap::new() };
-                let detail = format!("{relation} revision {number}; the task is {}", state.as_str());
+                let accepted = Accepted {
+                    id: task.id,
+                    name,
+                    revision: running.revision,
+                    state,
+                    links: BTreeMap::new(),
+                };
+                let detail = format!(
+                    "{relation} revision {number}; the task is {}",
+                    state.as_str()
+                );
                 Self::new(HeadState::Current(accepted), &detail, change)
             }
             Err(fate) => {
-                let remedy = if revision.problems.iter().any(|problem| problem.code == UNCONFIRMED) {
+                let remedy = if revision
+                    .problems
+                    .iter()
+                    .any(|problem| problem.code == UNCONFIRMED)
+                {
                     format!(
                         "to let it delete most objects, run `marea revert {} --to {number} --confirm-prune`",
                         task.name
@@ -102,6 +134,10 @@ impl HeadCheck {
     }
 
     pub(super) fn find_revision(&self) -> Option<&Accepted> {
-        if let HeadState::Current(revision) = &self.state { Some(revision) } else { None }
+        if let HeadState::Current(revision) = &self.state {
+            Some(revision)
+        } else {
+            None
+        }
     }
 }

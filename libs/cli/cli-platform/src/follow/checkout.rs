@@ -33,12 +33,21 @@ pub(super) struct Checkout {
 impl Checkout {
     pub(super) fn new(snapshot: Arc<Snapshot>) -> Result<Self, Failure> {
         let snapshots = vec![(PathBuf::new(), snapshot)];
-        Ok(Self { folder: create_private_folder()?, snapshots, written: BTreeSet::new(), pathspecs: BTreeSet::new() })
+        Ok(Self {
+            folder: create_private_folder()?,
+            snapshots,
+            written: BTreeSet::new(),
+            pathspecs: BTreeSet::new(),
+        })
     }
 
     /// Returns the place of a path on the disk.
     pub(super) fn locate(&self, path: &Path) -> PathBuf {
-        self.folder.path().components().chain(path.components()).collect()
+        self.folder
+            .path()
+            .components()
+            .chain(path.components())
+            .collect()
     }
 
     /// Removes the temporary folder from the paths in a text.
@@ -49,7 +58,8 @@ impl Checkout {
 
     /// Notes that changes of a file or a folder matter, even if it does not exist.
     pub(super) fn watch(&mut self, path: &Path) {
-        self.pathspecs.insert(format!(":(top,literal){}", path.display()));
+        self.pathspecs
+            .insert(format!(":(top,literal){}", path.display()));
     }
 
     /// Does the same for the files in a folder that match a pattern. With `exclude`, their changes do not matter.
@@ -58,7 +68,8 @@ impl Checkout {
         for special in ['\\', '*', '?', '['] {
             escaped = escaped.replace(special, &format!("\\{special}"));
         }
-        self.pathspecs.insert(format!(":(top,{magic}){escaped}{pattern}"));
+        self.pathspecs
+            .insert(format!(":(top,{magic}){escaped}{pattern}"));
     }
 
     /// Returns the watched paths as pathspecs of Git.
@@ -70,12 +81,17 @@ impl Checkout {
     pub(super) fn list_entries(&self, path: &Path) -> Vec<(PathBuf, TreeEntry)> {
         let (top, snapshot) = self.find_snapshot(path);
         let entries = snapshot.list_entries(path.strip_prefix(top).unwrap_or(path));
-        entries.map(|(inner, entry)| (top.join(inner), entry.clone())).collect()
+        entries
+            .map(|(inner, entry)| (top.join(inner), entry.clone()))
+            .collect()
     }
 
     pub(super) fn exists(&self, path: &Path) -> bool {
         let (top, snapshot) = self.find_snapshot(path);
-        snapshot.list_entries(path.strip_prefix(top).unwrap_or(path)).next().is_some()
+        snapshot
+            .list_entries(path.strip_prefix(top).unwrap_or(path))
+            .next()
+            .is_some()
     }
 
     pub(super) fn is_folder(&self, path: &Path) -> bool {
@@ -95,7 +111,10 @@ impl Checkout {
     }
 
     fn find_snapshot(&self, path: &Path) -> &(PathBuf, Arc<Snapshot>) {
-        self.snapshots.iter().rfind(|(top, _)| path.starts_with(top)).unwrap_or(&self.snapshots[0])
+        self.snapshots
+            .iter()
+            .rfind(|(top, _)| path.starts_with(top))
+            .unwrap_or(&self.snapshots[0])
     }
 
     /// Returns a path without links and `..`, which need not exist. Writes and watches the links on the way.
@@ -108,11 +127,16 @@ impl Checkout {
         let mut links: Vec<(PathBuf, PathBuf)> = vec![];
 
         while let Some(part) = open.pop() {
-            let is_outside = part == "/" || part.eq_ignore_ascii_case(".git") || (part == ".." && !resolved.pop());
+            let is_outside = part == "/"
+                || part.eq_ignore_ascii_case(".git")
+                || (part == ".." && !resolved.pop());
             if is_outside || links.len() > MAX_LINKS {
                 return Err(match links.first() {
                     Some((link, _)) => refuse_link(link),
-                    None => Failure::failed(format!("`{}` leads out of the repository, or into .git", path.display())),
+                    None => Failure::failed(format!(
+                        "`{}` leads out of the repository, or into .git",
+                        path.display()
+                    )),
                 });
             }
             if part == ".." || part == "." {
@@ -131,8 +155,9 @@ impl Checkout {
                 }
                 Some(TreeEntry::Submodule(commit)) => {
                     self.watch(&resolved);
-                    let submodule =
-                        snapshot.read_submodule(resolved.strip_prefix(&top).unwrap_or(&resolved), &commit).await?;
+                    let submodule = snapshot
+                        .read_submodule(resolved.strip_prefix(&top).unwrap_or(&resolved), &commit)
+                        .await?;
                     self.snapshots.push((resolved.clone(), submodule));
                 }
                 Some(TreeEntry::File) | None => {}
@@ -142,7 +167,8 @@ impl Checkout {
         for (link, target) in links {
             if self.written.insert(link.clone()) {
                 let place = self.locate(&link);
-                fs::create_dir_all(place.parent().unwrap_or(&place)).map_err(describe_file_error)?;
+                fs::create_dir_all(place.parent().unwrap_or(&place))
+                    .map_err(describe_file_error)?;
                 std::os::unix::fs::symlink(target, place).map_err(describe_file_error)?;
             }
         }
@@ -179,7 +205,9 @@ impl Checkout {
         }
 
         for (top, snapshot) in &self.snapshots {
-            let own = files.iter().filter(|file| self.find_snapshot(file).0 == *top);
+            let own = files
+                .iter()
+                .filter(|file| self.find_snapshot(file).0 == *top);
             let own: Vec<_> = own.filter_map(|file| file.strip_prefix(top).ok()).collect();
             snapshot.write_files(&self.locate(top), &own).await?;
         }
@@ -199,5 +227,8 @@ impl Checkout {
 }
 
 fn refuse_link(link: &Path) -> Failure {
-    Failure::failed(format!("the link {} leads to no file of the repository; remove it", link.display()))
+    Failure::failed(format!(
+        "the link {} leads to no file of the repository; remove it",
+        link.display()
+    ))
 }

@@ -34,9 +34,12 @@ impl Candidate<'_> {
             return is_committed(revision) && self.commits.contains(&own.commit);
         }
 
-        let Fingerprint { definition, head, .. } = Fingerprint::read(revision);
+        let Fingerprint {
+            definition, head, ..
+        } = Fingerprint::read(revision);
         // The commit of an application's revision may be the one that has changed its definition.
-        let has_files = self.commits.contains(&head) || (definition.is_empty() && self.commits.contains(&own.commit));
+        let has_files = self.commits.contains(&head)
+            || (definition.is_empty() && self.commits.contains(&own.commit));
         has_files && own.followed_path == self.path && definition == self.fingerprint.definition
     }
 
@@ -50,23 +53,32 @@ impl Candidate<'_> {
             Some(_) => sent.values != self.fingerprint.values,
         };
 
-        (has_other_values || self.fingerprint.has_other_options(revision)) && sent.head != self.fingerprint.head
+        (has_other_values || self.fingerprint.has_other_options(revision))
+            && sent.head != self.fingerprint.head
     }
 
     /// Returns true if a revision was sent from equal files, in whichever commit.
     fn has_files_of(&self, revision: &RevisionStatus) -> bool {
         let (sent, own) = (Fingerprint::read(revision), self.fingerprint);
-        let is_equal = !own.files.is_empty() && sent.files == own.files && sent.definition == own.definition;
+        let is_equal =
+            !own.files.is_empty() && sent.files == own.files && sent.definition == own.definition;
 
         self.is_source_of(revision) || (is_equal && revision.provenance.followed_path == self.path)
     }
 
     /// Returns true if the task has returned from this revision to one of other files.
     fn is_reverted(&self, task: &TaskStatus, revision: &RevisionStatus) -> bool {
-        let later = task.revisions.iter().take_while(|other| other.revision > revision.revision);
-        let automatic = task.find_automatic_revert(revision).and_then(|number| task.find_revision(number));
-        let mut targets =
-            later.filter(|other| other.goes_back()).chain(automatic).map(|other| task.find_files_revision(other));
+        let later = task
+            .revisions
+            .iter()
+            .take_while(|other| other.revision > revision.revision);
+        let automatic = task
+            .find_automatic_revert(revision)
+            .and_then(|number| task.find_revision(number));
+        let mut targets = later
+            .filter(|other| other.goes_back())
+            .chain(automatic)
+            .map(|other| task.find_files_revision(other));
 
         targets.any(|files| files.revision < revision.revision && !self.is_source_of(files))
             && find_fate(task, revision).is_err()
@@ -76,7 +88,12 @@ impl Candidate<'_> {
     /// they would differ in any case.
     ///
     /// Other options are a reason to send the same objects again, but none to undo a revert or a deletion.
-    pub(super) fn compare_with(&self, task: &TaskStatus, number: Revision, varies: bool) -> Option<bool> {
+    pub(super) fn compare_with(
+        &self,
+        task: &TaskStatus,
+        number: Revision,
+        varies: bool,
+    ) -> Option<bool> {
         let revision = task.find_revision(number)?;
         let has_files = self.has_files_of(revision);
         // The options and values of a person's revision are unknown.
@@ -84,7 +101,9 @@ impl Candidate<'_> {
             return varies.then_some(true);
         }
 
-        let is_undone = task.state.is_deletion() || is_taken_back(task, revision) || self.is_reverted(task, revision);
+        let is_undone = task.state.is_deletion()
+            || is_taken_back(task, revision)
+            || self.is_reverted(task, revision);
         if self.fingerprint.has_other_options(revision) && !is_undone {
             return Some(false);
         }
@@ -101,18 +120,26 @@ impl Candidate<'_> {
 /// Decides about the files of a commit.
 pub(super) fn judge_commit(task: &TaskStatus, candidate: &Candidate<'_>) -> Decision {
     // Facts arrive in any order, and only the first one of a revision has its commit.
-    let has_command =
-        |own: &RevisionStatus| own.command == CommandKind::Delete || own.find_fact_time("task.submitted").is_some();
+    let has_command = |own: &RevisionStatus| {
+        own.command == CommandKind::Delete || own.find_fact_time("task.submitted").is_some()
+    };
     if !task.revisions.first().is_some_and(has_command)
         || matches!(task.state, State::RollingBack | State::RollbackBlocked)
     {
         return Decision::Wait;
     }
 
-    let is_unwanted = |revision: &RevisionStatus| has_failed(revision) || is_taken_back(task, revision);
-    let (by_hand, followed): (Vec<_>, Vec<_>) =
-        task.revisions.iter().filter(|revision| candidate.is_source_of(revision)).partition(|own| is_by_hand(own));
-    if let Some(reverted) = followed.iter().find(|revision| candidate.is_reverted(task, revision)) {
+    let is_unwanted =
+        |revision: &RevisionStatus| has_failed(revision) || is_taken_back(task, revision);
+    let (by_hand, followed): (Vec<_>, Vec<_>) = task
+        .revisions
+        .iter()
+        .filter(|revision| candidate.is_source_of(revision))
+        .partition(|own| is_by_hand(own));
+    if let Some(reverted) = followed
+        .iter()
+        .find(|revision| candidate.is_reverted(task, revision))
+    {
         return Decision::Known(reverted.revision);
     }
 
@@ -130,10 +157,19 @@ pub(super) fn judge_commit(task: &TaskStatus, candidate: &Candidate<'_>) -> Deci
     // A person may have applied other files of the commit, or other values, so only the objects can show a repetition.
     let tried = by_hand.into_iter().filter(|revision| is_unwanted(revision));
     // A person has moved the task in, or has released what `follow` could not.
-    let released = task.revisions.iter().find(|revision| is_committed(revision)).filter(|newest| {
-        last_followed.is_none_or(|followed| has_failed(followed) && followed.revision < newest.revision)
-    });
-    let mut earlier: Vec<_> = tried.chain(released).chain(last_followed).map(|earlier| earlier.revision).collect();
+    let released = task
+        .revisions
+        .iter()
+        .find(|revision| is_committed(revision))
+        .filter(|newest| {
+            last_followed
+                .is_none_or(|followed| has_failed(followed) && followed.revision < newest.revision)
+        });
+    let mut earlier: Vec<_> = tried
+        .chain(released)
+        .chain(last_followed)
+        .map(|earlier| earlier.revision)
+        .collect();
     earlier.dedup();
     Decision::Apply(earlier)
 }
@@ -152,29 +188,43 @@ pub(super) fn find_running(task: &TaskStatus) -> Option<Revision> {
 /// Returns the revision that is sent once more: it has the files of `held`, and has become healthy after its deadline.
 pub(super) fn find_resumable(task: &TaskStatus, held: Revision) -> Option<Revision> {
     let late = task.find_late_revision()?;
-    (!late.provenance.resume && task.find_files_revision(late).revision == held).then_some(late.revision)
+    (!late.provenance.resume && task.find_files_revision(late).revision == held)
+        .then_some(late.revision)
 }
 
 /// Returns the revision as which the files of a revision run or are on their way, or else says why they do not.
-pub(super) fn find_fate<'a>(task: &'a TaskStatus, revision: &RevisionStatus) -> Result<&'a RevisionStatus, String> {
+pub(super) fn find_fate<'a>(
+    task: &'a TaskStatus,
+    revision: &RevisionStatus,
+) -> Result<&'a RevisionStatus, String> {
     let newest = find_newest(task);
-    let has_files = |other: &RevisionStatus| task.find_files_revision(other).revision == revision.revision;
+    let has_files =
+        |other: &RevisionStatus| task.find_files_revision(other).revision == revision.revision;
     Err(match (newest, revision.state) {
         _ if task.state.is_deletion() => "but the task was deleted".to_owned(),
-        (Some(running), _) if has_files(running) && running.state != State::Failed => return Ok(running),
+        (Some(running), _) if has_files(running) && running.state != State::Failed => {
+            return Ok(running);
+        }
         (_, State::Rejected) => "which was rejected".to_owned(),
         _ if revision.is_reverted() => "which has failed and was reverted".to_owned(),
         (_, State::Failed) => "which has failed".to_owned(),
         _ if is_taken_back(task, revision) => "which somebody has reverted".to_owned(),
-        (Some(failed), _) if has_files(failed) => format!("but revision {} has failed", failed.revision),
+        (Some(failed), _) if has_files(failed) => {
+            format!("but revision {} has failed", failed.revision)
+        }
         (other, _) => {
-            format!("which revision {} has replaced", other.map_or(task.desired_revision, |other| other.revision))
+            format!(
+                "which revision {} has replaced",
+                other.map_or(task.desired_revision, |other| other.revision)
+            )
         }
     })
 }
 
 fn find_newest(task: &TaskStatus) -> Option<&RevisionStatus> {
-    task.revisions.iter().find(|revision| revision.state != State::Rejected && !revision.is_reverted())
+    task.revisions
+        .iter()
+        .find(|revision| revision.state != State::Rejected && !revision.is_reverted())
 }
 
 fn is_by_hand(revision: &RevisionStatus) -> bool {
@@ -191,6 +241,11 @@ fn has_failed(revision: &RevisionStatus) -> bool {
 
 /// Returns true if a later revert has gone back to files from before this revision.
 fn is_taken_back(task: &TaskStatus, revision: &RevisionStatus) -> bool {
-    let mut later = task.revisions.iter().take_while(|other| other.revision > revision.revision);
-    later.any(|other| other.goes_back() && task.find_files_revision(other).revision < revision.revision)
+    let mut later = task
+        .revisions
+        .iter()
+        .take_while(|other| other.revision > revision.revision);
+    later.any(|other| {
+        other.goes_back() && task.find_files_revision(other).revision < revision.revision
+    })
 }

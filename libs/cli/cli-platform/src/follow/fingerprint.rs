@@ -22,7 +22,11 @@ pub(super) struct Fingerprint {
 
 impl Fingerprint {
     pub(super) fn read(revision: &RevisionStatus) -> Self {
-        let (inputs, options) = revision.provenance.fingerprint.split_once('?').unwrap_or_default();
+        let (inputs, options) = revision
+            .provenance
+            .fingerprint
+            .split_once('?')
+            .unwrap_or_default();
         let options = options.split_terminator('&').map(str::to_owned).collect();
 
         match inputs.split('/').collect::<Vec<_>>()[..] {
@@ -33,18 +37,36 @@ impl Fingerprint {
                 files: files.to_owned(),
                 options,
             },
-            _ => Self { head: revision.provenance.commit.clone(), options, ..Self::default() },
+            _ => Self {
+                head: revision.provenance.commit.clone(),
+                options,
+                ..Self::default()
+            },
         }
     }
 
     pub(super) fn encode(&self) -> String {
-        let Self { values, definition, head, files, options } = self;
-        format!("{}/{definition}/{head}/{files}?{}", values.as_deref().unwrap_or_default(), options.join("&"))
+        let Self {
+            values,
+            definition,
+            head,
+            files,
+            options,
+        } = self;
+        format!(
+            "{}/{definition}/{head}/{files}?{}",
+            values.as_deref().unwrap_or_default(),
+            options.join("&")
+        )
     }
 
     /// Returns true if a revision was sent with other options.
     pub(super) fn has_other_options(&self, revision: &RevisionStatus) -> bool {
         let counts = |option: &&String| *option != UNDO_EDITS || revision.state == State::Failed;
-        !self.options.iter().filter(counts).eq(Self::read(revision).options.iter().filter(counts))
+        !self
+            .options
+            .iter()
+            .filter(counts)
+            .eq(Self::read(revision).options.iter().filter(counts))
     }
 }

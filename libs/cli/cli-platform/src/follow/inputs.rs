@@ -22,7 +22,14 @@ use crate::{
 };
 
 /// Parts of a chart that Helm reads, besides the lists of dependencies. Other files count only through `.Files`.
-const CHART_PARTS: [&str; 6] = ["values.yaml", "values.schema.json", ".helmignore", "templates", "charts", "crds"];
+const CHART_PARTS: [&str; 6] = [
+    "values.yaml",
+    "values.schema.json",
+    ".helmignore",
+    "templates",
+    "charts",
+    "crds",
+];
 
 /// Arguments for the rendering of a checkout, with paths on the disk.
 pub(super) struct Inputs {
@@ -42,7 +49,10 @@ struct InputFinder<'a> {
 }
 
 /// Fills a checkout. After an error, it watches the paths that were found until then.
-pub(super) async fn provide_inputs(checkout: &mut Checkout, subject: &Subject) -> Result<Inputs, Failure> {
+pub(super) async fn provide_inputs(
+    checkout: &mut Checkout,
+    subject: &Subject,
+) -> Result<Inputs, Failure> {
     let mut path = require_path(checkout, Path::new(&subject.path)).await?;
     if let Some(folder) = find_rendered_folder(&path)
         && !checkout.is_folder(&path)
@@ -57,14 +67,29 @@ pub(super) async fn provide_inputs(checkout: &mut Checkout, subject: &Subject) -
         *file = checkout.locate(&resolved);
     }
 
-    let mut finder = InputFinder { checkout, visited: BTreeSet::new(), charts: vec![], access: FileAccess::Any };
+    let mut finder = InputFinder {
+        checkout,
+        visited: BTreeSet::new(),
+        charts: vec![],
+        access: FileAccess::Any,
+    };
     if finder.checkout.is_folder(&path) {
         finder.add_folder(&path, subject, &options).await?;
     } else {
         finder.checkout.include(std::slice::from_ref(&path)).await?;
     }
-    let InputFinder { checkout, charts, access, .. } = finder;
-    Ok(Inputs { path: checkout.locate(&path), chart: options, access, charts })
+    let InputFinder {
+        checkout,
+        charts,
+        access,
+        ..
+    } = finder;
+    Ok(Inputs {
+        path: checkout.locate(&path),
+        chart: options,
+        access,
+        charts,
+    })
 }
 
 /// Returns the resolved path of a file or a folder that has to exist.
@@ -72,14 +97,25 @@ pub(super) async fn require_path(checkout: &mut Checkout, path: &Path) -> Result
     let resolved = checkout.resolve(path).await?;
     if !checkout.exists(&resolved) {
         checkout.watch(&resolved);
-        return Err(Failure::failed(format!("the repository has no path `{}`", path.display())));
+        return Err(Failure::failed(format!(
+            "the repository has no path `{}`",
+            path.display()
+        )));
     }
     Ok(resolved)
 }
 
 /// Watches the manifests in a folder that is neither a chart nor an overlay, and returns the entries that may have some.
-pub(super) fn watch_plain_files(checkout: &mut Checkout, folder: &Path, recursive: bool) -> Vec<PathBuf> {
-    let mut paths: Vec<_> = checkout.list_entries(folder).into_iter().map(|(path, _)| path).collect();
+pub(super) fn watch_plain_files(
+    checkout: &mut Checkout,
+    folder: &Path,
+    recursive: bool,
+) -> Vec<PathBuf> {
+    let mut paths: Vec<_> = checkout
+        .list_entries(folder)
+        .into_iter()
+        .map(|(path, _)| path)
+        .collect();
     if recursive {
         // No pattern matches a new submodule, or a new link to a folder.
         checkout.watch_matching(folder, "**/*.md", "exclude,glob");
@@ -90,26 +126,57 @@ pub(super) fn watch_plain_files(checkout: &mut Checkout, folder: &Path, recursiv
     for extension in EXTENSIONS {
         checkout.watch_matching(folder, &format!("*.{extension}"), "glob");
     }
-    let is_hidden = |path: &Path| path.file_name().unwrap_or_default().as_encoded_bytes().starts_with(b".");
+    let is_hidden = |path: &Path| {
+        path.file_name()
+            .unwrap_or_default()
+            .as_encoded_bytes()
+            .starts_with(b".")
+    };
     paths.retain(|path| path.parent() == Some(folder) && has_known_name(path) && !is_hidden(path));
     paths
 }
 
 impl InputFinder<'_> {
-    async fn add_folder(&mut self, folder: &Path, subject: &Subject, options: &ChartOptions) -> CommandResult {
-        let main_files = kustomization::FILE_NAMES.iter().chain([&chart::FILE_NAME]).map(|name| folder.join(name));
+    async fn add_folder(
+        &mut self,
+        folder: &Path,
+        subject: &Subject,
+        options: &ChartOptions,
+    ) -> CommandResult {
+        let main_files = kustomization::FILE_NAMES
+            .iter()
+            .chain([&chart::FILE_NAME])
+            .map(|name| folder.join(name));
         let overrides = argo::list_override_files(folder, subject.name.as_str());
-        self.checkout.include(&main_files.chain(overrides).collect::<Vec<_>>()).await?;
-        let settings = argo::read_settings(&self.checkout.locate(folder), subject.name.as_str(), &subject.source)?;
+        self.checkout
+            .include(&main_files.chain(overrides).collect::<Vec<_>>())
+            .await?;
+        let settings = argo::read_settings(
+            &self.checkout.locate(folder),
+            subject.name.as_str(),
+            &subject.source,
+        )?;
 
         if self.has_file(folder, chart::FILE_NAME) {
-            let files = settings.value_files.iter().chain(settings.file_parameters.iter().map(|(_, file)| file));
-            let files: Vec<_> =
-                files.map(|file| file.strip_prefix("/").map_or(folder.join(file), Path::to_owned)).collect();
+            let files = settings
+                .value_files
+                .iter()
+                .chain(settings.file_parameters.iter().map(|(_, file)| file));
+            let files: Vec<_> = files
+                .map(|file| {
+                    file.strip_prefix("/")
+                        .map_or(folder.join(file), Path::to_owned)
+                })
+                .collect();
             self.include_entries(&files).await?;
 
             let mut on_disk = options.values.clone();
-            on_disk.extend(files.iter().map(|file| self.checkout.locate(file)).filter(|file| file.exists()));
+            on_disk.extend(
+                files
+                    .iter()
+                    .map(|file| self.checkout.locate(file))
+                    .filter(|file| file.exists()),
+            );
             let texts = [&options.set[..], &settings.parameters, &[settings.values]].concat();
             if ChartUsage::scan(&on_disk, &texts).may_read_files() {
                 self.checkout.include(&[folder.to_owned()]).await?;
@@ -117,10 +184,19 @@ impl InputFinder<'_> {
             return self.add_chart(folder).await;
         }
 
-        if subject.source["helm"].as_object().is_some_and(|helm| !helm.is_empty()) {
-            return Err(Failure::failed(format!("the Application has `helm`, but {} has no Chart.yaml", subject.path)));
+        if subject.source["helm"]
+            .as_object()
+            .is_some_and(|helm| !helm.is_empty())
+        {
+            return Err(Failure::failed(format!(
+                "the Application has `helm`, but {} has no Chart.yaml",
+                subject.path
+            )));
         }
-        if kustomization::FILE_NAMES.iter().any(|name| self.has_file(folder, name)) {
+        if kustomization::FILE_NAMES
+            .iter()
+            .any(|name| self.has_file(folder, name))
+        {
             return self.add_overlay(folder).await;
         }
 
@@ -140,7 +216,9 @@ impl InputFinder<'_> {
         self.checkout.watch_matching(folder, "*.jsonnet", "glob");
 
         for (path, _) in self.checkout.list_entries(folder) {
-            if path.extension().is_some_and(|extension| extension == "jsonnet")
+            if path
+                .extension()
+                .is_some_and(|extension| extension == "jsonnet")
                 && (recursive || path.parent() == Some(folder))
             {
                 return Err(Failure::failed(format!(
@@ -159,7 +237,10 @@ impl InputFinder<'_> {
 
     /// Includes paths that a program will open. Go removes `..` before it follows links, and the system after that.
     async fn include_entries(&mut self, paths: &[PathBuf]) -> CommandResult {
-        let both: Vec<_> = paths.iter().flat_map(|path| [path.clone(), remove_parents(path)]).collect();
+        let both: Vec<_> = paths
+            .iter()
+            .flat_map(|path| [path.clone(), remove_parents(path)])
+            .collect();
         self.checkout.include(&both).await
     }
 
@@ -167,18 +248,26 @@ impl InputFinder<'_> {
         if !self.visited.insert(folder.to_owned()) {
             return Ok(());
         }
-        let parts: Vec<_> = dependencies::FILE_NAMES.iter().chain(&CHART_PARTS).map(|name| folder.join(name)).collect();
+        let parts: Vec<_> = dependencies::FILE_NAMES
+            .iter()
+            .chain(&CHART_PARTS)
+            .map(|name| folder.join(name))
+            .collect();
         self.checkout.include(&parts).await?;
 
         let place = self.checkout.locate(folder);
         let listed = dependencies::read_dependencies(&place)?;
         // The templates of a dependency can read the files of this chart.
-        if !listed.is_empty() || ChartUsage::scan(std::slice::from_ref(&place), &[]).may_read_files() {
+        if !listed.is_empty()
+            || ChartUsage::scan(std::slice::from_ref(&place), &[]).may_read_files()
+        {
             self.checkout.include(&[folder.to_owned()]).await?;
         }
 
-        let mut inner: Vec<_> =
-            listed.iter().filter_map(|dependency| Some(folder.join(dependency.find_path()?))).collect();
+        let mut inner: Vec<_> = listed
+            .iter()
+            .filter_map(|dependency| Some(folder.join(dependency.find_path()?)))
+            .collect();
         inner.extend(
             dependencies::list_subcharts(&place)
                 .iter()
@@ -187,7 +276,9 @@ impl InputFinder<'_> {
         for path in inner {
             self.checkout.resolve(&path).await?;
             let resolved = self.checkout.resolve(&remove_parents(&path)).await?;
-            self.checkout.include(std::slice::from_ref(&resolved)).await?;
+            self.checkout
+                .include(std::slice::from_ref(&resolved))
+                .await?;
             if self.checkout.is_folder(&resolved) {
                 Box::pin(self.add_chart(&resolved)).await?;
             }
@@ -204,8 +295,14 @@ impl InputFinder<'_> {
         self.checkout.include(&main_files).await?;
 
         let mut references = References::default();
-        for file in main_files.iter().map(|file| self.checkout.locate(file)).filter(|file| file.is_file()) {
-            read_documents(&file)?.iter().for_each(|document| references.add_document(document));
+        for file in main_files
+            .iter()
+            .map(|file| self.checkout.locate(file))
+            .filter(|file| file.is_file())
+        {
+            read_documents(&file)?
+                .iter()
+                .for_each(|document| references.add_document(document));
         }
         for plugin in std::mem::take(&mut references.plugins) {
             self.add_plugin(folder, &plugin, &mut references).await?;
@@ -214,14 +311,18 @@ impl InputFinder<'_> {
         let mut files = vec![];
         for entry in &references.paths {
             match self.resolve_entry(folder, entry).await? {
-                Some(base) if self.checkout.is_folder(&base) => Box::pin(self.add_overlay(&base)).await?,
+                Some(base) if self.checkout.is_folder(&base) => {
+                    Box::pin(self.add_overlay(&base)).await?
+                }
                 other => files.extend(other),
             }
         }
         self.checkout.include(&files).await?;
 
         for entry in &references.charts {
-            let Some(chart) = self.resolve_entry(folder, entry).await? else { continue };
+            let Some(chart) = self.resolve_entry(folder, entry).await? else {
+                continue;
+            };
             self.checkout.include(std::slice::from_ref(&chart)).await?;
             if self.checkout.is_folder(&chart) {
                 self.add_chart(&chart).await?;
@@ -231,9 +332,16 @@ impl InputFinder<'_> {
     }
 
     /// Adds the references of a plugin's configuration, which are relative to the overlay.
-    async fn add_plugin(&mut self, folder: &Path, entry: &str, references: &mut References) -> CommandResult {
+    async fn add_plugin(
+        &mut self,
+        folder: &Path,
+        entry: &str,
+        references: &mut References,
+    ) -> CommandResult {
         let inline = parse_documents(entry);
-        inline.iter().for_each(|document| references.add_document(document));
+        inline
+            .iter()
+            .for_each(|document| references.add_document(document));
         references.paths.push(entry.to_owned());
 
         match self.resolve_entry(folder, entry).await? {
@@ -254,7 +362,11 @@ impl InputFinder<'_> {
     }
 
     /// Returns the path that an entry of a kustomization means; `None` for an address or inline YAML.
-    async fn resolve_entry(&mut self, folder: &Path, entry: &str) -> Result<Option<PathBuf>, Failure> {
+    async fn resolve_entry(
+        &mut self,
+        folder: &Path,
+        entry: &str,
+    ) -> Result<Option<PathBuf>, Failure> {
         let is_inline = entry.contains('\n');
         if !is_inline && entry.to_lowercase().contains("file://") {
             let overlay = self.checkout.locate(folder);
@@ -264,7 +376,9 @@ impl InputFinder<'_> {
             )));
         }
         if entry.is_empty()
-            || ((is_inline || entry.contains("://")) && !entry.contains("..") && !entry.starts_with('/'))
+            || ((is_inline || entry.contains("://"))
+                && !entry.contains("..")
+                && !entry.starts_with('/'))
         {
             return Ok(None);
         }
@@ -276,8 +390,12 @@ impl InputFinder<'_> {
         };
         match resolved.await {
             // Such an entry may have a password.
-            Err(failure) if is_inline || entry.contains('@') => Err(failure
-                .with_summary(format_args!("the overlay in {} names a path outside the repository", folder.display()))),
+            Err(failure) if is_inline || entry.contains('@') => {
+                Err(failure.with_summary(format_args!(
+                    "the overlay in {} names a path outside the repository",
+                    folder.display()
+                )))
+            }
             resolved => resolved.map(Some),
         }
     }

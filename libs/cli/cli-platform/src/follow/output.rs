@@ -32,11 +32,18 @@ impl Printer {
         result: &Result<HeadCheck, Failure>,
         ui: &mut Ui,
     ) -> CommandResult {
-        let prefix = if self.names_tasks { format!("{name}: ") } else { String::new() };
+        let prefix = if self.names_tasks {
+            format!("{name}: ")
+        } else {
+            String::new()
+        };
         let check = match result {
             Ok(check) => check,
             Err(failure) => {
-                self.report(name.as_str(), &format!("error: {prefix}{}", failure.message()));
+                self.report(
+                    name.as_str(),
+                    &format!("error: {prefix}{}", failure.message()),
+                );
                 return Ok(());
             }
         };
@@ -54,12 +61,23 @@ impl Printer {
             "state": revision.map(|known| known.state),
             "summary": check.describe(),
         });
-        let label = if matches!(check.state, HeadState::Refused | HeadState::Unreadable) { "error: " } else { "" };
+        let label = if matches!(check.state, HeadState::Refused | HeadState::Unreadable) {
+            "error: "
+        } else {
+            ""
+        };
         Ok(match ui.format {
             OutputFormat::Json => ui.print_line(document),
-            OutputFormat::Yaml => ui.print_text("---\n").and_then(|()| ui.print_json_or_yaml(&document)).map(drop),
+            OutputFormat::Yaml => ui
+                .print_text("---\n")
+                .and_then(|()| ui.print_json_or_yaml(&document))
+                .map(drop),
             OutputFormat::Name => ui.print_line(name),
-            _ => ui.print_line(format_args!("{} {label}{prefix}{}", format_now(), escape_controls(&check.describe()))),
+            _ => ui.print_line(format_args!(
+                "{} {label}{prefix}{}",
+                format_now(),
+                escape_controls(&check.describe())
+            )),
         }?)
     }
 
@@ -76,7 +94,9 @@ impl Printer {
     }
 
     fn is_new(&mut self, topic: &str, line: &str) -> bool {
-        self.printed.insert(topic.to_owned(), line.to_owned()).is_none_or(|earlier| earlier != line)
+        self.printed
+            .insert(topic.to_owned(), line.to_owned())
+            .is_none_or(|earlier| earlier != line)
     }
 }
 

@@ -20,16 +20,30 @@ pub(super) async fn repair_task(
     task: &TaskStatus,
     options: &RevisionOptions,
 ) -> Result<Option<Accepted>, Failure> {
-    let Some(revision) = find_due_repair(task, Timestamp::now()) else { return Ok(None) };
+    let Some(revision) = find_due_repair(task, Timestamp::now()) else {
+        return Ok(None);
+    };
     let id = task.id.to_string();
-    let provenance = Provenance { repair: true, ..Provenance::default() };
+    let provenance = Provenance {
+        repair: true,
+        ..Provenance::default()
+    };
     let ready_deadline = options.ready_deadline.clone();
     let stable_for = options.stable_for.clone();
-    let options =
-        RevisionOptions { take_over: true, provenance, ready_deadline, stable_for, ..RevisionOptions::default() };
+    let options = RevisionOptions {
+        take_over: true,
+        provenance,
+        ready_deadline,
+        stable_for,
+        ..RevisionOptions::default()
+    };
     // The health does not show whether an edit is the cause.
     let plan = client.plan_revert(&id, revision, &options).await?;
-    if !plan.changes.iter().any(|change| ["create", "update"].contains(&change.change.as_str())) {
+    if !plan
+        .changes
+        .iter()
+        .any(|change| ["create", "update"].contains(&change.change.as_str()))
+    {
         return Ok(None);
     }
     repeat_revision(client, task, revision, &options).await
@@ -42,8 +56,16 @@ pub(super) async fn resume_revision(
     revision: Revision,
     options: &RevisionOptions,
 ) -> Result<Option<Accepted>, Failure> {
-    let provenance = Provenance { resume: true, ..Provenance::default() };
-    let options = RevisionOptions { provenance, namespace: None, delete_after: None, ..options.clone() };
+    let provenance = Provenance {
+        resume: true,
+        ..Provenance::default()
+    };
+    let options = RevisionOptions {
+        provenance,
+        namespace: None,
+        delete_after: None,
+        ..options.clone()
+    };
     repeat_revision(client, task, revision, &options).await
 }
 
@@ -54,7 +76,15 @@ async fn repeat_revision(
     revision: Revision,
     options: &RevisionOptions,
 ) -> Result<Option<Accepted>, Failure> {
-    match client.revert_from(&task.id.to_string(), revision, task.desired_revision, options).await {
+    match client
+        .revert_from(
+            &task.id.to_string(),
+            revision,
+            task.desired_revision,
+            options,
+        )
+        .await
+    {
         Err(error) if error.status() == Some(412) => Ok(None),
         sent => Ok(Some(sent?)),
     }
@@ -62,10 +92,24 @@ async fn repeat_revision(
 
 /// Returns the revision to restore, if the task is not healthy and the pause after the last repair is over.
 pub(super) fn find_due_repair(task: &TaskStatus, now: Timestamp) -> Option<Revision> {
-    let find_age = |revision: &RevisionStatus| revision.transitions.first().map(|first| now.duration_since(first.time));
-    let repairs = task.revisions.iter().take_while(|revision| revision.provenance.repair);
-    let ages: Vec<_> = repairs.filter_map(find_age).take_while(|age| *age < MEMORY_TIME).collect();
-    let pause = ages.iter().skip(1).fold(FIRST_PAUSE, |pause, _| (pause * 3).min(MAX_PAUSE));
+    let find_age = |revision: &RevisionStatus| {
+        revision
+            .transitions
+            .first()
+            .map(|first| now.duration_since(first.time))
+    };
+    let repairs = task
+        .revisions
+        .iter()
+        .take_while(|revision| revision.provenance.repair);
+    let ages: Vec<_> = repairs
+        .filter_map(find_age)
+        .take_while(|age| *age < MEMORY_TIME)
+        .collect();
+    let pause = ages
+        .iter()
+        .skip(1)
+        .fold(FIRST_PAUSE, |pause, _| (pause * 3).min(MAX_PAUSE));
     if task.health == Health::Healthy || ages.first().is_some_and(|age| *age < pause) {
         return None;
     }

@@ -18,11 +18,20 @@ use crate::program::{create_private_folder, prepare_program, run_program, run_wi
 /// Name of the repository in the clone. Its address is never written to disk, because it may have a login.
 const REMOTE: &str = "followed";
 /// Settings of each fetch. Git must not leave a process behind that tidies up.
-const FETCH_SETTINGS: [&str; 4] =
-    ["core.hooksPath=/dev/null", "gc.autoDetach=false", "maintenance.autoDetach=false", "remote.lfsDefault=followed"];
+const FETCH_SETTINGS: [&str; 4] = [
+    "core.hooksPath=/dev/null",
+    "gc.autoDetach=false",
+    "maintenance.autoDetach=false",
+    "remote.lfsDefault=followed",
+];
 /// Variables with further settings, or with another place for the objects.
-const SETTING_VARIABLES: [&str; 5] =
-    ["GIT_CONFIG_COUNT", "GIT_CONFIG_PARAMETERS", "GIT_ATTR_SOURCE", "GIT_LITERAL_PATHSPECS", "GIT_ICASE_PATHSPECS"];
+const SETTING_VARIABLES: [&str; 5] = [
+    "GIT_CONFIG_COUNT",
+    "GIT_CONFIG_PARAMETERS",
+    "GIT_ATTR_SOURCE",
+    "GIT_LITERAL_PATHSPECS",
+    "GIT_ICASE_PATHSPECS",
+];
 
 /// A repository and its clone.
 pub(super) struct Repository {
@@ -46,52 +55,101 @@ pub(super) struct Reference {
 
 impl References {
     /// Returns a branch, or else a tag; for `None`, the default branch.
-    pub(super) fn find(&self, wanted: Option<&str>, repository: &Repository) -> Result<Reference, Failure> {
+    pub(super) fn find(
+        &self,
+        wanted: Option<&str>,
+        repository: &Repository,
+    ) -> Result<Reference, Failure> {
         let names = match wanted {
-            Some(name) => vec![format!("refs/heads/{name}"), format!("refs/tags/{name}"), name.to_owned()],
+            Some(name) => vec![
+                format!("refs/heads/{name}"),
+                format!("refs/tags/{name}"),
+                name.to_owned(),
+            ],
             None => vec!["HEAD".to_owned()],
         };
         for name in names {
             // An annotated tag has an id of its own.
             if let Some(commit) = self.0.get(&format!("{name}^{{}}")).or(self.0.get(&name)) {
-                return Ok(Reference { name, commit: commit.clone() });
+                return Ok(Reference {
+                    name,
+                    commit: commit.clone(),
+                });
             }
         }
 
         let address = repository.address.describe();
         Err(Failure::failed(match wanted {
-            Some(name) if is_commit_id(name) => "a commit id cannot be followed; name a branch or a tag".to_owned(),
+            Some(name) if is_commit_id(name) => {
+                "a commit id cannot be followed; name a branch or a tag".to_owned()
+            }
             Some(name) => format!("{address} has no branch or tag `{name}`"),
-            None => format!("{address} has no commit on its default branch; name another with --branch"),
+            None => {
+                format!("{address} has no commit on its default branch; name another with --branch")
+            }
         }))
     }
 }
 
 impl Repository {
     pub(super) fn new(address: Address) -> Result<Arc<Self>, Failure> {
-        Ok(Arc::new(Self { address, clone: create_private_folder()?, is_submodule: false, fetched: Mutex::default() }))
+        Ok(Arc::new(Self {
+            address,
+            clone: create_private_folder()?,
+            is_submodule: false,
+            fetched: Mutex::default(),
+        }))
     }
 
     /// Downloads one commit of a submodule.
-    pub(super) async fn fetch_submodule(address: Address, commit: &str) -> Result<Arc<Self>, Failure> {
-        let submodule =
-            Self { address, clone: create_private_folder()?, is_submodule: true, fetched: Mutex::default() };
+    pub(super) async fn fetch_submodule(
+        address: Address,
+        commit: &str,
+    ) -> Result<Arc<Self>, Failure> {
+        let submodule = Self {
+            address,
+            clone: create_private_folder()?,
+            is_submodule: true,
+            fetched: Mutex::default(),
+        };
         submodule.create_clone(commit).await?;
 
         // Not every server sends a commit by its id.
-        if submodule.fetch(&["--depth=1", REMOTE, commit], &[]).await.is_err() {
-            submodule.fetch(&[REMOTE, "+refs/heads/*:refs/heads/*", "+refs/tags/*:refs/tags/*"], &[]).await?;
+        if submodule
+            .fetch(&["--depth=1", REMOTE, commit], &[])
+            .await
+            .is_err()
+        {
+            submodule
+                .fetch(
+                    &[
+                        REMOTE,
+                        "+refs/heads/*:refs/heads/*",
+                        "+refs/tags/*:refs/tags/*",
+                    ],
+                    &[],
+                )
+                .await?;
         }
         Ok(Arc::new(submodule))
     }
 
     pub(super) async fn list_references(&self) -> Result<References, Failure> {
         let mut git = prepare_program("git");
-        let listed = self.ask_remote(git.args(["ls-remote", "--", &self.address.0]), &[]).await?;
+        let listed = self
+            .ask_remote(git.args(["ls-remote", "--", &self.address.0]), &[])
+            .await?;
 
         let listed = String::from_utf8_lossy(&listed);
-        let references = listed.lines().filter_map(|line| line.split_once('\t')).filter(|(id, _)| is_commit_id(id));
-        Ok(References(references.map(|(id, name)| (name.to_owned(), id.to_owned())).collect()))
+        let references = listed
+            .lines()
+            .filter_map(|line| line.split_once('\t'))
+            .filter(|(id, _)| is_commit_id(id));
+        Ok(References(
+            references
+                .map(|(id, name)| (name.to_owned(), id.to_owned()))
+                .collect(),
+        ))
     }
 
     /// Downloads the history of a branch or a tag, unless the clone has it. The contents of files come later, if the
@@ -108,16 +166,32 @@ impl Repository {
         }
 
         // One level of names, because a branch `a` may follow a branch `a/b`.
-        let names = format!("+{name}:refs/followed/{}", name.replace('%', "%25").replace('/', "%2F"));
-        let whole = self.fetch(&["--update-shallow", "--filter=blob:none", REMOTE, &names], &[]).await;
+        let names = format!(
+            "+{name}:refs/followed/{}",
+            name.replace('%', "%25").replace('/', "%2F")
+        );
+        let whole = self
+            .fetch(
+                &["--update-shallow", "--filter=blob:none", REMOTE, &names],
+                &[],
+            )
+            .await;
         // The history may be too large, or a partial clone may lack it. Releases then name the oldest commit in reach.
-        if whole.is_err() && self.fetch(&["--depth=1", REMOTE, &names], &[]).await.is_err() {
+        if whole.is_err()
+            && self
+                .fetch(&["--depth=1", REMOTE, &names], &[])
+                .await
+                .is_err()
+        {
             return whole;
         }
 
-        self.read(&["cat-file", "-e", commit])
-            .await
-            .map_err(|_| Failure::failed(format!("{} has changed while it was read", self.address.describe())))?;
+        self.read(&["cat-file", "-e", commit]).await.map_err(|_| {
+            Failure::failed(format!(
+                "{} has changed while it was read",
+                self.address.describe()
+            ))
+        })?;
         fetched.insert(name.clone(), commit.clone());
         Ok(())
     }
@@ -125,26 +199,49 @@ impl Repository {
     /// Downloads the contents of a commit's files that the clone lacks. Git would fetch them one by one.
     pub(super) async fn fetch_files(&self, commit: &str) -> CommandResult {
         let _turn = self.fetched.lock().await;
-        let listed =
-            self.read(&["rev-list", "--objects", "--no-object-names", "--missing=print", "--no-walk", commit]).await?;
-        let missing: BTreeSet<_> = listed.lines().filter_map(|line| line.strip_prefix('?')).collect();
+        let listed = self
+            .read(&[
+                "rev-list",
+                "--objects",
+                "--no-object-names",
+                "--missing=print",
+                "--no-walk",
+                commit,
+            ])
+            .await?;
+        let missing: BTreeSet<_> = listed
+            .lines()
+            .filter_map(|line| line.strip_prefix('?'))
+            .collect();
         if missing.is_empty() {
             return Ok(());
         }
 
         let ids: String = missing.into_iter().flat_map(|id| [id, "\n"]).collect();
-        self.fetch(&["--filter=blob:none", "--stdin", REMOTE], ids.as_bytes()).await
+        self.fetch(&["--filter=blob:none", "--stdin", REMOTE], ids.as_bytes())
+            .await
     }
 
     /// Returns the file that a pointer of Git LFS stands for.
     pub(super) async fn fetch_large_file(&self, pointer: &[u8]) -> Result<Vec<u8>, Failure> {
         let mut git = self.prepare_remote_git();
-        self.ask_remote(git.env_remove("GIT_LFS_SKIP_SMUDGE").args(["lfs", "smudge"]), pointer).await
+        self.ask_remote(
+            git.env_remove("GIT_LFS_SKIP_SMUDGE")
+                .args(["lfs", "smudge"]),
+            pointer,
+        )
+        .await
     }
 
     async fn create_clone(&self, commit: &str) -> CommandResult {
-        let format = if commit.len() == 64 { "--object-format=sha256" } else { "--object-format=sha1" };
-        self.read(&["init", "--quiet", "--bare", "--template=", format]).await.map(drop)
+        let format = if commit.len() == 64 {
+            "--object-format=sha256"
+        } else {
+            "--object-format=sha1"
+        };
+        self.read(&["init", "--quiet", "--bare", "--template=", format])
+            .await
+            .map(drop)
     }
 
     async fn fetch(&self, arguments: &[&str], input: &[u8]) -> CommandResult {
@@ -154,13 +251,22 @@ impl Repository {
             git.args(["-c", "fetch.negotiationAlgorithm=noop"]);
         }
 
-        git.args(["fetch", "--quiet", "--no-tags", "--no-write-fetch-head", "--recurse-submodules=no"]).args(arguments);
+        git.args([
+            "fetch",
+            "--quiet",
+            "--no-tags",
+            "--no-write-fetch-head",
+            "--recurse-submodules=no",
+        ])
+        .args(arguments);
         self.ask_remote(&mut git, input).await.map(drop)
     }
 
     fn prepare_remote_git(&self) -> Command {
         let mut git = prepare_program("git");
-        git.env("GIT_DIR", self.clone.path()).arg("-c").arg(format!("remote.{REMOTE}.url={}", self.address.0));
+        git.env("GIT_DIR", self.clone.path())
+            .arg("-c")
+            .arg(format!("remote.{REMOTE}.url={}", self.address.0));
         git.args(FETCH_SETTINGS.iter().flat_map(|setting| ["-c", setting]));
         // For the missing parents in a shallow repository, each fetch would start another one.
         git.env("GIT_NO_LAZY_FETCH", "1");
@@ -177,14 +283,14 @@ impl Repository {
 
         asked.map_err(|failure| match self.address.find_login() {
             // Git would quote parts of it as the host and the port.
-            login if login.contains('/') => {
-                Failure::failed(format!("git cannot read {shown}: write each / in the password as %2F"))
-            }
+            login if login.contains('/') => Failure::failed(format!(
+                "git cannot read {shown}: write each / in the password as %2F"
+            )),
             login if !login.is_empty() => failure.map_text(|text| text.replace(login, "")),
-            _ if self.address.is_plain_folder() => {
-                Failure::failed(format!("{shown} is not the top folder of a Git repository"))
-                    .hint("name the top folder, or apply files without Git: `{marea} apply -f FILE`")
-            }
+            _ if self.address.is_plain_folder() => Failure::failed(format!(
+                "{shown} is not the top folder of a Git repository"
+            ))
+            .hint("name the top folder, or apply files without Git: `{marea} apply -f FILE`"),
             _ => failure,
         })
     }
@@ -196,32 +302,67 @@ impl Repository {
             git.env_remove(variable);
         }
 
-        git.envs(["GIT_CONFIG_NOSYSTEM", "GIT_ATTR_NOSYSTEM", "GIT_NO_LAZY_FETCH"].map(|variable| (variable, "1")));
-        git.envs(["GIT_CONFIG_GLOBAL", "HOME", "XDG_CONFIG_HOME"].map(|variable| (variable, "/dev/null")));
+        git.envs(
+            [
+                "GIT_CONFIG_NOSYSTEM",
+                "GIT_ATTR_NOSYSTEM",
+                "GIT_NO_LAZY_FETCH",
+            ]
+            .map(|variable| (variable, "1")),
+        );
+        git.envs(
+            ["GIT_CONFIG_GLOBAL", "HOME", "XDG_CONFIG_HOME"]
+                .map(|variable| (variable, "/dev/null")),
+        );
         git.env("GIT_DIR", self.clone.path());
         git
     }
 
     /// Runs such a command.
-    pub(super) async fn run_git(&self, git: &mut Command, input: &[u8]) -> Result<Vec<u8>, Failure> {
-        run_with_input(git, input, &format!("read the clone of {}", self.address.describe())).await
+    pub(super) async fn run_git(
+        &self,
+        git: &mut Command,
+        input: &[u8],
+    ) -> Result<Vec<u8>, Failure> {
+        run_with_input(
+            git,
+            input,
+            &format!("read the clone of {}", self.address.describe()),
+        )
+        .await
     }
 
     /// Returns the output of such a command as text.
     pub(super) async fn read(&self, arguments: &[&str]) -> Result<String, Failure> {
-        let output = self.run_git(self.prepare_git().args(arguments), &[]).await?;
+        let output = self
+            .run_git(self.prepare_git().args(arguments), &[])
+            .await?;
         Ok(String::from_utf8_lossy(&output).into_owned())
     }
 
     /// Returns the address of the repository from which a folder on this computer was cloned.
     pub(super) async fn find_origin(&self) -> Option<Address> {
         let mut git = prepare_program("git");
-        git.args(["-C", self.address.0.trim_start_matches("file://"), "config", "--get", "remote.origin.url"]);
-        run_program(&mut git, "read the origin").await.ok().map(|address| Address(address.trim().to_owned()))
+        git.args([
+            "-C",
+            self.address.0.trim_start_matches("file://"),
+            "config",
+            "--get",
+            "remote.origin.url",
+        ]);
+        run_program(&mut git, "read the origin")
+            .await
+            .ok()
+            .map(|address| Address(address.trim().to_owned()))
     }
 }
 
 /// Fails if Git is missing.
 pub(super) async fn require_git() -> CommandResult {
-    run_program(prepare_program("git").arg("--version"), "follow a repository").await.map(drop)
+    run_program(
+        prepare_program("git").arg("--version"),
+        "follow a repository",
+    )
+    .await
+    .map(drop)
 }

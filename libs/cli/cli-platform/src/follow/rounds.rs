@@ -52,13 +52,25 @@ pub(super) struct Rounds<'a> {
 }
 
 impl<'a> Rounds<'a> {
-    pub(super) async fn new(client: &'a Client, options: &'a FollowOptions) -> Result<Self, Failure> {
+    pub(super) async fn new(
+        client: &'a Client,
+        options: &'a FollowOptions,
+    ) -> Result<Self, Failure> {
         let repository = Repository::new(Address(options.repository.clone()))?;
         let mut applications = Applications::default();
         let mut addresses = vec![repository.address.identify()];
         match &options.name {
-            Some(name) => drop(applications.subjects.insert(name.clone(), Subject::from_options(name, options))),
-            None => addresses.extend(repository.find_origin().await.map(|origin| origin.identify())),
+            Some(name) => drop(
+                applications
+                    .subjects
+                    .insert(name.clone(), Subject::from_options(name, options)),
+            ),
+            None => addresses.extend(
+                repository
+                    .find_origin()
+                    .await
+                    .map(|origin| origin.identify()),
+            ),
         }
 
         let apps = match (&options.apps, options.find_branch()) {
@@ -68,7 +80,11 @@ impl<'a> Rounds<'a> {
         let source = FollowReport {
             repository: shorten_text(&repository.address.describe()),
             apps: shorten_text(&apps),
-            every_seconds: if options.once { 0 } else { options.every.as_secs().try_into().unwrap_or(u32::MAX) },
+            every_seconds: if options.once {
+                0
+            } else {
+                options.every.as_secs().try_into().unwrap_or(u32::MAX)
+            },
             ..FollowReport::default()
         };
         let (idle, busy) = Default::default();
@@ -87,21 +103,36 @@ impl<'a> Rounds<'a> {
     }
 
     /// Returns the checks of all tasks that are neither busy nor `done`.
-    pub(super) async fn begin_checks(&mut self, done: &BTreeSet<TaskName>, printer: &mut Printer) -> Vec<DueCheck> {
+    pub(super) async fn begin_checks(
+        &mut self,
+        done: &BTreeSet<TaskName>,
+        printer: &mut Printer,
+    ) -> Vec<DueCheck> {
         let mut tasks = BTreeMap::new();
         let (references, definitions) = loop {
-            let names = self.list_due(done).into_iter().filter(|name| !tasks.contains_key(name));
+            let names = self
+                .list_due(done)
+                .into_iter()
+                .filter(|name| !tasks.contains_key(name));
             let reads = names.map(async |name| {
                 let task = find_task_by_name(self.client, name.as_str()).await;
                 (name, task)
             });
-            let read: Vec<_> = stream::iter(reads).buffer_unordered(CONCURRENT_READS).collect().await;
+            let read: Vec<_> = stream::iter(reads)
+                .buffer_unordered(CONCURRENT_READS)
+                .collect()
+                .await;
             tasks.extend(read);
 
             let references = self.repository.list_references().await;
-            let definitions = Box::pin(self.update_applications(references.as_ref(), printer)).await;
+            let definitions =
+                Box::pin(self.update_applications(references.as_ref(), printer)).await;
             // The task of a new Application has to be read before the repository, too.
-            if self.list_due(done).iter().all(|name| tasks.contains_key(name)) {
+            if self
+                .list_due(done)
+                .iter()
+                .all(|name| tasks.contains_key(name))
+            {
                 break (references, definitions);
             }
         };
@@ -111,12 +142,24 @@ impl<'a> Rounds<'a> {
         for name in self.list_due(done) {
             let subject = &self.applications.subjects[&name];
             let head = self.find_head(subject, references.as_ref(), &mut heads);
-            let task: Result<Option<TaskStatus>, _> = tasks.remove(&name).expect("each task was read");
-            let round = task.map(|task| Round { task, head, definitions: definitions.clone() });
+            let task: Result<Option<TaskStatus>, _> =
+                tasks.remove(&name).expect("each task was read");
+            let round = task.map(|task| Round {
+                task,
+                head,
+                definitions: definitions.clone(),
+            });
 
-            let known = self.idle.remove(&name).filter(|follower| follower.subject() == subject);
-            checks
-                .push((known.unwrap_or_else(|| TaskFollower::new(self.client, subject.clone(), &self.source)), round));
+            let known = self
+                .idle
+                .remove(&name)
+                .filter(|follower| follower.subject() == subject);
+            checks.push((
+                known.unwrap_or_else(|| {
+                    TaskFollower::new(self.client, subject.clone(), &self.source)
+                }),
+                round,
+            ));
             self.busy.insert(name);
         }
         checks
@@ -137,7 +180,10 @@ impl<'a> Rounds<'a> {
 
     fn list_due(&self, done: &BTreeSet<TaskName>) -> Vec<TaskName> {
         let names = self.applications.subjects.keys();
-        names.filter(|name| !self.busy.contains(name) && !done.contains(name)).cloned().collect()
+        names
+            .filter(|name| !self.busy.contains(name) && !done.contains(name))
+            .cloned()
+            .collect()
     }
 
     /// Returns the head of a task. Tasks with the same commit share one of `heads`.
@@ -147,16 +193,22 @@ impl<'a> Rounds<'a> {
         references: Result<&References, &Failure>,
         heads: &mut Vec<Arc<Head>>,
     ) -> Result<Arc<Head>, Box<HeadCheck>> {
-        let unreadable =
-            |failure: &Failure| Box::new(HeadCheck::of_failure(HeadState::Unreadable, failure, Provenance::default()));
+        let unreadable = |failure: &Failure| {
+            Box::new(HeadCheck::of_failure(
+                HeadState::Unreadable,
+                failure,
+                Provenance::default(),
+            ))
+        };
         let references = references.map_err(unreadable)?;
         // The Applications of an earlier commit may be outdated.
         if let Some(failure) = &self.failure {
             return Err(unreadable(failure));
         }
 
-        let reference =
-            references.find(subject.branch.as_deref(), &self.repository).map_err(|failure| unreadable(&failure))?;
+        let reference = references
+            .find(subject.branch.as_deref(), &self.repository)
+            .map_err(|failure| unreadable(&failure))?;
         if let Some(shared) = heads.iter().find(|head| head.commit() == reference.commit) {
             return Ok(shared.clone());
         }
@@ -190,7 +242,9 @@ impl<'a> Rounds<'a> {
         if !self.has_reported_skips {
             match Box::pin(self.report_skips(&head, folder, printer)).await {
                 Ok(()) => self.has_reported_skips = true,
-                Err(failure) => printer.report(FOLDER_TOPIC, &format!("error: {}", failure.message())),
+                Err(failure) => {
+                    printer.report(FOLDER_TOPIC, &format!("error: {}", failure.message()))
+                }
             }
         }
         Some(head)
@@ -202,27 +256,50 @@ impl<'a> Rounds<'a> {
         folder: &str,
         printer: &mut Printer,
     ) -> Result<Arc<Head>, Failure> {
-        let head = Head::new(&self.repository, references.find(self.options.find_branch(), &self.repository)?);
+        let head = Head::new(
+            &self.repository,
+            references.find(self.options.find_branch(), &self.repository)?,
+        );
         let known = &mut self.applications;
         if self.failure.is_none()
             && !known.head.is_empty()
-            && head.list_equal_commits(&known.head, &known.pathspecs).await?.contains(&known.head)
+            && head
+                .list_equal_commits(&known.head, &known.pathspecs)
+                .await?
+                .contains(&known.head)
         {
             head.commit().clone_into(&mut known.head);
             return Ok(head);
         }
 
-        let found = Box::pin(Applications::read(&head, folder, &self.addresses, self.options)).await?;
+        let found = Box::pin(Applications::read(
+            &head,
+            folder,
+            &self.addresses,
+            self.options,
+        ))
+        .await?;
         printer.forget(FOLDER_TOPIC);
-        self.idle.retain(|name, _| found.subjects.contains_key(name));
+        self.idle
+            .retain(|name, _| found.subjects.contains_key(name));
         for (name, skip) in &found.skipped {
             let (Skip::Foreign(reason) | Skip::Unsupported(reason)) = skip;
-            let label = if matches!(skip, Skip::Foreign(_)) { "note" } else { "error" };
+            let label = if matches!(skip, Skip::Foreign(_)) {
+                "note"
+            } else {
+                "error"
+            };
             printer.report(name, &format!("{label}: {name}: skipped: {reason}"));
         }
-        found.notes.iter().for_each(|note| printer.report(note, &format!("note: {note}")));
+        found
+            .notes
+            .iter()
+            .for_each(|note| printer.report(note, &format!("note: {note}")));
         if found.subjects.is_empty() && !self.options.once {
-            printer.report(FOLDER_TOPIC, &format!("error: {folder} has no Application that can be followed"));
+            printer.report(
+                FOLDER_TOPIC,
+                &format!("error: {folder} has no Application that can be followed"),
+            );
         }
 
         *known = found;
@@ -231,11 +308,22 @@ impl<'a> Rounds<'a> {
     }
 
     /// Reports for each task that has lost its Application why, and that no further check follows.
-    async fn report_skips(&self, head: &Head, folder: &str, printer: &mut Printer) -> CommandResult {
-        let Applications { subjects, skipped, pathspecs, .. } = &self.applications;
+    async fn report_skips(
+        &self,
+        head: &Head,
+        folder: &str,
+        printer: &mut Printer,
+    ) -> CommandResult {
+        let Applications {
+            subjects,
+            skipped,
+            pathspecs,
+            ..
+        } = &self.applications;
         for followed in self.client.list_follows().await? {
             let earlier = followed.status.report;
-            if (&earlier.repository, &earlier.apps) != (&self.source.repository, &self.source.apps) {
+            if (&earlier.repository, &earlier.apps) != (&self.source.repository, &self.source.apps)
+            {
                 continue;
             }
             let id = followed.task.to_string();
@@ -248,12 +336,20 @@ impl<'a> Rounds<'a> {
             }
 
             let (problem, refused) = match skipped.get(name.as_str()) {
-                Some(Skip::Foreign(reason)) => (format!("the Application is skipped: {reason}"), false),
-                Some(Skip::Unsupported(reason)) => (format!("the Application is skipped: {reason}"), true),
+                Some(Skip::Foreign(reason)) => {
+                    (format!("the Application is skipped: {reason}"), false)
+                }
+                Some(Skip::Unsupported(reason)) => {
+                    (format!("the Application is skipped: {reason}"), true)
+                }
                 // Nobody knows which Applications a file with an error has.
                 None => (
-                    format!("{folder} no longer has a valid Application of this name; the task stays as it is"),
-                    skipped.keys().any(|file| crate::sources::has_known_name(file.as_ref())),
+                    format!(
+                        "{folder} no longer has a valid Application of this name; the task stays as it is"
+                    ),
+                    skipped
+                        .keys()
+                        .any(|file| crate::sources::has_known_name(file.as_ref())),
                 ),
             };
             let problem = shorten_text(&problem);
@@ -265,9 +361,21 @@ impl<'a> Rounds<'a> {
                 &format!("note: {name}: no longer followed; its task stays as it is"),
             );
 
-            let Provenance { commit: changed_by, author, .. } = head.find_last_change(pathspecs).await?.provenance;
+            let Provenance {
+                commit: changed_by,
+                author,
+                ..
+            } = head.find_last_change(pathspecs).await?.provenance;
             let commit = head.commit().to_owned();
-            let report = FollowReport { commit, changed_by, author, problem, refused, every_seconds: 0, ..earlier };
+            let report = FollowReport {
+                commit,
+                changed_by,
+                author,
+                problem,
+                refused,
+                every_seconds: 0,
+                ..earlier
+            };
             match self.client.report_follow(&id, &report).await {
                 Err(error) if !error.has_code("rolled-back") => return Err(error.into()),
                 _ => {}

@@ -62,7 +62,11 @@ pub(super) struct LastChange {
 
 impl Head {
     pub(super) fn new(repository: &Arc<Repository>, reference: Reference) -> Arc<Self> {
-        Arc::new(Self { repository: repository.clone(), reference, snapshot: OnceCell::new() })
+        Arc::new(Self {
+            repository: repository.clone(),
+            reference,
+            snapshot: OnceCell::new(),
+        })
     }
 
     pub(super) fn commit(&self) -> &str {
@@ -92,26 +96,49 @@ impl Head {
         self.repository.fetch_history(&self.reference).await?;
 
         // Git may have dropped a removed commit already.
-        let later = self.repository.read(&["rev-list", "--ancestry-path", &format!("{earlier}..{head}")]).await;
-        let mut commits: BTreeSet<_> = later.unwrap_or_default().lines().map(str::to_owned).collect();
+        let later = self
+            .repository
+            .read(&["rev-list", "--ancestry-path", &format!("{earlier}..{head}")])
+            .await;
+        let mut commits: BTreeSet<_> = later
+            .unwrap_or_default()
+            .lines()
+            .map(str::to_owned)
+            .collect();
         if commits.is_empty() {
             return Ok(commits);
         }
         commits.insert(earlier.to_owned());
 
         // A merge may have undone a change on the way. Git prints the commits that differ.
-        let pairs: String = commits.iter().flat_map(|commit| [commit, " ", head, "\n"]).collect();
+        let pairs: String = commits
+            .iter()
+            .flat_map(|commit| [commit, " ", head, "\n"])
+            .collect();
         let mut git = self.repository.prepare_git();
-        git.args(["diff-tree", "--stdin", "-r", "--no-patch", "--"]).args(pathspecs);
-        for different in String::from_utf8_lossy(&self.repository.run_git(&mut git, pairs.as_bytes()).await?).lines() {
+        git.args(["diff-tree", "--stdin", "-r", "--no-patch", "--"])
+            .args(pathspecs);
+        for different in
+            String::from_utf8_lossy(&self.repository.run_git(&mut git, pairs.as_bytes()).await?)
+                .lines()
+        {
             commits.remove(different);
         }
         Ok(commits)
     }
 
     /// Returns the last commit that has changed these files; the head itself if none has.
-    pub(super) async fn find_last_change(&self, pathspecs: &[String]) -> Result<LastChange, Failure> {
-        let log = ["log", "-1", "--encoding=UTF-8", "--format=%H%n%ct%n%an%n%s", self.commit()];
+    pub(super) async fn find_last_change(
+        &self,
+        pathspecs: &[String],
+    ) -> Result<LastChange, Failure> {
+        let log = [
+            "log",
+            "-1",
+            "--encoding=UTF-8",
+            "--format=%H%n%ct%n%an%n%s",
+            self.commit(),
+        ];
         let mut described = self.read_matching(&log, pathspecs).await?;
         if described.is_empty() {
             described = self.read_matching(&log, &[]).await?;
@@ -119,66 +146,133 @@ impl Head {
 
         let mut lines = described.lines().map(shorten_text);
         let [commit, time, author, message] = [(); 4].map(|()| lines.next().unwrap_or_default());
-        let provenance = Provenance { commit, author, message, ..Provenance::default() };
-        Ok(LastChange { provenance, time: time.parse().unwrap_or_default() })
+        let provenance = Provenance {
+            commit,
+            author,
+            message,
+            ..Provenance::default()
+        };
+        Ok(LastChange {
+            provenance,
+            time: time.parse().unwrap_or_default(),
+        })
     }
 
     /// Returns true if the clone has a commit.
     pub(super) async fn knows_commit(&self, commit: &str) -> Result<bool, Failure> {
         self.repository.fetch_history(&self.reference).await?;
-        Ok(self.repository.read(&["cat-file", "-e", commit]).await.is_ok())
+        Ok(self
+            .repository
+            .read(&["cat-file", "-e", commit])
+            .await
+            .is_ok())
     }
 
-    async fn read_matching(&self, command: &[&str], pathspecs: &[String]) -> Result<String, Failure> {
-        let arguments = command.iter().copied().chain(["--"]).chain(pathspecs.iter().map(String::as_str));
+    async fn read_matching(
+        &self,
+        command: &[&str],
+        pathspecs: &[String],
+    ) -> Result<String, Failure> {
+        let arguments = command
+            .iter()
+            .copied()
+            .chain(["--"])
+            .chain(pathspecs.iter().map(String::as_str));
         self.repository.read(&arguments.collect::<Vec<_>>()).await
     }
 }
 
 impl Snapshot {
     async fn read(repository: &Arc<Repository>, commit: &str) -> Result<Arc<Self>, Failure> {
-        let listed = repository.run_git(repository.prepare_git().args(["ls-tree", "-r", "-z", commit]), &[]).await?;
-        let entries = listed.split(|byte| *byte == 0).filter_map(parse_entry).collect();
+        let listed = repository
+            .run_git(
+                repository
+                    .prepare_git()
+                    .args(["ls-tree", "-r", "-z", commit]),
+                &[],
+            )
+            .await?;
+        let entries = listed
+            .split(|byte| *byte == 0)
+            .filter_map(parse_entry)
+            .collect();
 
         // Git refuses names such as `..` and `.git` here.
         let folder = create_private_folder()?;
         let mut git = repository.prepare_git();
         repository
-            .run_git(git.env("GIT_INDEX_FILE", folder.path().join("index")).args(["read-tree", commit]), &[])
+            .run_git(
+                git.env("GIT_INDEX_FILE", folder.path().join("index"))
+                    .args(["read-tree", commit]),
+                &[],
+            )
             .await?;
-        Ok(Arc::new(Self { repository: repository.clone(), commit: commit.to_owned(), entries, folder }))
+        Ok(Arc::new(Self {
+            repository: repository.clone(),
+            commit: commit.to_owned(),
+            entries,
+            folder,
+        }))
     }
 
     /// Returns the entry with this path, or those in the folder with this path.
-    pub(super) fn list_entries<'a>(&'a self, path: &'a Path) -> impl Iterator<Item = (&'a PathBuf, &'a TreeEntry)> {
-        let from = self.entries.range::<Path, _>((Bound::Included(path), Bound::Unbounded));
+    pub(super) fn list_entries<'a>(
+        &'a self,
+        path: &'a Path,
+    ) -> impl Iterator<Item = (&'a PathBuf, &'a TreeEntry)> {
+        let from = self
+            .entries
+            .range::<Path, _>((Bound::Included(path), Bound::Unbounded));
         from.take_while(move |(inner, _)| inner.starts_with(path))
     }
 
     /// Returns the names and ids of the files with these pathspecs.
     pub(super) async fn describe_files(&self, pathspecs: &[String]) -> Result<Vec<u8>, Failure> {
         let mut git = self.repository.prepare_git();
-        git.env("GIT_INDEX_FILE", self.folder.path().join("index")).args(["ls-files", "--stage", "--"]).args(pathspecs);
+        git.env("GIT_INDEX_FILE", self.folder.path().join("index"))
+            .args(["ls-files", "--stage", "--"])
+            .args(pathspecs);
         self.repository.run_git(&mut git, &[]).await
     }
 
     pub(super) async fn read_link(&self, id: &str) -> Result<PathBuf, Failure> {
-        self.repository.read(&["cat-file", "blob", id]).await.map(PathBuf::from)
+        self.repository
+            .read(&["cat-file", "blob", id])
+            .await
+            .map(PathBuf::from)
     }
 
     /// Downloads the submodule at a path.
-    pub(super) async fn read_submodule(&self, path: &Path, commit: &str) -> Result<Arc<Self>, Failure> {
+    pub(super) async fn read_submodule(
+        &self,
+        path: &Path,
+        commit: &str,
+    ) -> Result<Arc<Self>, Failure> {
         let blob = format!("--blob={}:.gitmodules", self.commit);
-        let listed = self.repository.read(&["config", &blob, "--null", "--list"]).await.unwrap_or_default();
-        let settings: BTreeMap<_, _> = listed.split('\0').filter_map(|setting| setting.split_once('\n')).collect();
+        let listed = self
+            .repository
+            .read(&["config", &blob, "--null", "--list"])
+            .await
+            .unwrap_or_default();
+        let settings: BTreeMap<_, _> = listed
+            .split('\0')
+            .filter_map(|setting| setting.split_once('\n'))
+            .collect();
 
-        let mut paths = settings.iter().filter(|(_, value)| Path::new(value) == path);
-        let address = paths.find_map(|(key, _)| settings.get(&*format!("{}.url", key.strip_suffix(".path")?)));
+        let mut paths = settings
+            .iter()
+            .filter(|(_, value)| Path::new(value) == path);
+        let address = paths
+            .find_map(|(key, _)| settings.get(&*format!("{}.url", key.strip_suffix(".path")?)));
         let address = address.ok_or_else(|| {
-            Failure::failed(format!(".gitmodules has no address for the submodule {}", path.display()))
+            Failure::failed(format!(
+                ".gitmodules has no address for the submodule {}",
+                path.display()
+            ))
         })?;
 
-        let submodule = Repository::fetch_submodule(self.repository.address.resolve(address), commit).await?;
+        let submodule =
+            Repository::fetch_submodule(self.repository.address.resolve(address), commit).await?;
         Self::read(&submodule, commit).await
     }
 
@@ -189,16 +283,33 @@ impl Snapshot {
         }
         fs::create_dir_all(folder).map_err(describe_file_error)?;
 
-        let names: Vec<_> =
-            files.iter().flat_map(|file| [file.as_os_str().as_bytes(), b"\0"]).flatten().copied().collect();
+        let names: Vec<_> = files
+            .iter()
+            .flat_map(|file| [file.as_os_str().as_bytes(), b"\0"])
+            .flatten()
+            .copied()
+            .collect();
         let mut git = self.repository.prepare_git();
-        git.env("GIT_INDEX_FILE", self.folder.path().join("index")).current_dir(folder);
+        git.env("GIT_INDEX_FILE", self.folder.path().join("index"))
+            .current_dir(folder);
         self.repository
-            .run_git(git.args(["--work-tree=.", "checkout-index", "--force", "-z", "--stdin"]), &names)
+            .run_git(
+                git.args([
+                    "--work-tree=.",
+                    "checkout-index",
+                    "--force",
+                    "-z",
+                    "--stdin",
+                ]),
+                &names,
+            )
             .await?;
 
         for file in files.iter().map(|file| folder.join(file)) {
-            if !file.symlink_metadata().is_ok_and(|found| found.is_file() && found.len() <= MAX_POINTER_BYTES) {
+            if !file
+                .symlink_metadata()
+                .is_ok_and(|found| found.is_file() && found.len() <= MAX_POINTER_BYTES)
+            {
                 continue;
             }
             let content = fs::read(&file).map_err(describe_file_error)?;

@@ -54,8 +54,21 @@ impl Subject {
         }
     }
 
-    pub(super) fn from_application(application: Application, file: String, command: &FollowOptions) -> Self {
-        let Application { name, branch, path, namespace, target, repair, source, ignored: _ } = application;
+    pub(super) fn from_application(
+        application: Application,
+        file: String,
+        command: &FollowOptions,
+    ) -> Self {
+        let Application {
+            name,
+            branch,
+            path,
+            namespace,
+            target,
+            repair,
+            source,
+            ignored: _,
+        } = application;
         let mut subject = Self::from_options(&name, command);
 
         subject.repair |= repair;
@@ -63,17 +76,34 @@ impl Subject {
         subject.options.target = target.or(subject.options.target);
         subject.options.namespace.clone_from(&namespace);
         subject.chart.namespace = namespace;
-        Self { branch, path, recursive: false, source, definition: Some(file), ..subject }
+        Self {
+            branch,
+            path,
+            recursive: false,
+            source,
+            definition: Some(file),
+            ..subject
+        }
     }
 
     /// Returns the fingerprint of a revision from this head. `token` is that of the follower.
     pub(super) fn take_fingerprint(&self, head: &str, token: Option<&str>) -> Fingerprint {
-        let ChartOptions { values, set, namespace } = &self.chart;
+        let ChartOptions {
+            values,
+            set,
+            namespace,
+        } = &self.chart;
         let names: Vec<_> = values.iter().map(|file| file.to_string_lossy()).collect();
-        let mut parts = vec![json!([names, namespace, self.recursive]).to_string().into_bytes()];
+        let mut parts = vec![
+            json!([names, namespace, self.recursive])
+                .to_string()
+                .into_bytes(),
+        ];
 
         // Reading a pipe would empty it.
-        let outside = values.iter().filter(|file| file.is_absolute() && file.is_file());
+        let outside = values
+            .iter()
+            .filter(|file| file.is_absolute() && file.is_file());
         parts.extend(outside.map(|file| fs::read(file).unwrap_or_default()));
         parts.extend(set.iter().map(|pair| pair.as_bytes().to_vec()));
         if parts.len() > 1 {
@@ -82,13 +112,24 @@ impl Subject {
         }
 
         let definition = json!([self.source, namespace]).to_string().into_bytes();
-        let options = RevisionOptions { namespace: None, ..self.options.clone() };
+        let options = RevisionOptions {
+            namespace: None,
+            ..self.options.clone()
+        };
         Fingerprint {
             values: Some(hash_parts(&parts)),
-            definition: if self.definition.is_some() { hash_parts(&[definition]) } else { String::new() },
+            definition: if self.definition.is_some() {
+                hash_parts(&[definition])
+            } else {
+                String::new()
+            },
             head: head.to_owned(),
             files: String::new(),
-            options: options.revision_query().iter().map(|(key, value)| format!("{key}={value}")).collect(),
+            options: options
+                .revision_query()
+                .iter()
+                .map(|(key, value)| format!("{key}={value}"))
+                .collect(),
         }
     }
 }

@@ -44,8 +44,16 @@ impl TaskFollower {
     /// `command` has the parts of the report that all tasks of the command share.
     pub(super) fn new(client: &Client, subject: Subject, command: &FollowReport) -> Self {
         let branch = shorten_text(subject.branch.as_deref().unwrap_or_default());
-        let source = FollowReport { branch, path: subject.path.clone(), ..command.clone() };
-        Self { client: client.clone(), source, head: HeadFollower::new(client.clone().retry_for(RETRY_TIME), subject) }
+        let source = FollowReport {
+            branch,
+            path: subject.path.clone(),
+            ..command.clone()
+        };
+        Self {
+            client: client.clone(),
+            source,
+            head: HeadFollower::new(client.clone().retry_for(RETRY_TIME), subject),
+        }
     }
 
     pub(super) fn subject(&self) -> &Subject {
@@ -53,7 +61,11 @@ impl TaskFollower {
     }
 
     pub(super) async fn check(&mut self, round: Round) -> Result<HeadCheck, Failure> {
-        let Round { task, head, definitions } = round;
+        let Round {
+            task,
+            head,
+            definitions,
+        } = round;
         let live = task.as_ref().filter(|task| !task.state.is_deletion());
         let is_recorded_source = match live {
             Some(task) => self.check_source(task, head.as_deref().ok()).await?,
@@ -61,7 +73,13 @@ impl TaskFollower {
         };
 
         let mut check = match &head {
-            Ok(head) => Box::pin(self.head.follow_head(task.as_ref(), head, definitions.as_deref())).await?,
+            Ok(head) => {
+                Box::pin(
+                    self.head
+                        .follow_head(task.as_ref(), head, definitions.as_deref()),
+                )
+                .await?
+            }
             Err(unreadable) => (**unreadable).clone(),
         };
         let repeated = match live {
@@ -73,12 +91,17 @@ impl TaskFollower {
         if let Err(failure) = &repeated
             && report.problem.is_empty()
         {
-            report.problem = shorten_text(&format!("edits cannot be repaired: {}", failure.summary()));
+            report.problem =
+                shorten_text(&format!("edits cannot be repaired: {}", failure.summary()));
         }
         // A mistyped source must not replace the one on the task's page.
-        let is_reported = is_recorded_source || matches!(check.state, HeadState::Current(_) | HeadState::Held(_));
+        let is_reported =
+            is_recorded_source || matches!(check.state, HeadState::Current(_) | HeadState::Held(_));
         if is_reported
-            && let Some(id) = check.find_revision().map(|own| own.id).or(live.map(|task| task.id))
+            && let Some(id) = check
+                .find_revision()
+                .map(|own| own.id)
+                .or(live.map(|task| task.id))
             && let Err(error) = self.client.report_follow(&id.to_string(), &report).await
             && !error.has_code("rolled-back")
         {
@@ -125,7 +148,12 @@ impl TaskFollower {
         recorded: Option<&FollowStatus>,
         head: Option<&Head>,
     ) -> Result<bool, Failure> {
-        let identify = |report: &FollowReport| (Address(report.repository.clone()).identify(), report.path.clone());
+        let identify = |report: &FollowReport| {
+            (
+                Address(report.repository.clone()).identify(),
+                report.path.clone(),
+            )
+        };
         if recorded.is_some_and(|recorded| identify(&recorded.report) == identify(&self.source)) {
             return Ok(true);
         }
@@ -133,7 +161,9 @@ impl TaskFollower {
         // The repository may have moved, or a follower may have ended before its first report.
         let has_path = recorded.is_some_and(|recorded| recorded.report.path == self.source.path);
         match (find_last_followed(task), head) {
-            (Some(sent), Some(head)) if has_path || sent.provenance.followed_path == self.source.path => {
+            (Some(sent), Some(head))
+                if has_path || sent.provenance.followed_path == self.source.path =>
+            {
                 head.knows_commit(&Fingerprint::read(sent).head).await
             }
             _ => Ok(false),
@@ -142,15 +172,19 @@ impl TaskFollower {
 
     /// Continues a revision that has become healthy after its deadline, or else repairs edits.
     async fn repeat_revision(&self, task: &TaskStatus, check: &mut HeadCheck) -> CommandResult {
-        let Subject { repair, options, .. } = self.subject();
+        let Subject {
+            repair, options, ..
+        } = self.subject();
         if let HeadState::Held(Some(held)) = check.state
             && let Some(late) = find_resumable(task, held)
         {
             let head = std::mem::take(&mut check.head);
             *check = match resume_revision(&self.client, task, late, options).await? {
                 Some(sent) => {
-                    let detail =
-                        format!("revision {late} is healthy by now; sent once more as revision {}", sent.revision);
+                    let detail = format!(
+                        "revision {late} is healthy by now; sent once more as revision {}",
+                        sent.revision
+                    );
                     HeadCheck::new(HeadState::Current(sent), &detail, check.change.clone())
                 }
                 None => HeadCheck::of_contention(),
@@ -159,12 +193,17 @@ impl TaskFollower {
             return Ok(());
         }
 
-        let has_changed = check.find_revision().is_some_and(|own| own.revision > task.desired_revision);
+        let has_changed = check
+            .find_revision()
+            .is_some_and(|own| own.revision > task.desired_revision);
         if *repair
             && !has_changed
             && let Some(sent) = repair_task(&self.client, task, options).await?
         {
-            check.detail = format!("{}; sent revision {}, which undoes edits by hand", check.detail, sent.revision);
+            check.detail = format!(
+                "{}; sent revision {}, which undoes edits by hand",
+                check.detail, sent.revision
+            );
             if let HeadState::Current(revision) = &mut check.state {
                 *revision = sent;
             }
@@ -177,10 +216,18 @@ impl TaskFollower {
             HeadState::Current(_) | HeadState::Contended => "",
             HeadState::Held(_) | HeadState::Refused | HeadState::Unreadable => &check.summary,
         };
-        let Provenance { commit: changed_by, author, .. } = check.change.clone();
+        let Provenance {
+            commit: changed_by,
+            author,
+            ..
+        } = check.change.clone();
 
         FollowReport {
-            commit: if matches!(check.state, HeadState::Unreadable) { String::new() } else { check.head.clone() },
+            commit: if matches!(check.state, HeadState::Unreadable) {
+                String::new()
+            } else {
+                check.head.clone()
+            },
             changed_by,
             author,
             problem: shorten_text(problem),
@@ -196,7 +243,11 @@ fn require_stopped(task: &TaskStatus, other: &FollowStatus) -> CommandResult {
         return Ok(());
     }
 
-    let branch = if other.report.branch.is_empty() { ", default branch" } else { "" };
+    let branch = if other.report.branch.is_empty() {
+        ", default branch"
+    } else {
+        ""
+    };
     Err(Failure::failed(format!(
         "another `marea follow` applies {}{branch} to task {}; stop it, and wait for two of its checks and a minute",
         escape_controls(&other.report.describe_source()),

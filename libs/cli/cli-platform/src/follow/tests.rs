@@ -24,7 +24,10 @@ struct Recorded {
 
 impl Recorded {
     fn add_fact(&mut self, body: FactBody) {
-        let task = self.facts.first().map_or_else(TaskId::new, |first| first.task);
+        let task = self
+            .facts
+            .first()
+            .map_or_else(TaskId::new, |first| first.task);
         self.facts.push(Fact {
             tenant: "local".parse().unwrap(),
             task,
@@ -38,13 +41,40 @@ impl Recorded {
 
     fn add_revision(&mut self, provenance: Provenance, to: Option<Revision>, succeeds: bool) {
         self.latest += 1;
-        let command = if to.is_some() { CommandKind::Revert } else { CommandKind::Apply };
-        let to = to.map(|revision| RevertDetails { revision, rotate_credentials: false, restart: false, rerun: false });
-        let context = Box::new(CommandContext { provenance, delete_at: None });
-        self.add_fact(FactBody::Submitted { command, files: 1, to, actor: None, take_over: false, context });
+        let command = if to.is_some() {
+            CommandKind::Revert
+        } else {
+            CommandKind::Apply
+        };
+        let to = to.map(|revision| RevertDetails {
+            revision,
+            rotate_credentials: false,
+            restart: false,
+            rerun: false,
+        });
+        let context = Box::new(CommandContext {
+            provenance,
+            delete_at: None,
+        });
+        self.add_fact(FactBody::Submitted {
+            command,
+            files: 1,
+            to,
+            actor: None,
+            take_over: false,
+            context,
+        });
         self.add_fact(match succeeds {
-            true => FactBody::Applied { observed_version: 1, objects: vec![], kept: vec![], warnings: vec![] },
-            false => FactBody::Failed { problems: vec![Problem::error(NOT_READY_IN_TIME, "late")], objects: vec![] },
+            true => FactBody::Applied {
+                observed_version: 1,
+                objects: vec![],
+                kept: vec![],
+                warnings: vec![],
+            },
+            false => FactBody::Failed {
+                problems: vec![Problem::error(NOT_READY_IN_TIME, "late")],
+                objects: vec![],
+            },
         });
     }
 
@@ -69,15 +99,24 @@ impl Sight {
             head: (*commits.last().unwrap()).to_owned(),
             options: options.iter().map(|option| (*option).to_owned()).collect(),
         };
-        Self { commits: commits.iter().map(|commit| (*commit).to_owned()).collect(), fingerprint }
+        Self {
+            commits: commits.iter().map(|commit| (*commit).to_owned()).collect(),
+            fingerprint,
+        }
     }
 
     fn as_candidate(&self) -> Candidate<'_> {
-        Candidate { path: ".", commits: &self.commits, fingerprint: &self.fingerprint }
+        Candidate {
+            path: ".",
+            commits: &self.commits,
+            fingerprint: &self.fingerprint,
+        }
     }
 
     fn judge(&self, task: &Recorded) -> Decision {
-        task.status().map_or(Decision::Apply(vec![]), |status| judge_commit(&status, &self.as_candidate()))
+        task.status().map_or(Decision::Apply(vec![]), |status| {
+            judge_commit(&status, &self.as_candidate())
+        })
     }
 
     fn create_provenance(&self) -> Provenance {
@@ -93,15 +132,25 @@ impl Sight {
 
 /// Heads, each with the commits that have its files, and with its objects. Those of `bad` fail. `b2` is unrelated, and
 /// `b3` only adds a comment.
-const HEADS: [(&[&str], &str); 5] =
-    [(&["a"], "one"), (&["b1"], "two"), (&["b1", "b2"], "two"), (&["b3"], "two"), (&["c"], "bad")];
+const HEADS: [(&[&str], &str); 5] = [
+    (&["a"], "one"),
+    (&["b1"], "two"),
+    (&["b1", "b2"], "two"),
+    (&["b3"], "two"),
+    (&["c"], "bad"),
+];
 
 /// Plays every sequence of pushes, reverts and manual applies. Two followers run after each act.
 #[test]
 fn a_commit_is_applied_once_and_never_after_its_failure_or_a_revert() {
     const ACTS: usize = HEADS.len() + 2;
     const LENGTH: u32 = 5;
-    let objects_of = |commit: &str| HEADS.iter().find(|(ids, _)| ids[0] == commit).map(|(_, objects)| *objects);
+    let objects_of = |commit: &str| {
+        HEADS
+            .iter()
+            .find(|(ids, _)| ids[0] == commit)
+            .map(|(_, objects)| *objects)
+    };
 
     for sequence in 0..ACTS.pow(LENGTH) {
         let mut task = Recorded::default();
@@ -110,7 +159,11 @@ fn a_commit_is_applied_once_and_never_after_its_failure_or_a_revert() {
         let mut unwanted: Vec<&str> = vec![];
         let mut head = HEADS[0].0;
         for step in 0..=LENGTH {
-            let act = if step == 0 { 0 } else { sequence / ACTS.pow(step - 1) % ACTS };
+            let act = if step == 0 {
+                0
+            } else {
+                sequence / ACTS.pow(step - 1) % ACTS
+            };
             match HEADS.get(act) {
                 Some((commits, _)) => head = commits,
                 None if act == HEADS.len() => task.add_revision(Provenance::default(), None, true),
@@ -121,17 +174,23 @@ fn a_commit_is_applied_once_and_never_after_its_failure_or_a_revert() {
             }
 
             let sight = Sight::new(head, &[]);
-            let is_new = sent.last().is_none_or(|last| objects_of(last) != objects_of(head[0]));
+            let is_new = sent
+                .last()
+                .is_none_or(|last| objects_of(last) != objects_of(head[0]));
             for is_expected in [is_new && !unwanted.contains(&head[0]), false] {
                 let applies = match sight.judge(&task) {
                     Decision::Apply(earlier) => earlier.into_iter().all(|revision| {
                         let status = task.status().unwrap();
-                        objects_of(&status.find_revision(revision).unwrap().provenance.commit) != objects_of(head[0])
+                        objects_of(&status.find_revision(revision).unwrap().provenance.commit)
+                            != objects_of(head[0])
                     }),
                     Decision::Known(_) => false,
                     Decision::Wait => panic!("the status is complete"),
                 };
-                assert_eq!(applies, is_expected, "sequence {sequence}, step {step}, head {head:?}, sent {sent:?}");
+                assert_eq!(
+                    applies, is_expected,
+                    "sequence {sequence}, step {step}, head {head:?}, sent {sent:?}"
+                );
 
                 if applies {
                     let succeeds = objects_of(head[0]) != Some("bad");
@@ -158,8 +217,18 @@ fn a_lost_command_below_a_later_one_holds_nothing_up() {
     let mut task = Recorded::default();
     task.add_revision(Provenance::default(), None, true);
     task.latest += 1;
-    task.add_revision(Provenance { commit: "a".into(), ..Provenance::default() }, None, true);
-    assert_eq!(Sight::new(&["a"], &[]).judge(&task), Decision::Apply(vec![3]));
+    task.add_revision(
+        Provenance {
+            commit: "a".into(),
+            ..Provenance::default()
+        },
+        None,
+        true,
+    );
+    assert_eq!(
+        Sight::new(&["a"], &[]).judge(&task),
+        Decision::Apply(vec![3])
+    );
 }
 
 #[test]
@@ -169,29 +238,58 @@ fn other_options_send_failed_files_again_with_the_next_commit_but_undo_no_revert
     task.add_revision(Sight::new(&["b"], &[]).create_provenance(), None, false);
     let confirming = Sight::new(&["b", "empty"], &["confirm_prune=true"]);
 
-    assert_eq!(Sight::new(&["b", "empty"], &[]).judge(&task), Decision::Known(2));
-    assert_eq!(Sight::new(&["b"], &["confirm_prune=true"]).judge(&task), Decision::Known(2));
+    assert_eq!(
+        Sight::new(&["b", "empty"], &[]).judge(&task),
+        Decision::Known(2)
+    );
+    assert_eq!(
+        Sight::new(&["b"], &["confirm_prune=true"]).judge(&task),
+        Decision::Known(2)
+    );
     assert_eq!(confirming.judge(&task), Decision::Apply(vec![2]));
-    assert_eq!(confirming.as_candidate().compare_with(&task.status().unwrap(), 2, false), Some(false));
+    assert_eq!(
+        confirming
+            .as_candidate()
+            .compare_with(&task.status().unwrap(), 2, false),
+        Some(false)
+    );
 
     task.add_revision(confirming.create_provenance(), None, true);
     assert_eq!(confirming.judge(&task), Decision::Known(3));
     task.add_revision(Provenance::default(), Some(1), true);
-    assert_eq!(Sight::new(&["b", "empty", "later"], &["take_over=true"]).judge(&task), Decision::Known(3));
+    assert_eq!(
+        Sight::new(&["b", "empty", "later"], &["take_over=true"]).judge(&task),
+        Decision::Known(3)
+    );
 }
 
 #[test]
 fn an_upgrade_of_marea_releases_no_chart_with_random_values_again() {
     let mut task = Recorded::default();
-    let earlier = Provenance { fingerprint: "0123?".into(), ..Sight::new(&["readme"], &[]).create_provenance() };
+    let earlier = Provenance {
+        fingerprint: "0123?".into(),
+        ..Sight::new(&["readme"], &[]).create_provenance()
+    };
     task.add_revision(earlier, None, true);
 
-    assert_eq!(Sight::new(&["a", "readme"], &["undo_edits=true"]).judge(&task), Decision::Known(1));
+    assert_eq!(
+        Sight::new(&["a", "readme"], &["undo_edits=true"]).judge(&task),
+        Decision::Known(1)
+    );
     let later = Sight::new(&["a", "readme", "later"], &["undo_edits=true"]);
-    assert_eq!(later.as_candidate().compare_with(&task.status().unwrap(), 1, true), Some(true));
+    assert_eq!(
+        later
+            .as_candidate()
+            .compare_with(&task.status().unwrap(), 1, true),
+        Some(true)
+    );
 
     task.add_revision(Provenance::default(), None, true);
-    assert_eq!(later.judge(&task), Decision::Known(1), "a person's revision stays");
+    assert_eq!(
+        later.judge(&task),
+        Decision::Known(1),
+        "a person's revision stays"
+    );
 }
 
 #[test]
@@ -204,8 +302,15 @@ fn files_with_random_values_are_recognized_in_a_rewritten_history() {
     let mut task = Recorded::default();
     task.add_revision(see("a", "one").create_provenance(), None, true);
 
-    let compare = |sight: Sight| sight.as_candidate().compare_with(&task.status().unwrap(), 1, true);
-    assert_eq!((compare(see("rebased", "one")), compare(see("b", "two"))), (Some(true), None));
+    let compare = |sight: Sight| {
+        sight
+            .as_candidate()
+            .compare_with(&task.status().unwrap(), 1, true)
+    };
+    assert_eq!(
+        (compare(see("rebased", "one")), compare(see("b", "two"))),
+        (Some(true), None)
+    );
 }
 
 #[test]
@@ -214,15 +319,32 @@ fn a_revision_that_is_healthy_after_its_deadline_is_sent_once_more() {
     let add_check = |task: &mut Recorded, after_failure| {
         let observed_version = task.facts.len() as u64;
         let (health, objects) = (Health::Healthy, vec![]);
-        task.add_fact(FactBody::Progress { observed_version, health, objects, trial_step: None, after_failure });
+        task.add_fact(FactBody::Progress {
+            observed_version,
+            health,
+            objects,
+            trial_step: None,
+            after_failure,
+        });
         find_resumable(&task.status().unwrap(), 1)
     };
 
     task.add_revision(Sight::new(&["a"], &[]).create_provenance(), None, false);
-    assert_eq!(add_check(&mut task, false), None, "a check from before the failure");
+    assert_eq!(
+        add_check(&mut task, false),
+        None,
+        "a check from before the failure"
+    );
     assert_eq!(add_check(&mut task, true), Some(1));
 
-    task.add_revision(Provenance { resume: true, ..Provenance::default() }, Some(1), false);
+    task.add_revision(
+        Provenance {
+            resume: true,
+            ..Provenance::default()
+        },
+        Some(1),
+        false,
+    );
     assert_eq!(add_check(&mut task, true), None);
 }
 
@@ -241,11 +363,19 @@ fn pauses_between_repairs_grow_to_an_hour() {
             after_failure: false,
         });
         let status = task.status().unwrap();
-        let pause =
-            (0..).find(|seconds| find_due_repair(&status, task.now + SignedDuration::from_secs(*seconds)).is_some());
+        let pause = (0..).find(|seconds| {
+            find_due_repair(&status, task.now + SignedDuration::from_secs(*seconds)).is_some()
+        });
         pauses.extend(pause);
         task.now += SignedDuration::from_secs(pause.unwrap());
-        task.add_revision(Provenance { repair: true, ..Provenance::default() }, Some(task.latest), true);
+        task.add_revision(
+            Provenance {
+                repair: true,
+                ..Provenance::default()
+            },
+            Some(task.latest),
+            true,
+        );
     }
     assert_eq!(pauses, [0, 10, 30, 90, 270, 810, 2_430, 3_600, 3_600]);
 }
@@ -253,9 +383,18 @@ fn pauses_between_repairs_grow_to_an_hour() {
 #[test]
 fn the_address_of_a_repository_is_shown_without_its_login() {
     for (address, shown) in [
-        ("https://user:p@ss@git.example/a@b.git", "https://git.example/a@b.git"),
-        ("https://user:a/b@git.example/a.git", "https://git.example/a.git"),
-        ("ssh://git.example:22/a@b.git", "ssh://git.example:22/a@b.git"),
+        (
+            "https://user:p@ss@git.example/a@b.git",
+            "https://git.example/a@b.git",
+        ),
+        (
+            "https://user:a/b@git.example/a.git",
+            "https://git.example/a.git",
+        ),
+        (
+            "ssh://git.example:22/a@b.git",
+            "ssh://git.example:22/a@b.git",
+        ),
         ("https://git.example/a.git", "https://git.example/a.git"),
         ("git@git.example:a.git", "git@git.example:a.git"),
     ] {
@@ -267,23 +406,53 @@ fn the_address_of_a_repository_is_shown_without_its_login() {
 fn a_repository_is_the_same_over_https_and_ssh() {
     let identify = |address: &str| Address(address.to_owned()).identify();
 
-    for same in
-        ["git@git.example:team/shop.git", "ssh://git@git.example:2222/team/shop", "https://a:b@Git.example/team/Shop/"]
-    {
-        assert_eq!(identify(same), identify("https://git.example/team/shop.git"), "{same}");
+    for same in [
+        "git@git.example:team/shop.git",
+        "ssh://git@git.example:2222/team/shop",
+        "https://a:b@Git.example/team/Shop/",
+    ] {
+        assert_eq!(
+            identify(same),
+            identify("https://git.example/team/shop.git"),
+            "{same}"
+        );
     }
-    for other in ["https://git.example/team/shop-charts.git", "https://other.example/team/shop.git", "/team/shop"] {
-        assert_ne!(identify(other), identify("https://git.example/team/shop.git"), "{other}");
+    for other in [
+        "https://git.example/team/shop-charts.git",
+        "https://other.example/team/shop.git",
+        "/team/shop",
+    ] {
+        assert_ne!(
+            identify(other),
+            identify("https://git.example/team/shop.git"),
+            "{other}"
+        );
     }
 }
 
 #[test]
 fn the_address_of_a_submodule_may_be_relative() {
     for (parent, own, expected) in [
-        ("https://git.example/team/shop.git", "../theme.git", "https://git.example/team/theme.git"),
-        ("git@git.example:team/shop.git", "../../other/theme", "git@git.example:other/theme"),
-        ("https://git.example/team/shop/", "./theme", "https://git.example/team/shop/theme"),
-        ("https://git.example/team/shop.git", "https://other.example/theme", "https://other.example/theme"),
+        (
+            "https://git.example/team/shop.git",
+            "../theme.git",
+            "https://git.example/team/theme.git",
+        ),
+        (
+            "git@git.example:team/shop.git",
+            "../../other/theme",
+            "git@git.example:other/theme",
+        ),
+        (
+            "https://git.example/team/shop/",
+            "./theme",
+            "https://git.example/team/shop/theme",
+        ),
+        (
+            "https://git.example/team/shop.git",
+            "https://other.example/theme",
+            "https://other.example/theme",
+        ),
     ] {
         assert_eq!(Address(parent.to_owned()).resolve(own).0, expected);
     }

@@ -160,7 +160,11 @@ pub struct TenantOptions {
 }
 
 fn parse_budget(text: &str) -> Result<Budget, &'static str> {
-    Ok(Budget(if text == WITHDRAW_ALL { None } else { Some(parse_number(text)?) }))
+    Ok(Budget(if text == WITHDRAW_ALL {
+        None
+    } else {
+        Some(parse_number(text)?)
+    }))
 }
 
 /// Parses a feature. Returns `None` for [`WITHDRAW_ALL`].
@@ -168,7 +172,9 @@ fn parse_capability(text: &str) -> Result<Option<Capability>, String> {
     if text == WITHDRAW_ALL {
         return Ok(None);
     }
-    serde_json::from_value(text.into()).map(Some).map_err(|e| e.to_string())
+    serde_json::from_value(text.into())
+        .map(Some)
+        .map_err(|e| e.to_string())
 }
 
 /// Subcommands of `token`.

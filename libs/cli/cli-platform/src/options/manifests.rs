@@ -5,7 +5,9 @@ use std::path::PathBuf;
 use clap::{Args, ValueEnum};
 use cli_base::options::parse_number;
 use cli_runs::options::{RevisionOptions, WaitOptions, parse_lifetime};
-use task_model::{Revision, TaskName, Tenant, access::Policy, provenance::MAX_PROVENANCE_BYTES, text::join_lines};
+use task_model::{
+    Revision, TaskName, Tenant, access::Policy, provenance::MAX_PROVENANCE_BYTES, text::join_lines,
+};
 
 /// Options that Helm gets for a chart. The namespace also applies to other manifests.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Args)]
@@ -39,7 +41,9 @@ fn parse_namespace(text: &str) -> Result<String, &'static str> {
 fn parse_message(text: &str) -> Result<String, String> {
     match text.len() {
         ..=MAX_PROVENANCE_BYTES => Ok(join_lines(text)),
-        length => Err(format!("it has {length} bytes; expected at most {MAX_PROVENANCE_BYTES}")),
+        length => Err(format!(
+            "it has {length} bytes; expected at most {MAX_PROVENANCE_BYTES}"
+        )),
     }
 }
 
@@ -47,7 +51,12 @@ fn parse_message(text: &str) -> Result<String, String> {
 #[derive(Debug, Args)]
 pub struct ApplyOptions {
     /// File, folder, chart, folder with kustomization.yaml, or `-` for stdin; may be repeated.
-    #[arg(long = "filename", short = 'f', required = true, value_name = "DIR|FILE|-")]
+    #[arg(
+        long = "filename",
+        short = 'f',
+        required = true,
+        value_name = "DIR|FILE|-"
+    )]
     pub files: Vec<PathBuf>,
     /// Include subfolders.
     #[arg(long, short = 'R')]
@@ -240,8 +249,12 @@ pub struct RerunOptions {
 
 fn parse_job(text: &str) -> Result<String, &'static str> {
     match text.split_once('/').unwrap_or(("Job", text)) {
-        (kind, name) if kind.eq_ignore_ascii_case("Job") && !name.is_empty() => Ok(format!("Job/{name}")),
-        _ => Err("expected Job/name; for the pods of a Deployment or StatefulSet, use `marea restart`"),
+        (kind, name) if kind.eq_ignore_ascii_case("Job") && !name.is_empty() => {
+            Ok(format!("Job/{name}"))
+        }
+        _ => Err(
+            "expected Job/name; for the pods of a Deployment or StatefulSet, use `marea restart`",
+        ),
     }
 }
 

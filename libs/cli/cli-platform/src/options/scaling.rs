@@ -91,8 +91,12 @@ pub struct ReplayOptions {
 /// Parses a time such as `2026-12-01T00:00:00Z`, or the length of time until then, such as `2h`.
 fn parse_end(text: &str) -> Result<Timestamp, String> {
     // `18:00:00` and `1800` are probably meant as times of the day.
-    let length = duration::require_unit(text).filter(|text| !text.contains(':')).and_then(duration::parse_positive);
+    let length = duration::require_unit(text)
+        .filter(|text| !text.contains(':'))
+        .and_then(duration::parse_positive);
     let end = length.and_then(|length| Timestamp::now().checked_add(length).ok());
-    let parse = || parse_time(text).map_err(|expected| format!("{expected}, or a length of time such as 2h"));
+    let parse = || {
+        parse_time(text).map_err(|expected| format!("{expected}, or a length of time such as 2h"))
+    };
     end.map_or_else(parse, Ok)
 }

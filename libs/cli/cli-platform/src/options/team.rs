@@ -9,7 +9,8 @@ use clap::{Args, Subcommand, ValueEnum};
 use cli_base::{options::parse_number, time::parse_duration};
 use cli_runs::options::{RevisionOptions, parse_lifetime};
 use task_model::{
-    TaskName, api::EventFormat, event::EventType, limits::MAX_FOLLOW_PAUSE_SECONDS, provenance::MAX_PROVENANCE_BYTES,
+    TaskName, api::EventFormat, event::EventType, limits::MAX_FOLLOW_PAUSE_SECONDS,
+    provenance::MAX_PROVENANCE_BYTES,
 };
 
 use super::ChartOptions;
@@ -82,18 +83,31 @@ impl FollowOptions {
 
 /// Returns one spelling of a path within a repository.
 pub fn parse_inner_path(text: &str) -> Result<String, String> {
-    let parts: PathBuf = Path::new(text).components().filter(|part| *part != Component::CurDir).collect();
-    if text.len() > MAX_PROVENANCE_BYTES || !parts.components().all(|part| matches!(part, Component::Normal(_))) {
+    let parts: PathBuf = Path::new(text)
+        .components()
+        .filter(|part| *part != Component::CurDir)
+        .collect();
+    if text.len() > MAX_PROVENANCE_BYTES
+        || !parts
+            .components()
+            .all(|part| matches!(part, Component::Normal(_)))
+    {
         return Err(format!(
             "expected a path within the repository, without `..`, of at most {MAX_PROVENANCE_BYTES} bytes"
         ));
     }
-    Ok(if parts.as_os_str().is_empty() { ".".to_owned() } else { parts.display().to_string() })
+    Ok(if parts.as_os_str().is_empty() {
+        ".".to_owned()
+    } else {
+        parts.display().to_string()
+    })
 }
 
 fn parse_pause(text: &str) -> Result<Duration, String> {
     let pause = parse_duration(text)?;
-    if pause < Duration::from_secs(1) || pause > Duration::from_secs(MAX_FOLLOW_PAUSE_SECONDS.into()) {
+    if pause < Duration::from_secs(1)
+        || pause > Duration::from_secs(MAX_FOLLOW_PAUSE_SECONDS.into())
+    {
         Err("expected 1s to 24h".to_owned())
     } else {
         Ok(pause)
@@ -131,7 +145,12 @@ pub struct ReceiverOptions {
     #[arg(long = "event", value_name = "TYPE", value_delimiter = ',')]
     pub events: Vec<EventType>,
     /// Note for `notify list`, such as the name of the channel.
-    #[arg(long, value_name = "TEXT", default_value = "", hide_default_value = true)]
+    #[arg(
+        long,
+        value_name = "TEXT",
+        default_value = "",
+        hide_default_value = true
+    )]
     pub note: String,
     /// Address of Marea's page in links [default: that of the server].
     #[arg(long, value_name = "URL")]

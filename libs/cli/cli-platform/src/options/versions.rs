@@ -16,7 +16,12 @@ pub struct VersionsOptions {
     #[arg(long, value_name = "NAME", value_delimiter = ',')]
     pub environment: Vec<String>,
     /// Only services with this text in any field.
-    #[arg(long, value_name = "TEXT", default_value = "", hide_default_value = true)]
+    #[arg(
+        long,
+        value_name = "TEXT",
+        default_value = "",
+        hide_default_value = true
+    )]
     pub search: String,
     /// Only services that do not run the version that a pipeline reported.
     #[arg(long)]

@@ -34,8 +34,18 @@ pub(super) async fn render_chart(
     release: &Release<'_>,
     values: &ChartValues,
 ) -> Result<ProgramOutput, Failure> {
-    let usage = ChartUsage::scan(&[&[chart.to_owned()], &values.files[..]].concat(), &values.arguments);
-    let release = Release { cluster: if usage.may_read_cluster() { release.cluster } else { None }, ..*release };
+    let usage = ChartUsage::scan(
+        &[&[chart.to_owned()], &values.files[..]].concat(),
+        &values.arguments,
+    );
+    let release = Release {
+        cluster: if usage.may_read_cluster() {
+            release.cluster
+        } else {
+            None
+        },
+        ..*release
+    };
 
     let files = match (run_helm(chart, &release, values).await, &usage.pointer) {
         (Err(failure), Some(pointer)) => {
@@ -44,15 +54,21 @@ pub(super) async fn render_chart(
         }
         (rendered, _) => rendered?,
     };
-    let again = if usage.may_vary() { Some(run_helm(chart, &release, values).await?) } else { None };
+    let again = if usage.may_vary() {
+        Some(run_helm(chart, &release, values).await?)
+    } else {
+        None
+    };
 
     let mut warnings = vec![];
     let mut warn = |file: &Path, code, text| {
-        warnings.push(Problem { file: file.display().to_string(), ..Problem::warning(code, text) });
+        warnings.push(Problem {
+            file: file.display().to_string(),
+            ..Problem::warning(code, text)
+        });
     };
     if chart.join("crds").is_dir() {
-        let text =
-            "CustomResourceDefinitions are left out, because no task may contain them; ask an operator to apply them";
+        let text = "CustomResourceDefinitions are left out, because no task may contain them; ask an operator to apply them";
         warn(&chart.join("crds"), "crds_left_out", text);
     }
     if usage.reads_revision && release.is_upgrade {
@@ -60,21 +76,45 @@ pub(super) async fn render_chart(
                     `marea.dev/run: each-revision`";
         warn(chart, "revision_is_fixed", text);
     }
-    Ok(ProgramOutput { files, again, warnings, with_other_stand_in: None })
+    Ok(ProgramOutput {
+        files,
+        again,
+        warnings,
+        with_other_stand_in: None,
+    })
 }
 
-async fn run_helm(chart: &Path, release: &Release<'_>, values: &ChartValues) -> Result<Vec<RenderedFile>, Failure> {
+async fn run_helm(
+    chart: &Path,
+    release: &Release<'_>,
+    values: &ChartValues,
+) -> Result<Vec<RenderedFile>, Failure> {
     let mut helm = prepare_without_cluster("helm");
-    let namespace = if release.namespace.is_empty() { "default" } else { release.namespace };
-    helm.args(["template", "--skip-tests", &format!("--namespace={namespace}")]);
+    let namespace = if release.namespace.is_empty() {
+        "default"
+    } else {
+        release.namespace
+    };
+    helm.args([
+        "template",
+        "--skip-tests",
+        &format!("--namespace={namespace}"),
+    ]);
     helm.args(release.is_upgrade.then_some("--is-upgrade"));
     if let Some(cluster) = release.cluster {
         helm.args(list_cluster_options().await?);
         cluster.connect(&mut helm).await?;
     }
-    helm.args(&values.arguments).args(["--", release.name]).arg(chart);
+    helm.args(&values.arguments)
+        .args(["--", release.name])
+        .arg(chart);
 
-    match run_program(&mut helm, &format!("render the chart in {}", chart.display())).await {
+    match run_program(
+        &mut helm,
+        &format!("render the chart in {}", chart.display()),
+    )
+    .await
+    {
         Ok(output) => Ok(split_output(chart, &output)),
         Err(failure) => Err(locate_failure(chart, values, failure)),
     }
@@ -85,7 +125,10 @@ fn locate_failure(chart: &Path, values: &ChartValues, mut failure: Failure) -> F
     if let Some(name) = read_main_file(&chart.join(FILE_NAME))["name"].as_str() {
         failure = failure.map_text(|text| {
             let mut text = text.to_owned();
-            for (before, folder) in [" ", "(", "\""].iter().flat_map(|mark| [(mark, "templates"), (mark, "charts")]) {
+            for (before, folder) in [" ", "(", "\""]
+                .iter()
+                .flat_map(|mark| [(mark, "templates"), (mark, "charts")])
+            {
                 let own = format!("{before}{}/", chart.join(folder).display());
                 text = text.replace(&format!("{before}{name}/{folder}/"), &own);
             }
@@ -93,7 +136,10 @@ fn locate_failure(chart: &Path, values: &ChartValues, mut failure: Failure) -> F
         });
     }
 
-    let output = failure.message().strip_prefix(failure.summary()).unwrap_or_default();
+    let output = failure
+        .message()
+        .strip_prefix(failure.summary())
+        .unwrap_or_default();
     match find_place(output, chart, values) {
         Some(place) => {
             let summary = format!("{}: see {place}", failure.summary());
@@ -105,22 +151,38 @@ fn locate_failure(chart: &Path, values: &ChartValues, mut failure: Failure) -> F
 
 /// Returns the first file that Helm's output names, with its line. Any other word could be a secret.
 fn find_place(output: &str, chart: &Path, values: &ChartValues) -> Option<String> {
-    output.split(|c: char| c.is_whitespace() || "()\"".contains(c)).find_map(|word| {
-        let (file, rest) = word.split_once(':').unwrap_or((word, ""));
-        let path = if file.contains('/') { file.into() } else { chart.join(file) };
-        if !path.is_file() || !(path.starts_with(chart) || values.files.contains(&path)) {
-            return None;
-        }
+    output
+        .split(|c: char| c.is_whitespace() || "()\"".contains(c))
+        .find_map(|word| {
+            let (file, rest) = word.split_once(':').unwrap_or((word, ""));
+            let path = if file.contains('/') {
+                file.into()
+            } else {
+                chart.join(file)
+            };
+            if !path.is_file() || !(path.starts_with(chart) || values.files.contains(&path)) {
+                return None;
+            }
 
-        // For a template, the line after these words is one of its output.
-        let in_yaml = output.split_once("yaml: line ").map(|(_, rest)| rest);
-        let is_template = path.iter().any(|part| part == "templates");
-        let line = if is_template { rest } else { in_yaml.unwrap_or_default() };
-        Some(match line.split(':').next().and_then(|line| line.parse::<u32>().ok()) {
-            Some(line) => format!("{}:{line}", path.display()),
-            None => path.display().to_string(),
+            // For a template, the line after these words is one of its output.
+            let in_yaml = output.split_once("yaml: line ").map(|(_, rest)| rest);
+            let is_template = path.iter().any(|part| part == "templates");
+            let line = if is_template {
+                rest
+            } else {
+                in_yaml.unwrap_or_default()
+            };
+            Some(
+                match line
+                    .split(':')
+                    .next()
+                    .and_then(|line| line.parse::<u32>().ok())
+                {
+                    Some(line) => format!("{}:{line}", path.display()),
+                    None => path.display().to_string(),
+                },
+            )
         })
-    })
 }
 
 fn split_output(chart: &Path, output: &str) -> Vec<RenderedFile> {
@@ -128,7 +190,10 @@ fn split_output(chart: &Path, output: &str) -> Vec<RenderedFile> {
     for part in format!("\n{output}").split(SOURCE_MARK).skip(1) {
         let (source, document) = part.split_once('\n').unwrap_or((part, ""));
         // The first folder is the name of the chart.
-        let name = source.split_once('/').map_or(source, |(_, name)| name).trim();
+        let name = source
+            .split_once('/')
+            .map_or(source, |(_, name)| name)
+            .trim();
         // The mark has taken the line break of the last line, which belongs to a block scalar at the end.
         add_document(&mut files, name, chart.join(name), &format!("{document}\n"));
     }

@@ -83,20 +83,40 @@ impl ClusterView {
             capabilities: OnceCell::new(),
             requests: Mutex::default(),
         };
-        Self { shared: Arc::new(shared), endpoint: OnceCell::new() }
+        Self {
+            shared: Arc::new(shared),
+            endpoint: OnceCell::new(),
+        }
     }
 
     /// Gives a program the kubeconfig of the endpoint.
     pub(super) async fn connect(&self, program: &mut Command) -> Result<(), Failure> {
-        let folder = self.endpoint.get_or_try_init(|| self.start_endpoint()).await?.folder.path();
-        program.env("KUBECONFIG", folder.join("kubeconfig")).env("KUBECACHEDIR", folder.join("cache"));
+        let folder = self
+            .endpoint
+            .get_or_try_init(|| self.start_endpoint())
+            .await?
+            .folder
+            .path();
+        program
+            .env("KUBECONFIG", folder.join("kubeconfig"))
+            .env("KUBECACHEDIR", folder.join("cache"));
         Ok(())
     }
 
     async fn start_endpoint(&self) -> Result<Endpoint, Failure> {
-        let no_port = |error| Failure::failed(format!("cannot open a port on loopback for Helm's `lookup`: {error}"));
-        let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).await.map_err(no_port)?;
-        let address = format!("http://{}/{}", listener.local_addr().map_err(no_port)?, self.shared.key);
+        let no_port = |error| {
+            Failure::failed(format!(
+                "cannot open a port on loopback for Helm's `lookup`: {error}"
+            ))
+        };
+        let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0))
+            .await
+            .map_err(no_port)?;
+        let address = format!(
+            "http://{}/{}",
+            listener.local_addr().map_err(no_port)?,
+            self.shared.key
+        );
 
         let kubeconfig = json!({
             "apiVersion": "v1", "kind": "Config", "current-context": "marea",
@@ -108,9 +128,19 @@ impl ClusterView {
         write_temporary_file(&file, kubeconfig.to_string().as_bytes())?;
 
         let mut server = JoinSet::new();
-        server
-            .spawn(axum::serve(listener, Router::new().fallback(answer).with_state(self.shared.clone())).into_future());
-        Ok(Endpoint { folder, _server: server })
+        server.spawn(
+            axum::serve(
+                listener,
+                Router::new()
+                    .fallback(answer)
+                    .with_state(self.shared.clone()),
+            )
+            .into_future(),
+        );
+        Ok(Endpoint {
+            folder,
+            _server: server,
+        })
     }
 
     /// Gives the next rendering another stand-in for the values of Secrets. Returns false if the last one has got none.
@@ -118,7 +148,10 @@ impl ClusterView {
         let mut requests = self.shared.requests.lock();
         requests.stand_in_number += 1;
 
-        let mut answers = requests.looked_up.iter().filter_map(|request| requests.answers.get(request));
+        let mut answers = requests
+            .looked_up
+            .iter()
+            .filter_map(|request| requests.answers.get(request));
         answers.any(|answer| answer.kept_keys.is_some())
     }
 
@@ -127,7 +160,13 @@ impl ClusterView {
     /// # Errors
     /// If the server has not answered a request. Helm may have gone on without it.
     pub(super) fn take_lookups(&self) -> Result<Lookups, Failure> {
-        let Shared { namespace, key, stand_in, requests, .. } = &*self.shared;
+        let Shared {
+            namespace,
+            key,
+            stand_in,
+            requests,
+            ..
+        } = &*self.shared;
         let mut requests = requests.lock();
         if let Some(failure) = requests.failure.take() {
             return Err(failure);
@@ -136,12 +175,25 @@ impl ClusterView {
         let looked_up = std::mem::take(&mut requests.looked_up);
         let mut answers = requests.answers.clone();
         answers.retain(|request, _| looked_up.contains(request));
-        Ok(Lookups { answers, namespace: namespace.clone(), stand_in: stand_in.clone(), key: key.clone() })
+        Ok(Lookups {
+            answers,
+            namespace: namespace.clone(),
+            stand_in: stand_in.clone(),
+            key: key.clone(),
+        })
     }
 }
 
-async fn answer(State(shared): State<Arc<Shared>>, method: Method, uri: Uri) -> (StatusCode, Json<Value>) {
-    let (key, path) = uri.path().trim_start_matches('/').split_once('/').unwrap_or_default();
+async fn answer(
+    State(shared): State<Arc<Shared>>,
+    method: Method,
+    uri: Uri,
+) -> (StatusCode, Json<Value>) {
+    let (key, path) = uri
+        .path()
+        .trim_start_matches('/')
+        .split_once('/')
+        .unwrap_or_default();
     let found = if !bool::from(key.as_bytes().ct_eq(shared.key.as_bytes())) {
         Err(StatusCode::FORBIDDEN)
     } else if method != Method::GET {
@@ -166,7 +218,10 @@ impl Shared {
     async fn read_document(&self, path: &str) -> Result<Option<Value>, Failure> {
         let capabilities = self
             .capabilities
-            .get_or_try_init(|| self.client.get_capabilities(&self.task, self.target.as_deref()))
+            .get_or_try_init(|| {
+                self.client
+                    .get_capabilities(&self.task, self.target.as_deref())
+            })
             .await?;
 
         match find_route(path, capabilities) {
@@ -201,8 +256,14 @@ impl Shared {
             }
         }
 
-        let answer = self.client.look_up(&self.task, self.target.as_deref(), request).await?;
-        self.requests.lock().answers.insert(request.clone(), answer.clone());
+        let answer = self
+            .client
+            .look_up(&self.task, self.target.as_deref(), request)
+            .await?;
+        self.requests
+            .lock()
+            .answers
+            .insert(request.clone(), answer.clone());
         Ok(answer)
     }
 }

@@ -15,7 +15,12 @@ use crate::{
 };
 
 /// Files that list dependencies. Charts of Helm 2 have the last two.
-pub const FILE_NAMES: [&str; 4] = [chart::FILE_NAME, "Chart.lock", "requirements.yaml", "requirements.lock"];
+pub const FILE_NAMES: [&str; 4] = [
+    chart::FILE_NAME,
+    "Chart.lock",
+    "requirements.yaml",
+    "requirements.lock",
+];
 
 /// Another chart that a chart needs.
 pub struct Dependency {
@@ -37,8 +42,14 @@ impl Dependency {
         }
 
         let stem = subchart.file_stem().unwrap_or_default().to_string_lossy();
-        let Some(version) = stem.strip_prefix(&format!("{}-", self.name)) else { return stem == self.name };
-        let major = version.trim_start_matches('v').split('.').next().unwrap_or_default();
+        let Some(version) = stem.strip_prefix(&format!("{}-", self.name)) else {
+            return stem == self.name;
+        };
+        let major = version
+            .trim_start_matches('v')
+            .split('.')
+            .next()
+            .unwrap_or_default();
         major.parse::<u64>().is_ok()
     }
 }
@@ -49,14 +60,19 @@ impl Dependency {
 /// If one of these files is not valid YAML.
 pub fn read_dependencies(folder: &Path) -> Result<Vec<Dependency>, Failure> {
     let mut found = vec![];
-    for file in FILE_NAMES.iter().map(|name| folder.join(name)).filter(|file| file.is_file()) {
+    for file in FILE_NAMES
+        .iter()
+        .map(|name| folder.join(name))
+        .filter(|file| file.is_file())
+    {
         for document in read_documents(&file)? {
             for entry in find_items(&document, "dependencies") {
                 let name = find_texts(entry, "name").concat();
                 let repositories = find_texts(entry, "repository").into_iter();
-                found.extend(
-                    repositories.map(|address| Dependency { name: name.clone(), repository: address.to_owned() }),
-                );
+                found.extend(repositories.map(|address| Dependency {
+                    name: name.clone(),
+                    repository: address.to_owned(),
+                }));
             }
         }
     }
@@ -65,8 +81,14 @@ pub fn read_dependencies(folder: &Path) -> Result<Vec<Dependency>, Failure> {
 
 /// Returns the archives and folders in the folder `charts` of a chart.
 pub fn list_subcharts(folder: &Path) -> Vec<PathBuf> {
-    let entries = fs::read_dir(folder.join("charts")).into_iter().flatten().flatten();
-    let mut subcharts: Vec<_> = entries.map(|entry| entry.path()).filter(|path| chart::is_chart(path)).collect();
+    let entries = fs::read_dir(folder.join("charts"))
+        .into_iter()
+        .flatten()
+        .flatten();
+    let mut subcharts: Vec<_> = entries
+        .map(|entry| entry.path())
+        .filter(|path| chart::is_chart(path))
+        .collect();
     subcharts.sort();
     subcharts
 }
@@ -76,46 +98,86 @@ pub async fn build_dependencies(folder: &Path) -> CommandResult {
     let own = list_subcharts(folder);
     let mut dependencies = read_dependencies(folder)?;
     dependencies.retain(|dependency| !dependency.repository.is_empty());
-    let is_missing = |dependency: &Dependency| !own.iter().any(|subchart| dependency.is_provided_by(subchart));
+    let is_missing = |dependency: &Dependency| {
+        !own.iter()
+            .any(|subchart| dependency.is_provided_by(subchart))
+    };
     if !dependencies.iter().any(is_missing) {
         return Ok(());
     }
 
     // Helm deletes the archives that it has not downloaded.
-    let archives = own.iter().filter(|subchart| subchart.is_file()).map(|path| Ok((path, fs::read(path)?)));
-    let archives = archives.collect::<std::io::Result<Vec<_>>>().map_err(describe_file_error)?;
+    let archives = own
+        .iter()
+        .filter(|subchart| subchart.is_file())
+        .map(|path| Ok((path, fs::read(path)?)));
+    let archives = archives
+        .collect::<std::io::Result<Vec<_>>>()
+        .map_err(describe_file_error)?;
 
     let settings = create_private_folder()?;
     let config = settings.path().join("repositories.yaml");
-    write_temporary_file(&config, list_repositories(&dependencies).await?.to_string().as_bytes())?;
+    write_temporary_file(
+        &config,
+        list_repositories(&dependencies)
+            .await?
+            .to_string()
+            .as_bytes(),
+    )?;
     let mut helm = prepare_without_cluster("helm");
-    helm.args(["dependency", "build", "--repository-config"]).arg(&config);
-    helm.arg("--repository-cache").arg(settings.path()).arg("--").arg(folder);
-    run_program(&mut helm, &format!("get the dependencies of the chart in {}", folder.display())).await?;
+    helm.args(["dependency", "build", "--repository-config"])
+        .arg(&config);
+    helm.arg("--repository-cache")
+        .arg(settings.path())
+        .arg("--")
+        .arg(folder);
+    run_program(
+        &mut helm,
+        &format!("get the dependencies of the chart in {}", folder.display()),
+    )
+    .await?;
 
-    for added in list_subcharts(folder).iter().filter(|subchart| !own.contains(subchart)) {
-        if dependencies.iter().any(|dependency| dependency.is_provided_by(added) && !is_missing(dependency)) {
+    for added in list_subcharts(folder)
+        .iter()
+        .filter(|subchart| !own.contains(subchart))
+    {
+        if dependencies
+            .iter()
+            .any(|dependency| dependency.is_provided_by(added) && !is_missing(dependency))
+        {
             fs::remove_file(added).map_err(describe_file_error)?;
         }
     }
-    archives.iter().try_for_each(|(path, content)| write_temporary_file(path, content))
+    archives
+        .iter()
+        .try_for_each(|(path, content)| write_temporary_file(path, content))
 }
 
 /// Returns a configuration with the repositories of these dependencies, and with the user's logins for them.
 async fn list_repositories(dependencies: &[Dependency]) -> Result<Value, Failure> {
     let mut helm = prepare_without_cluster("helm");
-    let file = run_program(helm.args(["env", "HELM_REPOSITORY_CONFIG"]), "get the dependencies of a chart").await?;
+    let file = run_program(
+        helm.args(["env", "HELM_REPOSITORY_CONFIG"]),
+        "get the dependencies of a chart",
+    )
+    .await?;
     let config = read_main_file(Path::new(file.trim()));
     let known = find_items(&config, "repositories");
 
     let mut entries = vec![];
-    for address in dependencies.iter().map(|dependency| dependency.repository.trim_end_matches('/')) {
+    for address in dependencies
+        .iter()
+        .map(|dependency| dependency.repository.trim_end_matches('/'))
+    {
         let alias = address.strip_prefix('@').or(address.strip_prefix("alias:"));
         let is_meant = |entry: &Value| {
             entry["url"].as_str().map(|url| url.trim_end_matches('/')) == Some(address)
                 || (alias.is_some() && entry["name"].as_str() == alias)
         };
-        if entries.iter().any(is_meant) || address.starts_with("file://") || address.starts_with("oci://") {
+        if entries.iter().any(is_meant)
+            || address.starts_with("file://")
+            || address.starts_with("oci://")
+        {
             continue;
         }
 

@@ -45,11 +45,17 @@ pub(super) fn prepare_without_cluster(program: &str) -> Command {
 pub(super) async fn list_cluster_options() -> Result<Vec<&'static str>, Failure> {
     let version = *VERSION.get_or_try_init(read_version).await?;
     if version < (3, 17) {
-        return Err(Failure::usage("`lookup` and `.Capabilities` need Helm 3.17 or later; update helm"));
+        return Err(Failure::usage(
+            "`lookup` and `.Capabilities` need Helm 3.17 or later; update helm",
+        ));
     }
 
     // Without the last one, an installation stops at objects that exist. Their owners are the server's business.
-    let mut options = vec!["--dry-run=server", "--disable-openapi-validation", "--take-ownership"];
+    let mut options = vec![
+        "--dry-run=server",
+        "--disable-openapi-validation",
+        "--take-ownership",
+    ];
     if version < (4, 0) {
         // Otherwise `.Capabilities` has every API that Helm knows, even those that the cluster no longer serves.
         options.push("--validate");
@@ -58,8 +64,17 @@ pub(super) async fn list_cluster_options() -> Result<Vec<&'static str>, Failure>
 }
 
 async fn read_version() -> Result<(u32, u32), Failure> {
-    let text = run_program(prepare_without_cluster("helm").args(["version", "--short"]), "render a chart").await?;
+    let text = run_program(
+        prepare_without_cluster("helm").args(["version", "--short"]),
+        "render a chart",
+    )
+    .await?;
 
-    let mut numbers = text.split(|c: char| !c.is_ascii_digit()).filter_map(|number| number.parse().ok());
-    numbers.next().zip(numbers.next()).ok_or_else(|| Failure::usage("`helm version --short` prints no version"))
+    let mut numbers = text
+        .split(|c: char| !c.is_ascii_digit())
+        .filter_map(|number| number.parse().ok());
+    numbers
+        .next()
+        .zip(numbers.next())
+        .ok_or_else(|| Failure::usage("`helm version --short` prints no version"))
 }

@@ -60,47 +60,86 @@ impl References {
         let mut parts = vec![document];
         parts.extend(PART_FIELDS.iter().flat_map(|key| find_items(document, key)));
         for part in &parts {
-            self.paths.extend(PATH_FIELDS.iter().flat_map(|key| find_texts(part, key)).map(str::to_owned));
+            self.paths.extend(
+                PATH_FIELDS
+                    .iter()
+                    .flat_map(|key| find_texts(part, key))
+                    .map(str::to_owned),
+            );
             // A key may come before the path.
             let files = find_texts(part, "files").into_iter();
-            self.paths.extend(files.map(|file| file.split_once('=').map_or(file, |(_, path)| path).to_owned()));
+            self.paths.extend(files.map(|file| {
+                file.split_once('=')
+                    .map_or(file, |(_, path)| path)
+                    .to_owned()
+            }));
         }
-        self.plugins.extend(PLUGIN_FIELDS.iter().flat_map(|key| find_texts(document, key)).map(str::to_owned));
+        self.plugins.extend(
+            PLUGIN_FIELDS
+                .iter()
+                .flat_map(|key| find_texts(document, key))
+                .map(str::to_owned),
+        );
 
-        let mut homes: Vec<_> = parts.iter().flat_map(|part| find_texts(part, "chartHome")).collect();
+        let mut homes: Vec<_> = parts
+            .iter()
+            .flat_map(|part| find_texts(part, "chartHome"))
+            .collect();
         homes.retain(|home| !home.is_empty());
         if homes.is_empty() {
             homes.push("charts");
         }
-        let mut charts =
-            [find_items(document, "helmCharts"), find_items(document, "helmChartInflationGenerator")].concat();
+        let mut charts = [
+            find_items(document, "helmCharts"),
+            find_items(document, "helmChartInflationGenerator"),
+        ]
+        .concat();
         if find_texts(document, "kind").contains(&"HelmChartInflationGenerator") {
             charts.push(document);
         }
         for chart in charts {
             for name in [find_texts(chart, "name"), find_texts(chart, "chartName")].concat() {
-                let versions = [find_texts(chart, "version"), find_texts(chart, "chartVersion")].concat();
+                let versions = [
+                    find_texts(chart, "version"),
+                    find_texts(chart, "chartVersion"),
+                ]
+                .concat();
                 let mut folders = vec![name.to_owned()];
-                folders.extend(versions.iter().map(|version| format!("{name}-{version}/{name}")));
-                self.charts
-                    .extend(homes.iter().flat_map(|home| folders.iter().map(move |folder| format!("{home}/{folder}"))));
+                folders.extend(
+                    versions
+                        .iter()
+                        .map(|version| format!("{name}-{version}/{name}")),
+                );
+                self.charts.extend(
+                    homes.iter().flat_map(|home| {
+                        folders.iter().map(move |folder| format!("{home}/{folder}"))
+                    }),
+                );
             }
         }
     }
 }
 
 pub(super) fn find_main_file(folder: &Path) -> Option<PathBuf> {
-    FILE_NAMES.iter().map(|name| folder.join(name)).find(|path| path.is_file())
+    FILE_NAMES
+        .iter()
+        .map(|name| folder.join(name))
+        .find(|path| path.is_file())
 }
 
 /// Adds the files and folders on this computer that an overlay builds on.
 pub(super) fn add_local_inputs(folder: &Path, found: &mut Vec<PathBuf>) {
-    let Some(main_file) = find_main_file(folder) else { return };
+    let Some(main_file) = find_main_file(folder) else {
+        return;
+    };
     let mut references = References::default();
     references.add_document(&read_main_file(&main_file));
 
     let entries = [references.paths, references.plugins, references.charts].concat();
-    for path in entries.iter().filter_map(|entry| folder.join(entry).canonicalize().ok()) {
+    for path in entries
+        .iter()
+        .filter_map(|entry| folder.join(entry).canonicalize().ok())
+    {
         if !found.contains(&path) {
             found.push(path.clone());
             add_local_inputs(&path, found);

@@ -9,8 +9,20 @@ use walkdir::WalkDir;
 use super::chart;
 
 /// Beginnings of the names of all template functions whose results vary.
-const VARYING_FUNCTIONS: [&str; 12] =
-    ["rand", "gen", "uuid", "now", "ago", "date", "shuffle", "htpasswd", "bcrypt", "encryptAES", "keys", "getHost"];
+const VARYING_FUNCTIONS: [&str; 12] = [
+    "rand",
+    "gen",
+    "uuid",
+    "now",
+    "ago",
+    "date",
+    "shuffle",
+    "htpasswd",
+    "bcrypt",
+    "encryptAES",
+    "keys",
+    "getHost",
+];
 
 /// Features that the files of a chart name.
 #[derive(Debug, Default)]
@@ -35,8 +47,10 @@ impl ChartUsage {
         options.iter().for_each(|option| usage.add_text(option));
 
         for path in paths {
-            for entry in
-                WalkDir::new(path).follow_links(true).into_iter().filter_entry(|entry| entry.file_name() != ".git")
+            for entry in WalkDir::new(path)
+                .follow_links(true)
+                .into_iter()
+                .filter_entry(|entry| entry.file_name() != ".git")
             {
                 match entry {
                     Ok(entry) if entry.file_type().is_dir() => {}
@@ -71,7 +85,11 @@ impl ChartUsage {
 
         let mut words = text.split(|c: char| !c.is_ascii_alphanumeric() && c != '.');
         self.looks_up |= words.clone().any(|word| word == "lookup");
-        self.varies |= words.any(|word| VARYING_FUNCTIONS.iter().any(|start| word.starts_with(start)));
+        self.varies |= words.any(|word| {
+            VARYING_FUNCTIONS
+                .iter()
+                .any(|start| word.starts_with(start))
+        });
         self.reads_capabilities |= text.contains("Capabilities");
         self.reads_files |= text.contains("Files");
         self.reads_revision |= text.contains("Release.Revision");

@@ -39,10 +39,11 @@ impl ChartValues {
         root: Option<&Path>,
     ) -> Result<Self, Failure> {
         let whole = chart.canonicalize().unwrap_or_default();
-        let locate = |file: &Path| match (file.strip_prefix("/"), root.or_else(|| find_root(&whole))) {
-            (Ok(inner), Some(root)) => root.join(inner),
-            _ => chart.join(file),
-        };
+        let locate =
+            |file: &Path| match (file.strip_prefix("/"), root.or_else(|| find_root(&whole))) {
+                (Ok(inner), Some(root)) => root.join(inner),
+                _ => chart.join(file),
+            };
 
         let mut values = Self::default();
         for file in settings.value_files.iter().map(|file| locate(file)) {
@@ -51,23 +52,49 @@ impl ChartValues {
             }
         }
         if !settings.values.is_empty() {
-            let file = values.folder.insert(create_private_folder()?).path().join("values-of-the-application.yaml");
+            let file = values
+                .folder
+                .insert(create_private_folder()?)
+                .path()
+                .join("values-of-the-application.yaml");
             write_temporary_file(&file, settings.values.as_bytes())?;
             values.add_file(file);
         }
-        options.values.iter().for_each(|file| values.add_file(file.clone()));
-        values.files.iter().chain([&chart.join("values.yaml")]).try_for_each(|file| refuse_stand_in(file))?;
+        options
+            .values
+            .iter()
+            .for_each(|file| values.add_file(file.clone()));
+        values
+            .files
+            .iter()
+            .chain([&chart.join("values.yaml")])
+            .try_for_each(|file| refuse_stand_in(file))?;
 
         // Helm applies --set-string after --set, whatever their order.
         let is_replaced = |parameter: &String| {
             let key = parameter.split('=').nth(1).unwrap_or_default();
-            options.set.iter().flat_map(|pairs| pairs.split(',')).any(|pair| pair.split('=').next() == Some(key))
+            options
+                .set
+                .iter()
+                .flat_map(|pairs| pairs.split(','))
+                .any(|pair| pair.split('=').next() == Some(key))
         };
-        values.arguments.extend(settings.parameters.iter().filter(|parameter| !is_replaced(parameter)).cloned());
-        values.arguments.extend(options.set.iter().map(|pair| format!("--set={pair}")));
+        values.arguments.extend(
+            settings
+                .parameters
+                .iter()
+                .filter(|parameter| !is_replaced(parameter))
+                .cloned(),
+        );
+        values
+            .arguments
+            .extend(options.set.iter().map(|pair| format!("--set={pair}")));
         for (key, file) in &settings.file_parameters {
             let file = locate(file);
-            let escaped = file.to_string_lossy().replace('\\', "\\\\").replace(',', "\\,");
+            let escaped = file
+                .to_string_lossy()
+                .replace('\\', "\\\\")
+                .replace(',', "\\,");
             values.arguments.push(format!("--set-file={key}={escaped}"));
             values.files.push(file);
         }
@@ -76,7 +103,10 @@ impl ChartValues {
 
     fn add_file(&mut self, file: PathBuf) {
         // Helm reads the option as a row of CSV.
-        self.arguments.push(format!("--values=\"{}\"", file.to_string_lossy().replace('"', "\"\"")));
+        self.arguments.push(format!(
+            "--values=\"{}\"",
+            file.to_string_lossy().replace('"', "\"\"")
+        ));
         self.files.push(file);
     }
 }
@@ -84,23 +114,35 @@ impl ChartValues {
 /// The server only sees a stand-in that a template copies. One that it hashes or tests would go unnoticed.
 fn refuse_stand_in(file: &Path) -> Result<(), Failure> {
     // Reading a pipe would empty it.
-    let bytes = if file.is_file() { fs::read(file).unwrap_or_default() } else { vec![] };
+    let bytes = if file.is_file() {
+        fs::read(file).unwrap_or_default()
+    } else {
+        vec![]
+    };
     let text = String::from_utf8_lossy(&bytes);
 
     // Values may contain a whole encrypted file for the pods, whose keys are then indented.
-    let is_whole_file = text.lines().any(|line| line.starts_with("sops:") || line.starts_with("\t\"sops\":"));
+    let is_whole_file = text
+        .lines()
+        .any(|line| line.starts_with("sops:") || line.starts_with("\t\"sops\":"));
     match StandIn::find(&bytes) {
-        Some(stand_in) if stand_in != StandIn::Sops || is_whole_file => {
-            Err(Failure::failed(format!("{} {}", file.display(), stand_in.describe())))
-        }
+        Some(stand_in) if stand_in != StandIn::Sops || is_whole_file => Err(Failure::failed(
+            format!("{} {}", file.display(), stand_in.describe()),
+        )),
         _ => Ok(()),
     }
 }
 
 /// Returns a warning for each file of Argo CD that changes the values of a chart.
 pub(super) fn describe_overrides(chart: &Path, name: &str) -> impl Iterator<Item = Problem> {
-    list_override_files(chart, name).into_iter().filter(|file| file.is_file()).map(|file| Problem {
-        file: file.display().to_string(),
-        ..Problem::warning("values_overridden", "this file overrides values of the chart, as it does in Argo CD")
-    })
+    list_override_files(chart, name)
+        .into_iter()
+        .filter(|file| file.is_file())
+        .map(|file| Problem {
+            file: file.display().to_string(),
+            ..Problem::warning(
+                "values_overridden",
+                "this file overrides values of the chart, as it does in Argo CD",
+            )
+        })
 }

@@ -14,8 +14,15 @@ pub(super) struct Variation(Vec<(PathBuf, Value)>);
 
 impl Variation {
     /// Gives each setting in `files` that differs from the one in `again` an annotation with the differing keys.
-    pub(super) fn mark_generated(files: &mut [RenderedFile], again: &[RenderedFile], lookups: &Lookups) -> Self {
-        let others: Vec<_> = again.iter().flat_map(|file| parse_documents(&file.content)).collect();
+    pub(super) fn mark_generated(
+        files: &mut [RenderedFile],
+        again: &[RenderedFile],
+        lookups: &Lookups,
+    ) -> Self {
+        let others: Vec<_> = again
+            .iter()
+            .flat_map(|file| parse_documents(&file.content))
+            .collect();
         let mut varying = vec![];
 
         for file in files {
@@ -26,7 +33,12 @@ impl Variation {
                     continue;
                 }
                 let keys = list_generated_keys(object, &others);
-                if !keys.is_empty() && matches!(object["metadata"]["annotations"], Value::Null | Value::Object(_)) {
+                if !keys.is_empty()
+                    && matches!(
+                        object["metadata"]["annotations"],
+                        Value::Null | Value::Object(_)
+                    )
+                {
                     object["metadata"]["annotations"][GENERATED] = keys.join(",").into();
                     // No revert may apply a stand-in, even if the mark has left the cluster by then.
                     if lookups.has_stand_in(object) {
@@ -39,8 +51,11 @@ impl Variation {
 
             // The check refuses a file that is not complete.
             if is_marked && parsed.is_complete {
-                file.content =
-                    parsed.objects.iter().map(|object| format!("---\n{}", manifests::to_yaml(object))).collect();
+                file.content = parsed
+                    .objects
+                    .iter()
+                    .map(|object| format!("---\n{}", manifests::to_yaml(object)))
+                    .collect();
             }
         }
         Self(varying)
@@ -53,11 +68,20 @@ impl Variation {
     /// Leaves out the settings that the chart will find again, and the objects that may have their checksums.
     pub(super) fn list_warnings(&self, lookups: &Lookups) -> Vec<Problem> {
         let keeps_values = self.0.iter().any(|(_, object)| lookups.will_keep(object));
-        let is_lasting = |object: &Value| if is_setting(object) { !lookups.will_keep(object) } else { !keeps_values };
+        let is_lasting = |object: &Value| {
+            if is_setting(object) {
+                !lookups.will_keep(object)
+            } else {
+                !keeps_values
+            }
+        };
 
         let lasting = self.0.iter().filter(|(_, object)| is_lasting(object));
         lasting
-            .map(|(template, object)| Problem { file: template.display().to_string(), ..describe_object(object) })
+            .map(|(template, object)| Problem {
+                file: template.display().to_string(),
+                ..describe_object(object)
+            })
             .collect()
     }
 }
@@ -69,9 +93,13 @@ fn is_setting(object: &Value) -> bool {
 fn list_generated_keys(object: &Value, others: &[Value]) -> Vec<String> {
     let is_same = |other: &&Value| {
         other["kind"] == object["kind"]
-            && ["name", "namespace"].iter().all(|key| other["metadata"][key] == object["metadata"][key])
+            && ["name", "namespace"]
+                .iter()
+                .all(|key| other["metadata"][key] == object["metadata"][key])
     };
-    let Some(other) = others.iter().find(is_same) else { return vec![] };
+    let Some(other) = others.iter().find(is_same) else {
+        return vec![];
+    };
     if !is_setting(object) || !object["metadata"].is_object() {
         return vec![];
     }
@@ -79,13 +107,18 @@ fn list_generated_keys(object: &Value, others: &[Value]) -> Vec<String> {
     let mut keys = vec![];
     for map in ["data", "stringData", "binaryData"] {
         let values = object[map].as_object().into_iter().flatten();
-        keys.extend(values.filter(|(key, value)| other[map][key] != **value).map(|(key, _)| key.clone()));
+        keys.extend(
+            values
+                .filter(|(key, value)| other[map][key] != **value)
+                .map(|(key, _)| key.clone()),
+        );
     }
     keys
 }
 
 fn describe_object(object: &Value) -> Problem {
-    let [kind, name] = [&object["kind"], &object["metadata"]["name"]].map(|text| text.as_str().unwrap_or_default());
+    let [kind, name] = [&object["kind"], &object["metadata"]["name"]]
+        .map(|text| text.as_str().unwrap_or_default());
     let problem = match kind {
         "Secret" => Problem::warning(
             "secret_varies",

@@ -15,8 +15,14 @@ use crate::options::ExplainOptions;
 
 pub async fn run(client: &Client, options: &ExplainOptions, ui: &mut Ui) -> CommandResult {
     let since = duration::format(options.since);
-    let rule = client.scaling_rule(&options.rule).await.map_err(rule_failure)?;
-    let mut decisions = client.scaling_decisions(&rule.name, &since).await.map_err(rule_failure)?;
+    let rule = client
+        .scaling_rule(&options.rule)
+        .await
+        .map_err(rule_failure)?;
+    let mut decisions = client
+        .scaling_decisions(&rule.name, &since)
+        .await
+        .map_err(rule_failure)?;
     decisions.truncate(options.limit);
     if ui.print_json_or_yaml(&json!({ "rule": rule, "decisions": decisions }))? {
         return Ok(());
@@ -30,7 +36,10 @@ pub async fn run(client: &Client, options: &ExplainOptions, ui: &mut Ui) -> Comm
         return Ok(ui.print_line(format_args!("no decisions in the last {since}"))?);
     }
     // The latest decision comes last, where a terminal shows it.
-    decisions.iter().rev().try_for_each(|decision| print_decision(decision, ui))
+    decisions
+        .iter()
+        .rev()
+        .try_for_each(|decision| print_decision(decision, ui))
 }
 
 fn print_rule(rule: &RuleStatus, ui: &mut Ui) -> CommandResult {
@@ -39,8 +48,17 @@ fn print_rule(rule: &RuleStatus, ui: &mut Ui) -> CommandResult {
     ui.print_line(format_args!("rule      {}", rule.name))?;
     ui.print_line(format_args!("workload  {}", rule.workload))?;
     ui.print_line(format_args!("state     {condition}"))?;
-    ui.print_line(format_args!("replicas  {}, limits {} to {}", format_replicas(rule), limits.min, limits.max))?;
-    for answer in rule.last_decision.iter().flat_map(|recorded| &recorded.decision.metrics) {
+    ui.print_line(format_args!(
+        "replicas  {}, limits {} to {}",
+        format_replicas(rule),
+        limits.min,
+        limits.max
+    ))?;
+    for answer in rule
+        .last_decision
+        .iter()
+        .flat_map(|recorded| &recorded.decision.metrics)
+    {
         let text = escape_controls(&answer.describe());
         ui.print_line(format_args!("metric    {text}"))?;
     }
@@ -55,6 +73,10 @@ fn print_rule(rule: &RuleStatus, ui: &mut Ui) -> CommandResult {
 fn print_decision(recorded: &RecordedDecision, ui: &mut Ui) -> CommandResult {
     let time = ui.paint(Tone::Dim, recorded.at.strftime("%Y-%m-%d %H:%M:%S UTC"));
     let decision = escape_controls(&recorded.decision.to_string());
-    let note = if recorded.applied { "" } else { " (observed, not applied)" };
+    let note = if recorded.applied {
+        ""
+    } else {
+        " (observed, not applied)"
+    };
     Ok(ui.print_line(format_args!("{time}  {decision}{note}"))?)
 }

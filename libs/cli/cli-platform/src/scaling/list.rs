@@ -19,7 +19,10 @@ pub async fn run(client: &Client, ui: &mut Ui) -> CommandResult {
         return Ok(());
     }
     if ui.format == OutputFormat::Name {
-        return Ok(all.rules.iter().try_for_each(|rule| ui.print_line(&rule.name))?);
+        return Ok(all
+            .rules
+            .iter()
+            .try_for_each(|rule| ui.print_line(&rule.name))?);
     }
     if all.rules.is_empty() {
         ui.print_line("no scaling rules")?;
@@ -51,7 +54,10 @@ fn rule_table(rules: &[RuleStatus], wide: bool) -> Table {
             describe_reason(rule).into(),
         ];
         if wide {
-            let decided = rule.last_decision.as_ref().map_or("-".to_owned(), |last| format_age(last.at, now));
+            let decided = rule
+                .last_decision
+                .as_ref()
+                .map_or("-".to_owned(), |last| format_age(last.at, now));
             row.insert(5, decided.into());
         }
         table.row(row);
@@ -61,6 +67,9 @@ fn rule_table(rules: &[RuleStatus], wide: bool) -> Table {
 
 /// Returns why the rule is not applied, or the reason for its last decision.
 fn describe_reason(rule: &RuleStatus) -> &str {
-    let last = rule.last_decision.as_ref().map(|recorded| recorded.decision.reason.text.as_str());
+    let last = rule
+        .last_decision
+        .as_ref()
+        .map(|recorded| recorded.decision.reason.text.as_str());
     rule.problem.as_deref().or(last).unwrap_or("-")
 }

@@ -34,18 +34,32 @@ impl DefaultName {
         }
         // Resolves `.` and `..`, which have no names.
         let whole = only.canonicalize().ok()?;
-        let name = if whole.is_dir() { whole.file_name() } else { whole.file_stem() };
+        let name = if whole.is_dir() {
+            whole.file_name()
+        } else {
+            whole.file_stem()
+        };
         Self::from_text(&name?.to_string_lossy())
     }
 
     fn from_text(text: &str) -> Option<Self> {
         let plain = remove_accents(text);
         let Some(name) = TaskName::from_text(&plain) else {
-            return name_without_letters(&plain).map(|name| Self { name, incomplete_form_of: None });
+            return name_without_letters(&plain).map(|name| Self {
+                name,
+                incomplete_form_of: None,
+            });
         };
-        let count = |text: &str| text.chars().filter(|character| character.is_alphanumeric()).count();
+        let count = |text: &str| {
+            text.chars()
+                .filter(|character| character.is_alphanumeric())
+                .count()
+        };
         let is_complete = count(name.as_str()) == count(&plain);
-        Some(Self { name, incomplete_form_of: (!is_complete).then(|| text.to_owned()) })
+        Some(Self {
+            name,
+            incomplete_form_of: (!is_complete).then(|| text.to_owned()),
+        })
     }
 }
 
@@ -64,8 +78,13 @@ fn name_without_letters(text: &str) -> Option<TaskName> {
 fn remove_accents(text: &str) -> String {
     // The decomposed spelling is the longest, because each accent is a character of its own.
     let spellings = other_spellings(text).into_iter().chain([text.to_owned()]);
-    let decomposed = spellings.max_by_key(|spelling| spelling.chars().count()).unwrap_or_default();
-    let plain: String = decomposed.chars().filter(|character| !COMBINING_ACCENTS.contains(character)).collect();
+    let decomposed = spellings
+        .max_by_key(|spelling| spelling.chars().count())
+        .unwrap_or_default();
+    let plain: String = decomposed
+        .chars()
+        .filter(|character| !COMBINING_ACCENTS.contains(character))
+        .collect();
     // Composes letters of other scripts again, so that both spellings of a folder give the same name.
     normalized(&plain).into_owned()
 }

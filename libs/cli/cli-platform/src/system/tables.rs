@@ -10,8 +10,8 @@ use system_report::{
     api::{BallotFlow, Flow, FlowFinding, FlowOrigin, RuleFlow, ServiceFlow, ServiceScaling},
     parts::DEAD_LETTERS,
     wording::{
-        NO_FINDINGS, UNKNOWN, describe_origin, describe_problem, describe_store, format_p99, format_rate, format_value,
-        name_work,
+        NO_FINDINGS, UNKNOWN, describe_origin, describe_problem, describe_store, format_p99,
+        format_rate, format_value, name_work,
     },
 };
 
@@ -32,8 +32,14 @@ pub fn build_sections(flow: &Flow) -> Vec<Table> {
     }
     sections.push(list_stores(flow));
 
-    let measured = flow.measured.map(|at| format!(" Measured at {}.", format_time(at))).unwrap_or_default();
-    sections.push(build_paragraph(Tone::Dim, &(describe_origin(flow.source) + &measured)));
+    let measured = flow
+        .measured
+        .map(|at| format!(" Measured at {}.", format_time(at)))
+        .unwrap_or_default();
+    sections.push(build_paragraph(
+        Tone::Dim,
+        &(describe_origin(flow.source) + &measured),
+    ));
     sections
 }
 
@@ -51,7 +57,11 @@ fn list_findings(findings: &[FlowFinding]) -> Table {
 
     let mut table = Table::continued();
     for finding in findings {
-        let severity = if finding.critical { "critical" } else { "warning" };
+        let severity = if finding.critical {
+            "critical"
+        } else {
+            "warning"
+        };
         let text = format!("{}. See {}", finding.text, finding.runbook);
         table.row(vec![cell(choose_tone(finding), severity), text.into()]);
     }
@@ -71,7 +81,9 @@ fn list_services(flow: &Flow) -> Table {
         let mut row = vec![
             cell(find_tone(flow, &service.name), &service.name),
             show_figure(format_replicas(service)),
-            show_figure(work.map(|rate| format!("{} {}/s", format_value(rate), name_work(service)))),
+            show_figure(
+                work.map(|rate| format!("{} {}/s", format_value(rate), name_work(service))),
+            ),
             show_figure(service.errors_per_second.map(format_rate)),
             show_figure(format_p99(service.p99_seconds, work)),
         ];
@@ -95,9 +107,15 @@ fn format_replicas(service: &ServiceFlow) -> Option<String> {
 /// Formats the load per replica that the autoscaler aims at.
 fn format_target(service: &ServiceFlow) -> Option<String> {
     match service.scaling {
-        ServiceScaling::Load { target, requests_target: Some(requests), .. } => {
-            Some(format!("{} or {}", format_value(target), format_rate(requests)))
-        }
+        ServiceScaling::Load {
+            target,
+            requests_target: Some(requests),
+            ..
+        } => Some(format!(
+            "{} or {}",
+            format_value(target),
+            format_rate(requests)
+        )),
         ServiceScaling::Load { target, .. } if service.queue.is_some() => {
             Some(format!("{} queued", format_value(target)))
         }
@@ -109,8 +127,12 @@ fn format_target(service: &ServiceFlow) -> Option<String> {
 }
 
 fn describe_ballots(ballots: &BallotFlow) -> String {
-    let accepted = ballots.accepted_per_second.map_or(UNKNOWN.to_owned(), format_rate);
-    let counted = ballots.counted_per_second.map_or(UNKNOWN.to_owned(), format_rate);
+    let accepted = ballots
+        .accepted_per_second
+        .map_or(UNKNOWN.to_owned(), format_rate);
+    let counted = ballots
+        .counted_per_second
+        .map_or(UNKNOWN.to_owned(), format_rate);
     let waiting = ballots.waiting.map_or(UNKNOWN.to_owned(), format_number);
     format!("Ballots: accepted {accepted}, counted {counted}, waiting {waiting}")
 }
@@ -127,7 +149,10 @@ fn list_queues(flow: &Flow) -> Table {
     }
 
     let dead_letters = show_figure(flow.dead_letters.map(format_number));
-    table.row(vec![cell(find_tone(flow, DEAD_LETTERS), "dead letters"), dead_letters]);
+    table.row(vec![
+        cell(find_tone(flow, DEAD_LETTERS), "dead letters"),
+        dead_letters,
+    ]);
     table
 }
 
@@ -137,11 +162,19 @@ fn list_rules(rules: &[RuleFlow]) -> Table {
         let note = if rule.simulated { " (simulated)" } else { "" };
         let replicas = rule.replicas.map(|replicas| format!("{replicas}{note}"));
 
-        let value = rule.value.map_or(UNKNOWN.to_owned(), |value| format!("{} {}", format_value(value), rule.unit));
-        let target = rule.target.map(|target| format!(", target {} per replica", format_value(target)));
+        let value = rule.value.map_or(UNKNOWN.to_owned(), |value| {
+            format!("{} {}", format_value(value), rule.unit)
+        });
+        let target = rule
+            .target
+            .map(|target| format!(", target {} per replica", format_value(target)));
         let load = format!("{}{}", value.trim_end(), target.unwrap_or_default());
 
-        table.row(vec![rule.name.as_str().into(), show_figure(replicas), load.into()]);
+        table.row(vec![
+            rule.name.as_str().into(),
+            show_figure(replicas),
+            load.into(),
+        ]);
     }
     table
 }
@@ -149,7 +182,11 @@ fn list_rules(rules: &[RuleFlow]) -> Table {
 fn list_stores(flow: &Flow) -> Table {
     let mut table = Table::new(&["STORE", "STATE", "CALLS", "P99"]);
     for store in &flow.stores {
-        let tone = if store.is_failing() { Tone::Bad } else { Tone::Plain };
+        let tone = if store.is_failing() {
+            Tone::Bad
+        } else {
+            Tone::Plain
+        };
         table.row(vec![
             store.title.as_str().into(),
             cell(tone, describe_store(store, flow)),
@@ -166,9 +203,16 @@ fn show_figure(text: Option<String>) -> Cell {
 
 /// Returns the color of a part's most serious finding.
 fn find_tone(flow: &Flow, part: &str) -> Tone {
-    flow.findings.iter().find(|finding| finding.part == part).map_or(Tone::Plain, choose_tone)
+    flow.findings
+        .iter()
+        .find(|finding| finding.part == part)
+        .map_or(Tone::Plain, choose_tone)
 }
 
 fn choose_tone(finding: &FlowFinding) -> Tone {
-    if finding.critical { Tone::Bad } else { Tone::Busy }
+    if finding.critical {
+        Tone::Bad
+    } else {
+        Tone::Busy
+    }
 }

@@ -32,18 +32,34 @@ pub enum Purge {
     Confirmed,
 }
 
-pub async fn delete_tenant(client: &Client, name: &TenantName, purge: Purge, ui: &mut Ui) -> CommandResult {
+pub async fn delete_tenant(
+    client: &Client,
+    name: &TenantName,
+    purge: Purge,
+    ui: &mut Ui,
+) -> CommandResult {
     let list_hint = |error| Failure::with_list_hint(error, "tenant list");
-    let remains = client.get_tenant_remains(name.as_str()).await.map_err(list_hint)?;
+    let remains = client
+        .get_tenant_remains(name.as_str())
+        .await
+        .map_err(list_hint)?;
     if purge == Purge::Unconfirmed {
         let list = format_list(describe_remains(&remains));
-        let what = if list.is_empty() { String::new() } else { format!(", with:{list}") };
+        let what = if list.is_empty() {
+            String::new()
+        } else {
+            format!(", with:{list}")
+        };
         return Err(
-            Failure::usage(format!("this would remove tenant {name} for good{what}")).hint("confirm with --yes")
+            Failure::usage(format!("this would remove tenant {name} for good{what}"))
+                .hint("confirm with --yes"),
         );
     }
     if !remains.deleted {
-        client.delete_tenant(name.as_str()).await.map_err(list_hint)?;
+        client
+            .delete_tenant(name.as_str())
+            .await
+            .map_err(list_hint)?;
     }
     let text = match purge {
         Purge::Confirmed => {
@@ -68,10 +84,15 @@ async fn wait_for_purge(client: &Client, name: &TenantName) -> CommandResult {
             Err(error) if error.status() == Some(404) => None,
             progress => progress?.waiting_for,
         };
-        let Some(reason) = waiting_for else { return Ok(()) };
+        let Some(reason) = waiting_for else {
+            return Ok(());
+        };
         if Instant::now() > deadline {
-            return Err(Failure::failed(format!("the purge of {name} still waits for {}", escape_controls(&reason)))
-                .hint("the server carries on; to wait again, repeat this command"));
+            return Err(Failure::failed(format!(
+                "the purge of {name} still waits for {}",
+                escape_controls(&reason)
+            ))
+            .hint("the server carries on; to wait again, repeat this command"));
         }
         if shown.replace(reason.clone()).as_ref() != Some(&reason) {
             report!("waiting for {}", escape_controls(&reason));
@@ -81,20 +102,30 @@ async fn wait_for_purge(client: &Client, name: &TenantName) -> CommandResult {
 }
 
 fn describe_deletion(name: &TenantName, remains: &TenantRemains, program: &str) -> String {
-    let mut text =
-        if remains.deleted { format!("tenant {name} was deleted already") } else { format!("deleted tenant {name}") };
+    let mut text = if remains.deleted {
+        format!("tenant {name} was deleted already")
+    } else {
+        format!("deleted tenant {name}")
+    };
     if remains.receivers > 0 {
-        text += &format!(", with its {} of events", format_count(remains.receivers, "receiver"));
+        text += &format!(
+            ", with its {} of events",
+            format_count(remains.receivers, "receiver")
+        );
     }
-    let list = format_list(describe_remains(&TenantRemains { receivers: 0, ..remains.clone() }));
+    let list = format_list(describe_remains(&TenantRemains {
+        receivers: 0,
+        ..remains.clone()
+    }));
     if !list.is_empty() {
         let closed = if remains.contests.is_empty() {
             ""
         } else {
             "its contests are closed, and only administrators can read them\n"
         };
-        text +=
-            &format!("\nit leaves:{list}\n{closed}to remove all of it: {program} tenant delete {name} --purge --yes");
+        text += &format!(
+            "\nit leaves:{list}\n{closed}to remove all of it: {program} tenant delete {name} --purge --yes"
+        );
     }
     text
 }
@@ -102,8 +133,14 @@ fn describe_deletion(name: &TenantName, remains: &TenantRemains, program: &str) 
 fn describe_purge(name: &TenantName, remains: &TenantRemains) -> String {
     let is_left = |one: &LeftObject| matches!(one.state, LeftState::HandedOver | LeftState::Denied);
     let (left, objects): (Vec<_>, Vec<_>) = remains.objects.iter().cloned().partition(is_left);
-    let removed = format_list(describe_remains(&TenantRemains { objects, ..remains.clone() }));
-    let mut text = format!("purged tenant {name}{}{removed}", if removed.is_empty() { "" } else { ", with:" });
+    let removed = format_list(describe_remains(&TenantRemains {
+        objects,
+        ..remains.clone()
+    }));
+    let mut text = format!(
+        "purged tenant {name}{}{removed}",
+        if removed.is_empty() { "" } else { ", with:" }
+    );
     if !left.is_empty() {
         let list = format_list(left.iter().map(describe_object).collect());
         text += &format!("\ndelete these yourself before another tenant gets the namespace:{list}");
@@ -112,29 +149,69 @@ fn describe_purge(name: &TenantName, remains: &TenantRemains) -> String {
 }
 
 fn describe_remains(remains: &TenantRemains) -> Vec<String> {
-    let mut lines: Vec<String> = remains.contests.iter().map(|contest| format!("the contest {contest}")).collect();
+    let mut lines: Vec<String> = remains
+        .contests
+        .iter()
+        .map(|contest| format!("the contest {contest}"))
+        .collect();
     lines.extend(remains.objects.iter().map(describe_object));
     let counts = [
-        (remains.tasks, format!("the records of {}", format_count(remains.tasks, "task"))),
-        (remains.usage_days, format!("its usage on {}", format_count(remains.usage_days, "day"))),
-        (remains.version_records, format!("{} of its version board", format_count(remains.version_records, "record"))),
-        (remains.receivers, format!("{} of events", format_count(remains.receivers, "receiver"))),
+        (
+            remains.tasks,
+            format!("the records of {}", format_count(remains.tasks, "task")),
+        ),
+        (
+            remains.usage_days,
+            format!("its usage on {}", format_count(remains.usage_days, "day")),
+        ),
+        (
+            remains.version_records,
+            format!(
+                "{} of its version board",
+                format_count(remains.version_records, "record")
+            ),
+        ),
+        (
+            remains.receivers,
+            format!("{} of events", format_count(remains.receivers, "receiver")),
+        ),
     ];
-    lines.extend(counts.into_iter().filter(|(count, _)| *count > 0).map(|(_, line)| line));
+    lines.extend(
+        counts
+            .into_iter()
+            .filter(|(count, _)| *count > 0)
+            .map(|(_, line)| line),
+    );
     lines
 }
 
-fn describe_object(LeftObject { object, target, state }: &LeftObject) -> String {
-    let cluster = if target.is_empty() { String::new() } else { format!(" of the cluster {target}") };
+fn describe_object(
+    LeftObject {
+        object,
+        target,
+        state,
+    }: &LeftObject,
+) -> String {
+    let cluster = if target.is_empty() {
+        String::new()
+    } else {
+        format!(" of the cluster {target}")
+    };
     let note = match state {
         LeftState::Kept => "",
         LeftState::HandedOver => " (left by --keep-objects, so a purge keeps it)",
         LeftState::Denied => " (if it still exists; Marea may not read it, so a purge keeps it)",
         LeftState::Unknown => " (if it still exists; the cluster does not answer)",
     };
-    format!("{object} in the namespace {}{cluster}{note}", object.namespace)
+    format!(
+        "{object} in the namespace {}{cluster}{note}",
+        object.namespace
+    )
 }
 
 fn format_list(lines: Vec<String>) -> String {
-    lines.into_iter().flat_map(|line| ["\n  ".to_owned(), escape_controls(&line)]).collect()
+    lines
+        .into_iter()
+        .flat_map(|line| ["\n  ".to_owned(), escape_controls(&line)])
+        .collect()
 }

@@ -16,7 +16,10 @@ pub fn print_board(board: &VersionBoard, ui: &mut Ui) -> CommandResult {
         return Ok(());
     }
     if ui.format == OutputFormat::Name {
-        return Ok(board.services.iter().try_for_each(|row| ui.print_line(&row.name))?);
+        return Ok(board
+            .services
+            .iter()
+            .try_for_each(|row| ui.print_line(&row.name))?);
     }
     if board.services.is_empty() {
         ui.print_line("no services")?;
@@ -33,19 +36,33 @@ pub fn print_board(board: &VersionBoard, ui: &mut Ui) -> CommandResult {
 /// Explains why an environment shows an old state. `None` if its cluster answers.
 pub fn describe_outage(environment: &EnvironmentColumn) -> Option<String> {
     let problem = environment.problem.as_deref()?;
-    Some(format!("{}: {}", environment.name, escape_controls(problem)))
+    Some(format!(
+        "{}: {}",
+        environment.name,
+        escape_controls(problem)
+    ))
 }
 
 fn create_table(board: &VersionBoard, wide: bool, now: Timestamp) -> Table {
-    let names = board.environments.iter().map(|one| one.name.as_str().to_uppercase());
+    let names = board
+        .environments
+        .iter()
+        .map(|one| one.name.as_str().to_uppercase());
     let titles: Vec<String> = std::iter::once("SERVICE".to_owned()).chain(names).collect();
     let mut table = Table::new(&titles.iter().map(String::as_str).collect::<Vec<_>>());
     for row in &board.services {
-        let cells = board.environments.iter().map(|one| match row.cells.get(&one.name) {
-            Some(version) => create_cell(version, wide, now),
-            None => cell(Tone::Dim, "-"),
-        });
-        table.row(std::iter::once(row.name.as_str().into()).chain(cells).collect());
+        let cells = board
+            .environments
+            .iter()
+            .map(|one| match row.cells.get(&one.name) {
+                Some(version) => create_cell(version, wide, now),
+                None => cell(Tone::Dim, "-"),
+            });
+        table.row(
+            std::iter::once(row.name.as_str().into())
+                .chain(cells)
+                .collect(),
+        );
     }
     table
 }

@@ -14,7 +14,8 @@ fn now() -> Timestamp {
 
 /// Returns a board on which `checkout` has drifted in `pro`, and has lacked a release there for 13 days.
 fn board() -> VersionBoard {
-    let behind = json!({"environment": "dev", "releases": 1, "days": 13, "since": "2026-12-02T00:00:00Z"});
+    let behind =
+        json!({"environment": "dev", "releases": 1, "days": 13, "since": "2026-12-02T00:00:00Z"});
     let board = json!({
         "environments": [{"name": "dev", "watched": true}, {"name": "pro", "watched": true}],
         "services": [{"name": "checkout", "cells": {
@@ -30,9 +31,15 @@ fn board() -> VersionBoard {
 fn a_check_reports_drift_and_too_old_versions() {
     let drift = "checkout in pro: runs 1.4.0 instead of 1.4.1";
     assert_eq!(find_problems(&board(), None, now()), [drift]);
-    assert_eq!(find_problems(&board(), Some(Duration::from_secs(14 * DAY)), now()), [drift]);
+    assert_eq!(
+        find_problems(&board(), Some(Duration::from_secs(14 * DAY)), now()),
+        [drift]
+    );
     let lag = "checkout in pro: 1 release and 13 days behind dev";
-    assert_eq!(find_problems(&board(), Some(Duration::from_secs(12 * DAY)), now()), [drift, lag]);
+    assert_eq!(
+        find_problems(&board(), Some(Duration::from_secs(12 * DAY)), now()),
+        [drift, lag]
+    );
 }
 
 #[test]
@@ -41,7 +48,10 @@ fn a_check_fails_while_a_cluster_does_not_answer() {
     board.services.clear();
     assert!(find_problems(&board, None, now()).is_empty());
     board.environments[1].problem = Some("the cluster does not answer".to_owned());
-    assert_eq!(find_problems(&board, None, now()), ["pro: the cluster does not answer"]);
+    assert_eq!(
+        find_problems(&board, None, now()),
+        ["pro: the cluster does not answer"]
+    );
 }
 
 #[test]
@@ -55,7 +65,10 @@ fn a_wide_table_names_person_age_and_lag() {
     let board = board();
     let cells = &board.services[0].cells;
     assert_eq!(format_version(&cells["dev"], false, now()), "A 1.4.2");
-    assert_eq!(format_version(&cells["dev"], true, now()), "A 1.4.2, Ada, 24h ago");
+    assert_eq!(
+        format_version(&cells["dev"], true, now()),
+        "A 1.4.2, Ada, 24h ago"
+    );
     assert_eq!(
         format_version(&cells["pro"], true, now()),
         "B 1.4.0, runs 1.4.0 instead of 1.4.1, 1 release and 13 days behind dev"
@@ -68,5 +81,8 @@ fn a_reported_version_without_a_workload_is_not_running() {
         "state": "rolling_out", "text": "waiting for 1.3.0", "version": "1.3.0", "wanted": "1.3.0", "letter": "A",
     });
     let cell = serde_json::from_value(cell).expect("a cell");
-    assert_eq!(format_version(&cell, false, now()), "A 1.3.0, not running, waiting for 1.3.0");
+    assert_eq!(
+        format_version(&cell, false, now()),
+        "A 1.3.0, not running, waiting for 1.3.0"
+    );
 }

@@ -9,7 +9,9 @@ use std::{
 
 use clap::{
     Args,
-    builder::{OsStringValueParser, PathBufValueParser, PossibleValuesParser, TypedValueParser as _},
+    builder::{
+        OsStringValueParser, PathBufValueParser, PossibleValuesParser, TypedValueParser as _,
+    },
 };
 use cli_base::{
     options::{OutputTarget, parse_encoding},
@@ -87,7 +89,10 @@ pub struct ComputationOptions {
 impl ComputationOptions {
     /// Returns the options of the revision that runs the computation on a cluster.
     pub fn to_revision_options(&self) -> client::RevisionOptions {
-        client::RevisionOptions { delete_after: self.delete_after.clone(), ..self.revision_options.clone().into() }
+        client::RevisionOptions {
+            delete_after: self.delete_after.clone(),
+            ..self.revision_options.clone().into()
+        }
     }
 }
 
@@ -117,7 +122,17 @@ pub const COMMON_RUN_OPTIONS: [&str; 21] = [
 ];
 
 /// Options of a plain command that also go with `--work`.
-const WORK_OPTIONS: [&str; 9] = ["split", "join", "workers", "set", "cpu", "memory", "gpu", "retries", "time_limit"];
+const WORK_OPTIONS: [&str; 9] = [
+    "split",
+    "join",
+    "workers",
+    "set",
+    "cpu",
+    "memory",
+    "gpu",
+    "retries",
+    "time_limit",
+];
 
 /// Options that only a plain command has.
 static PLAIN_ONLY: LazyLock<Vec<clap::Id>> = LazyLock::new(|| {
@@ -201,9 +216,17 @@ pub struct PieceOptions {
 
 /// Checks a pattern of `--ignore`. A shell leaves `~` in quotes as it is.
 fn parse_ignored(text: OsString) -> Result<RawText, &'static str> {
-    let below_home = Path::new(&text).strip_prefix("~").ok().zip(std::env::home_dir());
-    let text = below_home.map_or_else(|| RawText::from(text.clone()), |(rest, home)| home.join(rest).as_path().into());
-    PathPattern::parse(&text.0, true).map(|_| text).ok_or("expected a name, a folder or a pattern, such as '*.log'")
+    let below_home = Path::new(&text)
+        .strip_prefix("~")
+        .ok()
+        .zip(std::env::home_dir());
+    let text = below_home.map_or_else(
+        || RawText::from(text.clone()),
+        |(rest, home)| home.join(rest).as_path().into(),
+    );
+    PathPattern::parse(&text.0, true)
+        .map(|_| text)
+        .ok_or("expected a name, a folder or a pattern, such as '*.log'")
 }
 
 /// Options of `explain`.
@@ -212,7 +235,12 @@ pub struct ExplainOptions {
     /// Name of a run in this folder.
     pub name: String,
     /// The piece: its value, its index from 0 such as '#3', or `join`.
-    #[arg(long, value_name = "PIECE", default_value = "#0", allow_hyphen_values = true)]
+    #[arg(
+        long,
+        value_name = "PIECE",
+        default_value = "#0",
+        allow_hyphen_values = true
+    )]
     pub piece: String,
     /// Accepted as by the other commands; only runs on this computer are observed.
     #[arg(long, hide = true)]

@@ -38,8 +38,15 @@ pub struct RevisionOptions {
 
 impl From<RevisionOptions> for client::RevisionOptions {
     fn from(options: RevisionOptions) -> Self {
-        let RevisionOptions { on_failure, ready_deadline, stable_for, target, prune_volumes, confirm_prune, take_over } =
-            options;
+        let RevisionOptions {
+            on_failure,
+            ready_deadline,
+            stable_for,
+            target,
+            prune_volumes,
+            confirm_prune,
+            take_over,
+        } = options;
         let on_failure = on_failure.map(|reaction| match reaction {
             FailureReaction::Keep => OnFailure::Keep,
             FailureReaction::Revert => OnFailure::Revert,
@@ -164,8 +171,16 @@ pub struct ListOptions {
 
 fn parse_state(text: &str) -> Result<&'static str, String> {
     let wanted = text.to_ascii_uppercase().replace('-', "_");
-    let found = task_model::State::TASK_STATES.into_iter().map(task_model::State::as_str).find(|name| *name == wanted);
-    let all = || task_model::State::TASK_STATES.map(task_model::State::as_str).join(", ").to_lowercase();
+    let found = task_model::State::TASK_STATES
+        .into_iter()
+        .map(task_model::State::as_str)
+        .find(|name| *name == wanted);
+    let all = || {
+        task_model::State::TASK_STATES
+            .map(task_model::State::as_str)
+            .join(", ")
+            .to_lowercase()
+    };
     found.ok_or_else(|| format!("no such state; expected one of {}", all()))
 }
 
@@ -222,7 +237,8 @@ mod tests {
 
     #[test]
     fn a_deadline_may_have_every_unit_that_other_durations_have() {
-        let parsed = ["90", "90s", "10m", "1d"].map(|text| parse_deadline(text).expect("a duration"));
+        let parsed =
+            ["90", "90s", "10m", "1d"].map(|text| parse_deadline(text).expect("a duration"));
         assert_eq!(parsed, ["90s", "90s", "600s", "86400s"]);
         assert!(parse_deadline("soon").is_err());
     }

@@ -24,7 +24,12 @@ pub struct QueueOptions {
 #[derive(Debug, Args)]
 pub struct UsageOptions {
     /// What each row is about; several are separated by commas.
-    #[arg(long, value_name = "COLUMN", value_delimiter = ',', default_value = "tenant")]
+    #[arg(
+        long,
+        value_name = "COLUMN",
+        value_delimiter = ',',
+        default_value = "tenant"
+    )]
     #[arg(value_parser = ["day", "tenant", "person", "task"])]
     pub by: Vec<String>,
     /// First day, in UTC [default: the first of the month].
@@ -42,5 +47,6 @@ pub struct UsageOptions {
 }
 
 fn parse_day(text: &str) -> Result<Date, &'static str> {
-    text.parse().map_err(|_| "expected a day such as 2026-11-30")
+    text.parse()
+        .map_err(|_| "expected a day such as 2026-11-30")
 }

@@ -37,15 +37,26 @@ impl ObjectSummary {
 
     /// Remembers the objects' health without a report.
     pub fn skip(&mut self, objects: &[ObjectStatus]) {
-        self.reported = objects.iter().map(|o| (o.object.clone(), object_state(o))).collect();
+        self.reported = objects
+            .iter()
+            .map(|o| (o.object.clone(), object_state(o)))
+            .collect();
     }
 
     /// Returns the lines of a report, or none if nothing has changed or the last report was less than the minimum time
     /// ago. If the `state` of the revision is its last one, reports at once and leaves the count of healthy objects to
     /// the final line.
-    pub fn report(&mut self, objects: &[ObjectStatus], after: &str, state: State, now: Instant) -> Vec<ProgressLine> {
+    pub fn report(
+        &mut self,
+        objects: &[ObjectStatus],
+        after: &str,
+        state: State,
+        now: Instant,
+    ) -> Vec<ProgressLine> {
         let ended = has_ended(state);
-        let fresh = objects.iter().filter(|o| self.reported.get(&o.object) != Some(&object_state(o)));
+        let fresh = objects
+            .iter()
+            .filter(|o| self.reported.get(&o.object) != Some(&object_state(o)));
         let fresh = fresh.collect::<Vec<_>>();
         // Deleted objects disappear from the status. It is also empty if the cluster refuses requests.
         let are_fewer = state.is_deletion() && (1..self.reported.len()).contains(&objects.len());
@@ -54,12 +65,26 @@ impl ObjectSummary {
         if !self.changed || (early && !ended) {
             return vec![];
         }
-        let line = |subject: String, text, tone| ProgressLine { after: after.to_owned(), subject, text, tone };
-        let healthy = objects.iter().filter(|o| o.health == Health::Healthy).count();
+        let line = |subject: String, text, tone| ProgressLine {
+            after: after.to_owned(),
+            subject,
+            text,
+            tone,
+        };
+        let healthy = objects
+            .iter()
+            .filter(|o| o.health == Health::Healthy)
+            .count();
         let mut lines = Vec::new();
         let (subject, text) = match state.is_deletion() {
-            true => (format_count(objects.len(), "object"), format!("left: {}", count_kinds(objects))),
-            false => (format!("{healthy} of {}", format_count(objects.len(), "object")), describe_health(objects)),
+            true => (
+                format_count(objects.len(), "object"),
+                format!("left: {}", count_kinds(objects)),
+            ),
+            false => (
+                format!("{healthy} of {}", format_count(objects.len(), "object")),
+                describe_health(objects),
+            ),
         };
         // Crashing pods change their reason again and again.
         if !ended && self.summary != (healthy, text.clone()) {
@@ -67,11 +92,16 @@ impl ObjectSummary {
         }
         self.summary = (healthy, text);
         // Objects that progress as expected are only counted above.
-        let has_reason =
-            |o: &&ObjectStatus| o.health == Health::Degraded || !matches!(o.reason.as_str(), "" | "Running");
+        let has_reason = |o: &&ObjectStatus| {
+            o.health == Health::Degraded || !matches!(o.reason.as_str(), "" | "Running")
+        };
         let groups = group_unhealthy(fresh.into_iter().filter(has_reason));
         for (first, n) in groups.iter().take(MAX_GROUPS) {
-            let more = if *n > 1 { format!(" (and {} more)", n - 1) } else { String::new() };
+            let more = if *n > 1 {
+                format!(" (and {} more)", n - 1)
+            } else {
+                String::new()
+            };
             lines.push(line(
                 first.object.to_string(),
                 format!("{}{more}", describe_object(first)),
@@ -79,7 +109,11 @@ impl ObjectSummary {
             ));
         }
         if groups.len() > MAX_GROUPS {
-            lines.push(line(String::new(), format!("and {} more reasons", groups.len() - MAX_GROUPS), Tone::Dim));
+            lines.push(line(
+                String::new(),
+                format!("and {} more reasons", groups.len() - MAX_GROUPS),
+                Tone::Dim,
+            ));
         }
         self.skip(objects);
         (self.reported_at, self.changed) = (Some(now), false);
@@ -94,7 +128,11 @@ fn object_state(object: &ObjectStatus) -> (Health, String) {
 /// Returns `healthy`, followed by the number of unhealthy objects per kind, if there are any.
 fn describe_health(objects: &[ObjectStatus]) -> String {
     let waiting = count_kinds(objects.iter().filter(|o| o.health != Health::Healthy));
-    if waiting.is_empty() { "healthy".to_owned() } else { format!("healthy; waiting for {waiting}") }
+    if waiting.is_empty() {
+        "healthy".to_owned()
+    } else {
+        format!("healthy; waiting for {waiting}")
+    }
 }
 
 /// Returns the number of objects per kind, for example `2 Deployment, 1 Job`.
@@ -103,5 +141,9 @@ fn count_kinds<'o>(objects: impl IntoIterator<Item = &'o ObjectStatus>) -> Strin
     for object in objects {
         *kinds.entry(&object.object.kind).or_default() += 1;
     }
-    kinds.into_iter().map(|(kind, n)| format!("{n} {kind}")).collect::<Vec<_>>().join(", ")
+    kinds
+        .into_iter()
+        .map(|(kind, n)| format!("{n} {kind}"))
+        .collect::<Vec<_>>()
+        .join(", ")
 }

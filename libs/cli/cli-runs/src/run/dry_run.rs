@@ -26,19 +26,26 @@ pub fn print_preview(
     let mut total = 0u32;
     let mut reused = 0u32;
     let mut batcher = Batcher::new(run, commands);
-    let mut print =
-        |pieces: Vec<ListedPiece>| writeln!(output, "{}", show_work(run, commands, &pieces)).during("write the output");
+    let mut print = |pieces: Vec<ListedPiece>| {
+        writeln!(output, "{}", show_work(run, commands, &pieces)).during("write the output")
+    };
     let notes = preview(&mut |listed, is_reused| {
         total += 1;
         reused += u32::from(is_reused);
         // Reused pieces keep their earlier batches.
         let is_skipped = is_reused && run.batch_size() > 1;
-        if is_skipped { Ok(()) } else { batcher.push(listed).map_or(Ok(()), &mut print) }
+        if is_skipped {
+            Ok(())
+        } else {
+            batcher.push(listed).map_or(Ok(()), &mut print)
+        }
     })?;
     batcher.finish().map_or(Ok(()), print)?;
     output.flush()?;
     let Some(notes) = notes else { return Ok(()) };
-    notes.iter().for_each(|note| report!("{}", escape_controls(note)));
+    notes
+        .iter()
+        .for_each(|note| report!("{}", escape_controls(note)));
     report!(
         "would run {} of {}, and reuse {}",
         format_number(total - reused),
@@ -65,7 +72,11 @@ fn show_work(run: &RunDescription, commands: &PieceCommands, pieces: &[ListedPie
         }
         (_, Ok(template)) => template.show(pieces),
         (_, Err(error)) => {
-            report!("piece #{} would fail: {}", first.index, escape_controls(&error.to_string()));
+            report!(
+                "piece #{} would fail: {}",
+                first.index,
+                escape_controls(&error.to_string())
+            );
             first.piece.value().to_string()
         }
     }

@@ -10,19 +10,30 @@ struct MemoryFiles {
     figures: [&'static str; 2],
 }
 
-const VERSION_1: MemoryFiles =
-    MemoryFiles { folder: "memory", limits: &["memory.limit_in_bytes"], figures: ["total_rss", "total_shmem"] };
-const VERSION_2: MemoryFiles =
-    MemoryFiles { folder: "", limits: &["memory.max", "memory.high"], figures: ["anon", "shmem"] };
+const VERSION_1: MemoryFiles = MemoryFiles {
+    folder: "memory",
+    limits: &["memory.limit_in_bytes"],
+    figures: ["total_rss", "total_shmem"],
+};
+const VERSION_2: MemoryFiles = MemoryFiles {
+    folder: "",
+    limits: &["memory.max", "memory.high"],
+    figures: ["anon", "shmem"],
+};
 
 /// Returns bytes.
 pub fn measure_memory() -> Option<f64> {
     let Ok(report) = fs::read_to_string("/proc/meminfo") else {
         // macOS says only how much it has.
-        let output = Command::new("sysctl").args(["-n", "hw.memsize"]).output().ok()?;
+        let output = Command::new("sysctl")
+            .args(["-n", "hw.memsize"])
+            .output()
+            .ok()?;
         return String::from_utf8_lossy(&output.stdout).trim().parse().ok();
     };
-    let line = report.lines().find_map(|line| line.strip_prefix("MemAvailable:"))?;
+    let line = report
+        .lines()
+        .find_map(|line| line.strip_prefix("MemAvailable:"))?;
     let available = line.trim().strip_suffix(" kB")?.parse::<f64>().ok()? * 1024.0;
     let cgroups = fs::read_to_string("/proc/self/cgroup").unwrap_or_default();
     Some(available.min(measure_cgroups(Path::new("/sys/fs/cgroup"), &cgroups)))
@@ -35,21 +46,30 @@ fn measure_cgroups(root: &Path, cgroups: &str) -> f64 {
     for line in cgroups.lines() {
         let (files, path) = match line.splitn(3, ':').collect::<Vec<_>>()[..] {
             [_, "", path] => (VERSION_2, path),
-            [_, controllers, path] if controllers.split(',').any(|name| name == "memory") => (VERSION_1, path),
+            [_, controllers, path] if controllers.split(',').any(|name| name == "memory") => {
+                (VERSION_1, path)
+            }
             _ => continue,
         };
         // A container may see only the end of its path, which is then the root.
         for cgroup in Path::new(path.trim_start_matches('/')).ancestors() {
-            let read =
-                |name: &str| fs::read_to_string(root.join(files.folder).join(cgroup).join(name)).unwrap_or_default();
+            let read = |name: &str| {
+                fs::read_to_string(root.join(files.folder).join(cgroup).join(name))
+                    .unwrap_or_default()
+            };
             let statistics = read("memory.stat");
             let figures = statistics.lines().filter_map(|line| line.split_once(' '));
             let used: f64 = figures
                 .filter(|(name, _)| files.figures.contains(name))
                 .filter_map(|(_, bytes)| bytes.parse::<f64>().ok())
                 .sum();
-            let limits = files.limits.iter().filter_map(|name| read(name).trim().parse::<f64>().ok());
-            least = limits.map(|limit| (limit - used).max(0.0)).fold(least, f64::min);
+            let limits = files
+                .limits
+                .iter()
+                .filter_map(|name| read(name).trim().parse::<f64>().ok());
+            least = limits
+                .map(|limit| (limit - used).max(0.0))
+                .fold(least, f64::min);
         }
     }
     least

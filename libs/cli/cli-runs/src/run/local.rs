@@ -20,8 +20,8 @@ use piece_engine::{
     sources::list_earlier,
 };
 use pieces::{
-    IoContext as _, MAX_PIECES, PieceKind, PieceList, RunDescription, RunStatus, Source, local::RunFolder,
-    sources::check_earlier_run,
+    IoContext as _, MAX_PIECES, PieceKind, PieceList, RunDescription, RunStatus, Source,
+    local::RunFolder, sources::check_earlier_run,
 };
 
 use super::{
@@ -51,27 +51,51 @@ pub async fn run(
     warn_about_cluster_options(options, global, !gpus.is_empty());
     let inputs = find_inputs(options, MAX_PIECES)?;
     // A wrong address is refused before the work, not after it.
-    let saved = find_save_address(options)?.map(|address| open_bucket(&address, &options.run.set)).transpose()?;
+    let saved = find_save_address(options)?
+        .map(|address| open_bucket(&address, &options.run.set))
+        .transpose()?;
     if let Some(bucket) = saved.clone() {
-        tokio::task::spawn_blocking(move || bucket.check_saving()).await.map_err(Failure::failed)??;
+        tokio::task::spawn_blocking(move || bucket.check_saving())
+            .await
+            .map_err(Failure::failed)??;
     }
     if saved.is_some() || matches!(description.source, Source::Objects(_)) {
-        let keys = KEY_VARIABLES[1..].iter().filter(|name| std::env::var_os(name).is_some());
-        description.options.secret.extend(keys.map(|name| (*name).to_owned()));
+        let keys = KEY_VARIABLES[1..]
+            .iter()
+            .filter(|name| std::env::var_os(name).is_some());
+        description
+            .options
+            .secret
+            .extend(keys.map(|name| (*name).to_owned()));
     }
     let listed = list_pieces(&description, options).await?;
     let here = std::env::current_dir().during("read the working folder")?;
-    let (folder, moved) = open_local_runs()?.locate_for_start(&here, &description.name, !options.pieces.dry_run)?;
+    let (folder, moved) =
+        open_local_runs()?.locate_for_start(&here, &description.name, !options.pieces.dry_run)?;
     moved.iter().for_each(|note| report!("{note}"));
     let packages = find_packages(&description, listed.as_ref(), &folder, options)?;
     let given = &options.pieces;
     let paths = LocalPaths {
         ignored: given.ignore.clone(),
-        each: if description.source == Source::Files { given.each.clone() } else { vec![] },
-        list: given.lines.clone().or(given.rows.clone()).or(given.chunks.clone()),
+        each: if description.source == Source::Files {
+            given.each.clone()
+        } else {
+            vec![]
+        },
+        list: given
+            .lines
+            .clone()
+            .or(given.rows.clone())
+            .or(given.chunks.clone()),
         save: given.saving.save.clone().filter(|_| saved.is_none()),
     };
-    let run = LocalRun::new(description.clone(), inputs, find_own_outputs(options), workers, packages);
+    let run = LocalRun::new(
+        description.clone(),
+        inputs,
+        find_own_outputs(options),
+        workers,
+        packages,
+    );
     let run = Arc::new(run.with_gpus(gpus).with_paths(paths));
     // Only from here on, so that Ctrl-C also ends the reading of a list from the terminal.
     forward_signals(&run)?;
@@ -80,14 +104,27 @@ pub async fn run(
         Some(pieces) => pieces,
         None => {
             install_packages(Arc::clone(&run)).await?;
-            let list = description.grid.list(Some(split(Arc::clone(&run), folder.clone()).await?), MAX_PIECES)?;
-            LocalPieces { list, more: None, inputs: None, objects: None }
+            let list = description.grid.list(
+                Some(split(Arc::clone(&run), folder.clone()).await?),
+                MAX_PIECES,
+            )?;
+            LocalPieces {
+                list,
+                more: None,
+                inputs: None,
+                objects: None,
+            }
         }
     };
-    pieces.list.notes.iter().for_each(|note| report!("{}", escape_controls(note)));
+    pieces
+        .list
+        .notes
+        .iter()
+        .for_each(|note| report!("{}", escape_controls(note)));
     let commands = check_commands(&description, &pieces.list.kind, options)?;
     if options.pieces.dry_run {
-        let run = Arc::into_inner(run).ok_or_else(|| Failure::new(Exit::Interrupted, "the dry run was interrupted"))?;
+        let run = Arc::into_inner(run)
+            .ok_or_else(|| Failure::new(Exit::Interrupted, "the dry run was interrupted"))?;
         return print_preview(
             &description,
             &commands,
@@ -98,28 +135,48 @@ pub async fn run(
     install_packages(Arc::clone(&run)).await?;
     let streams = options.pieces.stream;
     let progress = RunProgress::new(format!("on this computer, up to {workers} at a time"));
-    let progress = if streams { progress.beside_output(pieces.more.is_some()) } else { progress };
+    let progress = if streams {
+        progress.beside_output(pieces.more.is_some())
+    } else {
+        progress
+    };
     let own_folder = folder.clone();
-    let (status, stopped) =
-        wait_for(move || Ok((run_pieces(&run, &own_folder, pieces, progress, streams)?, run.stopped()))).await?;
+    let (status, stopped) = wait_for(move || {
+        Ok((
+            run_pieces(&run, &own_folder, pieces, progress, streams)?,
+            run.stopped(),
+        ))
+    })
+    .await?;
     let signal = stopped.and_then(find_signal);
     if stopped == Some(Stop::ClosedOutput) && status.phase != pieces::Phase::Done {
         return Err(io::Error::from(io::ErrorKind::BrokenPipe).into());
     }
     let finished = finish_run(&Run::Local(folder), &status, options, ui).await;
     // A signal ends the program even if the last piece has just ended.
-    let finished = finished.and_then(|()| signal.map_or(Ok(()), |_| Err(Failure::new(Exit::Interrupted, ""))));
+    let finished =
+        finished.and_then(|()| signal.map_or(Ok(()), |_| Err(Failure::new(Exit::Interrupted, ""))));
     finished.map_err(|failure| failure.by_signal(signal))
 }
 
 /// Returns the pieces; `None` for `--split`, whose command has to run first.
-async fn list_pieces(run: &RunDescription, options: &ComputationOptions) -> Result<Option<LocalPieces>, Failure> {
-    let is_piped = options.pieces.lines.as_deref() == Some(Path::new("-")) && options.pieces.encoding.is_none();
-    let mut pieces =
-        LocalPieces { list: PieceList::new(PieceKind::Lines, MAX_PIECES)?, more: None, inputs: None, objects: None };
+async fn list_pieces(
+    run: &RunDescription,
+    options: &ComputationOptions,
+) -> Result<Option<LocalPieces>, Failure> {
+    let is_piped = options.pieces.lines.as_deref() == Some(Path::new("-"))
+        && options.pieces.encoding.is_none();
+    let mut pieces = LocalPieces {
+        list: PieceList::new(PieceKind::Lines, MAX_PIECES)?,
+        more: None,
+        inputs: None,
+        objects: None,
+    };
     let base = match &run.source {
         Source::Split(..) => return Ok(None),
-        Source::Lines(separator) if is_piped && options.pieces.stream && !options.pieces.dry_run => {
+        Source::Lines(separator)
+            if is_piped && options.pieces.stream && !options.pieces.dry_run =>
+        {
             pieces.more = Some(read_lines_meanwhile(*separator));
             Some(pieces.list)
         }
@@ -131,11 +188,16 @@ async fn list_pieces(run: &RunDescription, options: &ComputationOptions) -> Resu
         Source::Earlier(name) => {
             let hint = "a step on this computer follows a run of this folder, which `{marea} list --local` shows; to follow \
                         a run on a cluster, add --image";
-            let missing = |_| Failure::usage(format!("--from: there is no run `{name}` in this folder")).hint(hint);
+            let missing = |_| {
+                Failure::usage(format!("--from: there is no run `{name}` in this folder"))
+                    .hint(hint)
+            };
             let earlier = find_local_run(name).map_err(missing)?;
             check_earlier_run(name, &earlier.read_status()?)?;
             let outdated = describe_outdated(name, &earlier, &find_own_outputs(options))?;
-            outdated.into_iter().for_each(|text| warn(escape_controls(&text.replace("{marea}", &called_program()))));
+            outdated.into_iter().for_each(|text| {
+                warn(escape_controls(&text.replace("{marea}", &called_program())))
+            });
             let data = earlier.open_data()?;
             let list = list_earlier(name, &data, &run.options.group_by, MAX_PIECES)?;
             pieces.inputs = Some(Box::new(data));
@@ -160,10 +222,13 @@ fn find_packages(
     folder: &RunFolder,
     options: &ComputationOptions,
 ) -> Result<Option<LocalPackages>, Failure> {
-    let kind =
-        listed.map_or_else(|| run.grid.extend_kind(Some(&PieceKind::Lines)), |pieces| Ok(pieces.list.kind.clone()))?;
+    let kind = listed.map_or_else(
+        || run.grid.extend_kind(Some(&PieceKind::Lines)),
+        |pieces| Ok(pieces.list.kind.clone()),
+    )?;
     let commands = run.check_commands(&kind).ok();
-    let Some(Requirements { text, script }) = find_requirements(run, commands.as_ref(), options)? else {
+    let Some(Requirements { text, script }) = find_requirements(run, commands.as_ref(), options)?
+    else {
         return Ok(None);
     };
     let hint = "install it, for example with `pip install uv`";
@@ -171,7 +236,9 @@ fn find_packages(
         (Some(uv), _) => Ok(Some(LocalPackages::new(text, uv, folder))),
         (None, None) => Err(Failure::usage("--requirements needs the program uv").hint(hint)),
         (None, Some(script)) => {
-            warn(format!("the packages that {script} names are not installed, because uv is missing; {hint}"));
+            warn(format!(
+                "the packages that {script} names are not installed, because uv is missing; {hint}"
+            ));
             Ok(None)
         }
     }
@@ -180,16 +247,32 @@ fn find_packages(
 /// Looks in `PATH`, and next to this program, where pip puts both.
 fn find_uv() -> Option<PathBuf> {
     let path = std::env::var_os("PATH").unwrap_or_default();
-    let own = std::env::current_exe().ok().map(|program| program.with_file_name("uv"));
-    std::env::split_paths(&path).map(|folder| folder.join("uv")).chain(own).find(|uv| uv.is_file() && is_executable(uv))
+    let own = std::env::current_exe()
+        .ok()
+        .map(|program| program.with_file_name("uv"));
+    std::env::split_paths(&path)
+        .map(|folder| folder.join("uv"))
+        .chain(own)
+        .find(|uv| uv.is_file() && is_executable(uv))
 }
 
 async fn install_packages(run: Arc<LocalRun>) -> CommandResult {
     let announce = || report!("installing the packages");
-    match wait_for(move || Ok((run.install_packages(announce)?, run.stopped().and_then(find_signal)))).await? {
+    match wait_for(move || {
+        Ok((
+            run.install_packages(announce)?,
+            run.stopped().and_then(find_signal),
+        ))
+    })
+    .await?
+    {
         (true, _) => Ok(()),
-        (false, None) => Err(Failure::failed("the installation of the packages has reached the time limit of the run")),
-        (false, signal) => Err(Failure::new(Exit::Interrupted, "the installation was interrupted").by_signal(signal)),
+        (false, None) => Err(Failure::failed(
+            "the installation of the packages has reached the time limit of the run",
+        )),
+        (false, signal) => Err(
+            Failure::new(Exit::Interrupted, "the installation was interrupted").by_signal(signal),
+        ),
     }
 }
 
@@ -202,10 +285,19 @@ fn run_pieces(
     streams: bool,
 ) -> pieces::Result<RunStatus> {
     let progress = Mutex::new(progress);
-    let report = |status: &RunStatus| progress.lock().into_iter().for_each(|mut progress| progress.show(status));
+    let report = |status: &RunStatus| {
+        progress
+            .lock()
+            .into_iter()
+            .for_each(|mut progress| progress.show(status))
+    };
     let mut plain = io::stdout();
     let mut escaped = TerminalText::new(io::stdout(), usize::MAX);
-    let output: &mut (dyn Write + Send) = if plain.is_terminal() { &mut escaped } else { &mut plain };
+    let output: &mut (dyn Write + Send) = if plain.is_terminal() {
+        &mut escaped
+    } else {
+        &mut plain
+    };
     let status = run.run(folder, pieces, &report, Some(output).filter(|_| streams));
     // Only a last line without its end is left.
     let _ = escaped.finish();
@@ -213,12 +305,21 @@ fn run_pieces(
 }
 
 fn find_signal(stop: Stop) -> Option<i32> {
-    if let Stop::Signal(signal) = stop { Some(signal) } else { None }
+    if let Stop::Signal(signal) = stop {
+        Some(signal)
+    } else {
+        None
+    }
 }
 
-fn warn_about_cluster_options(options: &ComputationOptions, global: &GlobalOptions, has_gpus: bool) {
+fn warn_about_cluster_options(
+    options: &ComputationOptions,
+    global: &GlobalOptions,
+    has_gpus: bool,
+) {
     if options.timeout.is_some() {
-        let hint = "--piece-time-limit ends a piece that takes too long, and --time-limit the whole run";
+        let hint =
+            "--piece-time-limit ends a piece that takes too long, and --time-limit the whole run";
         warn(format!("--timeout has no effect on this computer; {hint}"));
     }
 
@@ -246,25 +347,37 @@ fn warn_about_cluster_options(options: &ComputationOptions, global: &GlobalOptio
 
 /// Stops the run at its time limit.
 fn limit_time(run: &Arc<LocalRun>, description: &RunDescription) {
-    let Some(limit) = description.options.parse_time_limit() else { return };
+    let Some(limit) = description.options.parse_time_limit() else {
+        return;
+    };
     let run = Arc::downgrade(run);
     tokio::spawn(async move {
         tokio::time::sleep(limit).await;
-        run.upgrade().iter().for_each(|run| run.stop(Stop::TimeLimit(limit)));
+        run.upgrade()
+            .iter()
+            .for_each(|run| run.stop(Stop::TimeLimit(limit)));
     });
 }
 
 async fn split(run: Arc<LocalRun>, folder: RunFolder) -> Result<PieceList, Failure> {
     match wait_for(move || Ok((run.split(&folder)?, run.stopped().and_then(find_signal)))).await? {
         (Some(list), _) => refuse_empty(list, "the output of --split"),
-        (None, None) => Err(Failure::failed("the command of --split has reached the time limit of the run")),
-        (None, signal) => {
-            Err(Failure::new(Exit::Interrupted, "the command of --split was interrupted").by_signal(signal))
-        }
+        (None, None) => Err(Failure::failed(
+            "the command of --split has reached the time limit of the run",
+        )),
+        (None, signal) => Err(Failure::new(
+            Exit::Interrupted,
+            "the command of --split was interrupted",
+        )
+        .by_signal(signal)),
     }
 }
 
 /// Does blocking work on another thread, so that this one can keep the time limit.
-async fn wait_for<T: Send + 'static>(work: impl FnOnce() -> pieces::Result<T> + Send + 'static) -> Result<T, Failure> {
-    Ok(tokio::task::spawn_blocking(work).await.map_err(Failure::failed)??)
+async fn wait_for<T: Send + 'static>(
+    work: impl FnOnce() -> pieces::Result<T> + Send + 'static,
+) -> Result<T, Failure> {
+    Ok(tokio::task::spawn_blocking(work)
+        .await
+        .map_err(Failure::failed)??)
 }

@@ -14,7 +14,11 @@ use pieces::{Origin, RawText};
 const COMMIT_DIGITS: usize = 12;
 
 pub fn read_origin() -> Origin {
-    Origin { command_line: show_command_line(std::env::args_os().skip(1)), commit: read_commit() }.shorten()
+    Origin {
+        command_line: show_command_line(std::env::args_os().skip(1)),
+        commit: read_commit(),
+    }
+    .shorten()
 }
 
 /// Returns the arguments as a shell would take them, without `--server`, whose address may have a password.
@@ -33,14 +37,39 @@ fn show_command_line(mut arguments: impl Iterator<Item = OsString>) -> String {
 }
 
 fn read_commit() -> Option<String> {
-    std::env::current_dir().ok()?.ancestors().find(|folder| folder.join(".git").exists())?;
+    std::env::current_dir()
+        .ok()?
+        .ancestors()
+        .find(|folder| folder.join(".git").exists())?;
     let mut git = Command::new("git");
-    git.args(["--no-optional-locks", "-c", "core.fsmonitor=false", "status", "--porcelain=v2", "--branch"]);
-    git.args(["--no-ahead-behind", "--untracked-files=no", "--ignore-submodules=dirty"]);
-    let output = git.stdin(Stdio::null()).stderr(Stdio::null()).output().ok()?.stdout;
+    git.args([
+        "--no-optional-locks",
+        "-c",
+        "core.fsmonitor=false",
+        "status",
+        "--porcelain=v2",
+        "--branch",
+    ]);
+    git.args([
+        "--no-ahead-behind",
+        "--untracked-files=no",
+        "--ignore-submodules=dirty",
+    ]);
+    let output = git
+        .stdin(Stdio::null())
+        .stderr(Stdio::null())
+        .output()
+        .ok()?
+        .stdout;
     let status = String::from_utf8_lossy(&output);
     // A repository without a commit has `(initial)` there.
-    let commit = status.lines().find_map(|line| line.strip_prefix("# branch.oid ")?.get(..COMMIT_DIGITS))?;
+    let commit = status
+        .lines()
+        .find_map(|line| line.strip_prefix("# branch.oid ")?.get(..COMMIT_DIGITS))?;
     let has_changes = status.lines().any(|line| !line.starts_with('#'));
-    Some(if has_changes { format!("{commit} with uncommitted changes") } else { commit.to_owned() })
+    Some(if has_changes {
+        format!("{commit} with uncommitted changes")
+    } else {
+        commit.to_owned()
+    })
 }

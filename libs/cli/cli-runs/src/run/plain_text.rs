@@ -56,10 +56,21 @@ impl PlainText {
     /// Opens the file at `path`, whose content is `input`. `shown` is its name for messages.
     pub fn open(path: &Path, mut input: impl Read, shown: &str) -> Result<Self, Failure> {
         let mut beginning = vec![];
-        input.by_ref().take(4).read_to_end(&mut beginning).during(&format!("read {shown}"))?;
+        input
+            .by_ref()
+            .take(4)
+            .read_to_end(&mut beginning)
+            .during(&format!("read {shown}"))?;
         let compression = Compression::recognize(&beginning);
-        let is_packed_name = compression.is_some() && path.extension().is_some_and(|end| end == "gz" || end == "zst");
-        let name = if is_packed_name { path.file_stem() } else { path.file_name() };
+        let is_packed_name = compression.is_some()
+            && path
+                .extension()
+                .is_some_and(|end| end == "gz" || end == "zst");
+        let name = if is_packed_name {
+            path.file_stem()
+        } else {
+            path.file_name()
+        };
         let name = PathBuf::from(name.filter(|name| *name != "-").unwrap_or("input".as_ref()));
         if compression.is_none()
             && path != "-"
@@ -67,14 +78,20 @@ impl PlainText {
             && !path.starts_with("/dev/fd")
             && path != "/dev/stdin"
         {
-            return Ok(Self { file: File::open(path).on_path("read", path)?, name });
+            return Ok(Self {
+                file: File::open(path).on_path("read", path)?,
+                name,
+            });
         }
         let input = BufReader::with_capacity(BUFFER_BYTES, beginning.chain(input));
         let text = match compression {
             Some(compression) => compression.unpack(input)?,
             None => Box::new(input),
         };
-        Ok(Self { file: copy_text(text, shown)?, name })
+        Ok(Self {
+            file: copy_text(text, shown)?,
+            name,
+        })
     }
 
     /// Returns a path under which this process can read the text. A copy has no other.
@@ -92,11 +109,14 @@ fn copy_text(mut text: impl Read, shown: &str) -> Result<File, Failure> {
     let mut line = StatusLine::new();
     let mut bytes = 0;
     loop {
-        let length = text.read(&mut buffer).map_err(|error| explain_damage(&error, shown, bytes))?;
+        let length = text
+            .read(&mut buffer)
+            .map_err(|error| explain_damage(&error, shown, bytes))?;
         if length == 0 {
             return Ok(file.rewind().map(|()| file)?);
         }
-        file.write_all(&buffer[..length]).on_path(&format!("copy {shown} to"), runs.path())?;
+        file.write_all(&buffer[..length])
+            .on_path(&format!("copy {shown} to"), runs.path())?;
         bytes += length as u64;
         line.show_bar(0, 0, || format!("reading {shown}: {}", format_bytes(bytes)));
     }
@@ -104,10 +124,15 @@ fn copy_text(mut text: impl Read, shown: &str) -> Result<File, Failure> {
 
 fn explain_damage(error: &io::Error, shown: &str, bytes: u64) -> Failure {
     let fault = match error.kind() {
-        _ if error.raw_os_error().is_some() => return Failure::usage(format!("cannot read {shown}: {error}")),
+        _ if error.raw_os_error().is_some() => {
+            return Failure::usage(format!("cannot read {shown}: {error}"));
+        }
         io::ErrorKind::UnexpectedEof => "is cut off".to_owned(),
         _ => format!("is damaged ({error})"),
     };
-    Failure::usage(format!("{shown} {fault} after {} of text, so nothing has run", format_bytes(bytes)))
-        .hint("copy or download it again")
+    Failure::usage(format!(
+        "{shown} {fault} after {} of text, so nothing has run",
+        format_bytes(bytes)
+    ))
+    .hint("copy or download it again")
 }

@@ -35,11 +35,15 @@ pub fn find_requirements(
     options: &ComputationOptions,
 ) -> Result<Option<Requirements>, Failure> {
     let search = NamedFiles::new(run.list_followed_variables());
-    let started =
-        commands.and_then(PieceCommands::shared).map(|template| search.find_started(template)).unwrap_or_default();
+    let started = commands
+        .and_then(PieceCommands::shared)
+        .map(|template| search.find_started(template))
+        .unwrap_or_default();
     let requirements = read_requirements(&started, options)?;
-    if let Some(python) =
-        started.first().filter(|_| requirements.is_some()).and_then(|program| find_fixed_python(program))
+    if let Some(python) = started
+        .first()
+        .filter(|_| requirements.is_some())
+        .and_then(|program| find_fixed_python(program))
     {
         super::warn(format!(
             "the command starts {python}, which lacks the packages; write `python3`, or `#!/usr/bin/env python3`"
@@ -55,11 +59,17 @@ pub fn find_requirements(
 
 /// Returns the file in the working folder that uv would follow, if it were started by hand.
 fn find_project_settings() -> Option<&'static str> {
-    let has_settings =
-        |file: &&str| match std::fs::read_to_string(file).ok().and_then(|text| text.parse::<toml::Table>().ok()) {
-            Some(table) if *file == "uv.toml" => !table.is_empty(),
-            table => table.is_some_and(|table| table.get("tool").is_some_and(|tool| tool.get("uv").is_some())),
-        };
+    let has_settings = |file: &&str| match std::fs::read_to_string(file)
+        .ok()
+        .and_then(|text| text.parse::<toml::Table>().ok())
+    {
+        Some(table) if *file == "uv.toml" => !table.is_empty(),
+        table => table.is_some_and(|table| {
+            table
+                .get("tool")
+                .is_some_and(|tool| tool.get("uv").is_some())
+        }),
+    };
     ["uv.toml", "pyproject.toml"]
         .into_iter()
         .find(has_settings)
@@ -68,22 +78,37 @@ fn find_project_settings() -> Option<&'static str> {
 
 /// Returns the interpreter of a program if that is a Python which does not come from `PATH`.
 fn find_fixed_python(program: &Path) -> Option<String> {
-    let is_python = |path: &&str| path.rsplit_once('/').is_some_and(|(_, name)| name.starts_with("python"));
+    let is_python = |path: &&str| {
+        path.rsplit_once('/')
+            .is_some_and(|(_, name)| name.starts_with("python"))
+    };
     let source = read_beginning(program).unwrap_or_default();
-    let line =
-        source.strip_prefix(b"#!").and_then(|rest| std::str::from_utf8(rest.split(|byte| *byte == b'\n').next()?).ok());
+    let line = source
+        .strip_prefix(b"#!")
+        .and_then(|rest| std::str::from_utf8(rest.split(|byte| *byte == b'\n').next()?).ok());
     let interpreter = line.and_then(|line| line.split_whitespace().next());
-    program.to_str().into_iter().chain(interpreter).find(is_python).map(escape_controls)
+    program
+        .to_str()
+        .into_iter()
+        .chain(interpreter)
+        .find(is_python)
+        .map(escape_controls)
 }
 
-fn read_requirements(started: &[PathBuf], options: &ComputationOptions) -> Result<Option<Requirements>, Failure> {
+fn read_requirements(
+    started: &[PathBuf],
+    options: &ComputationOptions,
+) -> Result<Option<Requirements>, Failure> {
     if let Some(path) = &options.pieces.requirements {
         let mut text = String::new();
-        add_file(path, 0, &mut text).map_err(|message| Failure::usage(format!("--requirements: {message}")))?;
+        add_file(path, 0, &mut text)
+            .map_err(|message| Failure::usage(format!("--requirements: {message}")))?;
         return Ok((!text.is_empty()).then_some(Requirements { text, script: None }));
     }
     for path in started {
-        let source = read_beginning(path).map(|bytes| String::from_utf8_lossy(&bytes).into_owned()).unwrap_or_default();
+        let source = read_beginning(path)
+            .map(|bytes| String::from_utf8_lossy(&bytes).into_owned())
+            .unwrap_or_default();
         let first_line = source.lines().next().unwrap_or_default();
         let has_shebang = |word: &str| first_line.starts_with("#!") && first_line.contains(word);
         // These install the packages themselves.
@@ -95,11 +120,14 @@ fn read_requirements(started: &[PathBuf], options: &ComputationOptions) -> Resul
         }
         if path.extension().is_some_and(|extension| extension == "py") || has_shebang("python") {
             let script = RawText::from(&**path);
-            let ScriptPackages { mut text, mut ignored } = read_metadata(&source)
+            let ScriptPackages {
+                mut text,
+                mut ignored,
+            } = read_metadata(&source)
                 .map_err(|message| Failure::usage(format!("the metadata of {script} {message}")))?;
             if !text.is_empty() {
-                let locked =
-                    read_lock_file(path).map_err(|message| Failure::usage(format!("{script}.lock {message}")))?;
+                let locked = read_lock_file(path)
+                    .map_err(|message| Failure::usage(format!("{script}.lock {message}")))?;
                 text += &locked.text;
                 ignored.extend(locked.ignored);
                 if !ignored.is_empty() {
@@ -108,7 +136,10 @@ fn read_requirements(started: &[PathBuf], options: &ComputationOptions) -> Resul
                         "{script}: Marea ignores {ignored}; to apply all settings, start it with `uv run`"
                     ));
                 }
-                return Ok(Some(Requirements { text, script: Some(script) }));
+                return Ok(Some(Requirements {
+                    text,
+                    script: Some(script),
+                }));
             }
         }
     }
@@ -118,14 +149,20 @@ fn read_requirements(started: &[PathBuf], options: &ComputationOptions) -> Resul
 /// Reads one byte more than requirements may have.
 fn read_beginning(path: &Path) -> io::Result<Vec<u8>> {
     let mut bytes = vec![];
-    File::open(path)?.take(MAX_REQUIREMENTS_BYTES as u64 + 1).read_to_end(&mut bytes).map(|_| bytes)
+    File::open(path)?
+        .take(MAX_REQUIREMENTS_BYTES as u64 + 1)
+        .read_to_end(&mut bytes)
+        .map(|_| bytes)
 }
 
 /// Adds the lines of a file, and those of the files that it includes.
 fn add_file(path: &Path, depth: usize, all: &mut String) -> Result<(), String> {
     let name = RawText::from(path);
-    if path.extension().is_some_and(|extension| ["toml", "lock", "yml", "yaml"].iter().any(|other| extension == *other))
-    {
+    if path.extension().is_some_and(|extension| {
+        ["toml", "lock", "yml", "yaml"]
+            .iter()
+            .any(|other| extension == *other)
+    }) {
         return Err(format!(
             "{name} is not in the format of pip; write one with `uv export --no-emit-project` or `pip freeze`"
         ));
@@ -135,14 +172,23 @@ fn add_file(path: &Path, depth: usize, all: &mut String) -> Result<(), String> {
         return Err(format!("{name} has more than 1 MiB"));
     }
     let text = decode_text(&bytes).map_err(|error| format!("cannot read {name}: {error}"))?;
-    for line in
-        text.trim_start_matches('\u{feff}').replace("\r\n", "\n").replace('\r', "\n").replace("\\\n", " ").lines()
+    for line in text
+        .trim_start_matches('\u{feff}')
+        .replace("\r\n", "\n")
+        .replace('\r', "\n")
+        .replace("\\\n", " ")
+        .lines()
     {
-        let words: Vec<&str> = line.split_whitespace().take_while(|word| !word.starts_with('#')).collect();
+        let words: Vec<&str> = line
+            .split_whitespace()
+            .take_while(|word| !word.starts_with('#'))
+            .collect();
         let line = words.join(" ");
         match find_argument(&line, ["--requirement", "-r"]) {
             Some(_) if depth == MAX_DEPTH => {
-                return Err(format!("{name} includes itself, or too many levels of files"));
+                return Err(format!(
+                    "{name} includes itself, or too many levels of files"
+                ));
             }
             Some(other) => add_file(&path.with_file_name(other), depth + 1, all)?,
             None if line.is_empty() => {}
@@ -164,18 +210,29 @@ fn find_argument<'l>(line: &'l str, names: [&str; 2]) -> Option<&'l str> {
 
 /// Refuses lines that depend on other files, whose changes would go unnoticed.
 fn check_line(line: &str) -> Result<(), &'static str> {
-    let named = find_argument(line, ["--editable", "-e"]).or(find_argument(line, ["--find-links", "-f"]));
+    let named =
+        find_argument(line, ["--editable", "-e"]).or(find_argument(line, ["--find-links", "-f"]));
     let package = named.unwrap_or(line);
-    let place =
-        package.split_once(" @ ").map_or(package, |(_, place)| place).split([' ', ';']).next().unwrap_or_default();
+    let place = package
+        .split_once(" @ ")
+        .map_or(package, |(_, place)| place)
+        .split([' ', ';'])
+        .next()
+        .unwrap_or_default();
     let is_path = place.starts_with('.')
         || place.contains('/')
-        || [".whl", ".tar.gz", ".zip"].iter().any(|end| place.ends_with(end));
+        || [".whl", ".tar.gz", ".zip"]
+            .iter()
+            .any(|end| place.ends_with(end));
     let is_remote = (place.contains("://") && !place.contains("file:")) || place.contains("${");
     if find_argument(line, ["--constraint", "-c"]).is_some() {
-        Err("names a file of constraints; put their versions into this file, for example with `uv pip compile`")
+        Err(
+            "names a file of constraints; put their versions into this file, for example with `uv pip compile`",
+        )
     } else if (is_path || named.is_some()) && !is_remote {
-        Err("names packages on this computer; remove it, because a script can import code from the working folder")
+        Err(
+            "names packages on this computer; remove it, because a script can import code from the working folder",
+        )
     } else {
         Ok(())
     }

@@ -12,8 +12,9 @@ use signal_hook::{
 
 /// Ends or pauses a run at a signal until the run is dropped. From then on, a signal acts at once.
 pub fn forward_signals(run: &Arc<LocalRun>) -> io::Result<()> {
-    let others =
-        [SIGHUP, SIGQUIT, SIGTSTP, SIGALRM, SIGUSR1, SIGUSR2].into_iter().filter(|signal| !is_ignored(*signal));
+    let others = [SIGHUP, SIGQUIT, SIGTSTP, SIGALRM, SIGUSR1, SIGUSR2]
+        .into_iter()
+        .filter(|signal| !is_ignored(*signal));
     let mut signals = Signals::new([SIGINT, SIGTERM].into_iter().chain(others))?;
     let run = Arc::downgrade(run);
     thread::spawn(move || {
@@ -32,7 +33,9 @@ pub fn forward_signals(run: &Arc<LocalRun>) -> io::Result<()> {
 /// Returns true if this program was started with a signal ignored, as under `nohup`.
 fn is_ignored(signal: i32) -> bool {
     let status = fs::read_to_string("/proc/self/status").unwrap_or_default();
-    let mask = status.lines().find_map(|line| u64::from_str_radix(line.strip_prefix("SigIgn:")?.trim(), 16).ok());
+    let mask = status
+        .lines()
+        .find_map(|line| u64::from_str_radix(line.strip_prefix("SigIgn:")?.trim(), 16).ok());
     // Other systems do not say it. `nohup` takes the terminal away from standard error.
     mask.map_or_else(
         || signal == SIGHUP && !io::IsTerminal::is_terminal(&io::stderr()),

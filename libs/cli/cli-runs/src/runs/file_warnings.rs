@@ -20,14 +20,22 @@ pub(super) struct FileWarnings {
 impl FileWarnings {
     /// Returns the warnings that a status adds.
     pub fn list_new(&mut self, status: &RunStatus) -> Vec<String> {
-        let strays = status.describe_stray_files().filter(|_| !std::mem::replace(&mut self.has_named_strays, true));
+        let strays = status
+            .describe_stray_files()
+            .filter(|_| !std::mem::replace(&mut self.has_named_strays, true));
         let is_here = |path: &&RawText| {
-            let is_relative =
-                path.as_path().components().all(|part| matches!(part, Component::Normal(_) | Component::ParentDir));
+            let is_relative = path
+                .as_path()
+                .components()
+                .all(|part| matches!(part, Component::Normal(_) | Component::ParentDir));
             is_relative && path.as_path().file_name().is_some() && path.as_path().exists()
         };
-        let sought =
-            status.sought_files.iter().skip(self.examined).filter(is_here).take(MAX_MISSED_FILES - self.missed);
+        let sought = status
+            .sought_files
+            .iter()
+            .skip(self.examined)
+            .filter(is_here)
+            .take(MAX_MISSED_FILES - self.missed);
         let describe = |path: &RawText| {
             format!(
                 "warning: a piece has looked for {path}, which exists here but was not sent, so its result may differ; add --input {}",
@@ -37,6 +45,10 @@ impl FileWarnings {
         let missed: Vec<String> = sought.map(describe).collect();
         self.examined = self.examined.max(status.sought_files.len());
         self.missed += missed.len();
-        strays.into_iter().chain(missed).map(|text| escape_controls(&text)).collect()
+        strays
+            .into_iter()
+            .chain(missed)
+            .map(|text| escape_controls(&text))
+            .collect()
     }
 }

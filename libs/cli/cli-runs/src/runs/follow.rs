@@ -19,7 +19,8 @@ use super::{RunProgress, TerminalText};
 use crate::{download::copy_result, problems, wait::find_end};
 
 /// Pause between two requests. It grows from the first to the second, so that a short run ends soon.
-const POLL_INTERVALS: (Duration, Duration) = (Duration::from_millis(50), Duration::from_millis(500));
+const POLL_INTERVALS: (Duration, Duration) =
+    (Duration::from_millis(50), Duration::from_millis(500));
 
 /// The revision to follow.
 #[derive(Clone, Copy)]
@@ -43,8 +44,11 @@ pub async fn follow_task(
     stream: Option<&mut Ui>,
 ) -> Result<RunStatus, Failure> {
     let name = task.name;
-    let hint = format!("follow it with `{{marea}} wait {name}`, or stop it with `{{marea}} stop {name}`");
-    let detached = |exit| Failure::new(exit, format!("stopped waiting; the task {name} carries on")).hint(&hint);
+    let hint =
+        format!("follow it with `{{marea}} wait {name}`, or stop it with `{{marea}} stop {name}`");
+    let detached = |exit| {
+        Failure::new(exit, format!("stopped waiting; the task {name} carries on")).hint(&hint)
+    };
     tokio::select! {
         ended = await_end(client, task, stream) => ended,
         Ok(()) = tokio::signal::ctrl_c() => Err(detached(Exit::Interrupted).by_signal(Some(signal_hook::consts::SIGINT))),
@@ -54,32 +58,50 @@ pub async fn follow_task(
 
 async fn await_end(
     client: &Client,
-    FollowedTask { id, revision, ends_with_run, .. }: FollowedTask<'_>,
+    FollowedTask {
+        id,
+        revision,
+        ends_with_run,
+        ..
+    }: FollowedTask<'_>,
     mut stream: Option<&mut Ui>,
 ) -> Result<RunStatus, Failure> {
     let id = &id.to_string();
     let began = Instant::now();
     let progress = RunProgress::new("on the cluster".to_owned());
-    let mut progress = if stream.is_some() { progress.beside_output(false) } else { progress };
+    let mut progress = if stream.is_some() {
+        progress.beside_output(false)
+    } else {
+        progress
+    };
     let mut is_silent = false;
     let mut printed = 0;
     let mut warnings = super::file_warnings::FileWarnings::default();
     loop {
         // In this order, because the progress is final when the task has ended.
-        match async { Ok::<_, client::Error>((client.get_status(id).await?, client.get_progress(id).await?)) }.await {
+        match async {
+            Ok::<_, client::Error>((client.get_status(id).await?, client.get_progress(id).await?))
+        }
+        .await
+        {
             Ok((task, status)) => {
                 is_silent = false;
                 status.iter().for_each(|status| progress.show(status));
                 // Only `marea run` is in the folder from which the files were sent.
-                let own = status.iter().filter(|_| ends_with_run && task.desired_revision == revision);
-                own.flat_map(|status| warnings.list_new(status)).for_each(|text| progress.line.print(&text));
+                let own = status
+                    .iter()
+                    .filter(|_| ends_with_run && task.desired_revision == revision);
+                own.flat_map(|status| warnings.list_new(status))
+                    .for_each(|text| progress.line.print(&text));
                 let ended = status
                     .as_ref()
                     .filter(|_| task.desired_revision == revision)
                     .map_or(0, |status| status.ended_in_order);
                 if let Some(ui) = stream.as_deref_mut().filter(|_| ended > printed) {
                     match fetch_outputs(client, id, printed..ended).await {
-                        Ok(mut outputs) => print_outputs(&mut outputs, ui).map(|()| printed = ended)?,
+                        Ok(mut outputs) => {
+                            print_outputs(&mut outputs, ui).map(|()| printed = ended)?
+                        }
                         // The next round tries again.
                         Err(_) if find_end(&task, revision).is_none() => {}
                         Err(failure) => return Err(failure),
@@ -90,14 +112,18 @@ async fn await_end(
                 }
                 let is_printed = stream.is_none() || printed == ended;
                 let is_current = ends_with_run && is_printed && task.desired_revision == revision;
-                if let Some(status) = status.filter(|status| is_current && status.phase == Phase::Done) {
+                if let Some(status) =
+                    status.filter(|status| is_current && status.phase == Phase::Done)
+                {
                     return Ok(status);
                 }
             }
             // The computation does not depend on Marea's services, so their outage is no reason to give up.
             Err(error) if matches!(error.status(), None | Some(429 | 502..=504)) => {
                 if !std::mem::replace(&mut is_silent, true) {
-                    progress.line.print(&format!("warning: {error}; still waiting"));
+                    progress
+                        .line
+                        .print(&format!("warning: {error}; still waiting"));
                 }
             }
             Err(error) => return Err(error.into()),
@@ -118,7 +144,9 @@ fn print_outputs(outputs: &mut File, ui: &mut Ui) -> io::Result<()> {
         return io::copy(outputs, ui.writer()).and_then(|_| ui.writer().flush());
     }
     let mut text = TerminalText::new(ui.writer(), usize::MAX);
-    io::copy(outputs, &mut text).and_then(|_| text.finish()).map(drop)
+    io::copy(outputs, &mut text)
+        .and_then(|_| text.finish())
+        .map(drop)
 }
 
 fn conclude(
@@ -128,16 +156,19 @@ fn conclude(
 ) -> Result<RunStatus, Failure> {
     let hint = format!("see `{{marea}} status {}`", task.name);
     match (end.state, status) {
-        (State::Done | State::Failed, Some(mut status)) if end.revision == task.desired_revision => {
+        (State::Done | State::Failed, Some(mut status))
+            if end.revision == task.desired_revision =>
+        {
             status.end(Phase::Failed, problems::describe_first(&end.problems));
             Ok(status)
         }
         (State::Rejected | State::Failed, _) => {
             Err(Failure::failed(problems::describe_first(&end.problems)).hint(hint))
         }
-        _ => {
-            Err(Failure::failed(format!("the task {} was replaced or deleted before it had ended", task.name))
-                .hint(hint))
-        }
+        _ => Err(Failure::failed(format!(
+            "the task {} was replaced or deleted before it had ended",
+            task.name
+        ))
+        .hint(hint)),
     }
 }

@@ -40,36 +40,72 @@ pub struct StatusLine {
 
 impl StatusLine {
     pub fn new() -> Self {
-        let is_terminal = io::stderr().is_terminal() && std::env::var_os("TERM").is_none_or(|term| term != "dumb");
-        Self { is_terminal, updated: Instant::now(), is_shown: false, details: vec![] }
+        let is_terminal = io::stderr().is_terminal()
+            && std::env::var_os("TERM").is_none_or(|term| term != "dumb");
+        Self {
+            is_terminal,
+            updated: Instant::now(),
+            is_shown: false,
+            details: vec![],
+        }
     }
 
     /// Shows a text, behind a bar unless `total` is 0, if the last update was long enough ago.
     pub fn show_bar(&mut self, done: u64, total: u64, text: impl FnOnce() -> String) {
-        if self.updated.elapsed() < if self.is_terminal { TERMINAL_INTERVAL } else { LOG_INTERVAL } {
+        if self.updated.elapsed()
+            < if self.is_terminal {
+                TERMINAL_INTERVAL
+            } else {
+                LOG_INTERVAL
+            }
+        {
             return;
         }
         self.updated = Instant::now();
         let text = escape_controls(&text());
         if !self.is_terminal {
-            let detail = self.details.first().map(|detail| format!("; {}", detail.trim_start())).unwrap_or_default();
+            let detail = self
+                .details
+                .first()
+                .map(|detail| format!("; {}", detail.trim_start()))
+                .unwrap_or_default();
             return self.print(&format!("{text}{detail}"));
         }
-        let (Width(columns), Height(rows)) = terminal_size_of(io::stderr()).unwrap_or((Width(80), Height(24)));
+        let (Width(columns), Height(rows)) =
+            terminal_size_of(io::stderr()).unwrap_or((Width(80), Height(24)));
         // A line that fills the terminal would wrap, and could not be replaced.
         let room = usize::from(columns).saturating_sub(1);
         let width = BAR_COLUMNS.min(room.saturating_sub(text.width() + 1));
-        let filled = (u128::from(done.min(total)) * width as u128).checked_div(total.into()).filter(|_| width >= 5);
-        let bar =
-            filled.map(|filled| format!("{}{} ", "█".repeat(filled as usize), "░".repeat(width - filled as usize)));
-        let details = self.details.iter().take(usize::from(rows).saturating_sub(2)).map(|line| escape_controls(line));
-        let lines: Vec<String> =
-            [bar.unwrap_or_default() + &text].into_iter().chain(details).map(|line| cut_line(&line, room)).collect();
+        let filled = (u128::from(done.min(total)) * width as u128)
+            .checked_div(total.into())
+            .filter(|_| width >= 5);
+        let bar = filled.map(|filled| {
+            format!(
+                "{}{} ",
+                "█".repeat(filled as usize),
+                "░".repeat(width - filled as usize)
+            )
+        });
+        let details = self
+            .details
+            .iter()
+            .take(usize::from(rows).saturating_sub(2))
+            .map(|line| escape_controls(line));
+        let lines: Vec<String> = [bar.unwrap_or_default() + &text]
+            .into_iter()
+            .chain(details)
+            .map(|line| cut_line(&line, room))
+            .collect();
         // The cursor returns to the first line, so that clearing needs no count.
-        let back = if lines.len() > 1 { format!("\x1b[{}A", lines.len() - 1) } else { String::new() };
+        let back = if lines.len() > 1 {
+            format!("\x1b[{}A", lines.len() - 1)
+        } else {
+            String::new()
+        };
         self.is_shown = true;
         // Progress that cannot be shown is no reason to end the work.
-        let _ = io::stderr().write_all(format!("\r{}\x1b[J{back}", lines.join("\x1b[K\n")).as_bytes());
+        let _ =
+            io::stderr().write_all(format!("\r{}\x1b[J{back}", lines.join("\x1b[K\n")).as_bytes());
     }
 
     /// Prints a line that stays.
@@ -86,7 +122,13 @@ impl StatusLine {
 }
 
 fn cut_line(line: &str, mut room: usize) -> String {
-    line.chars().take_while(|c| room.checked_sub(c.width().unwrap_or(0)).map(|left| room = left).is_some()).collect()
+    line.chars()
+        .take_while(|c| {
+            room.checked_sub(c.width().unwrap_or(0))
+                .map(|left| room = left)
+                .is_some()
+        })
+        .collect()
 }
 
 impl Drop for StatusLine {
@@ -131,7 +173,11 @@ impl RunProgress {
 
     /// Shows a status.
     pub fn show(&mut self, status: &RunStatus) {
-        status.notes.iter().skip(self.printed_notes).for_each(|note| self.line.print(note));
+        status
+            .notes
+            .iter()
+            .skip(self.printed_notes)
+            .for_each(|note| self.line.print(note));
         self.printed_notes = self.printed_notes.max(status.notes.len());
         if let Some(place) = self.place.take_if(|_| status.total > 0) {
             let missing = status.total - status.reused.min(status.total);
@@ -141,10 +187,17 @@ impl RunProgress {
                 } else {
                     String::new()
                 };
-                self.line.print(&format!("running {} {place}{reused}", format_count(missing, "piece")));
+                self.line.print(&format!(
+                    "running {} {place}{reused}",
+                    format_count(missing, "piece")
+                ));
             }
         }
-        if let Some(waiting) = status.waiting.as_ref().filter(|waiting| **waiting != self.waiting) {
+        if let Some(waiting) = status
+            .waiting
+            .as_ref()
+            .filter(|waiting| **waiting != self.waiting)
+        {
             self.line.print(waiting);
             self.waiting.clone_from(waiting);
         }
@@ -152,19 +205,35 @@ impl RunProgress {
             self.print_new_causes(&status.failures);
         }
         let ended = u64::from(status.done) + u64::from(status.failed);
-        let shown = status.running.iter().filter(|piece| piece.seconds >= MIN_SHOWN_SECONDS).take(MAX_SHOWN_PIECES);
-        self.line.details = shown.map(|piece| format!("  {}", describe_running(piece))).collect();
+        let shown = status
+            .running
+            .iter()
+            .filter(|piece| piece.seconds >= MIN_SHOWN_SECONDS)
+            .take(MAX_SHOWN_PIECES);
+        self.line.details = shown
+            .map(|piece| format!("  {}", describe_running(piece)))
+            .collect();
         if self.has_bar {
-            self.line.show_bar(ended, status.total.into(), || describe_progress(status));
+            self.line
+                .show_bar(ended, status.total.into(), || describe_progress(status));
         }
     }
 
     /// Says why pieces fail while others still run. A short run says so only in its summary.
     fn print_new_causes(&mut self, failures: &[FailedPiece]) {
         for failed in failures.iter().filter(|_| self.began.elapsed() > SHORT_RUN) {
-            if self.causes.len() < MAX_EARLY_CAUSES && !self.causes.iter().any(|known| known.is_like(failed)) {
-                let line = failed.last_lines.last().map(|line| format!(": {}", line.trim())).unwrap_or_default();
-                self.line.print(&format!("piece {} has failed: {}{line}", failed.label, failed.reason));
+            if self.causes.len() < MAX_EARLY_CAUSES
+                && !self.causes.iter().any(|known| known.is_like(failed))
+            {
+                let line = failed
+                    .last_lines
+                    .last()
+                    .map(|line| format!(": {}", line.trim()))
+                    .unwrap_or_default();
+                self.line.print(&format!(
+                    "piece {} has failed: {}{line}",
+                    failed.label, failed.reason
+                ));
                 self.causes.push(failed.clone());
             }
         }
@@ -180,18 +249,40 @@ pub fn describe_progress(status: &RunStatus) -> String {
         format_number(status.failed)
     );
     match (status.phase, status.rate.zip(status.seconds_left)) {
-        _ if status.waiting.is_some() && status.workers.last().is_none_or(|sample| sample.workers == 0) => {
-            if status.total == 0 { "waiting".to_owned() } else { format!("{counts}, waiting") }
+        _ if status.waiting.is_some()
+            && status
+                .workers
+                .last()
+                .is_none_or(|sample| sample.workers == 0) =>
+        {
+            if status.total == 0 {
+                "waiting".to_owned()
+            } else {
+                format!("{counts}, waiting")
+            }
         }
         (Phase::Starting, _) => format!("starting, {}", format_seconds(status.seconds)),
         (Phase::Joining, _) => format!("{counts}, joining"),
-        (_, Some((rate, left))) => format!("{counts}, {}, {} left", format_rate(rate), format_seconds(left)),
+        (_, Some((rate, left))) => format!(
+            "{counts}, {}, {} left",
+            format_rate(rate),
+            format_seconds(left)
+        ),
         (_, None) => counts,
     }
 }
 
 /// Returns a running piece in one line: `#3 a.wav, 12 s: epoch 4`.
 pub fn describe_running(piece: &RunningPiece) -> String {
-    let line = if piece.last_line.is_empty() { String::new() } else { format!(": {}", piece.last_line) };
-    format!("#{} {}, {}{line}", piece.index, piece.label, format_seconds(piece.seconds))
+    let line = if piece.last_line.is_empty() {
+        String::new()
+    } else {
+        format!(": {}", piece.last_line)
+    };
+    format!(
+        "#{} {}, {}{line}",
+        piece.index,
+        piece.label,
+        format_seconds(piece.seconds)
+    )
 }

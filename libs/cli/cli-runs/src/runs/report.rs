@@ -15,17 +15,35 @@ pub fn describe_run(status: &RunStatus) -> Vec<String> {
     let mut lines = vec![];
     for group in groups {
         let labels: Vec<&str> = group.iter().map(|failed| failed.label.as_str()).collect();
-        let FailedPiece { reason, attempts, last_lines, .. } = group[0];
-        let attempts = if *attempts > 1 { format!(" ({attempts} attempts)") } else { String::new() };
+        let FailedPiece {
+            reason,
+            attempts,
+            last_lines,
+            ..
+        } = group[0];
+        let attempts = if *attempts > 1 {
+            format!(" ({attempts} attempts)")
+        } else {
+            String::new()
+        };
         lines.push(format!("failed: {}: {reason}{attempts}", labels.join("; ")));
         lines.extend(last_lines.iter().map(|line| format!("    {line}")));
     }
     if let Some(more @ 1..) = status.failed.checked_sub(status.failures.len() as u32) {
         lines.push(format!("failed: {} more", format_number(more)));
     }
-    lines.extend(status.conflicts.iter().map(|conflict| format!("same name: {conflict}")));
+    lines.extend(
+        status
+            .conflicts
+            .iter()
+            .map(|conflict| format!("same name: {conflict}")),
+    );
     if status.total > 0 {
-        lines.push(format!("{}; {}", status.describe_counts(), status.describe_usage()));
+        lines.push(format!(
+            "{}; {}",
+            status.describe_counts(),
+            status.describe_usage()
+        ));
     }
     if let Some(cost) = &status.cost {
         lines.push(cost.describe());

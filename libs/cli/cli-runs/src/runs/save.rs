@@ -7,7 +7,8 @@ use cli_base::{CommandResult, failure::Failure, report, shell::quote_path};
 use client::RunOutput;
 use futures::TryStreamExt as _;
 use pieces::{
-    FileSink, Phase, RawText, RunStatus, SaveReport, Saver, format::format_count, results, sources::BucketAddress,
+    FileSink, Phase, RawText, RunStatus, SaveReport, Saver, format::format_count, results,
+    sources::BucketAddress,
 };
 use task_model::RunName;
 use tokio::task::spawn_blocking;
@@ -36,23 +37,35 @@ impl SaveOptions {
 
 /// Returns true if the run `name` has saved files in a folder before.
 pub(super) fn has_saved(name: &str, folder: &Path) -> bool {
-    open_local_runs().is_ok_and(|runs| folder.canonicalize().is_ok_and(|folder| runs.holds_outputs(name, &folder)))
+    open_local_runs().is_ok_and(|runs| {
+        folder
+            .canonicalize()
+            .is_ok_and(|folder| runs.holds_outputs(name, &folder))
+    })
 }
 
 /// Names the files of earlier results that the folder still has, or had until now.
 fn report_outdated(outdated: &[RawText], place: &Path, is_complete: bool, is_pruned: bool) {
     let show = |path: &RawText| RawText::from(&*place.join(path.as_path())).to_string();
     let names = Vec::from_iter(outdated.iter().take(MAX_NAMED_FILES).map(show)).join(", ");
-    let names = if outdated.len() > MAX_NAMED_FILES { names + ", …" } else { names };
+    let names = if outdated.len() > MAX_NAMED_FILES {
+        names + ", …"
+    } else {
+        names
+    };
     let files = format_count(outdated.len() as u64, "file");
     match (outdated, is_complete, is_pruned) {
         ([], ..) => {}
         (_, _, true) => report!("removed {files} of earlier results: {names}"),
         (_, true, _) => {
-            report!("warning: it also holds {files} of earlier results: {names}; --prune-saved removes them")
+            report!(
+                "warning: it also holds {files} of earlier results: {names}; --prune-saved removes them"
+            )
         }
         (_, false, _) => {
-            report!("warning: it also holds {files} of earlier results, which stay until the run is complete: {names}")
+            report!(
+                "warning: it also holds {files} of earlier results, which stay until the run is complete: {names}"
+            )
         }
     }
 }
@@ -70,13 +83,18 @@ impl Run {
         let is_complete = status.phase == Phase::Done;
         let prunes = options.prune_saved && is_complete;
         if !status.has_files() && status.phase.has_ended() && !has_saved(&status.name, place) {
-            report!("warning: the result has no files, so nothing was saved; commands write them to {{out}}");
+            report!(
+                "warning: the result has no files, so nothing was saved; commands write them to {{out}}"
+            );
             return Ok(());
         }
         let report = match parse_address("--save", place)? {
             Some(address) => {
-                let saver =
-                    BucketSaver::new(open_bucket(&address, set)?, &RunName::translate(&status.name), overwrites);
+                let saver = BucketSaver::new(
+                    open_bucket(&address, set)?,
+                    &RunName::translate(&status.name),
+                    overwrites,
+                );
                 self.copy_files(saver, BucketSaver::finish).await?
             }
             None => {
@@ -84,20 +102,44 @@ impl Run {
                     Ok(runs) => runs.open_saver(&status.name, place, overwrites)?,
                     Err(_) => Saver::open(place, overwrites)?,
                 };
-                self.copy_files(saver, if prunes { Saver::finish_and_prune } else { |saver| Ok(saver.finish()) })
-                    .await?
+                self.copy_files(
+                    saver,
+                    if prunes {
+                        Saver::finish_and_prune
+                    } else {
+                        |saver| Ok(saver.finish())
+                    },
+                )
+                .await?
             }
         };
-        report!("saved {} in {}", format_count(report.saved, "file"), place.display());
+        report!(
+            "saved {} in {}",
+            format_count(report.saved, "file"),
+            place.display()
+        );
         report_outdated(&report.outdated, place, is_complete, prunes);
         if report.refused == 0 {
             return Ok(());
         }
-        let reasons: String = report.refusals.iter().map(|reason| format!("\n  {reason}")).collect();
-        let again =
-            format!("{{marea}} result {}{} --save {} --overwrite", status.name, self.option(), quote_path(place));
-        Err(Failure::failed(format!("{} not saved:{reasons}", format_count(report.refused, "file")))
-            .hint(format_args!("choose another folder, or replace existing files: {again}")))
+        let reasons: String = report
+            .refusals
+            .iter()
+            .map(|reason| format!("\n  {reason}"))
+            .collect();
+        let again = format!(
+            "{{marea}} result {}{} --save {} --overwrite",
+            status.name,
+            self.option(),
+            quote_path(place)
+        );
+        Err(Failure::failed(format!(
+            "{} not saved:{reasons}",
+            format_count(report.refused, "file")
+        ))
+        .hint(format_args!(
+            "choose another folder, or replace existing files: {again}"
+        )))
     }
 
     async fn copy_files<S: FileSink + Send + 'static>(
@@ -108,13 +150,21 @@ impl Run {
         let copying = match self {
             Self::Local(run) => {
                 let data = run.open_data()?;
-                spawn_blocking(move || results::save_files(&data, &mut sink).and_then(|()| finish(sink)))
+                spawn_blocking(move || {
+                    results::save_files(&data, &mut sink).and_then(|()| finish(sink))
+                })
             }
             Self::Remote(client, id) => {
-                let parts = client.get_run_output(id, RunOutput::Archive).await?.into_stream();
-                let archive =
-                    SyncIoBridge::new(StreamReader::new(parts.map_ok(bytes::Bytes::from).map_err(io::Error::other)));
-                spawn_blocking(move || results::save_archive(archive, &mut sink).and_then(|()| finish(sink)))
+                let parts = client
+                    .get_run_output(id, RunOutput::Archive)
+                    .await?
+                    .into_stream();
+                let archive = SyncIoBridge::new(StreamReader::new(
+                    parts.map_ok(bytes::Bytes::from).map_err(io::Error::other),
+                ));
+                spawn_blocking(move || {
+                    results::save_archive(archive, &mut sink).and_then(|()| finish(sink))
+                })
             }
         };
         Ok(copying.await.map_err(Failure::failed)??)

@@ -18,15 +18,19 @@ impl Run {
     async fn read_phase(&self) -> Result<Phase, Failure> {
         Ok(match self {
             Self::Local(folder) => folder.read_status()?.phase,
-            Self::Remote(client, id) => client.get_progress(id).await?.map_or(Phase::Failed, |status| status.phase),
+            Self::Remote(client, id) => client
+                .get_progress(id)
+                .await?
+                .map_or(Phase::Failed, |status| status.phase),
         })
     }
 
     async fn read_tail(&self, piece: &str) -> Result<PieceTail, Failure> {
         match self {
-            Self::Remote(client, id) => {
-                client.get_piece_tail(id, piece).await.map_err(|error| Failure::from(error).without_list_hint())
-            }
+            Self::Remote(client, id) => client
+                .get_piece_tail(id, piece)
+                .await
+                .map_err(|error| Failure::from(error).without_list_hint()),
             Self::Local(folder) => {
                 // Saves reading the journal.
                 let index = piece.strip_prefix('#').and_then(|index| index.parse().ok());
@@ -37,7 +41,10 @@ impl Run {
                     .find(|tail| is_running && index.is_some_and(|index| tail.covers(index)));
                 let Some(live) = live else {
                     let data = folder.open_data()?;
-                    return Ok(results::read_tail(&data, &results::find_piece(&data, piece)?)?);
+                    return Ok(results::read_tail(
+                        &data,
+                        &results::find_piece(&data, piece)?,
+                    )?);
                 };
                 Ok(live)
             }
@@ -59,14 +66,30 @@ impl Run {
             report!("waiting for piece #{} to begin", tail.index);
         }
         // The first piece of a batch may have ended when a later half still runs.
-        let piece = if tail.pieces > 1 { piece.to_owned() } else { format!("#{}", tail.index) };
+        let piece = if tail.pieces > 1 {
+            piece.to_owned()
+        } else {
+            format!("#{}", tail.index)
+        };
         match io::stdout().is_terminal() {
-            true => self.print_changes(&piece, tail, &mut TerminalText::new(ui.writer(), usize::MAX)).await,
+            true => {
+                self.print_changes(
+                    &piece,
+                    tail,
+                    &mut TerminalText::new(ui.writer(), usize::MAX),
+                )
+                .await
+            }
             false => self.print_changes(&piece, tail, ui.writer()).await,
         }
     }
 
-    async fn print_changes(&self, piece: &str, mut tail: PieceTail, output: &mut dyn Write) -> CommandResult {
+    async fn print_changes(
+        &self,
+        piece: &str,
+        mut tail: PieceTail,
+        output: &mut dyn Write,
+    ) -> CommandResult {
         let mut attempt = None;
         let mut printed = [0; 2];
         let mut is_last = false;
@@ -79,7 +102,12 @@ impl Run {
             print_new_part(&tail.stderr, &mut printed[0], output)?;
             print_new_part(&tail.stdout, &mut printed[1], output)?;
             if tail.ending.is_some() || is_last {
-                report!("{}", tail.ending.as_deref().unwrap_or("the run has ended before this piece"));
+                report!(
+                    "{}",
+                    tail.ending
+                        .as_deref()
+                        .unwrap_or("the run has ended before this piece")
+                );
                 return Ok(());
             }
             tokio::time::sleep(POLL_INTERVAL).await;
@@ -95,7 +123,11 @@ fn print_new_part(tail: &StreamTail, printed: &mut u64, output: &mut dyn Write) 
         report!("[{} left out]", format_bytes(tail.offset - *printed));
         *printed = tail.offset;
     }
-    let new = tail.text.0.get((*printed - tail.offset) as usize..).unwrap_or_default();
+    let new = tail
+        .text
+        .0
+        .get((*printed - tail.offset) as usize..)
+        .unwrap_or_default();
     *printed += new.len() as u64;
     output.write_all(new).and_then(|()| output.flush())
 }

@@ -17,7 +17,12 @@ pub struct TerminalText<W> {
 
 impl<W: Write> TerminalText<W> {
     pub fn new(output: W, lines: usize) -> Self {
-        Self { output, line: vec![], lines_left: lines, is_whole: true }
+        Self {
+            output,
+            line: vec![],
+            lines_left: lines,
+            is_whole: true,
+        }
     }
 
     /// Prints the last line. Returns false if lines were left out.

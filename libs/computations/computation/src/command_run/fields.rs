@@ -31,7 +31,11 @@ impl<'de> Visitor<'de> for RunVisitor {
     }
 
     fn visit_map<A: MapAccess<'de>>(self, map: A) -> Result<CommandRun, A::Error> {
-        let mut fields = OptionFields { map, name: None, image: None };
+        let mut fields = OptionFields {
+            map,
+            name: None,
+            image: None,
+        };
         let options = RunOptions::deserialize(MapAccessDeserializer::new(&mut fields))?;
         Ok(CommandRun {
             name: fields.name.ok_or_else(|| Error::missing_field("name"))?,
@@ -51,12 +55,19 @@ struct OptionFields<A> {
 impl<'de, A: MapAccess<'de>> MapAccess<'de> for OptionFields<A> {
     type Error = A::Error;
 
-    fn next_key_seed<K: DeserializeSeed<'de>>(&mut self, seed: K) -> Result<Option<K::Value>, A::Error> {
+    fn next_key_seed<K: DeserializeSeed<'de>>(
+        &mut self,
+        seed: K,
+    ) -> Result<Option<K::Value>, A::Error> {
         let unused_seed = match self.map.next_key_seed(KeySeed(seed))? {
             None => return Ok(None),
             Some(FieldKey::Other(key)) => return Ok(Some(key)),
-            Some(FieldKey::Name(seed)) => set_once("name", &mut self.name, self.map.next_value()?).map(|()| seed),
-            Some(FieldKey::Image(seed)) => set_once("image", &mut self.image, self.map.next_value()?).map(|()| seed),
+            Some(FieldKey::Name(seed)) => {
+                set_once("name", &mut self.name, self.map.next_value()?).map(|()| seed)
+            }
+            Some(FieldKey::Image(seed)) => {
+                set_once("image", &mut self.image, self.map.next_value()?).map(|()| seed)
+            }
         };
         unused_seed.and_then(|seed| self.next_key_seed(seed))
     }
@@ -67,7 +78,9 @@ impl<'de, A: MapAccess<'de>> MapAccess<'de> for OptionFields<A> {
 }
 
 fn set_once<T, E: Error>(name: &'static str, field: &mut Option<T>, value: T) -> Result<(), E> {
-    field.replace(value).map_or(Ok(()), |_| Err(E::duplicate_field(name)))
+    field
+        .replace(value)
+        .map_or(Ok(()), |_| Err(E::duplicate_field(name)))
 }
 
 /// Reads a key with the seed of the options, or returns that seed unused.
@@ -86,9 +99,17 @@ impl<'de, K: DeserializeSeed<'de>> DeserializeSeed<'de> for KeySeed<K> {
         match String::deserialize(deserializer)?.as_str() {
             "name" => Ok(FieldKey::Name(self.0)),
             "image" => Ok(FieldKey::Image(self.0)),
-            key => self.0.deserialize(key.into_deserializer()).map(FieldKey::Other).map_err(|unknown: value::Error| {
-                Error::custom(unknown.to_string().replace("expected one of ", "expected one of `name`, `image`, "))
-            }),
+            key => self
+                .0
+                .deserialize(key.into_deserializer())
+                .map(FieldKey::Other)
+                .map_err(|unknown: value::Error| {
+                    Error::custom(
+                        unknown
+                            .to_string()
+                            .replace("expected one of ", "expected one of `name`, `image`, "),
+                    )
+                }),
         }
     }
 }

@@ -8,7 +8,8 @@ use serde_json::{Value, json};
 use task_model::SourceFile;
 
 use super::{
-    DEFAULT_MAX_WORKERS, Installation, RunSpec, placement::list_lost_node_tolerations, resources::read_amount,
+    DEFAULT_MAX_WORKERS, Installation, RunSpec, placement::list_lost_node_tolerations,
+    resources::read_amount,
 };
 use crate::{
     Workers,
@@ -39,15 +40,21 @@ const RUNNER_USER: u32 = 65_532;
 
 /// Returns the coordinator's file, and then that of the workers.
 pub(super) fn write_manifests(spec: &RunSpec, installation: &Installation) -> Vec<SourceFile> {
-    let workers = spec.run.options.workers.or(Workers::new(1, DEFAULT_MAX_WORKERS).ok()).expect("the default is valid");
+    let workers = spec
+        .run
+        .options
+        .workers
+        .or(Workers::new(1, DEFAULT_MAX_WORKERS).ok())
+        .expect("the default is valid");
     let coordinator = format!(
         "# Coordinator: puts one message per piece into the queue `work`, and collects the results. The task ends with it.
 # It reserves as little as possible, so that it also starts on a cluster that the workers have filled.
 {}",
         to_yaml(&encode_coordinator(spec, installation))
     );
-    let sizes: Vec<String> =
-        (0..spec.count_sizes()).map(|size| to_yaml(&encode_workers(spec, installation, workers, size))).collect();
+    let sizes: Vec<String> = (0..spec.count_sizes())
+        .map(|size| to_yaml(&encode_workers(spec, installation, workers, size)))
+        .collect();
     let worker = format!(
         "# Workers: an init container copies the runner into the pod, which then runs one piece after the other. Further
 # Deployments have more memory, and get only the pieces that need it.
@@ -56,7 +63,12 @@ pub(super) fn write_manifests(spec: &RunSpec, installation: &Installation) -> Ve
         write_demand_rules(&spec.run.name, workers, spec.count_sizes())
     );
     let files = [("coordinator.yaml", coordinator), ("worker.yaml", worker)];
-    files.map(|(name, content)| SourceFile { name: name.to_owned(), content }).into()
+    files
+        .map(|(name, content)| SourceFile {
+            name: name.to_owned(),
+            content,
+        })
+        .into()
 }
 
 /// Returns true for the manifests of a revision without workers, which has kept the complete start of the one before.
@@ -66,7 +78,13 @@ pub fn is_repetition(files: &[SourceFile]) -> bool {
 
 /// Returns the lowest requests that the namespace accepts.
 fn encode_least_requests(installation: &Installation) -> Value {
-    let least = |resource: &str| installation.limits.min.get(resource).map_or("0", String::as_str);
+    let least = |resource: &str| {
+        installation
+            .limits
+            .min
+            .get(resource)
+            .map_or("0", String::as_str)
+    };
     json!({"cpu": least("cpu"), "memory": least("memory")})
 }
 
@@ -75,8 +93,14 @@ fn encode_least_requests(installation: &Installation) -> Value {
 fn encode_coordinator(spec: &RunSpec, installation: &Installation) -> Value {
     let run = &spec.run;
     let limits = &installation.limits;
-    let lower = limits.max.get("memory").filter(|max| read_amount(max) < read_amount(COORDINATOR_MEMORY));
-    let higher = limits.min.get("memory").filter(|min| read_amount(min) > read_amount(COORDINATOR_MEMORY));
+    let lower = limits
+        .max
+        .get("memory")
+        .filter(|max| read_amount(max) < read_amount(COORDINATOR_MEMORY));
+    let higher = limits
+        .min
+        .get("memory")
+        .filter(|min| read_amount(min) > read_amount(COORDINATOR_MEMORY));
     let memory = lower.or(higher).map_or(COORDINATOR_MEMORY, String::as_str);
     let container = json!({
         "name": "coordinator",
@@ -114,12 +138,16 @@ fn encode_coordinator(spec: &RunSpec, installation: &Installation) -> Value {
     job
 }
 
-fn encode_workers(spec: &RunSpec, installation: &Installation, workers: Workers, size: u8) -> Value {
+fn encode_workers(
+    spec: &RunSpec,
+    installation: &Installation,
+    workers: Workers,
+    size: u8,
+) -> Value {
     let name = name_workers(&spec.run.name, size);
     let labels = json!({"app.kubernetes.io/name": name});
     // Idle workers end within seconds, so these protect only busy ones.
-    let annotations =
-        json!({"cluster-autoscaler.kubernetes.io/safe-to-evict": "false", "karpenter.sh/do-not-disrupt": "true"});
+    let annotations = json!({"cluster-autoscaler.kubernetes.io/safe-to-evict": "false", "karpenter.sh/do-not-disrupt": "true"});
     let mut deployment = json!({
         "apiVersion": "apps/v1",
         "kind": "Deployment",
@@ -144,7 +172,9 @@ fn encode_workers(spec: &RunSpec, installation: &Installation, workers: Workers,
 
 fn encode_worker_pod(spec: &RunSpec, installation: &Installation, size: u8) -> Value {
     let run = &spec.run;
-    let mut volumes: Vec<Value> = ["runner", "marea", "tmp"].map(|name| json!({"name": name, "emptyDir": {}})).into();
+    let mut volumes: Vec<Value> = ["runner", "marea", "tmp"]
+        .map(|name| json!({"name": name, "emptyDir": {}}))
+        .into();
     // The container runtime's own has 64 MiB. This one counts as memory of the worker.
     volumes.push(json!({"name": "shm", "emptyDir": {"medium": "Memory"}}));
     let mut mounts = vec![
@@ -158,12 +188,19 @@ fn encode_worker_pod(spec: &RunSpec, installation: &Installation, size: u8) -> V
     let mut claims = vec![];
     for mount in run.list_mounts() {
         // A pod does not start if it has one claim as two volumes.
-        let number = claims.iter().position(|claim| *claim == mount.claim).unwrap_or(claims.len());
+        let number = claims
+            .iter()
+            .position(|claim| *claim == mount.claim)
+            .unwrap_or(claims.len());
         let name = format!("mount-{number}");
         if number == claims.len() {
             let mut source = json!({"claimName": mount.claim});
             // Otherwise `fsGroup` would change the group of its files, too.
-            if writes_to_mount && run.list_mounts().all(|other| other.claim != mount.claim || other.is_read_only) {
+            if writes_to_mount
+                && run
+                    .list_mounts()
+                    .all(|other| other.claim != mount.claim || other.is_read_only)
+            {
                 source["readOnly"] = true.into();
             }
             volumes.push(json!({"name": name, "persistentVolumeClaim": source}));
@@ -225,7 +262,11 @@ fn encode_worker_resources(spec: &RunSpec, installation: &Installation, size: u8
     }
     let defaults = &installation.default_requests;
     for (resource, default) in [("cpu", &defaults.cpu), ("memory", &defaults.memory)] {
-        let min = installation.limits.min.get(resource).filter(|min| read_amount(min) > read_amount(default));
+        let min = installation
+            .limits
+            .min
+            .get(resource)
+            .filter(|min| read_amount(min) > read_amount(default));
         if let Some(min) = min.filter(|_| resources["requests"][resource].is_null()) {
             resources["requests"][resource] = min.as_str().into();
         }
@@ -239,7 +280,9 @@ fn encode_worker_resources(spec: &RunSpec, installation: &Installation, size: u8
 
 fn encode_spec(spec: &RunSpec) -> Value {
     // Kubernetes would replace `$(NAME)` and `$$` in the value. JSON has a dollar sign only within strings.
-    let json = serde_json::to_string(spec).expect("a spec has only string keys").replace('$', "\\u0024");
+    let json = serde_json::to_string(spec)
+        .expect("a spec has only string keys")
+        .replace('$', "\\u0024");
     json!({"name": SPEC_VARIABLE, "value": json})
 }
 
@@ -253,8 +296,14 @@ fn encode_container_security() -> Value {
 
 /// Returns the spec in the manifests of a task; `None` if it runs no such computation.
 pub fn read_run_spec(files: &[SourceFile]) -> Option<RunSpec> {
-    let files = files.iter().filter(|file| file.content.contains(SPEC_VARIABLE));
-    find_run_spec(&files.flat_map(|file| parse_objects(file).objects).find(|object| object["kind"] == "Job")?)
+    let files = files
+        .iter()
+        .filter(|file| file.content.contains(SPEC_VARIABLE));
+    find_run_spec(
+        &files
+            .flat_map(|file| parse_objects(file).objects)
+            .find(|object| object["kind"] == "Job")?,
+    )
 }
 
 /// Returns the spec in the manifest of a coordinator; `None` for any other object.
@@ -265,6 +314,11 @@ pub fn find_run_spec(job: &Value) -> Option<RunSpec> {
 /// Returns the spec of a coordinator's or a worker's pod.
 pub fn read_pod_spec(pod: &Value) -> Option<RunSpec> {
     let containers = pod["spec"]["containers"].as_array()?.iter();
-    let mut variables = containers.filter_map(|container| container["env"].as_array()).flatten();
-    serde_json::from_str(variables.find(|variable| variable["name"] == SPEC_VARIABLE)?["value"].as_str()?).ok()
+    let mut variables = containers
+        .filter_map(|container| container["env"].as_array())
+        .flatten();
+    serde_json::from_str(
+        variables.find(|variable| variable["name"] == SPEC_VARIABLE)?["value"].as_str()?,
+    )
+    .ok()
 }

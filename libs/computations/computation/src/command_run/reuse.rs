@@ -6,7 +6,9 @@ use pieces::{
     plan::{Basis, FileView},
 };
 
-use crate::{CommandRun, FileRole, FileUpload, PieceFiles, PiecePathFinder, UploadFile, list_seen_paths};
+use crate::{
+    CommandRun, FileRole, FileUpload, PieceFiles, PiecePathFinder, UploadFile, list_seen_paths,
+};
 
 /// The files of a computation on a cluster.
 pub struct UploadedFiles<'u> {
@@ -21,24 +23,47 @@ fn stamp_format1(file: &UploadFile) -> u64 {
 
 /// Returns the first folder of a file's path. An input may have thousands of files, which share one name.
 fn name_group(file: &UploadFile) -> String {
-    let group: std::path::PathBuf = file.path.as_path().iter().take(file.count_parent_steps() + 1).collect();
+    let group: std::path::PathBuf = file
+        .path
+        .as_path()
+        .iter()
+        .take(file.count_parent_steps() + 1)
+        .collect();
     RawText::from(&*group).to_string()
 }
 
 impl<'u> UploadedFiles<'u> {
     /// Opens an upload.
     pub fn new(upload: &'u FileUpload, finder: PiecePathFinder) -> Self {
-        Self { upload, pieces: PieceFiles::new(upload, finder) }
+        Self {
+            upload,
+            pieces: PieceFiles::new(upload, finder),
+        }
     }
 
     /// Returns what all pieces depend on.
-    pub fn sign(&self, run: &RunDescription, commands: &PieceCommands, kind: &PieceKind, fields: &CommandRun) -> Basis {
+    pub fn sign(
+        &self,
+        run: &RunDescription,
+        commands: &PieceCommands,
+        kind: &PieceKind,
+        fields: &CommandRun,
+    ) -> Basis {
         let mut signature = run.sign(commands, kind);
         signature.add("the image", &fields.image);
         if !fields.options.mount.is_empty() {
-            signature.add("--mount", &fields.list_mounts().map(|mount| (mount.claim, mount.path)).collect::<Vec<_>>());
+            signature.add(
+                "--mount",
+                &fields
+                    .list_mounts()
+                    .map(|mount| (mount.claim, mount.path))
+                    .collect::<Vec<_>>(),
+            );
         }
-        self.upload.find_requirements().iter().for_each(|file| signature.add(PACKAGES_PART, &file.parts));
+        self.upload
+            .find_requirements()
+            .iter()
+            .for_each(|file| signature.add(PACKAGES_PART, &file.parts));
         let mut format1 = signature.clone();
         for file in self.upload.select(FileRole::Input) {
             signature.add(&name_group(file), &(&file.path, &file.parts));
@@ -47,12 +72,20 @@ impl<'u> UploadedFiles<'u> {
         for file in self.upload.select(FileRole::Source) {
             signature.add(&file.path.to_string(), &file.parts);
         }
-        Basis { signature, format1: Some(format1), settings: None }
+        Basis {
+            signature,
+            format1: Some(format1),
+            settings: None,
+        }
     }
 
     /// Returns a hash of the command of `--join` and its files.
     pub fn sign_join(&self, run: &RunDescription) -> u64 {
-        let tools: Vec<_> = self.upload.select(FileRole::Tool).map(|file| (&file.path, &file.parts)).collect();
+        let tools: Vec<_> = self
+            .upload
+            .select(FileRole::Tool)
+            .map(|file| (&file.path, &file.parts))
+            .collect();
         hash_value(&(run.options.join.as_deref().map(RawText::from), tools))
     }
 }

@@ -37,11 +37,18 @@ impl SecretValues {
     /// Checks the values against a computation. The problem quotes none of them.
     pub fn find_problem(&self, run: &CommandRun) -> Option<Problem> {
         let message = if !self.0.keys().eq(BTreeSet::from_iter(&run.options.secret)) {
-            "expected a value in the part `secrets` for each of these names, and no other".to_owned()
+            "expected a value in the part `secrets` for each of these names, and no other"
+                .to_owned()
         } else if self.0.values().map(String::len).sum::<usize>() > MAX_VALUE_BYTES {
-            format!("the values have more than {} in total", format_bytes(MAX_VALUE_BYTES))
+            format!(
+                "the values have more than {} in total",
+                format_bytes(MAX_VALUE_BYTES)
+            )
         } else {
-            format!("{} contains a zero byte", self.0.iter().find(|(_, value)| value.contains('\0'))?.0)
+            format!(
+                "{} contains a zero byte",
+                self.0.iter().find(|(_, value)| value.contains('\0'))?.0
+            )
         };
         Some(Problem::error("variable", message).at("secret"))
     }
@@ -51,9 +58,13 @@ impl SecretValues {
 pub fn looks_secret(name: &str) -> bool {
     let name = name.to_ascii_uppercase();
     let words: Vec<&str> = name.split('_').collect();
-    let is_secret =
-        |word: &&str| ["SECRET", "PASSWORD", "PASSWD", "APIKEY", "CREDENTIALS"].iter().any(|end| word.ends_with(end));
-    let is_ordinary_key = |word: &&str| ["SORT", "GROUP", "JOIN", "PRIMARY", "PUBLIC", "CACHE"].contains(word);
+    let is_secret = |word: &&str| {
+        ["SECRET", "PASSWORD", "PASSWD", "APIKEY", "CREDENTIALS"]
+            .iter()
+            .any(|end| word.ends_with(end))
+    };
+    let is_ordinary_key =
+        |word: &&str| ["SORT", "GROUP", "JOIN", "PRIMARY", "PUBLIC", "CACHE"].contains(word);
     match words[..] {
         [.., "FILE" | "PATH" | "DIR"] => false,
         [.., "TOKEN"] | [.., "ACCESS", "KEY", "ID"] => true,
@@ -67,12 +78,21 @@ impl CommandRun {
         let check = |name: &String| match find_variable_problem(name, "") {
             // The text may be a value by mistake.
             Some(_) => Some("expected only the name of a variable, such as API_KEY".to_owned()),
-            None if name.len() > MAX_NAME_BYTES => Some(format!("expected names of at most {MAX_NAME_BYTES} letters")),
-            None => self.options.set.iter().any(|(set, _)| set == name).then(|| format!("{name} is also in `set`")),
+            None if name.len() > MAX_NAME_BYTES => Some(format!(
+                "expected names of at most {MAX_NAME_BYTES} letters"
+            )),
+            None => self
+                .options
+                .set
+                .iter()
+                .any(|(set, _)| set == name)
+                .then(|| format!("{name} is also in `set`")),
         };
-        let too_many =
-            (self.options.secret.len() > MAX_SECRETS).then(|| format!("expected at most {MAX_SECRETS} secrets"));
+        let too_many = (self.options.secret.len() > MAX_SECRETS)
+            .then(|| format!("expected at most {MAX_SECRETS} secrets"));
         let messages = self.options.secret.iter().filter_map(check).chain(too_many);
-        messages.map(|message| Problem::error("variable", message).at("secret")).collect()
+        messages
+            .map(|message| Problem::error("variable", message).at("secret"))
+            .collect()
     }
 }

@@ -12,8 +12,8 @@ use std::{
 use rustix::{
     io::retry_on_intr,
     net::{
-        RecvAncillaryBuffer, RecvAncillaryMessage, RecvFlags, SendAncillaryBuffer, SendAncillaryMessage, SendFlags,
-        recvmsg, sendmsg,
+        RecvAncillaryBuffer, RecvAncillaryMessage, RecvFlags, SendAncillaryBuffer,
+        SendAncillaryMessage, SendFlags, recvmsg, sendmsg,
     },
 };
 use serde::{Deserialize, Serialize};
@@ -36,23 +36,41 @@ pub(super) struct SpawnRequest<'r> {
 impl<'r> SpawnRequest<'r> {
     /// Sends the request with its standard output, standard error and, if it has one, standard input.
     pub fn send(&self, mut socket: &UnixStream, files: &[BorrowedFd<'_>]) -> io::Result<()> {
-        let mut bytes = postcard::to_extend(self, vec![0; LENGTH_BYTES]).map_err(io::Error::other)?;
+        let mut bytes =
+            postcard::to_extend(self, vec![0; LENGTH_BYTES]).map_err(io::Error::other)?;
         let length = (bytes.len() - LENGTH_BYTES) as u32;
         bytes[..LENGTH_BYTES].copy_from_slice(&length.to_ne_bytes());
         let mut space = [MaybeUninit::uninit(); CONTROL_BYTES];
         let mut control = SendAncillaryBuffer::new(&mut space);
         control.push(SendAncillaryMessage::ScmRights(files));
-        let sent = retry_on_intr(|| sendmsg(socket, &[IoSlice::new(&bytes)], &mut control, SendFlags::NOSIGNAL))?;
+        let sent = retry_on_intr(|| {
+            sendmsg(
+                socket,
+                &[IoSlice::new(&bytes)],
+                &mut control,
+                SendFlags::NOSIGNAL,
+            )
+        })?;
         socket.write_all(&bytes[sent..])
     }
 
     /// Receives a request with its files. Fails when the caller has ended.
-    pub fn receive(mut socket: &UnixStream, buffer: &'r mut Vec<u8>) -> io::Result<(Self, Vec<OwnedFd>)> {
+    pub fn receive(
+        mut socket: &UnixStream,
+        buffer: &'r mut Vec<u8>,
+    ) -> io::Result<(Self, Vec<OwnedFd>)> {
         let mut length = [0; LENGTH_BYTES];
         let mut space = [MaybeUninit::uninit(); CONTROL_BYTES];
         let mut control = RecvAncillaryBuffer::new(&mut space);
         let flags = RecvFlags::CMSG_CLOEXEC;
-        let received = retry_on_intr(|| recvmsg(socket, &mut [IoSliceMut::new(&mut length)], &mut control, flags))?;
+        let received = retry_on_intr(|| {
+            recvmsg(
+                socket,
+                &mut [IoSliceMut::new(&mut length)],
+                &mut control,
+                flags,
+            )
+        })?;
         socket.read_exact(&mut length[received.bytes..])?;
         let files = match control.drain().next() {
             Some(RecvAncillaryMessage::ScmRights(files)) => files.collect(),
@@ -60,7 +78,10 @@ impl<'r> SpawnRequest<'r> {
         };
         buffer.resize(u32::from_ne_bytes(length) as usize, 0);
         socket.read_exact(buffer)?;
-        Ok((postcard::from_bytes(buffer).map_err(io::Error::other)?, files))
+        Ok((
+            postcard::from_bytes(buffer).map_err(io::Error::other)?,
+            files,
+        ))
     }
 }
 
@@ -89,7 +110,10 @@ pub(super) fn read_number(mut socket: &UnixStream) -> io::Result<i32> {
 pub(super) fn write_result(socket: &UnixStream, result: io::Result<i32>) -> io::Result<()> {
     write_number(
         socket,
-        result.as_ref().map_or_else(|error| -error.raw_os_error().unwrap_or(libc::EIO), |number| *number),
+        result.as_ref().map_or_else(
+            |error| -error.raw_os_error().unwrap_or(libc::EIO),
+            |number| *number,
+        ),
     )?;
     result.map(drop)
 }
@@ -97,5 +121,8 @@ pub(super) fn write_result(socket: &UnixStream, result: io::Result<i32>) -> io::
 /// Returns the socket of a helper process, which is its standard input.
 pub(super) fn open_socket() -> io::Result<UnixStream> {
     use std::os::fd::AsFd as _;
-    io::stdin().as_fd().try_clone_to_owned().map(UnixStream::from)
+    io::stdin()
+        .as_fd()
+        .try_clone_to_owned()
+        .map(UnixStream::from)
 }

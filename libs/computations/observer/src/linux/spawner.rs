@@ -28,7 +28,8 @@ pub(super) fn serve() -> io::Result<()> {
     let socket = open_socket()?;
     let null = File::open("/dev/null")?;
     // Yama lets only ancestors attach. Without Yama, this fails and is not needed.
-    let _ = Pid::from_raw(read_number(&socket)?).map(|tracer| set_ptracer(PTracer::ProcessID(tracer)));
+    let _ =
+        Pid::from_raw(read_number(&socket)?).map(|tracer| set_ptracer(PTracer::ProcessID(tracer)));
     write_number(&socket, 0)?;
     read_number(&socket)?;
     let installed = filter::install();
@@ -57,10 +58,26 @@ struct Launch {
 }
 
 /// Returns the id of the child or 0, and the error that kept it from starting or 0. `None` for an invalid request.
-fn spawn(request: &SpawnRequest<'_>, files: &[OwnedFd], null: &File, stack: &mut [u128]) -> Option<(i32, i32)> {
+fn spawn(
+    request: &SpawnRequest<'_>,
+    files: &[OwnedFd],
+    null: &File,
+    stack: &mut [u128],
+) -> Option<(i32, i32)> {
     let arguments = to_texts(request.arguments.iter().map(|argument| argument.to_vec()))?;
-    let variables = to_texts(request.variables.iter().map(|(name, value)| [name, &b"="[..], value].concat()))?;
-    let to_pointers = |texts: &[CString]| texts.iter().map(|text| text.as_ptr()).chain([ptr::null()]).collect();
+    let variables = to_texts(
+        request
+            .variables
+            .iter()
+            .map(|(name, value)| [name, &b"="[..], value].concat()),
+    )?;
+    let to_pointers = |texts: &[CString]| {
+        texts
+            .iter()
+            .map(|text| text.as_ptr())
+            .chain([ptr::null()])
+            .collect()
+    };
     let input = files.get(2).map_or(null.as_raw_fd(), OwnedFd::as_raw_fd);
     let mut launch = Launch {
         candidates: to_texts(list_candidates(request).into_iter())?,
@@ -72,8 +89,19 @@ fn spawn(request: &SpawnRequest<'_>, files: &[OwnedFd], null: &File, stack: &mut
     let flags = libc::CLONE_VM | libc::CLONE_VFORK | libc::CLONE_PARENT | libc::SIGCHLD;
     // SAFETY: this process has one thread, which CLONE_VFORK suspends until the child has executed or ended. So the
     // child alone uses `launch`, the texts that it points to, and the aligned stack.
-    let pid = unsafe { libc::clone(execute, stack.as_mut_ptr_range().end.cast(), flags, (&raw mut launch).cast()) };
-    Some(if pid < 0 { (0, read_errno()) } else { (pid, launch.error) })
+    let pid = unsafe {
+        libc::clone(
+            execute,
+            stack.as_mut_ptr_range().end.cast(),
+            flags,
+            (&raw mut launch).cast(),
+        )
+    };
+    Some(if pid < 0 {
+        (0, read_errno())
+    } else {
+        (pid, launch.error)
+    })
 }
 
 fn to_texts(texts: impl Iterator<Item = Vec<u8>>) -> Option<Vec<CString>> {
@@ -84,13 +112,26 @@ fn list_candidates(request: &SpawnRequest<'_>) -> Vec<Vec<u8>> {
     if request.program.contains(&b'/') || request.program.is_empty() {
         return vec![request.program.to_vec()];
     }
-    let path = request.variables.iter().find(|(name, _)| name == b"PATH").map_or(DEFAULT_PATH, |(_, value)| value);
-    let join = |folder: &[u8]| [if folder.is_empty() { b"." } else { folder }, b"/", request.program].concat();
+    let path = request
+        .variables
+        .iter()
+        .find(|(name, _)| name == b"PATH")
+        .map_or(DEFAULT_PATH, |(_, value)| value);
+    let join = |folder: &[u8]| {
+        [
+            if folder.is_empty() { b"." } else { folder },
+            b"/",
+            request.program,
+        ]
+        .concat()
+    };
     path.split(|byte| *byte == b':').map(join).collect()
 }
 
 fn read_errno() -> c_int {
-    io::Error::last_os_error().raw_os_error().unwrap_or(libc::EIO)
+    io::Error::last_os_error()
+        .raw_os_error()
+        .unwrap_or(libc::EIO)
 }
 
 /// Runs in the child: prepares it as `std::process::Command` would, and executes the program.
@@ -110,7 +151,13 @@ extern "C" fn execute(launch: *mut c_void) -> c_int {
     let mut error = libc::ENOENT;
     for candidate in &launch.candidates {
         // SAFETY: both lists end with a null pointer, and all texts with a zero byte.
-        unsafe { libc::execve(candidate.as_ptr(), launch.arguments.as_ptr(), launch.variables.as_ptr()) };
+        unsafe {
+            libc::execve(
+                candidate.as_ptr(),
+                launch.arguments.as_ptr(),
+                launch.variables.as_ptr(),
+            )
+        };
         match read_errno() {
             libc::ENOENT | libc::ENOTDIR => {}
             libc::EACCES => error = libc::EACCES,

@@ -116,18 +116,26 @@ impl TracerState {
             Report::Signal(number) => {
                 signal = number;
                 tracee.hide_interruption();
-                let process = self.threads.get(&tracee).and_then(|leader| self.processes.get_mut(leader));
-                process.into_iter().for_each(|process| process.pipes.note_signal(number));
+                let process = self
+                    .threads
+                    .get(&tracee)
+                    .and_then(|leader| self.processes.get_mut(leader));
+                process
+                    .into_iter()
+                    .for_each(|process| process.pipes.note_signal(number));
             }
         }
         tracee.resume(signal);
     }
 
     fn add_thread(&mut self, parent: Tracee, is_thread: bool) {
-        let Some(child) = parent.read_started() else { return };
+        let Some(child) = parent.read_started() else {
+            return;
+        };
         self.cores.note_child(parent, child);
         let leader = self.threads.get(&parent).copied().unwrap_or(parent);
-        self.threads.insert(child, if is_thread { leader } else { child });
+        self.threads
+            .insert(child, if is_thread { leader } else { child });
         if parent == self.spawner {
             self.begin_command(child);
         } else if let Some(own) = self.processes.get(&leader).filter(|_| !is_thread) {
@@ -149,7 +157,9 @@ impl TracerState {
 
     fn begin_command(&mut self, first: Tracee) {
         // The caller has sent it before its first command.
-        self.files.keeps_privileges.get_or_insert_with(|| read_number(&self.socket).is_ok_and(|number| number == 1));
+        self.files
+            .keeps_privileges
+            .get_or_insert_with(|| read_number(&self.socket).is_ok_and(|number| number == 1));
         self.processes.clear();
         self.processes.insert(first, Process::default());
         self.files.begin_command();
@@ -163,8 +173,15 @@ impl TracerState {
         #[cfg(target_arch = "x86_64")]
         self.installer.remove_thread(tracee);
         if let Some(process) = self.processes.remove(&tracee) {
-            let parent = process.parent.and_then(|parent| self.processes.get_mut(&parent));
-            process.pipes.end(&process.program, status, parent.map(|parent| &mut parent.pipes), &mut self.events);
+            let parent = process
+                .parent
+                .and_then(|parent| self.processes.get_mut(&parent));
+            process.pipes.end(
+                &process.program,
+                status,
+                parent.map(|parent| &mut parent.pipes),
+                &mut self.events,
+            );
         }
         self.release_orphans();
         if tracee == self.spawner {
@@ -178,14 +195,25 @@ impl TracerState {
     /// Continues the new threads whose parent was killed before it could report them.
     fn release_orphans(&mut self) {
         let has_parent = |child: &Tracee| {
-            let status = std::fs::read_to_string(format!("/proc/{}/status", child.0)).unwrap_or_default();
-            let read = |name| status.lines().find_map(|line| line.strip_prefix(name)?.trim().parse().ok()).map(Tracee);
+            let status =
+                std::fs::read_to_string(format!("/proc/{}/status", child.0)).unwrap_or_default();
+            let read = |name| {
+                status
+                    .lines()
+                    .find_map(|line| line.strip_prefix(name)?.trim().parse().ok())
+                    .map(Tracee)
+            };
             let is_known = |id: Option<Tracee>| id.is_some_and(|id| self.threads.contains_key(&id));
             // The first process of a command is a child of the caller.
             let spawner = read("NSpgid:").filter(|group| *group == self.spawner);
-            [read("Tgid:"), read("PPid:"), spawner].into_iter().any(is_known)
+            [read("Tgid:"), read("PPid:"), spawner]
+                .into_iter()
+                .any(is_known)
         };
-        let orphans: Vec<Tracee> = self.unannounced.extract_if(|child| !has_parent(child)).collect();
+        let orphans: Vec<Tracee> = self
+            .unannounced
+            .extract_if(|child| !has_parent(child))
+            .collect();
         for child in orphans {
             self.threads.insert(child, child);
             child.resume(0);
@@ -193,8 +221,13 @@ impl TracerState {
     }
 
     fn set_printing(&mut self, tracee: Tracee, printing: Printing) {
-        let process = self.threads.get(&tracee).and_then(|leader| self.processes.get_mut(leader));
-        process.into_iter().for_each(|process| process.pipes.printing = printing);
+        let process = self
+            .threads
+            .get(&tracee)
+            .and_then(|leader| self.processes.get_mut(leader));
+        process
+            .into_iter()
+            .for_each(|process| process.pipes.printing = printing);
     }
 
     /// Lets a thread install the filter for writes to standard error. Returns true if it has been resumed for that.
@@ -223,9 +256,15 @@ impl TracerState {
 
     /// Notes the call at which a thread has stopped. Returns true if its writes to standard error must be seen from now on.
     fn note_call(&mut self, tracee: Tracee) -> bool {
-        let Some(leader) = self.threads.get(&tracee).copied() else { return false };
-        let Some(process) = self.processes.get_mut(&leader) else { return false };
-        let Some((number, arguments)) = tracee.read_call() else { return false };
+        let Some(leader) = self.threads.get(&tracee).copied() else {
+            return false;
+        };
+        let Some(process) = self.processes.get_mut(&leader) else {
+            return false;
+        };
+        let Some((number, arguments)) = tracee.read_call() else {
+            return false;
+        };
         let call = find_call(number);
         match call {
             // A thread that executes a program gets the id of its process.
@@ -236,7 +275,9 @@ impl TracerState {
             Some(Call::Cores) | None => None,
             Some(Call::Sandbox) => return process.pipes.printing == Printing::Unseen,
             Some(Call::Duplicate) => {
-                process.pipes.note_duplicate(tracee, arguments, &mut self.events);
+                process
+                    .pipes
+                    .note_duplicate(tracee, arguments, &mut self.events);
                 return process.pipes.printing == Printing::Unseen && process.pipes.is_in_pipe();
             }
             Some(Call::Print { is_vector }) => {
@@ -256,14 +297,21 @@ impl TracerState {
             }
             Some(Call::Trace) => Some("traces processes itself"),
             Some(call) => {
-                let leaders = self.threads.iter().filter(|(id, leader)| id == leader && **id != self.spawner);
-                self.files.report_closed(leaders.map(|(id, _)| *id), &mut self.events);
-                self.files.note_call(call, arguments, (tracee, leader), process, &mut self.events)
+                let leaders = self
+                    .threads
+                    .iter()
+                    .filter(|(id, leader)| id == leader && **id != self.spawner);
+                self.files
+                    .report_closed(leaders.map(|(id, _)| *id), &mut self.events);
+                self.files
+                    .note_call(call, arguments, (tracee, leader), process, &mut self.events)
             }
         };
         if let Some(fault) = obstacle {
             let program = String::from_utf8_lossy(&process.program);
-            self.events.write(&Event::Obstacle(&format!("it runs `{program}`, which {fault}")));
+            self.events.write(&Event::Obstacle(&format!(
+                "it runs `{program}`, which {fault}"
+            )));
             self.is_aborted = true;
             self.processes.keys().for_each(|process| process.kill());
         }

@@ -7,7 +7,9 @@ use std::{
 };
 
 use observer::{FileKind, FileStat, Trace};
-use pieces::{OBJECT_FOLDER, Parsed, RawText, RunOptions, pattern::PathPattern, template::names::remove_dots};
+use pieces::{
+    OBJECT_FOLDER, Parsed, RawText, RunOptions, pattern::PathPattern, template::names::remove_dots,
+};
 use walkdir::WalkDir;
 
 /// Files by their paths from the working folder.
@@ -28,7 +30,12 @@ pub(super) struct Collector {
 impl Collector {
     pub fn new(options: &RunOptions, removes: bool) -> Self {
         Self {
-            patterns: options.collect.iter().filter_map(Parsed::value).map(|pattern| pattern.0.clone()).collect(),
+            patterns: options
+                .collect
+                .iter()
+                .filter_map(Parsed::value)
+                .map(|pattern| pattern.0.clone())
+                .collect(),
             removes,
         }
     }
@@ -38,7 +45,8 @@ impl Collector {
     }
 
     pub fn matches(&self, path: &Path) -> bool {
-        let is_own = path.starts_with(OBJECT_FOLDER) || path.iter().any(|name| name == "__pycache__");
+        let is_own =
+            path.starts_with(OBJECT_FOLDER) || path.iter().any(|name| name == "__pycache__");
         !is_own && self.patterns.iter().any(|pattern| pattern.matches(path))
     }
 
@@ -54,8 +62,13 @@ impl Collector {
                 let path = remove_dots(entry.path());
                 path.iter().count() < depth || self.matches(&path)
             };
-            let entries = WalkDir::new(Path::new(".").join(root)).into_iter().filter_entry(may_match).flatten();
-            let paths = entries.map(|entry| remove_dots(entry.path())).filter(|path| self.matches(path));
+            let entries = WalkDir::new(Path::new(".").join(root))
+                .into_iter()
+                .filter_entry(may_match)
+                .flatten();
+            let paths = entries
+                .map(|entry| remove_dots(entry.path()))
+                .filter(|path| self.matches(path));
             files.extend(paths.filter_map(|path| read_file_stat(&path).map(|stat| (path, stat))));
         }
         files
@@ -65,25 +78,46 @@ impl Collector {
     pub fn select_changed(&self, before: &MatchingFiles) -> Vec<WrittenMatch> {
         let mut now = self.list_matches();
         now.retain(|path, stat| before.get(path) != Some(stat));
-        now.into_keys().map(|path| WrittenMatch { is_new: !before.contains_key(&path), path }).collect()
+        now.into_keys()
+            .map(|path| WrittenMatch {
+                is_new: !before.contains_key(&path),
+                path,
+            })
+            .collect()
     }
 
     /// Returns the matches that an observed attempt has written.
     pub fn select_written(&self, trace: &Trace) -> Vec<WrittenMatch> {
         // A program may have resolved a link on the way to the files.
-        let roots = [PathBuf::new()].into_iter().chain(self.list_roots().map(|(root, _)| root));
-        let locate = |root: PathBuf| Some((fs::canonicalize(Path::new(".").join(&root)).ok()?, root));
+        let roots = [PathBuf::new()]
+            .into_iter()
+            .chain(self.list_roots().map(|(root, _)| root));
+        let locate =
+            |root: PathBuf| Some((fs::canonicalize(Path::new(".").join(&root)).ok()?, root));
         let mut roots: Vec<(PathBuf, PathBuf)> = roots.filter_map(locate).collect();
-        roots.extend(crate::working_folder::find_logical_folder().map(|folder| (folder, PathBuf::new())));
+        roots.extend(
+            crate::working_folder::find_logical_folder().map(|folder| (folder, PathBuf::new())),
+        );
         let select = |used: &observer::FileUse| {
-            let shorten =
-                |(real, root): &(PathBuf, PathBuf)| Some(remove_dots(&root.join(used.path.strip_prefix(real).ok()?)));
-            let path = roots.iter().filter_map(shorten).find(|path| self.matches(path))?;
+            let shorten = |(real, root): &(PathBuf, PathBuf)| {
+                Some(remove_dots(&root.join(used.path.strip_prefix(real).ok()?)))
+            };
+            let path = roots
+                .iter()
+                .filter_map(shorten)
+                .find(|path| self.matches(path))?;
             let stat = read_file_stat(&path)?;
-            (used.before != Some(stat)).then_some(WrittenMatch { path, is_new: used.before.is_none() })
+            (used.before != Some(stat)).then_some(WrittenMatch {
+                path,
+                is_new: used.before.is_none(),
+            })
         };
-        let mut written: Vec<WrittenMatch> =
-            trace.files.iter().filter(|used| used.writer.is_some()).filter_map(select).collect();
+        let mut written: Vec<WrittenMatch> = trace
+            .files
+            .iter()
+            .filter(|used| used.writer.is_some())
+            .filter_map(select)
+            .collect();
         written.sort_by(|a, b| a.path.cmp(&b.path));
         written.dedup_by(|a, b| a.path == b.path);
         written
@@ -95,11 +129,20 @@ impl Collector {
             let copy = out.join(path);
             let shown = RawText::from(&**path);
             if copy.symlink_metadata().is_ok() {
-                return Err(format!("it wrote {shown} both into {{out}} and where --collect takes it from"));
+                return Err(format!(
+                    "it wrote {shown} both into {{out}} and where --collect takes it from"
+                ));
             }
-            let is_moved = || self.removes && *is_new && !path.is_symlink() && fs::rename(path, &copy).is_ok();
+            let is_moved =
+                || self.removes && *is_new && !path.is_symlink() && fs::rename(path, &copy).is_ok();
             fs::create_dir_all(copy.parent().unwrap_or(out))
-                .and_then(|()| if is_moved() { Ok(()) } else { fs::copy(path, &copy).map(drop) })
+                .and_then(|()| {
+                    if is_moved() {
+                        Ok(())
+                    } else {
+                        fs::copy(path, &copy).map(drop)
+                    }
+                })
                 .map_err(|error| format!("--collect cannot take {shown}: {}", error.kind()))?;
         }
         Ok(())
@@ -107,5 +150,9 @@ impl Collector {
 }
 
 fn read_file_stat(path: &Path) -> Option<FileStat> {
-    fs::metadata(path).ok().as_ref().map(FileStat::from).filter(|stat| stat.kind == FileKind::File)
+    fs::metadata(path)
+        .ok()
+        .as_ref()
+        .map(FileStat::from)
+        .filter(|stat| stat.kind == FileKind::File)
 }

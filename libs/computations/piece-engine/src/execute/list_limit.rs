@@ -1,6 +1,8 @@
 //! Counts what the command of `--split` prints, so that an endless one fills no disk.
 
-use pieces::{Error, MAX_LIST_BYTES, Result, check_count, format::format_bytes, sources::Separator};
+use pieces::{
+    Error, MAX_LIST_BYTES, Result, check_count, format::format_bytes, sources::Separator,
+};
 
 /// Limit of a list that a command prints.
 #[derive(Debug, Clone, Copy)]
@@ -21,19 +23,31 @@ pub(super) struct ListCounter {
 
 impl ListCounter {
     pub fn new(limit: ListLimit) -> Self {
-        Self { limit, pieces: 0, bytes: 0, has_text: false }
+        Self {
+            limit,
+            pieces: 0,
+            bytes: 0,
+            has_text: false,
+        }
     }
 
     /// Fails if the list exceeds a limit with these bytes.
     pub fn add(&mut self, bytes: &[u8]) -> Result<()> {
-        let end = if self.limit.separator == Separator::Null { 0 } else { b'\n' };
+        let end = if self.limit.separator == Separator::Null {
+            0
+        } else {
+            b'\n'
+        };
         for byte in bytes {
             self.pieces += u64::from(*byte == end && self.has_text);
             self.has_text = *byte != end && (self.has_text || !byte.is_ascii_whitespace());
         }
         self.bytes += bytes.len() as u64;
         if self.bytes > MAX_LIST_BYTES {
-            let message = format!("the output of --split exceeds {}", format_bytes(MAX_LIST_BYTES));
+            let message = format!(
+                "the output of --split exceeds {}",
+                format_bytes(MAX_LIST_BYTES)
+            );
             return Err(Error::invalid(message, "split the work into several runs"));
         }
         check_count(self.pieces, self.limit.pieces)
@@ -46,7 +60,10 @@ mod tests {
 
     #[test]
     fn a_list_ends_with_the_first_piece_beyond_the_limit() {
-        let mut counter = ListCounter::new(ListLimit { pieces: 2, separator: Separator::Null });
+        let mut counter = ListCounter::new(ListLimit {
+            pieces: 2,
+            separator: Separator::Null,
+        });
         assert!(counter.add(b"a\0 \0b\nb\0c").is_ok());
         assert!(counter.add(b"\0").is_err());
     }

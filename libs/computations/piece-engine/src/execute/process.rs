@@ -8,12 +8,15 @@ use std::{
 
 use back_off::Backoff;
 use observer::{Child, ChildUsage};
-use pieces::{Attempts, Ending, IoContext as _, Masker, RawText, Record, Result, format::format_bytes};
+use pieces::{
+    Attempts, Ending, IoContext as _, Masker, RawText, Record, Result, format::format_bytes,
+};
 use rustix::{
     event::{PollFd, PollFlags, Timespec, poll},
     io::Errno,
     process::{
-        Pid, Signal, WaitId, WaitIdOptions, WaitOptions, kill_process_group, test_kill_process_group, waitid, waitpgid,
+        Pid, Signal, WaitId, WaitIdOptions, WaitOptions, kill_process_group,
+        test_kill_process_group, waitid, waitpgid,
     },
 };
 
@@ -51,7 +54,13 @@ pub(crate) struct Finished {
 
 impl Finished {
     pub fn without_process(reason: String) -> Self {
-        Self { record: Record { ending: Ending::Other(reason), ..Record::default() }, stderr: vec![] }
+        Self {
+            record: Record {
+                ending: Ending::Other(reason),
+                ..Record::default()
+            },
+            stderr: vec![],
+        }
     }
 }
 
@@ -90,9 +99,11 @@ impl ErrorLog {
         self.shorten(MAX_STDERR_BYTES);
         match std::mem::take(self) {
             Self { bytes, dropped: 0 } => bytes,
-            Self { bytes, dropped } => {
-                [format!("[the first {} are not kept]\n", format_bytes(dropped)).as_bytes(), &bytes].concat()
-            }
+            Self { bytes, dropped } => [
+                format!("[the first {} are not kept]\n", format_bytes(dropped)).as_bytes(),
+                &bytes,
+            ]
+            .concat(),
         }
     }
 }
@@ -129,7 +140,10 @@ pub(super) struct Watched<'e> {
 impl<'e> Watched<'e> {
     pub fn new(mut child: Child, executor: &'e Executor, live: Option<&'e LiveLog>) -> Self {
         let pid = child.pid;
-        let pipes = [child.stdout.take().map(OwnedFd::from), child.stderr.take().map(OwnedFd::from)];
+        let pipes = [
+            child.stdout.take().map(OwnedFd::from),
+            child.stderr.take().map(OwnedFd::from),
+        ];
         let pipes = pipes.map(|pipe| pipe.map(io::PipeReader::from));
         let began = Instant::now();
         let end_signal = open_end_signal(pid);
@@ -151,7 +165,11 @@ impl<'e> Watched<'e> {
     }
 
     /// Passes on standard output until the process ends. Returns `None` if the executor was stopped.
-    pub fn finish(mut self, attempts: Attempts, output: OutputSink<'_>) -> Result<Option<Finished>> {
+    pub fn finish(
+        mut self,
+        attempts: Attempts,
+        output: OutputSink<'_>,
+    ) -> Result<Option<Finished>> {
         let followed = self.follow(attempts.time_limit, output);
         let has_ended_by_itself = followed.is_ok() && self.interrupted.is_none();
         if !has_ended_by_itself {
@@ -163,12 +181,21 @@ impl<'e> Watched<'e> {
         }
         let stderr = self.stderr.take(&self.executor.masker);
         let used = self.child.take().expect("it is taken only here").wait();
-        let exit_code = used.as_ref().ok().and_then(|used| u8::try_from(used.status.code()?).ok());
+        let exit_code = used
+            .as_ref()
+            .ok()
+            .and_then(|used| u8::try_from(used.status.code()?).ok());
         let exit_code = exit_code.filter(|code| attempts.ok_exits.contains(*code));
         let has_succeeded = exit_code.is_some();
-        let leftover = has_ended_by_itself.then(|| self.end_leftovers(has_succeeded)).flatten();
+        let leftover = has_ended_by_itself
+            .then(|| self.end_leftovers(has_succeeded))
+            .flatten();
         self.executor.relatives.forget(self.pid);
-        let ChildUsage { status, cpu_micros, memory_kib } = followed.and(used.during(WATCH))?;
+        let ChildUsage {
+            status,
+            cpu_micros,
+            memory_kib,
+        } = followed.and(used.during(WATCH))?;
         let ending = match (self.interrupted, status.code()) {
             (Some((Interruption::Stopped, ..)), _) => return Ok(None),
             (Some((Interruption::Failed(ending), ..)), _) => ending,
@@ -176,10 +203,21 @@ impl<'e> Watched<'e> {
             (None, Some(code)) => Ending::Exit(code),
             (None, None) => Ending::Signal(status.signal().unwrap_or_default()),
         };
-        let micros = self.ended.unwrap_or_else(Instant::now).duration_since(self.began).as_micros() as u64;
+        let micros = self
+            .ended
+            .unwrap_or_else(Instant::now)
+            .duration_since(self.began)
+            .as_micros() as u64;
         let memory_kib = self.memory_kib.max(memory_kib);
         let exit_code = exit_code.unwrap_or_default();
-        let record = Record { ending, exit_code, micros, cpu_micros, memory_kib, ..Record::default() };
+        let record = Record {
+            ending,
+            exit_code,
+            micros,
+            cpu_micros,
+            memory_kib,
+            ..Record::default()
+        };
         Ok(Some(Finished { record, stderr }))
     }
 
@@ -195,18 +233,24 @@ impl<'e> Watched<'e> {
                 continue;
             }
             if !has_succeeded || self.ended.is_none_or(|ended| ended.elapsed() > LINGER_TIME) {
-                let name =
-                    find_member(self.pid).map_or("a process".to_owned(), |name| format!("`{}`", RawText::from(&*name)));
+                let name = find_member(self.pid).map_or("a process".to_owned(), |name| {
+                    format!("`{}`", RawText::from(&*name))
+                });
                 let _ = kill_process_group(self.pid, Signal::KILL);
-                return Some(format!("it left {name} running in the background, which Marea has killed; {advice}"));
+                return Some(format!(
+                    "it left {name} running in the background, which Marea has killed; {advice}"
+                ));
             }
             std::thread::sleep(backoff.next_pause());
         }
         let is_writing = self.pipes.iter().flatten().any(|pipe| {
             let mut polled = [PollFd::new(pipe, PollFlags::IN)];
-            poll(&mut polled, Some(&Timespec::default())).is_ok() && !polled[0].revents().contains(PollFlags::HUP)
+            poll(&mut polled, Some(&Timespec::default())).is_ok()
+                && !polled[0].revents().contains(PollFlags::HUP)
         });
-        is_writing.then(|| format!("it left a process running in the background that may still print; {advice}"))
+        is_writing.then(|| {
+            format!("it left a process running in the background that may still print; {advice}")
+        })
     }
 
     #[expect(clippy::disallowed_methods, reason = "this crate blocks")]
@@ -235,7 +279,9 @@ impl<'e> Watched<'e> {
             for pipe in (0..2).filter(|pipe| ready[*pipe]) {
                 self.copy_output(pipe, &mut buffer, output)?;
             }
-            if self.ended.is_none() && (ready[2] || self.end_signal.is_none() || ready == [false; 3]) {
+            if self.ended.is_none()
+                && (ready[2] || self.end_signal.is_none() || ready == [false; 3])
+            {
                 self.read_state(ready[2]).during(WATCH)?;
             }
             if self.ended.is_none() && self.check_limits(time_limit) {
@@ -247,10 +293,30 @@ impl<'e> Watched<'e> {
     /// Returns whether each pipe has data, and whether the process has ended.
     fn await_events(&self, timeout: Duration) -> io::Result<[bool; 3]> {
         use std::os::fd::AsFd as _;
-        let [stdout, stderr] = self.pipes.each_ref().map(|pipe| pipe.as_ref().map(|pipe| pipe.as_fd()));
-        let sources = [stdout, stderr, self.end_signal.as_ref().filter(|_| self.ended.is_none()).map(|fd| fd.as_fd())];
-        let mut polled: Vec<_> = sources.iter().flatten().map(|fd| PollFd::new(fd, PollFlags::IN)).collect();
-        match poll(&mut polled, Some(&Timespec { tv_sec: 0, tv_nsec: timeout.subsec_nanos().into() })) {
+        let [stdout, stderr] = self
+            .pipes
+            .each_ref()
+            .map(|pipe| pipe.as_ref().map(|pipe| pipe.as_fd()));
+        let sources = [
+            stdout,
+            stderr,
+            self.end_signal
+                .as_ref()
+                .filter(|_| self.ended.is_none())
+                .map(|fd| fd.as_fd()),
+        ];
+        let mut polled: Vec<_> = sources
+            .iter()
+            .flatten()
+            .map(|fd| PollFd::new(fd, PollFlags::IN))
+            .collect();
+        match poll(
+            &mut polled,
+            Some(&Timespec {
+                tv_sec: 0,
+                tv_nsec: timeout.subsec_nanos().into(),
+            }),
+        ) {
             Ok(_) | Err(Errno::INTR) => {}
             Err(error) => return Err(error.into()),
         }
@@ -258,24 +324,45 @@ impl<'e> Watched<'e> {
         Ok(sources.map(|source| source.is_some() && events.next() == Some(true)))
     }
 
-    fn copy_output(&mut self, pipe: usize, buffer: &mut [u8], output: OutputSink<'_>) -> Result<()> {
-        let Some(reader) = &mut self.pipes[pipe] else { return Ok(()) };
+    fn copy_output(
+        &mut self,
+        pipe: usize,
+        buffer: &mut [u8],
+        output: OutputSink<'_>,
+    ) -> Result<()> {
+        let Some(reader) = &mut self.pipes[pipe] else {
+            return Ok(());
+        };
         let length = reader.read(buffer).during(WATCH)?;
-        self.short_reads = if (1..CHATTY_BYTES).contains(&length) { self.short_reads.saturating_add(1) } else { 0 };
-        let stream = if pipe == 0 { Stream::Stdout } else { Stream::Stderr };
+        self.short_reads = if (1..CHATTY_BYTES).contains(&length) {
+            self.short_reads.saturating_add(1)
+        } else {
+            0
+        };
+        let stream = if pipe == 0 {
+            Stream::Stdout
+        } else {
+            Stream::Stderr
+        };
         match (&buffer[..length], stream) {
             ([], _) => self.pipes[pipe] = None,
             (bytes, Stream::Stdout) => output(bytes)?,
             (bytes, Stream::Stderr) => self.stderr.append(bytes),
         }
-        self.live.iter().filter(|_| length > 0).for_each(|live| live.append(stream, &buffer[..length]));
+        self.live
+            .iter()
+            .filter(|_| length > 0)
+            .for_each(|live| live.append(stream, &buffer[..length]));
         Ok(())
     }
 
     /// Copies the remaining output from pipes that children of the ended process keep open.
     fn copy_rest(&mut self, buffer: &mut [u8], output: OutputSink<'_>) -> Result<()> {
         for pipe in 0..2 {
-            let waiting = self.pipes[pipe].as_ref().map_or(Ok(0), rustix::io::ioctl_fionread).during(WATCH)?;
+            let waiting = self.pipes[pipe]
+                .as_ref()
+                .map_or(Ok(0), rustix::io::ioctl_fionread)
+                .during(WATCH)?;
             for _ in 0..waiting.div_ceil(READ_BYTES as u64) {
                 self.copy_output(pipe, buffer, output)?;
             }
@@ -286,13 +373,25 @@ impl<'e> Watched<'e> {
     /// Notices that the process has ended, or that it waits for the terminal, which only the foreground may use.
     fn read_state(&mut self, has_ended: bool) -> io::Result<()> {
         // The parent of an observed process learns of its end a moment later, after the tracer.
-        let options = if has_ended { WaitIdOptions::empty() } else { WaitIdOptions::STOPPED | WaitIdOptions::NOHANG };
-        let wait = || waitid(WaitId::Pid(self.pid), options | WaitIdOptions::EXITED | WaitIdOptions::NOWAIT);
-        let Some(state) = rustix::io::retry_on_intr(wait)? else { return Ok(()) };
+        let options = if has_ended {
+            WaitIdOptions::empty()
+        } else {
+            WaitIdOptions::STOPPED | WaitIdOptions::NOHANG
+        };
+        let wait = || {
+            waitid(
+                WaitId::Pid(self.pid),
+                options | WaitIdOptions::EXITED | WaitIdOptions::NOWAIT,
+            )
+        };
+        let Some(state) = rustix::io::retry_on_intr(wait)? else {
+            return Ok(());
+        };
         match state.stopping_signal().map(Signal::from_named_raw) {
             None => self.ended = Some(Instant::now()),
             Some(Some(Signal::TTIN | Signal::TTOU)) => {
-                let reason = "it tried to use the terminal, for example to ask for a password".to_owned();
+                let reason =
+                    "it tried to use the terminal, for example to ask for a password".to_owned();
                 self.interrupt(Interruption::Failed(Ending::Other(reason)));
             }
             Some(_) => {}
@@ -307,12 +406,18 @@ impl<'e> Watched<'e> {
         } else if let Some(limit) = time_limit.filter(|limit| self.measure_time() > *limit) {
             self.interrupt(Interruption::Failed(Ending::TimedOut(limit)));
         }
-        self.interrupted.as_ref().is_some_and(|(_, since, _)| since.elapsed() > GRACE_TIME)
+        self.interrupted
+            .as_ref()
+            .is_some_and(|(_, since, _)| since.elapsed() > GRACE_TIME)
     }
 
     /// Returns the time for which the process has run, without pauses.
     fn measure_time(&self) -> Duration {
-        self.began.elapsed().saturating_sub(self.executor.measure_pauses().saturating_sub(self.earlier_pauses))
+        self.began.elapsed().saturating_sub(
+            self.executor
+                .measure_pauses()
+                .saturating_sub(self.earlier_pauses),
+        )
     }
 
     fn interrupt(&mut self, reason: Interruption) {

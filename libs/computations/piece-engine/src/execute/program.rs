@@ -26,8 +26,14 @@ impl Executor {
     pub fn check_program_with_hint(&self, template: &Template, not_in_path: &str) -> Result<()> {
         self.check_shell(template)?;
         self.refuse_functions(template)?;
-        let Some(name) = template.program() else { return Ok(()) };
-        let found = if name.0.contains(&b'/') { Some(name.as_path().to_owned()) } else { self.search_path(&name) };
+        let Some(name) = template.program() else {
+            return Ok(());
+        };
+        let found = if name.0.contains(&b'/') {
+            Some(name.as_path().to_owned())
+        } else {
+            self.search_path(&name)
+        };
         match found.filter(|path| is_executable(path)) {
             Some(path) => self.programs.lock().push((name.as_path().into(), path)),
             None if template.is_shell() && self.is_known_to_shell(template, &name) => {}
@@ -53,21 +59,34 @@ impl Executor {
         find_exported(is_unknown).map_or(Ok(()), |name| {
             let name = RawText::from(name.as_str());
             let message = format!("`{name}` is an exported function, which only bash can call");
-            Err(Error::invalid(message, format!("give the command as: -- bash -c '{name} \"$1\"' _ {{}}")))
+            Err(Error::invalid(
+                message,
+                format!("give the command as: -- bash -c '{name} \"$1\"' _ {{}}"),
+            ))
         })
     }
 
     /// Returns the first program of a command that has been checked.
     pub(crate) fn locate_program(&self, template: &Template) -> Option<PathBuf> {
         let name = template.program()?;
-        self.programs.lock().iter().find(|(known, _)| known == name.as_path()).map(|(_, path)| path.clone())
+        self.programs
+            .lock()
+            .iter()
+            .find(|(known, _)| known == name.as_path())
+            .map(|(_, path)| path.clone())
     }
 
     /// Checks that bash exists, if the command has its syntax.
     pub(crate) fn check_shell(&self, template: &Template) -> Result<()> {
-        match template.bash_syntax().filter(|_| self.search_path(&BASH.into()).is_none()) {
+        match template
+            .bash_syntax()
+            .filter(|_| self.search_path(&BASH.into()).is_none())
+        {
             Some(syntax) => Err(Error::invalid(
-                format!("the command needs bash because of `{}`, and bash is not installed", RawText::from(syntax)),
+                format!(
+                    "the command needs bash because of `{}`, and bash is not installed",
+                    RawText::from(syntax)
+                ),
                 "install bash, or write the command for /bin/sh",
             )),
             None => Ok(()),
@@ -76,15 +95,30 @@ impl Executor {
 
     /// Finds a program in the `PATH` of the commands.
     pub fn search_path(&self, name: &RawText) -> Option<PathBuf> {
-        search_program(name.as_path(), self.read_variable("PATH").unwrap_or_default().as_encoded_bytes())
+        search_program(
+            name.as_path(),
+            self.read_variable("PATH")
+                .unwrap_or_default()
+                .as_encoded_bytes(),
+        )
     }
 
     /// Returns true for a keyword or built-in command of the shell.
     fn is_known_to_shell(&self, template: &Template, name: &RawText) -> bool {
-        let words = template.list_shell_words().iter().chain(&["command -v -- \"$0\""]).map(OsString::from);
+        let words = template
+            .list_shell_words()
+            .iter()
+            .chain(&["command -v -- \"$0\""])
+            .map(OsString::from);
         let words = words.chain([name.as_path().into()]).collect();
-        let mut command = self.create_command(&Invocation { words, ..Invocation::default() });
-        command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::null());
+        let mut command = self.create_command(&Invocation {
+            words,
+            ..Invocation::default()
+        });
+        command
+            .stdin(Stdio::null())
+            .stdout(Stdio::null())
+            .stderr(Stdio::null());
         // Without a shell, starting the first piece reports that.
         !name.0.contains(&b'/') && self.relatives.run_to_end(&mut command).unwrap_or(true)
     }
@@ -96,7 +130,13 @@ impl Executor {
         invocation: &Invocation,
         error: io::Error,
     ) -> Result<String> {
-        let program = RawText::from(invocation.words.first().map_or(OsStr::new(""), |word| word).to_owned());
+        let program = RawText::from(
+            invocation
+                .words
+                .first()
+                .map_or(OsStr::new(""), |word| word)
+                .to_owned(),
+        );
         let is_own_program = !template.is_shell() && template.program().is_none();
         let (fault, hint) = match Errno::from_io_error(&error) {
             Some(Errno::TOOBIG) => return Ok("the command is too long for the system".to_owned()),
@@ -109,36 +149,44 @@ impl Executor {
             Some(Errno::NOEXEC | Errno::ACCESS) if is_own_program => {
                 return Ok(format!("`{program}` cannot start: {}", error.kind()));
             }
-            Some(Errno::NOENT) if template.is_shell() => {
-                ("this system has no shell", "give the command as words after --")
-            }
+            Some(Errno::NOENT) if template.is_shell() => (
+                "this system has no shell",
+                "give the command as words after --",
+            ),
             Some(Errno::NOENT) => (
                 "the program that its first line names does not exist",
                 "correct the line that begins with #!; it must not end with a carriage return, as on Windows",
             ),
-            Some(Errno::NOEXEC) => {
-                ("it is no program for this system", "a script needs a first line such as #!/bin/sh")
-            }
+            Some(Errno::NOEXEC) => (
+                "it is no program for this system",
+                "a script needs a first line such as #!/bin/sh",
+            ),
             // The observer has been killed, so the attempt runs again without it.
             None if error.kind() == io::ErrorKind::Other => return Ok(error.to_string()),
             _ => return Err(error).during(&format!("start `{program}`")),
         };
-        Err(Error::invalid(format!("`{program}` cannot start: {fault}"), hint))
+        Err(Error::invalid(
+            format!("`{program}` cannot start: {fault}"),
+            hint,
+        ))
     }
 }
 
 fn refuse_program(name: &RawText, not_in_path: &str) -> Error {
     let quoted = name.quote();
     let (fault, hint) = match (name.as_path().is_file(), name.0.contains(&b'/')) {
-        (true, true) => {
-            ("is not executable", format!("run `chmod +x {quoted}`, or name its interpreter in front of it"))
-        }
-        (true, false) => {
-            ("is not in PATH", format!("for the file in this folder, write ./{quoted}, or name its interpreter"))
-        }
-        _ if name.0.contains(&b' ') => {
-            ("does not exist", "leave out the quotes around the command, or use --shell".to_owned())
-        }
+        (true, true) => (
+            "is not executable",
+            format!("run `chmod +x {quoted}`, or name its interpreter in front of it"),
+        ),
+        (true, false) => (
+            "is not in PATH",
+            format!("for the file in this folder, write ./{quoted}, or name its interpreter"),
+        ),
+        _ if name.0.contains(&b' ') => (
+            "does not exist",
+            "leave out the quotes around the command, or use --shell".to_owned(),
+        ),
         (false, true) => ("does not exist", String::new()),
         (false, false) => ("does not exist", not_in_path.to_owned()),
     };

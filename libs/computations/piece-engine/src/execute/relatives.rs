@@ -10,7 +10,9 @@ use std::{
 
 use observer::Child;
 use parking_lot::{Mutex, RwLock};
-use rustix::process::{Pid, Signal, WaitOptions, getpid, kill_process, kill_process_group, waitpid};
+use rustix::process::{
+    Pid, Signal, WaitOptions, getpid, kill_process, kill_process_group, waitpid,
+};
 
 /// Maximum number of generations that are killed one after the other, in case they keep starting new processes.
 const MAX_GENERATIONS: usize = 100;
@@ -50,7 +52,9 @@ impl Relatives {
     /// Starts a helper process of the observer, which is neither paused nor killed.
     pub fn spawn_helper(&self, command: &mut Command) -> io::Result<process::Child> {
         let _starting = self.starting.read();
-        command.spawn().inspect(|child| _ = self.known.lock().insert(Pid::from_child(child)))
+        command
+            .spawn()
+            .inspect(|child| _ = self.known.lock().insert(Pid::from_child(child)))
     }
 
     pub fn forget(&self, pid: Pid) {
@@ -64,7 +68,9 @@ impl Relatives {
         let leaders: Vec<Pid> = self.running.lock().iter().copied().collect();
         let others = Descendants::outside_groups(&leaders);
         let send = |signal| {
-            leaders.iter().for_each(|leader| _ = kill_process_group(*leader, signal));
+            leaders
+                .iter()
+                .for_each(|leader| _ = kill_process_group(*leader, signal));
             others.signal(signal);
         };
         send(Signal::STOP);
@@ -75,13 +81,17 @@ impl Relatives {
     pub fn kill_running(&self) {
         let leaders: Vec<Pid> = self.running.lock().iter().copied().collect();
         let others = Descendants::outside_groups(&leaders);
-        leaders.iter().for_each(|leader| _ = kill_process_group(*leader, Signal::KILL));
+        leaders
+            .iter()
+            .for_each(|leader| _ = kill_process_group(*leader, Signal::KILL));
         others.signal(Signal::KILL);
     }
 
     pub fn find_orphan(&self) -> Option<String> {
         let known = self.known.lock();
-        list_children().find(|child| !child.has_ended && !known.contains(&child.pid)).map(|child| child.name)
+        list_children()
+            .find(|child| !child.has_ended && !known.contains(&child.pid))
+            .map(|child| child.name)
     }
 
     /// Runs a short command, and returns true if it succeeds.
@@ -94,7 +104,10 @@ impl Relatives {
     }
 
     pub fn reap_orphans(&self) {
-        let ended: Vec<Pid> = list_children().filter(|child| child.has_ended).map(|child| child.pid).collect();
+        let ended: Vec<Pid> = list_children()
+            .filter(|child| child.has_ended)
+            .map(|child| child.pid)
+            .collect();
         let _starting = self.starting.write();
         let known = self.known.lock();
         for pid in ended.into_iter().filter(|pid| !known.contains(pid)) {
@@ -106,8 +119,12 @@ impl Relatives {
     pub fn kill_orphans(&self) {
         let known = self.known.lock();
         for _ in 0..MAX_GENERATIONS {
-            let orphans = list_children().map(|child| child.pid).filter(|pid| !known.contains(pid));
-            let killed: Vec<Pid> = orphans.filter(|pid| kill_process(*pid, Signal::KILL).is_ok()).collect();
+            let orphans = list_children()
+                .map(|child| child.pid)
+                .filter(|pid| !known.contains(pid));
+            let killed: Vec<Pid> = orphans
+                .filter(|pid| kill_process(*pid, Signal::KILL).is_ok())
+                .collect();
             if killed.is_empty() {
                 return;
             }
@@ -131,7 +148,10 @@ impl Descendants {
         while let Some(parent) = parents.pop() {
             for child in others.extract_if(.., |other| other.parent == Some(parent)) {
                 parents.push(child.pid);
-                found.extend(Some(child).filter(|child| child.group.is_none_or(|group| !leaders.contains(&group))));
+                found.extend(
+                    Some(child)
+                        .filter(|child| child.group.is_none_or(|group| !leaders.contains(&group))),
+                );
             }
         }
         Self(found)
@@ -139,7 +159,9 @@ impl Descendants {
 
     /// Sends a signal to those that still exist. The time of the start shows whether an id was given to another process.
     pub fn signal(&self, signal: Signal) {
-        let exists = |known: &&ProcessEntry| read_process(known.pid).is_some_and(|now| now.started == known.started);
+        let exists = |known: &&ProcessEntry| {
+            read_process(known.pid).is_some_and(|now| now.started == known.started)
+        };
         for process in self.0.iter().filter(exists) {
             let _ = kill_process(process.pid, signal);
         }
@@ -148,7 +170,9 @@ impl Descendants {
 
 /// Returns the name of a running process of a group.
 pub(super) fn find_member(group: Pid) -> Option<String> {
-    list_processes().find(|process| process.group == Some(group) && !process.has_ended).map(|process| process.name)
+    list_processes()
+        .find(|process| process.group == Some(group) && !process.has_ended)
+        .map(|process| process.name)
 }
 
 /// Returns a process and all its descendants.
@@ -162,7 +186,11 @@ fn list_tree(root: Pid) -> Vec<Pid> {
                 Ok(children) => tree.extend(children.split_whitespace().filter_map(parse_pid)),
                 // Not every kernel has that file.
                 Err(_) => {
-                    tree.extend(list_processes().filter(|other| other.parent == Some(pid)).map(|child| child.pid));
+                    tree.extend(
+                        list_processes()
+                            .filter(|other| other.parent == Some(pid))
+                            .map(|child| child.pid),
+                    );
                     break;
                 }
             }
@@ -172,22 +200,35 @@ fn list_tree(root: Pid) -> Vec<Pid> {
 }
 
 fn list_threads(pid: Pid) -> impl Iterator<Item = PathBuf> {
-    let entries = fs::read_dir(format!("/proc/{}/task", pid.as_raw_nonzero())).into_iter().flatten().flatten();
+    let entries = fs::read_dir(format!("/proc/{}/task", pid.as_raw_nonzero()))
+        .into_iter()
+        .flatten()
+        .flatten();
     entries.map(|entry| entry.path())
 }
 
 /// Returns the resident memory of a process and all its descendants, in KiB.
 pub(super) fn measure_memory(root: Pid) -> u64 {
     let count_pages = |pid: Pid| {
-        let sizes = fs::read_to_string(format!("/proc/{}/statm", pid.as_raw_nonzero())).unwrap_or_default();
-        sizes.split(' ').nth(1).and_then(|resident| resident.parse().ok()).unwrap_or(0)
+        let sizes =
+            fs::read_to_string(format!("/proc/{}/statm", pid.as_raw_nonzero())).unwrap_or_default();
+        sizes
+            .split(' ')
+            .nth(1)
+            .and_then(|resident| resident.parse().ok())
+            .unwrap_or(0)
     };
-    (list_tree(root).into_iter().map(count_pages).sum::<u64>() * rustix::param::page_size() as u64) >> 10
+    (list_tree(root).into_iter().map(count_pages).sum::<u64>() * rustix::param::page_size() as u64)
+        >> 10
 }
 
 /// Returns the CPU time of a process and all its descendants, in microseconds.
 pub(super) fn measure_cpu(root: Pid) -> u64 {
-    let ticks: u64 = list_tree(root).into_iter().filter_map(read_process).map(|process| process.cpu_ticks).sum();
+    let ticks: u64 = list_tree(root)
+        .into_iter()
+        .filter_map(read_process)
+        .map(|process| process.cpu_ticks)
+        .sum();
     ticks * 1_000_000 / rustix::param::clock_ticks_per_second().max(1)
 }
 
@@ -209,7 +250,12 @@ pub(super) fn read_activity(root: Pid) -> Activity {
     let mut has_other_threads = false;
     for thread in list_tree(root).into_iter().flat_map(list_threads) {
         // The fourth argument of futex(2) and epoll_wait(2) is the time limit.
-        let read_limit = || read(thread.join("syscall")).split(' ').nth(4).map(str::to_owned);
+        let read_limit = || {
+            read(thread.join("syscall"))
+                .split(' ')
+                .nth(4)
+                .map(str::to_owned)
+        };
         match read(thread.join("wchan")).as_str() {
             "0" | "ptrace_stop" => return Activity::Running,
             place if place.ends_with("pipe_read") || place == "pipe_wait" => readers += 1,
@@ -219,7 +265,8 @@ pub(super) fn read_activity(root: Pid) -> Activity {
             }
             // An event loop without timers and connections, as that of Node.js.
             "ep_poll" | "do_epoll_wait"
-                if read_limit().is_some_and(|limit| limit.ends_with("ffffffff")) && has_only_pipes(&thread) =>
+                if read_limit().is_some_and(|limit| limit.ends_with("ffffffff"))
+                    && has_only_pipes(&thread) =>
             {
                 readers += 1;
                 has_other_threads = true;
@@ -227,15 +274,28 @@ pub(super) fn read_activity(root: Pid) -> Activity {
             _ => return Activity::Other,
         }
     }
-    if readers == 0 { Activity::Other } else { Activity::Reading { is_alone: readers == 1 && !has_other_threads } }
+    if readers == 0 {
+        Activity::Other
+    } else {
+        Activity::Reading {
+            is_alone: readers == 1 && !has_other_threads,
+        }
+    }
 }
 
 /// Returns true if a thread has no socket, timer or watch of files that could wake it.
 fn has_only_pipes(thread: &Path) -> bool {
-    let is_other =
-        |target: PathBuf| ["socket:", "timerfd", "inotify"].iter().any(|kind| target.to_string_lossy().contains(kind));
-    fs::read_dir(thread.join("fd"))
-        .is_ok_and(|files| !files.flatten().filter_map(|file| fs::read_link(file.path()).ok()).any(is_other))
+    let is_other = |target: PathBuf| {
+        ["socket:", "timerfd", "inotify"]
+            .iter()
+            .any(|kind| target.to_string_lossy().contains(kind))
+    };
+    fs::read_dir(thread.join("fd")).is_ok_and(|files| {
+        !files
+            .flatten()
+            .filter_map(|file| fs::read_link(file.path()).ok())
+            .any(is_other)
+    })
 }
 
 struct ProcessEntry {
@@ -274,10 +334,16 @@ fn read_process(pid: Pid) -> Option<ProcessEntry> {
         group: parse_pid(fields[2]),
         has_ended: fields[0] == "Z",
         started,
-        cpu_ticks: fields[11..15].iter().filter_map(|ticks| ticks.parse::<u64>().ok()).sum(),
+        cpu_ticks: fields[11..15]
+            .iter()
+            .filter_map(|ticks| ticks.parse::<u64>().ok())
+            .sum(),
     })
 }
 
 fn parse_pid(text: &str) -> Option<Pid> {
-    text.parse().ok().filter(|number| *number > 0).and_then(Pid::from_raw)
+    text.parse()
+        .ok()
+        .filter(|number| *number > 0)
+        .and_then(Pid::from_raw)
 }

@@ -2,7 +2,9 @@
 
 use std::{ffi::OsString, path::Path};
 
-use pieces::{Invocation, ListedPiece, PieceKind, PythonFunction, RawText, RunDescription, Source, Work};
+use pieces::{
+    Invocation, ListedPiece, PieceKind, PythonFunction, RawText, RunDescription, Source, Work,
+};
 use serde_json::json;
 
 /// The modules of the package that calls a function. Python gets each through a variable, so that they do not fill the
@@ -24,7 +26,8 @@ const CALLER_MODULES: [(&str, &str); 14] = [
     ("worker", include_str!("caller/worker.py")),
 ];
 const CALLER_PREFIX: &str = "MAREA_CALLER_";
-const CALLER_START: &str = "import os;exec(compile(os.environ.pop('MAREA_CALLER_'),'<marea>','exec'))";
+const CALLER_START: &str =
+    "import os;exec(compile(os.environ.pop('MAREA_CALLER_'),'<marea>','exec'))";
 /// The request that a process with concurrent calls answers at once.
 pub(crate) const PING: &[u8] = b"[]\n";
 
@@ -48,7 +51,11 @@ pub(crate) struct RequestWriter {
 impl RequestWriter {
     pub fn new(work: &Work, kind: &PieceKind) -> Self {
         Self {
-            protocol: if work.is_call() { Protocol::Call } else { Protocol::Lines },
+            protocol: if work.is_call() {
+                Protocol::Call
+            } else {
+                Protocol::Lines
+            },
             columns: kind.list_columns().into_iter().map(str::to_owned).collect(),
             has_value: kind.has_value(),
             has_input: kind.has_standard_input(),
@@ -79,18 +86,34 @@ impl RequestWriter {
             "concurrency": run.options.count_calls(),
         });
         invocation.words.truncate(1);
-        invocation.words.extend(["-c", CALLER_START, &setup.to_string()].map(OsString::from));
-        invocation.variables.extend(CALLER_MODULES.map(|(name, text)| (format!("{CALLER_PREFIX}{name}"), text.into())));
+        invocation
+            .words
+            .extend(["-c", CALLER_START, &setup.to_string()].map(OsString::from));
+        invocation.variables.extend(
+            CALLER_MODULES.map(|(name, text)| (format!("{CALLER_PREFIX}{name}"), text.into())),
+        );
     }
 
     /// Returns the request for a call. With `--from`, `earlier` has the folder of each piece, and a file with their input.
-    pub fn write_call(&self, number: u64, pieces: &[ListedPiece], earlier: Option<(Vec<RawText>, RawText)>) -> Vec<u8> {
+    pub fn write_call(
+        &self,
+        number: u64,
+        pieces: &[ListedPiece],
+        earlier: Option<(Vec<RawText>, RawText)>,
+    ) -> Vec<u8> {
         let mut line = match earlier {
-            None => serde_json::to_vec(&(number, Vec::from_iter(pieces.iter().map(|listed| &listed.piece)))),
+            None => serde_json::to_vec(&(
+                number,
+                Vec::from_iter(pieces.iter().map(|listed| &listed.piece)),
+            )),
             Some((folders, input)) => {
-                let columns = pieces.iter().map(|listed| &listed.piece.0[usize::from(self.has_value)..]);
-                let rows =
-                    folders.iter().zip(columns).map(|(folder, rest)| Vec::from_iter([folder].into_iter().chain(rest)));
+                let columns = pieces
+                    .iter()
+                    .map(|listed| &listed.piece.0[usize::from(self.has_value)..]);
+                let rows = folders
+                    .iter()
+                    .zip(columns)
+                    .map(|(folder, rest)| Vec::from_iter([folder].into_iter().chain(rest)));
                 serde_json::to_vec(&(number, Vec::from_iter(rows), input))
             }
         }
@@ -104,7 +127,11 @@ impl RequestWriter {
         if self.is_object() {
             Some(b'{')
         } else {
-            self.write_value(listed).ok()?.first().copied().filter(|byte| *byte != b'\n')
+            self.write_value(listed)
+                .ok()?
+                .first()
+                .copied()
+                .filter(|byte| *byte != b'\n')
         }
     }
 
@@ -123,22 +150,41 @@ impl RequestWriter {
 
     /// Returns the line of a piece of `--persistent`. With `--from`, `earlier` has the folder with its files, and a file
     /// with its input.
-    pub fn write(&self, listed: &ListedPiece, earlier: Option<(&Path, &Path)>) -> Result<Vec<u8>, String> {
+    pub fn write(
+        &self,
+        listed: &ListedPiece,
+        earlier: Option<(&Path, &Path)>,
+    ) -> Result<Vec<u8>, String> {
         if !self.is_object() {
             return self.write_value(listed);
         }
         let earlier = earlier.map(|(folder, input)| (RawText::from(folder), RawText::from(input)));
-        let names = self.has_value.then_some("value").into_iter().chain(self.columns.iter().map(String::as_str));
-        let paths = earlier.iter().flat_map(|(folder, input)| [("folder", folder), ("input", input)]);
+        let names = self
+            .has_value
+            .then_some("value")
+            .into_iter()
+            .chain(self.columns.iter().map(String::as_str));
+        let paths = earlier
+            .iter()
+            .flat_map(|(folder, input)| [("folder", folder), ("input", input)]);
         write_object(names.zip(&listed.piece.0).chain(paths))
     }
 }
 
 /// Returns a line with a JSON object of texts, in this order.
-fn write_object<'f>(fields: impl Iterator<Item = (&'f str, &'f RawText)>) -> Result<Vec<u8>, String> {
+fn write_object<'f>(
+    fields: impl Iterator<Item = (&'f str, &'f RawText)>,
+) -> Result<Vec<u8>, String> {
     let write_field = |(name, value): (&str, &RawText)| match std::str::from_utf8(&value.0) {
         Ok(text) => Ok(format!("{}:{}", json!(name), json!(text))),
         Err(_) => Err(format!("`{value}` is not UTF-8, as a text in JSON must be")),
     };
-    Ok(format!("{{{}}}\n", fields.map(write_field).collect::<Result<Vec<_>, _>>()?.join(",")).into_bytes())
+    Ok(format!(
+        "{{{}}}\n",
+        fields
+            .map(write_field)
+            .collect::<Result<Vec<_>, _>>()?
+            .join(",")
+    )
+    .into_bytes())
 }

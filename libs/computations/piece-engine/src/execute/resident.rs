@@ -10,7 +10,10 @@ use std::{
 };
 
 use observer::Tracer;
-use pieces::{Attempts, Ending, Error, Invocation, Record, Result, Template, find_last_lines, format::format_bytes};
+use pieces::{
+    Attempts, Ending, Error, Invocation, Record, Result, Template, find_last_lines,
+    format::format_bytes,
+};
 
 use self::pipes::{Goal, Pipes};
 use super::{
@@ -79,10 +82,16 @@ impl Resident {
         protocol: Protocol,
         tracer: Option<&Tracer>,
     ) -> Result<Result<Self, String>> {
-        invocation.variables.push(("PYTHONUNBUFFERED".to_owned(), OsString::from("1")));
+        invocation
+            .variables
+            .push(("PYTHONUNBUFFERED".to_owned(), OsString::from("1")));
         let child = match executor.spawn(&invocation, true, tracer) {
             Ok(child) => child,
-            Err(error) => return executor.explain_start(template, &invocation, error).map(Err),
+            Err(error) => {
+                return executor
+                    .explain_start(template, &invocation, error)
+                    .map(Err);
+            }
         };
         Ok(Ok(Self {
             protocol,
@@ -102,17 +111,33 @@ impl Resident {
         self.pipes.is_some() && self.sent.is_none_or(|sent| Some(&sent) == first_byte)
     }
 
-    fn wait(&mut self, job: ResidentJob<'_>, mut input: &[u8], goal: Goal, limit: Option<Duration>) -> Result<Waited> {
-        self.pipes.as_mut().map_or(Ok(Waited::Ended), |pipes| pipes.wait(job, &mut input, goal, limit))
+    fn wait(
+        &mut self,
+        job: ResidentJob<'_>,
+        mut input: &[u8],
+        goal: Goal,
+        limit: Option<Duration>,
+    ) -> Result<Waited> {
+        self.pipes.as_mut().map_or(Ok(Waited::Ended), |pipes| {
+            pipes.wait(job, &mut input, goal, limit)
+        })
     }
 
     fn take_stderr(&mut self, job: ResidentJob<'_>) -> Vec<u8> {
-        self.pipes.as_mut().map(|pipes| pipes.stderr.take(&job.executor.masker)).unwrap_or_default()
+        self.pipes
+            .as_mut()
+            .map(|pipes| pipes.stderr.take(&job.executor.masker))
+            .unwrap_or_default()
     }
 
     /// Sends the line of a piece, and waits for the answer. Returns `None` if the executor was stopped. `note_start` is
     /// called when a new process is ready.
-    pub fn ask(&mut self, job: ResidentJob<'_>, line: &[u8], note_start: impl FnOnce()) -> Result<Option<Answer>> {
+    pub fn ask(
+        &mut self,
+        job: ResidentJob<'_>,
+        line: &[u8],
+        note_start: impl FnOnce(),
+    ) -> Result<Option<Answer>> {
         if self.answers == 0 {
             let failure = self.await_start(job, line)?;
             note_start();
@@ -127,12 +152,20 @@ impl Resident {
         if waited == Waited::Idle {
             waited = self.end_input(job, began)?;
         }
-        let Some((answer, rest)) = self.pipes.as_mut().filter(|_| waited == Waited::Reached).map(Pipes::take_line)
+        let Some((answer, rest)) = self
+            .pipes
+            .as_mut()
+            .filter(|_| waited == Waited::Reached)
+            .map(Pipes::take_line)
         else {
             return self.fail(job, Failure::Waiting(waited, job.time_limit), began);
         };
         if !rest.is_empty() {
-            return self.fail(job, Failure::Other(self.blame_second_line(job, &rest, self.answers)?), began);
+            return self.fail(
+                job,
+                Failure::Other(self.blame_second_line(job, &rest, self.answers)?),
+                began,
+            );
         }
         self.answers += 1;
         let mut finished = self.end_attempt(job);
@@ -142,7 +175,9 @@ impl Resident {
 
     /// Waits until a new process is ready for its first piece.
     fn await_start(&mut self, job: ResidentJob<'_>, line: &[u8]) -> Result<Option<Failure>> {
-        let limit = job.time_limit.map(|limit| limit.saturating_mul(START_FACTOR));
+        let limit = job
+            .time_limit
+            .map(|limit| limit.saturating_mul(START_FACTOR));
         let waited = match line {
             [first, _, ..] => {
                 self.sent = Some(*first);
@@ -171,11 +206,19 @@ impl Resident {
     fn end_input(&mut self, job: ResidentJob<'_>, began: Instant) -> Result<Waited> {
         self.pipes.iter_mut().for_each(Pipes::close_input);
         let closed = Instant::now();
-        let waited =
-            self.wait(job, &[], Goal::Line, job.time_limit.map(|limit| limit.saturating_sub(began.elapsed())))?;
+        let waited = self.wait(
+            job,
+            &[],
+            Goal::Line,
+            job.time_limit
+                .map(|limit| limit.saturating_sub(began.elapsed())),
+        )?;
         match waited {
             Waited::Reached if closed.elapsed() < FLUSH_TIME && self.answers == 0 => {
-                Err(Error::invalid("the command of --persistent answers only when its input ends", FLUSH_HINT))
+                Err(Error::invalid(
+                    "the command of --persistent answers only when its input ends",
+                    FLUSH_HINT,
+                ))
             }
             Waited::Ended => Ok(Waited::Idle),
             waited => Ok(waited),
@@ -183,16 +226,25 @@ impl Resident {
     }
 
     /// Ends the process, and returns the failure of its piece.
-    fn fail(&mut self, job: ResidentJob<'_>, failure: Failure, began: Instant) -> Result<Option<Answer>> {
+    fn fail(
+        &mut self,
+        job: ResidentJob<'_>,
+        failure: Failure,
+        began: Instant,
+    ) -> Result<Option<Answer>> {
         let is_ending = matches!(failure, Failure::Waiting(Waited::Ended | Waited::Idle, _));
-        let Some((mut finished, output)) = self.end(job, if is_ending { END_TIME } else { Duration::ZERO })? else {
+        let Some((mut finished, output)) =
+            self.end(job, if is_ending { END_TIME } else { Duration::ZERO })?
+        else {
             return Ok(None);
         };
         let record = &mut finished.record;
         record.micros = began.elapsed().as_micros() as u64;
         record.ending = match (failure, record.ending.clone()) {
             (Failure::Other(reason), _) => Ending::Other(reason),
-            (Failure::Waiting(Waited::TimedOut, limit), _) => Ending::TimedOut(limit.unwrap_or_default()),
+            (Failure::Waiting(Waited::TimedOut, limit), _) => {
+                Ending::TimedOut(limit.unwrap_or_default())
+            }
             (Failure::Waiting(Waited::Early, _), _) => {
                 Ending::Other("it answered before it had read its whole line".to_owned())
             }
@@ -200,13 +252,15 @@ impl Resident {
                 "its answer exceeds {}; write large results to {{out}}",
                 format_bytes(MAX_ANSWER_BYTES as u64)
             )),
-            (Failure::Waiting(Waited::Idle, _), _) if output.is_empty() => {
-                Ending::Other(format!("it read the piece and gave no answer; {FLUSH_HINT}"))
-            }
+            (Failure::Waiting(Waited::Idle, _), _) if output.is_empty() => Ending::Other(format!(
+                "it read the piece and gave no answer; {FLUSH_HINT}"
+            )),
             (_, Ending::Success | Ending::TimedOut(_)) if !output.is_empty() => {
                 Ending::Other("its answer does not end with a line break".to_owned())
             }
-            (_, Ending::Success) => Ending::Other("it ended with exit code 0 before it had answered".to_owned()),
+            (_, Ending::Success) => {
+                Ending::Other("it ended with exit code 0 before it had answered".to_owned())
+            }
             (_, Ending::TimedOut(_)) => {
                 Ending::Other("it closed its standard output before it had answered".to_owned())
             }
@@ -218,21 +272,44 @@ impl Resident {
     /// Waits for the end of the process, and kills it after `patience`. Returns its output since the last answer.
     fn end(&mut self, job: ResidentJob<'_>, patience: Duration) -> Result<Option<Answer>> {
         let Some(mut pipes) = self.pipes.take() else {
-            return Ok(Some((Finished::without_process("its process has ended".to_owned()), vec![])));
+            return Ok(Some((
+                Finished::without_process("its process has ended".to_owned()),
+                vec![],
+            )));
         };
         // At the end of its input, the process would take a first byte for a whole value.
-        let patience = if self.sent.is_some() && !pipes.has_ended() { Duration::ZERO } else { patience };
+        let patience = if self.sent.is_some() && !pipes.has_ended() {
+            Duration::ZERO
+        } else {
+            patience
+        };
         if !patience.is_zero() && !job.executor.is_stopped() {
             pipes.close_input();
         }
-        let Pipes { child, stderr, mut stdout, input, .. } = pipes;
+        let Pipes {
+            child,
+            stderr,
+            mut stdout,
+            input,
+            ..
+        } = pipes;
         let mut watched = Watched::new(child, job.executor, Some(job.live));
         watched.stderr = stderr;
         let mut append = |bytes: &[u8]| {
-            stdout.extend(&bytes[..bytes.len().min(MAX_ANSWER_BYTES.saturating_sub(stdout.len()))]);
+            stdout.extend(
+                &bytes[..bytes
+                    .len()
+                    .min(MAX_ANSWER_BYTES.saturating_sub(stdout.len()))],
+            );
             Ok(())
         };
-        let finished = watched.finish(Attempts { time_limit: Some(patience), ..Attempts::default() }, &mut append)?;
+        let finished = watched.finish(
+            Attempts {
+                time_limit: Some(patience),
+                ..Attempts::default()
+            },
+            &mut append,
+        )?;
         drop(input);
         Ok(finished.map(|mut finished| {
             finished.record.cpu_micros = finished.record.cpu_micros.saturating_sub(self.cpu_micros);
@@ -247,15 +324,18 @@ impl Resident {
 
     /// Gives a record the memory of the process, and the CPU time since the last measurement.
     fn measure(&mut self, record: &mut Record) {
-        if let Some(pipes) =
-            self.pipes.as_ref().filter(|_| self.measured.is_none_or(|at| at.elapsed() > MEASURE_INTERVAL))
-        {
+        if let Some(pipes) = self.pipes.as_ref().filter(|_| {
+            self.measured
+                .is_none_or(|at| at.elapsed() > MEASURE_INTERVAL)
+        }) {
             self.measured = Some(Instant::now());
             self.memory_kib = measure_memory(pipes.pid);
             record.cpu_micros = measure_cpu(pipes.pid).saturating_sub(self.cpu_micros);
             self.cpu_micros += record.cpu_micros;
         }
-        record.memory_kib = self.memory_kib.max(self.pipes.as_mut().map_or(0, Pipes::take_peak_memory));
+        record.memory_kib = self
+            .memory_kib
+            .max(self.pipes.as_mut().map_or(0, Pipes::take_peak_memory));
     }
 }
 
@@ -270,6 +350,10 @@ fn show_line(text: &[u8], masker: &pieces::Masker) -> String {
     // Before the line is cut, because a part of a secret would not be found.
     let mut text = text.to_vec();
     masker.mask(&mut text);
-    let first = text.split(|byte| *byte == b'\n').find(|line| !line.trim_ascii().is_empty());
-    find_last_lines(first.unwrap_or_default(), 1).pop().map_or("an empty one".to_owned(), |line| format!("`{line}`"))
+    let first = text
+        .split(|byte| *byte == b'\n')
+        .find(|line| !line.trim_ascii().is_empty());
+    find_last_lines(first.unwrap_or_default(), 1)
+        .pop()
+        .map_or("an empty one".to_owned(), |line| format!("`{line}`"))
 }

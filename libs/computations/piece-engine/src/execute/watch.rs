@@ -110,7 +110,10 @@ pub(crate) struct WatchedAttempt<'w> {
     watch: &'w CommandWatch,
     /// The matches of `--collect` before an unobserved attempt.
     before: MatchingFiles,
-    _turn: (Option<RwLockReadGuard<'w, ()>>, Option<RwLockWriteGuard<'w, ()>>),
+    _turn: (
+        Option<RwLockReadGuard<'w, ()>>,
+        Option<RwLockWriteGuard<'w, ()>>,
+    ),
 }
 
 impl WatchPolicy {
@@ -153,13 +156,26 @@ impl WatchPolicy {
     pub(crate) fn list_notes(&self) -> Vec<String> {
         /// With `--commands`, each line may have a reason of its own.
         const MAX_NOTES: usize = 3;
-        self.state.lock().notes.values().take(MAX_NOTES).cloned().collect()
+        self.state
+            .lock()
+            .notes
+            .values()
+            .take(MAX_NOTES)
+            .cloned()
+            .collect()
     }
 
     fn add_note(&self, state: &mut PolicyState, reason: &str, event: &str) {
-        let pipes = if self.pipefail { ", and --pipefail has no effect" } else { "" };
-        let turns =
-            if self.collector.is_empty() { "" } else { "; because of --collect, such pieces run one at a time" };
+        let pipes = if self.pipefail {
+            ", and --pipefail has no effect"
+        } else {
+            ""
+        };
+        let turns = if self.collector.is_empty() {
+            ""
+        } else {
+            "; because of --collect, such pieces run one at a time"
+        };
         let note = || format!("{event}, because {reason}; {WITHOUT_OBSERVING}{pipes}{turns}");
         state.notes.entry(reason.to_owned()).or_insert_with(note);
     }
@@ -183,7 +199,10 @@ impl CommandWatch {
 
     /// Creates one for a command whose files are no part of the result.
     pub fn without_collecting(policy: &Arc<WatchPolicy>) -> Self {
-        Self { may_collect: false, ..Self::new(policy) }
+        Self {
+            may_collect: false,
+            ..Self::new(policy)
+        }
     }
 
     /// Lets the commands that start from now on run unobserved.
@@ -214,13 +233,29 @@ impl CommandWatch {
         };
         let examine = |program: &PathBuf| match state.programs.get(program) {
             Some(found) => found.clone(),
-            None => state.programs.entry(program.clone()).or_insert(find_obstacle(program, keeps_privileges)).clone(),
+            None => state
+                .programs
+                .entry(program.clone())
+                .or_insert(find_obstacle(program, keeps_privileges))
+                .clone(),
         };
         // `--collect` would miss the files that are not seen.
-        let blind_spot =
-            || subject.programs.iter().filter(|_| self.collects()).find_map(|program| find_blind_spot(program));
-        match known.cloned().or_else(|| subject.programs.iter().find_map(examine)).or_else(blind_spot) {
-            Some(reason) => self.policy.add_note(state, &reason, "Marea runs the command unobserved"),
+        let blind_spot = || {
+            subject
+                .programs
+                .iter()
+                .filter(|_| self.collects())
+                .find_map(|program| find_blind_spot(program))
+        };
+        match known
+            .cloned()
+            .or_else(|| subject.programs.iter().find_map(examine))
+            .or_else(blind_spot)
+        {
+            Some(reason) => {
+                self.policy
+                    .add_note(state, &reason, "Marea runs the command unobserved")
+            }
             None => self.is_observed = true,
         }
     }
@@ -231,7 +266,11 @@ impl CommandWatch {
                 Ok(tracer) => self.tracer = Some(tracer),
                 Err(reason) => {
                     let state = &mut *self.policy.state.lock();
-                    self.policy.add_note(state, &reason, "Marea cannot observe which files the pieces use");
+                    self.policy.add_note(
+                        state,
+                        &reason,
+                        "Marea cannot observe which files the pieces use",
+                    );
                     state.refusal = Some(reason);
                 }
             }
@@ -240,12 +279,21 @@ impl CommandWatch {
     }
 
     pub(crate) fn begin_attempt(&self) -> WatchedAttempt<'_> {
-        let WatchPolicy { turns, collector, .. } = &*self.policy;
+        let WatchPolicy {
+            turns, collector, ..
+        } = &*self.policy;
         let is_alone = self.collects() && !self.is_observed;
-        let turn = ((self.collects() && !is_alone).then(|| turns.read()), is_alone.then(|| turns.write()));
+        let turn = (
+            (self.collects() && !is_alone).then(|| turns.read()),
+            is_alone.then(|| turns.write()),
+        );
         WatchedAttempt {
             watch: self,
-            before: if is_alone { collector.list_matches() } else { HashMap::new() },
+            before: if is_alone {
+                collector.list_matches()
+            } else {
+                HashMap::new()
+            },
             _turn: turn,
         }
     }
@@ -258,19 +306,23 @@ impl CommandWatch {
         trace.obstacle = opening.obstacle.take();
         trace.has_connected |= opening.has_connected;
         trace.blind_spot = trace.blind_spot.take().or(opening.blind_spot.take());
-        self.opening.borrow_mut().get_or_insert_default().extend(opening);
+        self.opening
+            .borrow_mut()
+            .get_or_insert_default()
+            .extend(opening);
     }
 
     /// Returns true if the last attempt does not count, and must run again unobserved.
     pub(crate) fn must_repeat(&mut self, subject: WatchSubject<'_>, has_failed: bool) -> bool {
         let collects = self.collects();
-        let Some(tracer) = self.tracer.as_mut().filter(|_| self.is_observed) else { return false };
+        let Some(tracer) = self.tracer.as_mut().filter(|_| self.is_observed) else {
+            return false;
+        };
         let trace = self.trace.get_mut();
         // `--collect` would miss the files that were not seen.
         let blind_spot = trace.blind_spot.clone().filter(|_| collects);
         let state = &mut *self.policy.state.lock();
-        let event =
-            "the attempts that had begun ran again unobserved, which costs no retry but repeats their side effects";
+        let event = "the attempts that had begun ran again unobserved, which costs no retry but repeats their side effects";
         if let Some(reason) = trace.obstacle.take().or(blind_spot) {
             self.policy.add_note(state, &reason, event);
             match subject.owner {
@@ -278,7 +330,8 @@ impl CommandWatch {
                 None => state.obstacles.command = Some(reason),
             }
         } else if has_failed && tracer.has_ended() {
-            self.policy.add_note(state, "the observer of its worker was killed", event);
+            self.policy
+                .add_note(state, "the observer of its worker was killed", event);
             self.is_wanted = false;
         } else {
             return false;
@@ -291,14 +344,23 @@ impl CommandWatch {
     /// Forgets the attempts so far. The entries of folders stay, because the tracer reports them only once.
     pub(crate) fn discard_trace(&self) {
         let mut trace = self.trace.borrow_mut();
-        let mut folders = self.opening.take().map(|opening| opening.folders).unwrap_or_default();
+        let mut folders = self
+            .opening
+            .take()
+            .map(|opening| opening.folders)
+            .unwrap_or_default();
         folders.append(&mut trace.folders);
-        *trace = Trace { folders, ..Trace::default() };
+        *trace = Trace {
+            folders,
+            ..Trace::default()
+        };
     }
 
     /// Adds what the processes have done of an attempt that was stopped.
     pub(crate) fn end_stopped(&self) {
-        self.tracer().into_iter().for_each(|tracer| self.trace.borrow_mut().extend(tracer.take_trace()));
+        self.tracer()
+            .into_iter()
+            .for_each(|tracer| self.trace.borrow_mut().extend(tracer.take_trace()));
     }
 
     pub(crate) fn set_call_files(&self, files: CallFiles) {
@@ -318,13 +380,25 @@ impl CommandWatch {
 impl WatchedAttempt<'_> {
     /// Fails the attempt if its pipes require that, and otherwise copies the files of `--collect` into `out`.
     pub fn end(self, finished: &mut Finished, out: &Path, masker: &Masker) {
-        let CommandWatch { policy, trace, has_connected, .. } = self.watch;
+        let CommandWatch {
+            policy,
+            trace,
+            has_connected,
+            ..
+        } = self.watch;
         let mut trace = trace.borrow_mut();
-        self.watch.tracer().into_iter().for_each(|tracer| trace.extend(tracer.take_trace()));
+        self.watch
+            .tracer()
+            .into_iter()
+            .for_each(|tracer| trace.extend(tracer.take_trace()));
         has_connected.set(has_connected.get() || trace.has_connected);
         finished.record.connected = has_connected.get().then(|| read_clock() / 1_000);
         hide_secrets(&mut trace, masker);
-        self.watch.opening.borrow_mut().iter_mut().for_each(|opening| hide_secrets(opening, masker));
+        self.watch
+            .opening
+            .borrow_mut()
+            .iter_mut()
+            .for_each(|opening| hide_secrets(opening, masker));
         if let Some(obstacle) = &trace.obstacle {
             finished.record.ending = Ending::Other(obstacle.clone());
         }
@@ -347,7 +421,9 @@ impl WatchedAttempt<'_> {
 /// Drops the paths with a secret that name no file. Programs often test whether a key is the name of a file.
 fn hide_secrets(trace: &mut Trace, masker: &Masker) {
     trace.files.retain(|used| {
-        used.found.is_some() || used.writer.is_some() || !masker.finds_secret(used.path.as_os_str().as_encoded_bytes())
+        used.found.is_some()
+            || used.writer.is_some()
+            || !masker.finds_secret(used.path.as_os_str().as_encoded_bytes())
     });
     for reason in [&mut trace.blind_spot, &mut trace.obstacle] {
         *reason = reason.take().map(|reason| masker.mask_text(reason));

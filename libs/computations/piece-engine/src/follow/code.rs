@@ -51,15 +51,25 @@ pub fn is_executable(path: &Path) -> bool {
 
 /// Finds a program in the folders of a value of `PATH`.
 pub(crate) fn search_program(name: &Path, folders: &[u8]) -> Option<PathBuf> {
-    let folders = if folders.is_empty() { DEFAULT_PATH } else { folders };
-    split_folders(folders).map(|folder| Path::new(".").join(folder).join(name)).find(|path| is_executable(path))
+    let folders = if folders.is_empty() {
+        DEFAULT_PATH
+    } else {
+        folders
+    };
+    split_folders(folders)
+        .map(|folder| Path::new(".").join(folder).join(name))
+        .find(|path| is_executable(path))
 }
 
 /// Returns what a pattern matches, as far as it can be read.
 pub fn list_matches(pattern: &RawText) -> Vec<PathBuf> {
     let mut paths = vec![];
     let mut add = |found| {
-        paths.extend(if let PatternMatch::Found(path) = found { Some(remove_dots(&path)) } else { None });
+        paths.extend(if let PatternMatch::Found(path) = found {
+            Some(remove_dots(&path))
+        } else {
+            None
+        });
         Ok(())
     };
     // The shell cannot read the rest either.
@@ -68,7 +78,8 @@ pub fn list_matches(pattern: &RawText) -> Vec<PathBuf> {
 }
 
 fn split_folders(list: &[u8]) -> impl Iterator<Item = PathBuf> {
-    list.split(|byte| *byte == b':').map(|folder| RawText(folder.to_vec()).as_path().to_owned())
+    list.split(|byte| *byte == b':')
+        .map(|folder| RawText(folder.to_vec()).as_path().to_owned())
 }
 
 /// Kind, working folder and text of a word.
@@ -89,16 +100,30 @@ pub(super) struct CodeFinder {
 impl CodeFinder {
     pub fn new(variables: BTreeMap<String, String>, is_here: bool) -> Self {
         let working_folder = fs::canonicalize(".").unwrap_or_default();
-        Self { variables, is_here, working_folder, remembered: Mutex::default(), unfollowed: Mutex::default() }
+        Self {
+            variables,
+            is_here,
+            working_folder,
+            remembered: Mutex::default(),
+            unfollowed: Mutex::default(),
+        }
     }
 
     fn read_variable(&self, name: &str) -> Option<Vec<u8>> {
-        let own = self.variables.get(name).map(|value| value.clone().into_bytes());
+        let own = self
+            .variables
+            .get(name)
+            .map(|value| value.clone().into_bytes());
         own.or_else(|| {
-            env::var_os(Some(name).filter(|name| self.is_here && !name.is_empty())?).map(|value| value.into_vec())
+            env::var_os(Some(name).filter(|name| self.is_here && !name.is_empty())?)
+                .map(|value| value.into_vec())
         })
         // Each worker has its own value, which names no file.
-        .or_else(|| [WORKER_VARIABLE, GPU_VARIABLE].contains(&name).then(|| b"0".to_vec()))
+        .or_else(|| {
+            [WORKER_VARIABLE, GPU_VARIABLE]
+                .contains(&name)
+                .then(|| b"0".to_vec())
+        })
     }
 
     pub fn list_names(&self, template: &Template) -> Names {
@@ -106,7 +131,9 @@ impl CodeFinder {
     }
 
     pub fn note_unfollowed(&self, what: &RawText, reason: &str) {
-        self.unfollowed.lock().insert(what.clone(), reason.to_owned());
+        self.unfollowed
+            .lock()
+            .insert(what.clone(), reason.to_owned());
     }
 
     pub fn take_unfollowed(&self) -> BTreeMap<RawText, String> {
@@ -119,7 +146,12 @@ impl CodeFinder {
         if let Some(files) = self.remembered.lock().get(&key) {
             return Arc::clone(files);
         }
-        let mut search = CodeSearch { finder: self, files: vec![], visited: HashSet::new(), depth: 0 };
+        let mut search = CodeSearch {
+            finder: self,
+            files: vec![],
+            visited: HashSet::new(),
+            depth: 0,
+        };
         search.add_name(name, values);
         let files: Arc<[CodeFile]> = search.files.into();
         let mut remembered = self.remembered.lock();
@@ -147,19 +179,26 @@ impl CodeSearch<'_> {
         let path = name.fill_path(values);
         let folder = name.fill_folder(values);
         let is_named = self.depth == 0 && name.is_whole && folder.as_os_str().is_empty();
-        let search = || search_program(text.as_path(), &name.program_path).filter(|_| self.finder.is_here);
+        let search =
+            || search_program(text.as_path(), &name.program_path).filter(|_| self.finder.is_here);
         let pattern = name.fill_pattern(values);
         match name.kind {
             // As in `for part in lib/*.sh; do . "$part"; done`.
             NameKind::Sourced | NameKind::Script(_) if pattern.is_some() => {
-                let language = if let NameKind::Script(language) = name.kind { language } else { Language::Shell };
+                let language = if let NameKind::Script(language) = name.kind {
+                    language
+                } else {
+                    Language::Shell
+                };
                 for path in pattern.iter().flat_map(list_matches) {
                     self.add_file(&path, false);
                     self.search_script(&path, Some(language), name, &folder);
                 }
             }
             NameKind::Program if !text.0.contains(&b'/') => {
-                search().into_iter().for_each(|path| self.add_program(text.clone(), &path, name, &folder));
+                search()
+                    .into_iter()
+                    .for_each(|path| self.add_program(text.clone(), &path, name, &folder));
             }
             NameKind::Program if is_executable(&path) => {
                 self.add_file(&path, is_named);
@@ -169,10 +208,18 @@ impl CodeSearch<'_> {
                 self.add_file(&path, is_named);
                 self.search_script(&path, Some(language), name, &folder);
             }
-            NameKind::Script(Language::Python) => self.add_python(vec![path.join("__main__.py")], vec![path]),
+            NameKind::Script(Language::Python) => {
+                self.add_python(vec![path.join("__main__.py")], vec![path])
+            }
             NameKind::Sourced => {
-                let in_path = || split_folders(&name.program_path).map(|folder| folder.join(text.as_path()));
-                for path in [path].into_iter().chain(in_path()).filter(|path| path.is_file()).take(1) {
+                let in_path =
+                    || split_folders(&name.program_path).map(|folder| folder.join(text.as_path()));
+                for path in [path]
+                    .into_iter()
+                    .chain(in_path())
+                    .filter(|path| path.is_file())
+                    .take(1)
+                {
                     self.add_file(&path, is_named);
                     self.search_script(&path, Some(Language::Shell), name, &folder);
                 }
@@ -196,7 +243,8 @@ impl CodeSearch<'_> {
             }
             NameKind::Inline(Language::Python) => {
                 let mut roots = self.list_python_roots(&folder, name, &folder);
-                let imports = find_python_imports(&String::from_utf8_lossy(&text.0), &folder, &mut roots);
+                let imports =
+                    find_python_imports(&String::from_utf8_lossy(&text.0), &folder, &mut roots);
                 self.add_python(imports.files, roots);
             }
             NameKind::Inline(Language::R) => self.add_r_sources(&text.0, &folder, name, &folder),
@@ -205,25 +253,37 @@ impl CodeSearch<'_> {
     }
 
     fn shorten(&self, path: &Path) -> PathBuf {
-        remove_dots(path.strip_prefix(&self.finder.working_folder).unwrap_or(path))
+        remove_dots(
+            path.strip_prefix(&self.finder.working_folder)
+                .unwrap_or(path),
+        )
     }
 
     fn add_file(&mut self, path: &Path, is_named: bool) {
         let name = self.shorten(path).as_path().into();
         if path.is_file() && !self.files.iter().any(|file| file.name == name) {
-            self.files.push(CodeFile { name, path: remove_dots(path), is_named });
+            self.files.push(CodeFile {
+                name,
+                path: remove_dots(path),
+                is_named,
+            });
         }
     }
 
     fn add_program(&mut self, program: RawText, path: &Path, name: &Name, folder: &Path) {
         let program = RawText([PROGRAM_PREFIX, &program.0[..]].concat());
-        self.files.push(CodeFile { name: program, path: path.to_owned(), is_named: false });
+        self.files.push(CodeFile {
+            name: program,
+            path: path.to_owned(),
+            is_named: false,
+        });
         self.search_script(path, None, name, folder);
     }
 
     fn note_unfollowed(&self, script: &Path, what: &str, reason: &str) {
         // Installed scripts do much that says nothing about the user's work.
-        if fs::canonicalize(script).is_ok_and(|real| real.starts_with(&self.finder.working_folder)) {
+        if fs::canonicalize(script).is_ok_and(|real| real.starts_with(&self.finder.working_folder))
+        {
             let reason = format!("{} {reason}", RawText::from(&*self.shorten(script)));
             self.finder.note_unfollowed(&what.into(), &reason);
         }
@@ -248,12 +308,26 @@ impl CodeSearch<'_> {
     }
 
     /// Adds what a script loads. Without a language, its first line or its extension names one.
-    fn search_script(&mut self, path: &Path, language: Option<Language>, name: &Name, folder: &Path) {
-        let Some(text) = self.read_script(path) else { return };
+    fn search_script(
+        &mut self,
+        path: &Path,
+        language: Option<Language>,
+        name: &Name,
+        folder: &Path,
+    ) {
+        let Some(text) = self.read_script(path) else {
+            return;
+        };
         let language = language.or_else(|| self.add_interpreter(&text, name, folder));
-        let Some(language) = language.or_else(|| Language::of_file(path)) else { return };
+        let Some(language) = language.or_else(|| Language::of_file(path)) else {
+            return;
+        };
         let is_link = path.is_symlink();
-        let real = if is_link { self.shorten(&fs::canonicalize(path).unwrap_or_default()) } else { path.to_owned() };
+        let real = if is_link {
+            self.shorten(&fs::canonicalize(path).unwrap_or_default())
+        } else {
+            path.to_owned()
+        };
         let home = real.parent().unwrap_or(Path::new(""));
         match language {
             Language::Python => {
@@ -269,45 +343,76 @@ impl CodeSearch<'_> {
 
     /// Adds the program that the line `#!…` names, and returns its language.
     fn add_interpreter(&mut self, text: &[u8], name: &Name, folder: &Path) -> Option<Language> {
-        let line = text.strip_prefix(b"#!")?.split(|byte| *byte == b'\n').next()?;
+        let line = text
+            .strip_prefix(b"#!")?
+            .split(|byte| *byte == b'\n')
+            .next()?;
         let line = String::from_utf8_lossy(line);
-        let is_program = |word: &&str| !word.ends_with("/env") && !word.starts_with('-') && !word.contains('=');
+        let is_program =
+            |word: &&str| !word.ends_with("/env") && !word.starts_with('-') && !word.contains('=');
         let program = line.split_whitespace().find(is_program)?;
-        let path = search_program(Path::new(program), &name.program_path).filter(|_| self.finder.is_here);
-        path.iter().for_each(|path| self.add_program(program.into(), path, name, folder));
+        let path =
+            search_program(Path::new(program), &name.program_path).filter(|_| self.finder.is_here);
+        path.iter()
+            .for_each(|path| self.add_program(program.into(), path, name, folder));
         Language::of_interpreter(program.rsplit('/').next()?)
     }
 
     fn add_shell_script(&mut self, path: &Path, text: &[u8], folder: &Path) {
-        let home = std::path::absolute(path.parent().filter(|home| *home != "").unwrap_or(Path::new(".")));
-        let names = Names::of_script(text, &home.unwrap_or_default(), folder, &|name| self.finder.read_variable(name));
+        let home = std::path::absolute(
+            path.parent()
+                .filter(|home| *home != "")
+                .unwrap_or(Path::new(".")),
+        );
+        let names = Names::of_script(text, &home.unwrap_or_default(), folder, &|name| {
+            self.finder.read_variable(name)
+        });
         let Ok(names) = names else {
-            return self.note_unfollowed(path, "what it loads", "has syntax that Marea cannot read");
+            return self.note_unfollowed(
+                path,
+                "what it loads",
+                "has syntax that Marea cannot read",
+            );
         };
-        for name in names.unknown.iter().filter(|name| name.kind == NameKind::Sourced) {
+        for name in names
+            .unknown
+            .iter()
+            .filter(|name| name.kind == NameKind::Sourced)
+        {
             self.note_unfollowed(path, &name.source.to_string(), "computes that name");
         }
         // Of a script elsewhere, such as the starter of a version manager, only `source` counts.
-        let is_own = fs::canonicalize(path).is_ok_and(|real| real.starts_with(&self.finder.working_folder));
+        let is_own =
+            fs::canonicalize(path).is_ok_and(|real| real.starts_with(&self.finder.working_folder));
         let counts = |name: &&Name| match name.kind {
             NameKind::Data(_) => false,
             NameKind::Program | NameKind::Importer => is_own,
             _ => true,
         };
         self.depth += 1;
-        names.known.iter().filter(counts).for_each(|name| self.add_name(name, &[]));
+        names
+            .known
+            .iter()
+            .filter(counts)
+            .for_each(|name| self.add_name(name, &[]));
         self.depth -= 1;
     }
 
     fn add_r_sources(&mut self, text: &[u8], script: &Path, name: &Name, folder: &Path) {
         for source in find_r_sources(&String::from_utf8_lossy(text)) {
             let homes = [folder, script.parent().unwrap_or(folder)];
-            match source.iter().flat_map(|source| homes.map(|home| home.join(source))).find(|path| path.is_file()) {
+            match source
+                .iter()
+                .flat_map(|source| homes.map(|home| home.join(source)))
+                .find(|path| path.is_file())
+            {
                 Some(path) => {
                     self.add_file(&path, false);
                     self.search_script(&path, Some(Language::R), name, folder);
                 }
-                None => self.note_unfollowed(script, "source(…)", "names no file that Marea can find"),
+                None => {
+                    self.note_unfollowed(script, "source(…)", "names no file that Marea can find")
+                }
             }
         }
     }
@@ -316,21 +421,37 @@ impl CodeSearch<'_> {
     fn list_python_roots(&self, home: &Path, name: &Name, folder: &Path) -> Vec<PathBuf> {
         let listed = split_folders(&name.module_path).filter(|_| !name.module_path.is_empty());
         // A path that was built from `$PWD` starts in the folder of the run.
-        let mut roots: Vec<PathBuf> =
-            [home.to_owned()].into_iter().chain(listed.flat_map(|root| [folder.join(&root), root])).collect();
+        let mut roots: Vec<PathBuf> = [home.to_owned()]
+            .into_iter()
+            .chain(listed.flat_map(|root| [folder.join(&root), root]))
+            .collect();
         // `--call` loads a file of a package as a part of it.
-        let packages = home.ancestors().take_while(|folder| *folder != "" && folder.join("__init__.py").is_file());
+        let packages = home
+            .ancestors()
+            .take_while(|folder| *folder != "" && folder.join("__init__.py").is_file());
         roots.extend(packages.last().and_then(Path::parent).map(Path::to_owned));
         // The project may be installed in place.
-        if ["pyproject.toml", "setup.py"].iter().any(|file| Path::new(file).is_file()) {
+        if ["pyproject.toml", "setup.py"]
+            .iter()
+            .any(|file| Path::new(file).is_file())
+        {
             roots.extend(["", "src"].map(PathBuf::from));
         }
         roots
     }
 
-    fn find_imports(&self, script: &Path, text: &[u8], home: &Path, roots: &mut Vec<PathBuf>) -> Vec<PathBuf> {
+    fn find_imports(
+        &self,
+        script: &Path,
+        text: &[u8],
+        home: &Path,
+        roots: &mut Vec<PathBuf>,
+    ) -> Vec<PathBuf> {
         let imports = find_python_imports(&String::from_utf8_lossy(text), home, roots);
-        imports.computed.iter().for_each(|call| self.note_unfollowed(script, call, "computes that name"));
+        imports
+            .computed
+            .iter()
+            .for_each(|call| self.note_unfollowed(script, call, "computes that name"));
         imports.files
     }
 
@@ -339,7 +460,12 @@ impl CodeSearch<'_> {
         while let Some(path) = pending.pop() {
             self.add_file(&path, false);
             if let Some(text) = self.read_script(&path) {
-                pending.extend(self.find_imports(&path, &text, path.parent().unwrap_or(Path::new("")), &mut roots));
+                pending.extend(self.find_imports(
+                    &path,
+                    &text,
+                    path.parent().unwrap_or(Path::new("")),
+                    &mut roots,
+                ));
             }
         }
     }

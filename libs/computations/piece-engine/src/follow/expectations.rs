@@ -12,7 +12,11 @@ use super::{Follower, is_executable};
 impl Follower<'_> {
     /// Returns the programs that all pieces probably run.
     pub fn list_shared_programs(&self) -> Vec<PathBuf> {
-        self.code.iter().map(|(file, _)| file.path.clone()).filter(|path| is_executable(path)).collect()
+        self.code
+            .iter()
+            .map(|(file, _)| file.path.clone())
+            .filter(|path| is_executable(path))
+            .collect()
     }
 
     /// Returns the programs that only this piece probably runs.
@@ -24,7 +28,12 @@ impl Follower<'_> {
 
     /// Returns the programs and scripts that only this piece probably runs or loads.
     pub fn list_own_scripts(&self, listed: &ListedPiece) -> Vec<PathBuf> {
-        self.list_own_code(listed, |kind| matches!(kind, NameKind::Program | NameKind::Script(_) | NameKind::Sourced))
+        self.list_own_code(listed, |kind| {
+            matches!(
+                kind,
+                NameKind::Program | NameKind::Script(_) | NameKind::Sourced
+            )
+        })
     }
 
     fn list_own_code(&self, listed: &ListedPiece, is_wanted: fn(NameKind) -> bool) -> Vec<PathBuf> {
@@ -36,8 +45,11 @@ impl Follower<'_> {
         }
 
         self.with_names(listed, |_, names, values| {
-            let files =
-                names.known.iter().filter(|name| is_own(name)).flat_map(|name| self.finder.find(name, values).to_vec());
+            let files = names
+                .known
+                .iter()
+                .filter(|name| is_own(name))
+                .flat_map(|name| self.finder.find(name, values).to_vec());
             files.map(|file| file.path).collect()
         })
     }
@@ -47,8 +59,16 @@ impl Follower<'_> {
         self.with_names(listed, |template, names, values| {
             let is_known = template.is_shell()
                 && names.unknown.is_empty()
-                && names.known.iter().all(|name| name.kind != NameKind::Sourced);
-            names.known.iter().filter(|_| is_known).filter_map(|name| name.fill_pattern(values)).collect()
+                && names
+                    .known
+                    .iter()
+                    .all(|name| name.kind != NameKind::Sourced);
+            names
+                .known
+                .iter()
+                .filter(|_| is_known)
+                .filter_map(|name| name.fill_pattern(values))
+                .collect()
         })
     }
 
@@ -58,12 +78,23 @@ impl Follower<'_> {
         listed: &ListedPiece,
         paths: &'p [SeenPath],
     ) -> impl Iterator<Item = &'p SeenPath> {
-        let file = self.kind.is_file(0).then(|| remove_dots(listed.piece.value().as_path()));
-        paths.iter().filter(move |seen| seen.usage == Usage::Input && file.as_deref() == Some(seen.path.as_path()))
+        let file = self
+            .kind
+            .is_file(0)
+            .then(|| remove_dots(listed.piece.value().as_path()));
+        paths.iter().filter(move |seen| {
+            seen.usage == Usage::Input && file.as_deref() == Some(seen.path.as_path())
+        })
     }
 
-    fn with_names<T: Default>(&self, listed: &ListedPiece, read: impl FnOnce(&Template, &Names, &[Vec<u8>]) -> T) -> T {
-        let Ok(template) = self.commands.select(&listed.piece) else { return T::default() };
+    fn with_names<T: Default>(
+        &self,
+        listed: &ListedPiece,
+        read: impl FnOnce(&Template, &Names, &[Vec<u8>]) -> T,
+    ) -> T {
+        let Ok(template) = self.commands.select(&listed.piece) else {
+            return T::default();
+        };
         let values = template.list_values(listed.index, &listed.piece);
         match self.commands {
             PieceCommands::Same(_) => read(&template, &self.names, &values),

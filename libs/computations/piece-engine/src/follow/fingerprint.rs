@@ -33,7 +33,11 @@ pub(crate) fn read_change_time(stat: FileStat) -> u64 {
 /// Returns by how much the timestamps of a file may lag behind the clock.
 pub(crate) fn find_clock_tick(stat: FileStat) -> Duration {
     // FAT counts in steps of two seconds. Linux updates its coarse clock every 10 ms or more often.
-    if stat.changed.1 == 0 { Duration::from_secs(2) } else { Duration::from_millis(12) }
+    if stat.changed.1 == 0 {
+        Duration::from_secs(2)
+    } else {
+        Duration::from_millis(12)
+    }
 }
 
 fn is_recent(stat: FileStat) -> bool {
@@ -45,7 +49,13 @@ fn hash_numbers<const N: usize>(numbers: [i64; N]) -> u64 {
 }
 
 pub(crate) fn stamp_file(stat: impl Into<FileStat>) -> u64 {
-    let FileStat { inode, bytes, modified, changed, .. } = stat.into();
+    let FileStat {
+        inode,
+        bytes,
+        modified,
+        changed,
+        ..
+    } = stat.into();
     let write = hash_numbers([inode as i64, bytes as i64, modified.0, modified.1]);
     join_stamps(write, hash_numbers([write as i64, changed.0, changed.1]))
 }
@@ -57,7 +67,13 @@ fn join_stamps(write: u64, all: u64) -> u64 {
 /// Returns a fingerprint without reading the file. It differs from the file's as soon as the stamp does.
 pub(crate) fn describe_attributes(stat: FileStat) -> Fingerprint {
     let modified = hash_numbers(stat.modified.into());
-    Fingerprint { content: stat.bytes, modified, bytes: stat.bytes, stamp: stamp_file(stat), is_recent: false }
+    Fingerprint {
+        content: stat.bytes,
+        modified,
+        bytes: stat.bytes,
+        stamp: stamp_file(stat),
+        is_recent: false,
+    }
 }
 
 /// Returns the fingerprint of a regular file; `None` for anything else.
@@ -67,7 +83,12 @@ pub(crate) fn read_path(path: &Path, known: Option<Fingerprint>) -> Option<Finge
 }
 
 /// Returns the fingerprint of a file. Takes only samples if it has more than `limit` bytes.
-pub(crate) fn read_file(path: &Path, stat: impl Into<FileStat>, known: Option<Fingerprint>, limit: u64) -> Fingerprint {
+pub(crate) fn read_file(
+    path: &Path,
+    stat: impl Into<FileStat>,
+    known: Option<Fingerprint>,
+    limit: u64,
+) -> Fingerprint {
     let stat = stat.into();
     let stamp = stamp_file(stat);
     if let Some(known) = known.filter(|known| known.stamp == stamp && !known.is_recent) {
@@ -76,9 +97,23 @@ pub(crate) fn read_file(path: &Path, stat: impl Into<FileStat>, known: Option<Fi
     // Asked first: a write during the reading must not be overlooked.
     let is_recent = is_recent(stat);
     let bytes = stat.bytes;
-    let content = if bytes <= limit { hash_content(path, bytes) } else { hash_samples(path, bytes) };
-    let modified = if bytes <= limit && content.is_ok() { 0 } else { hash_numbers(stat.modified.into()) };
-    Fingerprint { content: content.unwrap_or(bytes), modified, bytes, stamp, is_recent }
+    let content = if bytes <= limit {
+        hash_content(path, bytes)
+    } else {
+        hash_samples(path, bytes)
+    };
+    let modified = if bytes <= limit && content.is_ok() {
+        0
+    } else {
+        hash_numbers(stat.modified.into())
+    };
+    Fingerprint {
+        content: content.unwrap_or(bytes),
+        modified,
+        bytes,
+        stamp,
+        is_recent,
+    }
 }
 
 fn hash_content(path: &Path, bytes: u64) -> io::Result<u64> {
@@ -112,7 +147,11 @@ fn hash_samples(path: &Path, bytes: u64) -> io::Result<u64> {
 
 /// Returns the size up to which each file of a set is compared by content.
 pub(super) fn choose_limit(total_bytes: u64) -> u64 {
-    if total_bytes <= MAX_SET_BYTES { MAX_COMPARED_BYTES } else { MAX_MEMBER_BYTES }
+    if total_bytes <= MAX_SET_BYTES {
+        MAX_COMPARED_BYTES
+    } else {
+        MAX_MEMBER_BYTES
+    }
 }
 
 /// Returns one fingerprint for the names below `root` and the contents of sorted files.
@@ -121,9 +160,18 @@ pub(super) fn read_files<'p>(
     root: &Path,
     known: Option<Fingerprint>,
 ) -> Fingerprint {
-    let files = || paths.clone().filter_map(|path| Some((path, fs::metadata(path).ok()?)));
+    let files = || {
+        paths
+            .clone()
+            .filter_map(|path| Some((path, fs::metadata(path).ok()?)))
+    };
     let add = |hash: &mut Xxh3Default, path: &Path, number: u64| {
-        hash.update(path.strip_prefix(root).unwrap_or(path).as_os_str().as_encoded_bytes());
+        hash.update(
+            path.strip_prefix(root)
+                .unwrap_or(path)
+                .as_os_str()
+                .as_encoded_bytes(),
+        );
         hash.update(&number.to_le_bytes());
     };
     let mut whole = Fingerprint::default();
@@ -146,5 +194,8 @@ pub(super) fn read_files<'p>(
         add(&mut contents, path, file.content);
         whole.modified = whole.modified.rotate_left(1).wrapping_add(file.modified);
     }
-    Fingerprint { content: contents.digest(), ..whole }
+    Fingerprint {
+        content: contents.digest(),
+        ..whole
+    }
 }

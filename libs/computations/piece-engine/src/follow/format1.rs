@@ -15,7 +15,11 @@ use super::InputFiles;
 const MAX_COMPARED_BYTES: u64 = 16 << 20;
 
 /// Completes the signature of a command with its inputs, and with the files that the `stored` one names.
-pub(super) fn sign(mut signature: Signature, inputs: &[InputFiles], stored: &Signature) -> Result<Signature> {
+pub(super) fn sign(
+    mut signature: Signature,
+    inputs: &[InputFiles],
+    stored: &Signature,
+) -> Result<Signature> {
     for (argument, files) in inputs {
         let name = format!("--input {}", RawText::from(&**argument));
         for path in files.paths() {
@@ -38,21 +42,37 @@ pub(super) fn sign(mut signature: Signature, inputs: &[InputFiles], stored: &Sig
 pub(super) fn stamp_piece(kind: &PieceKind, piece: &Piece) -> u64 {
     match kind {
         PieceKind::Numbers => 0,
-        _ => piece.0.iter().fold(0, |stamp, value| stamp.rotate_left(1) ^ stamp_file(value.as_path())),
+        _ => piece.0.iter().fold(0, |stamp, value| {
+            stamp.rotate_left(1) ^ stamp_file(value.as_path())
+        }),
     }
 }
 
 fn stamp_file(path: &Path) -> u64 {
-    fs::metadata(path).ok().filter(Metadata::is_file).map_or(0, |about| {
-        let numbers = [about.len() as i64, about.mtime(), about.mtime_nsec(), about.ctime(), about.ctime_nsec()];
-        let hash = numbers.iter().fold(Sha256::new(), |hash, number| hash.chain_update(number.to_le_bytes()));
-        PieceId::from_hash(hash).to_number()
-    })
+    fs::metadata(path)
+        .ok()
+        .filter(Metadata::is_file)
+        .map_or(0, |about| {
+            let numbers = [
+                about.len() as i64,
+                about.mtime(),
+                about.mtime_nsec(),
+                about.ctime(),
+                about.ctime_nsec(),
+            ];
+            let hash = numbers.iter().fold(Sha256::new(), |hash, number| {
+                hash.chain_update(number.to_le_bytes())
+            });
+            PieceId::from_hash(hash).to_number()
+        })
 }
 
 fn fingerprint_file(path: &Path) -> Result<u64> {
     if fs::metadata(path).on_path("read", path)?.len() > MAX_COMPARED_BYTES {
         return Ok(stamp_file(path));
     }
-    Ok(PieceId::from_hash(Sha256::new_with_prefix(fs::read(path).on_path("read", path)?)).to_number())
+    Ok(PieceId::from_hash(Sha256::new_with_prefix(
+        fs::read(path).on_path("read", path)?,
+    ))
+    .to_number())
 }

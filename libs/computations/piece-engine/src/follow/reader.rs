@@ -56,27 +56,62 @@ impl Sight {
     pub fn of_name(name: &Name, values: &[Vec<u8>], usage: Usage, is_shared: bool) -> Self {
         let (path, target) = match name.fill_pattern(values) {
             Some(pattern) => (pattern, Target::Pattern),
-            None => (name.fill_path(values).as_path().into(), Target::Path { may_be_text: name.may_be_text }),
+            None => (
+                name.fill_path(values).as_path().into(),
+                Target::Path {
+                    may_be_text: name.may_be_text,
+                },
+            ),
         };
-        Self { seen: SeenPath { path, word: name.word, usage, is_shared, ..SeenPath::default() }, target }
+        Self {
+            seen: SeenPath {
+                path,
+                word: name.word,
+                usage,
+                is_shared,
+                ..SeenPath::default()
+            },
+            target,
+        }
     }
 
     /// Looks at a value of a piece, even if the command uses only a part of it. `others` may cover it already.
     pub fn of_value(value: &RawText, usage: Usage, column: usize, others: &[Self]) -> Option<Self> {
         let path = remove_dots(value.as_path()).as_path().into();
-        let is_covered = usage != Usage::Input && others.iter().any(|other| other.seen.path == path);
-        let seen = SeenPath { path, word: column as u32, usage, ..SeenPath::default() };
-        (!is_covered).then_some(Self { seen, target: Target::File })
+        let is_covered =
+            usage != Usage::Input && others.iter().any(|other| other.seen.path == path);
+        let seen = SeenPath {
+            path,
+            word: column as u32,
+            usage,
+            ..SeenPath::default()
+        };
+        (!is_covered).then_some(Self {
+            seen,
+            target: Target::File,
+        })
     }
 
     /// Returns the sort key. If several entries have the same path, the first counts.
     pub fn rank(&self) -> (&RawText, Usage, bool) {
-        (&self.seen.path, self.seen.usage, !matches!(self.target, Target::Pattern))
+        (
+            &self.seen.path,
+            self.seen.usage,
+            !matches!(self.target, Target::Pattern),
+        )
     }
 
     pub fn of_code(file: &CodeFile, word: u32) -> Self {
-        let seen = SeenPath { path: file.name.clone(), word, usage: Usage::Input, ..SeenPath::default() };
-        Self { seen, target: Target::Code(file.path.clone()) }
+        let seen = SeenPath {
+            path: file.name.clone(),
+            word,
+            usage: Usage::Input,
+            ..SeenPath::default()
+        };
+        Self {
+            seen,
+            target: Target::Code(file.path.clone()),
+        }
     }
 }
 
@@ -102,7 +137,12 @@ pub(super) struct PathReader<'r> {
 impl<'r> PathReader<'r> {
     pub fn new(own: &'r OwnOutputs) -> Self {
         let working_folder = fs::canonicalize(".").unwrap_or_default();
-        Self { own, working_folder, remembered: Mutex::default(), unfollowed: Mutex::default() }
+        Self {
+            own,
+            working_folder,
+            remembered: Mutex::default(),
+            unfollowed: Mutex::default(),
+        }
     }
 
     pub fn own_outputs(&self) -> &OwnOutputs {
@@ -112,7 +152,9 @@ impl<'r> PathReader<'r> {
     pub fn note_unfollowed(&self, name: &RawText, reason: &str) {
         let mut unfollowed = self.unfollowed.lock();
         if unfollowed.len() <= MAX_NOTES {
-            unfollowed.entry(name.clone()).or_insert_with(|| reason.to_owned());
+            unfollowed
+                .entry(name.clone())
+                .or_insert_with(|| reason.to_owned());
         }
     }
 
@@ -123,25 +165,47 @@ impl<'r> PathReader<'r> {
                 "changes of `{name}` are ignored, because {reason}; name the files that matter with --input, or use --again"
             )
         });
-        notes.chain((unfollowed.len() > MAX_NOTES).then(|| "the same holds for further paths".to_owned())).collect()
+        notes
+            .chain(
+                (unfollowed.len() > MAX_NOTES)
+                    .then(|| "the same holds for further paths".to_owned()),
+            )
+            .collect()
     }
 
     /// Returns a path with its state. `known` is an earlier state.
-    pub fn read(&self, Sight { seen, target }: Sight, piece: PieceId, known: Option<Fingerprint>) -> SeenPath {
+    pub fn read(
+        &self,
+        Sight { seen, target }: Sight,
+        piece: PieceId,
+        known: Option<Fingerprint>,
+    ) -> SeenPath {
         let path = match &target {
             Target::Code(path) => path,
             _ => seen.path.as_path(),
         };
-        let is_system = SYSTEM_FOLDERS.iter().any(|folder| path.starts_with(folder)) && !path.starts_with("/dev/shm");
+        let is_system = SYSTEM_FOLDERS.iter().any(|folder| path.starts_with(folder))
+            && !path.starts_with("/dev/shm");
         let state = match (&target, fs::metadata(path).ok().filter(|_| !is_system)) {
-            (Target::Pattern, _) => self.read_set(&seen, piece, known, || self.list_matches(&seen.path)),
+            (Target::Pattern, _) => {
+                self.read_set(&seen, piece, known, || self.list_matches(&seen.path))
+            }
             (_, None) => Ok(None),
             (_, Some(about)) if about.is_file() && self.own.is_redirected(&about) => Ok(None),
             (Target::Path { .. }, Some(about)) if !seen.usage.has_content() => {
-                let stamp = if about.is_file() { fingerprint::stamp_file(&about) } else { 0 };
-                Ok((about.is_file() || about.is_dir()).then(|| Fingerprint { stamp, ..Fingerprint::default() }))
+                let stamp = if about.is_file() {
+                    fingerprint::stamp_file(&about)
+                } else {
+                    0
+                };
+                Ok((about.is_file() || about.is_dir()).then(|| Fingerprint {
+                    stamp,
+                    ..Fingerprint::default()
+                }))
             }
-            (_, Some(about)) if about.is_file() => Ok(Some(self.read_file(&seen, path, &about, known))),
+            (_, Some(about)) if about.is_file() => {
+                Ok(Some(self.read_file(&seen, path, &about, known)))
+            }
             // Pieces have created it during this start.
             (Target::Path { .. }, Some(about)) if about.is_dir() && seen.is_shared => Err(()),
             (Target::Path { may_be_text }, Some(about)) if about.is_dir() => {
@@ -151,20 +215,40 @@ impl<'r> PathReader<'r> {
         };
         match state {
             Ok(state) => SeenPath { state, ..seen },
-            Err(()) => SeenPath { usage: Usage::Unfollowed, ..seen },
+            Err(()) => SeenPath {
+                usage: Usage::Unfollowed,
+                ..seen
+            },
         }
     }
 
-    fn read_file(&self, seen: &SeenPath, path: &Path, about: &fs::Metadata, known: Option<Fingerprint>) -> Fingerprint {
+    fn read_file(
+        &self,
+        seen: &SeenPath,
+        path: &Path,
+        about: &fs::Metadata,
+        known: Option<Fingerprint>,
+    ) -> Fingerprint {
         if !seen.is_shared && about.len() < REMEMBERED_BYTES {
             return fingerprint::read_file(path, about, known, fingerprint::MAX_COMPARED_BYTES);
         }
         let stamp = fingerprint::stamp_file(about);
-        let remembered = self.remembered.lock().get(&seen.path).and_then(|known| known.state.ok().flatten());
+        let remembered = self
+            .remembered
+            .lock()
+            .get(&seen.path)
+            .and_then(|known| known.state.ok().flatten());
         let known = remembered.filter(|state| state.stamp == stamp).or(known);
         let state = fingerprint::read_file(path, about, known, fingerprint::MAX_COMPARED_BYTES);
         if remembered != Some(state) {
-            self.remember(&seen.path, Remembered { state: Ok(Some(state)), piece: None, rests_until: Instant::now() });
+            self.remember(
+                &seen.path,
+                Remembered {
+                    state: Ok(Some(state)),
+                    piece: None,
+                    rests_until: Instant::now(),
+                },
+            );
         }
         state
     }
@@ -187,23 +271,38 @@ impl<'r> PathReader<'r> {
     ) -> Result<Option<Fingerprint>, ()> {
         let began = Instant::now();
         let last = self.remembered.lock().get(&seen.path).copied();
-        if let Some(last) = last.filter(|last| last.piece != Some(piece) && began < last.rests_until) {
+        if let Some(last) =
+            last.filter(|last| last.piece != Some(piece) && began < last.rests_until)
+        {
             return last.state;
         }
         let known = last.and_then(|last| last.state.ok().flatten()).or(known);
-        let read =
-            |files: Vec<PathBuf>| fingerprint::read_files(files.iter().map(PathBuf::as_path), Path::new(""), known);
+        let read = |files: Vec<PathBuf>| {
+            fingerprint::read_files(files.iter().map(PathBuf::as_path), Path::new(""), known)
+        };
         let state = list().map(|files| Some(read(files))).ok_or(());
         let piece = Some(piece).filter(|piece| last.is_none_or(|last| last.piece == Some(*piece)));
         // Small folders are always read.
-        let rest = began.elapsed().saturating_sub(std::time::Duration::from_millis(1)) * REST_FACTOR;
-        self.remember(&seen.path, Remembered { state, piece, rests_until: Instant::now() + rest });
+        let rest = began
+            .elapsed()
+            .saturating_sub(std::time::Duration::from_millis(1))
+            * REST_FACTOR;
+        self.remember(
+            &seen.path,
+            Remembered {
+                state,
+                piece,
+                rests_until: Instant::now() + rest,
+            },
+        );
         state
     }
 
     /// Returns the files of a folder, sorted; `None` if it is not followed.
     pub fn list_folder(&self, folder: &Path, may_be_text: bool) -> Option<Vec<PathBuf>> {
-        let Ok(real) = fs::canonicalize(folder) else { return Some(vec![]) };
+        let Ok(real) = fs::canonicalize(folder) else {
+            return Some(vec![]);
+        };
         if self.working_folder.starts_with(&real) {
             if !may_be_text {
                 self.note_unfollowed(&folder.into(), "it contains the whole working folder");
@@ -213,7 +312,11 @@ impl<'r> PathReader<'r> {
         let is_scratch = [std::env::temp_dir(), "/tmp".into()]
             .iter()
             .any(|path| fs::canonicalize(path).is_ok_and(|path| path == real));
-        if is_scratch || SYSTEM_FOLDERS.iter().any(|system| real.starts_with(system) && !real.starts_with("/dev/shm")) {
+        if is_scratch
+            || SYSTEM_FOLDERS
+                .iter()
+                .any(|system| real.starts_with(system) && !real.starts_with("/dev/shm"))
+        {
             return None;
         }
         let mut files = vec![];
@@ -228,10 +331,16 @@ impl<'r> PathReader<'r> {
     /// Adds the files below a folder. Returns false if there are too many entries.
     fn add_files(&self, folder: &Path, files: &mut Vec<PathBuf>) -> bool {
         let is_wanted = |entry: &walkdir::DirEntry| {
-            let is_own = entry.depth() > 0 && entry.file_type().is_dir() && self.own.holds_results(entry.path());
+            let is_own = entry.depth() > 0
+                && entry.file_type().is_dir()
+                && self.own.holds_results(entry.path());
             !is_own && !IGNORED_NAMES.iter().any(|name| entry.file_name() == *name)
         };
-        let entries = WalkDir::new(folder).follow_links(true).into_iter().filter_entry(is_wanted).flatten();
+        let entries = WalkDir::new(folder)
+            .follow_links(true)
+            .into_iter()
+            .filter_entry(is_wanted)
+            .flatten();
         for (count, entry) in (files.len()..).zip(entries) {
             if count > MAX_ENTRIES {
                 return false;
@@ -246,7 +355,9 @@ impl<'r> PathReader<'r> {
     fn list_matches(&self, pattern: &RawText) -> Option<Vec<PathBuf>> {
         let mut files = vec![];
         let mut add = |found| match found {
-            PatternMatch::Found(path) if !self.add_files(&path, &mut files) => Err(Error::invalid("", "")),
+            PatternMatch::Found(path) if !self.add_files(&path, &mut files) => {
+                Err(Error::invalid("", ""))
+            }
             _ => Ok(()),
         };
         let visited = visit_matches(&pattern.0, &|_| false, &mut add);
@@ -259,6 +370,12 @@ impl<'r> PathReader<'r> {
     }
 
     fn note_too_large(&self, name: &RawText) {
-        self.note_unfollowed(name, &format!("it has more than {} entries", format_number(MAX_ENTRIES as u64)));
+        self.note_unfollowed(
+            name,
+            &format!(
+                "it has more than {} entries",
+                format_number(MAX_ENTRIES as u64)
+            ),
+        );
     }
 }

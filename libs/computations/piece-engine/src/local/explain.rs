@@ -8,7 +8,8 @@ use std::{
 };
 
 use pieces::{
-    Change, Error, Fingerprint, MAX_PIECES, Piece, PieceInput, RawText, Record, Result, SeenPath, Usage,
+    Change, Error, Fingerprint, MAX_PIECES, Piece, PieceInput, RawText, Record, Result, SeenPath,
+    Usage,
     local::{LocalRuns, Plan, RunFolder},
     observed::{ObservedPath, PathState},
     plan::{Cause, CauseKind},
@@ -70,17 +71,26 @@ impl ExplainedPath {
     /// Returns true if it concerns installed software rather than the user's work. Those are most paths of a piece.
     pub fn is_installed(&self) -> bool {
         const INSTALLED: [&str; 6] = ["/bin", "/etc", "/lib", "/opt", "/sbin", "/usr"];
-        const PACKAGES: [&str; 4] = ["site-packages", "dist-packages", "node_modules", "pyvenv.cfg"];
+        const PACKAGES: [&str; 4] = [
+            "site-packages",
+            "dist-packages",
+            "node_modules",
+            "pyvenv.cfg",
+        ];
         let path = self.path.as_path();
         let is_installed = INSTALLED.iter().any(|folder| path.starts_with(folder))
-            || path.iter().any(|name| PACKAGES.iter().any(|folder| name == *folder))
+            || path
+                .iter()
+                .any(|name| PACKAGES.iter().any(|folder| name == *folder))
             || (path.is_absolute() && path.iter().any(|name| name == "bin" || name == "lib"));
         match self.usage {
             PathUse::System | PathUse::Searched => true,
             PathUse::LookedUp => !self.path.0.contains(&b'>') && !self.is_set_variable,
             PathUse::Wrote | PathUse::Removed | PathUse::Logged | PathUse::Named => false,
             // `--call` looks for modules that would hide those of Python.
-            PathUse::Missing => path.is_absolute() || path.extension().is_some_and(|extension| extension == "py"),
+            PathUse::Missing => {
+                path.is_absolute() || path.extension().is_some_and(|extension| extension == "py")
+            }
             _ => is_installed,
         }
     }
@@ -97,14 +107,19 @@ pub struct RunInspector {
 impl RunInspector {
     /// Opens a run of this working folder. `own` has the files that this process writes.
     pub fn open(folder: &RunFolder, own: OwnOutputs) -> Result<Self> {
-        let description = folder.read_description()?.ok_or_else(|| Error::invalid("the run has no pieces yet", ""))?;
+        let description = folder
+            .read_description()?
+            .ok_or_else(|| Error::invalid("the run has no pieces yet", ""))?;
         let memory = Memory::read(folder, &description)?;
         let given = &memory.last_start;
         let read_variable = |name: &str| match given.variables.get(name) {
             Some(value) => Some(OsString::from(value.as_path())),
             None => std::env::var_os(name),
         };
-        let start = StartFacts { ignored: given.ignored.clone(), ..StartFacts::default() };
+        let start = StartFacts {
+            ignored: given.ignored.clone(),
+            ..StartFacts::default()
+        };
         let command = folder.read_status()?.command;
         let surroundings = Surroundings {
             folder,
@@ -115,7 +130,12 @@ impl RunInspector {
             variables: VariableRules::default(),
         };
         let files = ObservedFiles::open(surroundings, memory.writes.clone())?;
-        Ok(Self { folder: folder.clone(), memory, files, own })
+        Ok(Self {
+            folder: folder.clone(),
+            memory,
+            files,
+            own,
+        })
     }
 
     /// Returns the Git commit at the start of a record.
@@ -130,13 +150,18 @@ impl RunInspector {
 
     /// Returns the paths of a piece, sorted by their use.
     pub fn explain_piece(&self, piece: &Piece, record: &Record) -> Vec<ExplainedPath> {
-        let observed = record.observed.iter().flat_map(|observed| self.files.explain(piece, observed));
+        let observed = record
+            .observed
+            .iter()
+            .flat_map(|observed| self.files.explain(piece, observed));
         let is_shown = |(path, changes): &(ObservedPath, Vec<String>)| {
-            !(matches!(path.1, PathState::Variable(_)) && is_hidden_name(&path.0) && changes.is_empty())
+            !(matches!(path.1, PathState::Variable(_))
+                && is_hidden_name(&path.0)
+                && changes.is_empty())
         };
         let explain = |(ObservedPath(path, state), changes)| {
-            let is_set_variable =
-                matches!(state, PathState::Variable(1..)) && !path.0.starts_with(FUNCTION_PREFIX.as_bytes());
+            let is_set_variable = matches!(state, PathState::Variable(1..))
+                && !path.0.starts_with(FUNCTION_PREFIX.as_bytes());
             let path = match &state {
                 PathState::Program(Some(found)) | PathState::Library(Some(found)) => {
                     RawText([&path.0[..], b" -> ", &found.0].concat())
@@ -144,34 +169,63 @@ impl RunInspector {
                 PathState::Variable(_) => RawText([b"$", &path.0[..]].concat()),
                 _ => path,
             };
-            ExplainedPath { usage: name_use(&state), path, changes, is_set_variable }
+            ExplainedPath {
+                usage: name_use(&state),
+                path,
+                changes,
+                is_set_variable,
+            }
         };
-        let named = self.compare_named(record).map(|(path, cause)| ExplainedPath {
-            usage: PathUse::Named,
-            path,
-            changes: cause.iter().map(|cause| cause.describe(false)).collect(),
-            is_set_variable: false,
-        });
-        let mut paths: Vec<ExplainedPath> = observed.filter(is_shown).map(explain).chain(named).collect();
+        let named = self
+            .compare_named(record)
+            .map(|(path, cause)| ExplainedPath {
+                usage: PathUse::Named,
+                path,
+                changes: cause.iter().map(|cause| cause.describe(false)).collect(),
+                is_set_variable: false,
+            });
+        let mut paths: Vec<ExplainedPath> = observed
+            .filter(is_shown)
+            .map(explain)
+            .chain(named)
+            .collect();
         paths.sort_unstable();
         paths.dedup();
         paths
     }
 
     /// Compares the files that an unobserved piece names. Folders and patterns would need its command.
-    fn compare_named<'i>(&'i self, record: &'i Record) -> impl Iterator<Item = (RawText, Option<Cause>)> + 'i {
-        let code = self.memory.shared.list_code().filter(|_| !record.is_fully_observed());
+    fn compare_named<'i>(
+        &'i self,
+        record: &'i Record,
+    ) -> impl Iterator<Item = (RawText, Option<Cause>)> + 'i {
+        let code = self
+            .memory
+            .shared
+            .list_code()
+            .filter(|_| !record.is_fully_observed());
         let code = code.map(|(path, state)| (path.clone(), self.compare_file(&path, state)));
         let compare = |seen: &SeenPath| {
-            let is_file =
-                seen.usage.has_content() && seen.usage != Usage::SharedFolder && !seen.path.as_path().is_dir();
-            let is_comparable =
-                is_file && !pieces::pattern::is_pattern(&seen.path.0) && !seen.path.0.starts_with(PROGRAM_PREFIX);
+            let is_file = seen.usage.has_content()
+                && seen.usage != Usage::SharedFolder
+                && !seen.path.as_path().is_dir();
+            let is_comparable = is_file
+                && !pieces::pattern::is_pattern(&seen.path.0)
+                && !seen.path.0.starts_with(PROGRAM_PREFIX);
             let cause = match seen.change {
-                Change::Unexplained => Some(Cause { kind: CauseKind::ChangedMeanwhile, path: seen.path.clone() }),
-                _ => seen.state.filter(|_| is_comparable).and_then(|state| self.compare_file(&seen.path, state)),
+                Change::Unexplained => Some(Cause {
+                    kind: CauseKind::ChangedMeanwhile,
+                    path: seen.path.clone(),
+                }),
+                _ => seen
+                    .state
+                    .filter(|_| is_comparable)
+                    .and_then(|state| self.compare_file(&seen.path, state)),
             };
-            (seen.path.clone(), cause.filter(|_| !self.memory.history.has_log(record.edition, &seen.path)))
+            (
+                seen.path.clone(),
+                cause.filter(|_| !self.memory.history.has_log(record.edition, &seen.path)),
+            )
         };
         record.seen.iter().map(compare).chain(code)
     }
@@ -183,7 +237,10 @@ impl RunInspector {
             Some(_) => CauseKind::Changed,
             None => CauseKind::Gone,
         };
-        Some(Cause { kind, path: path.clone() })
+        Some(Cause {
+            kind,
+            path: path.clone(),
+        })
     }
 
     /// Returns a reason for which the same command would run pieces again, or other pieces. Each step of a pipeline may
@@ -191,21 +248,42 @@ impl RunInspector {
     pub fn find_change(mut self) -> Result<Option<String>> {
         self.files.skips_unset_variables = true;
 
-        let list = self.memory.last_start.list.as_ref().filter(|(path, _)| path.as_path().exists());
+        let list = self
+            .memory
+            .last_start
+            .list
+            .as_ref()
+            .filter(|(path, _)| path.as_path().exists());
         if let Some(cause) = list.and_then(|(path, state)| self.compare_file(path, *state)) {
             return Ok(Some(cause.describe(false)));
         }
         let mut unlisted = self.find_each_files()?;
         for state in self.folder.open_data()?.read_pieces() {
-            let PieceState { listed, record: Some(record) } = state? else { continue };
+            let PieceState {
+                listed,
+                record: Some(record),
+            } = state?
+            else {
+                continue;
+            };
             unlisted.remove(listed.piece.value());
-            let observed =
-                record.observed.as_ref().and_then(|observed| self.files.check(&listed.piece, observed, false).err());
-            if let Some(cause) = observed.or_else(|| self.compare_named(&record).find_map(|(_, cause)| cause)) {
+            let observed = record
+                .observed
+                .as_ref()
+                .and_then(|observed| self.files.check(&listed.piece, observed, false).err());
+            if let Some(cause) =
+                observed.or_else(|| self.compare_named(&record).find_map(|(_, cause)| cause))
+            {
                 return Ok(Some(cause.describe(false)));
             }
         }
-        Ok(unlisted.into_iter().min().map(|path| Cause { kind: CauseKind::Appeared, path }.describe(false)))
+        Ok(unlisted.into_iter().min().map(|path| {
+            Cause {
+                kind: CauseKind::Appeared,
+                path,
+            }
+            .describe(false)
+        }))
     }
 
     /// Returns the files of the latest start that another run has made, and that a later one has packed or removed.
@@ -214,7 +292,11 @@ impl RunInspector {
         if self.memory.last_start.each.is_empty() {
             return Ok(RemovedFiles::default());
         }
-        Ok(self.files.find_removed(plan.read_pieces().flatten().map(|planned| planned.listed.piece.value().clone())))
+        Ok(self.files.find_removed(
+            plan.read_pieces()
+                .flatten()
+                .map(|planned| planned.listed.piece.value().clone()),
+        ))
     }
 
     /// Returns the files that `--each` would find now.
@@ -229,10 +311,20 @@ impl RunInspector {
             own: &self.own,
             removed: &self.find_removed_files()?,
         };
-        let arguments: Vec<PathBuf> =
-            self.memory.last_start.each.iter().map(|path| path.as_path().to_owned()).collect();
+        let arguments: Vec<PathBuf> = self
+            .memory
+            .last_start
+            .each
+            .iter()
+            .map(|path| path.as_path().to_owned())
+            .collect();
         // The records show which files are gone.
-        Ok(search.find(&arguments).unwrap_or_default().paths().map(RawText::from).collect())
+        Ok(search
+            .find(&arguments)
+            .unwrap_or_default()
+            .paths()
+            .map(RawText::from)
+            .collect())
     }
 
     /// Returns true if the pieces have read exactly the results that the run of their `--from` has now.
@@ -245,7 +337,12 @@ impl RunInspector {
         let mut read = HashSet::new();
         for state in self.folder.open_data()?.read_pieces() {
             let input = state?.listed.input;
-            read.extend(input.iter().flat_map(PieceInput::list_records).map(Record::identify_result));
+            read.extend(
+                input
+                    .iter()
+                    .flat_map(PieceInput::list_records)
+                    .map(Record::identify_result),
+            );
         }
         Ok(read == results)
     }
@@ -265,7 +362,9 @@ fn name_use(state: &PathState) -> PathUse {
         | PathState::Link(_) => PathUse::Read,
         PathState::Listed(_) => PathUse::Listed,
         PathState::Searched(_) => PathUse::Searched,
-        PathState::FileExists | PathState::NotExecutable | PathState::FolderExists => PathUse::Found,
+        PathState::FileExists | PathState::NotExecutable | PathState::FolderExists => {
+            PathUse::Found
+        }
         PathState::Missing => PathUse::Missing,
         PathState::Program(_) | PathState::Library(_) | PathState::Variable(_) => PathUse::LookedUp,
         PathState::System(_) => PathUse::System,

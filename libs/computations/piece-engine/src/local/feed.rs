@@ -45,7 +45,10 @@ pub(super) struct PlanFeed<'p> {
 
 impl<'p> PlanFeed<'p> {
     pub fn new(plan: &'p Plan, batcher: Batcher) -> Self {
-        Self { pieces: Box::new(plan.read_pieces().fuse()), batcher }
+        Self {
+            pieces: Box::new(plan.read_pieces().fuse()),
+            batcher,
+        }
     }
 }
 
@@ -76,12 +79,22 @@ pub(super) struct GrowingFeed<'g> {
 }
 
 impl GrowingFeed<'_> {
-    fn add_decisions(&mut self, pool: &Pool<'_>, decisions: Vec<(ListedPiece, Decision)>) -> Result<()> {
+    fn add_decisions(
+        &mut self,
+        pool: &Pool<'_>,
+        decisions: Vec<(ListedPiece, Decision)>,
+    ) -> Result<()> {
         for (listed, decision) in decisions {
-            let planned = PlannedPiece { listed, is_reused: decision != Decision::Run };
+            let planned = PlannedPiece {
+                listed,
+                is_reused: decision != Decision::Run,
+            };
             self.plan.append(&planned)?;
             pool.tracker.lock().set_total(planned.listed.index + 1);
-            decision.record().into_iter().for_each(|record| pool.count_record(&planned.listed, record));
+            decision
+                .record()
+                .into_iter()
+                .for_each(|record| pool.count_record(&planned.listed, record));
             match decision {
                 Decision::Run => self.ready.extend(self.batcher.push(planned.listed)),
                 Decision::Reuse(_) => {}
@@ -94,8 +107,13 @@ impl GrowingFeed<'_> {
     fn add_piece(&mut self, pool: &Pool<'_>, piece: Piece) -> Result<()> {
         self.last_line = Some(Instant::now());
         for piece in pool.context.run.grid.combine(piece) {
-            let listed = self.counter.add(piece, pool.context.commands.uses_index())?;
-            let earlier = self.earlier.find_all(listed.id).during("read the journal")?;
+            let listed = self
+                .counter
+                .add(piece, pool.context.commands.uses_index())?;
+            let earlier = self
+                .earlier
+                .find_all(listed.id)
+                .during("read the journal")?;
             let decisions = self.planner.add_piece(listed, earlier, pool.files);
             self.add_decisions(pool, decisions)?;
         }
@@ -114,7 +132,10 @@ impl GrowingFeed<'_> {
         self.lines = None;
         self.end_batch(pool)?;
         match pool.tracker.lock().status.total {
-            0 => Err(Error::invalid("the standard input has no pieces, so there is nothing to run", "")),
+            0 => Err(Error::invalid(
+                "the standard input has no pieces, so there is nothing to run",
+                "",
+            )),
             _ => self.plan.sync(),
         }
     }
@@ -124,9 +145,17 @@ impl Feed for GrowingFeed<'_> {
     fn next(&mut self, pool: &Pool<'_>, may_wait: bool) -> Result<Next> {
         while self.ready.is_empty() && !pool.context.executor.is_stopped() {
             let Some(lines) = &self.lines else { break };
-            match lines.recv_timeout(if may_wait { WAIT_INTERVAL } else { Duration::ZERO }) {
+            match lines.recv_timeout(if may_wait {
+                WAIT_INTERVAL
+            } else {
+                Duration::ZERO
+            }) {
                 Ok(piece) => self.add_piece(pool, piece?)?,
-                Err(RecvTimeoutError::Timeout) if self.last_line.is_some_and(|at| at.elapsed() > MAX_BATCH_WAIT) => {
+                Err(RecvTimeoutError::Timeout)
+                    if self
+                        .last_line
+                        .is_some_and(|at| at.elapsed() > MAX_BATCH_WAIT) =>
+                {
                     self.end_batch(pool)?
                 }
                 Err(RecvTimeoutError::Timeout) => return Ok(Next::Later),

@@ -39,7 +39,12 @@ pub(super) struct StartFiles<'f> {
 }
 
 impl<'f> StartFiles<'f> {
-    pub fn new(named: Follower<'f>, observed: ObservedFiles, no_observe: bool, variables_since: Start) -> Self {
+    pub fn new(
+        named: Follower<'f>,
+        observed: ObservedFiles,
+        no_observe: bool,
+        variables_since: Start,
+    ) -> Self {
         Self {
             named,
             observed,
@@ -61,14 +66,27 @@ impl<'f> StartFiles<'f> {
 
     /// Returns notes about paths that are not followed, and about changes during this start.
     pub fn list_notes(&self) -> Vec<String> {
-        let named = if self.has_unobserved() { self.named.list_notes() } else { vec![] };
-        self.observed.list_notes().into_iter().chain(self.describe_unknown_variables()).chain(named).collect()
+        let named = if self.has_unobserved() {
+            self.named.list_notes()
+        } else {
+            vec![]
+        };
+        self.observed
+            .list_notes()
+            .into_iter()
+            .chain(self.describe_unknown_variables())
+            .chain(named)
+            .collect()
     }
 
     /// Returns the remark about the reused results that were not observed. Call it before any piece runs.
     pub fn describe_unobserved(&self) -> Option<String> {
-        let is_followed = |path: &std::path::Path| self.observed.is_ignored(path) || self.named.is_shared(path);
-        self.unobserved.as_ref()?.lock().describe(self.named.own_outputs(), is_followed)
+        let is_followed =
+            |path: &std::path::Path| self.observed.is_ignored(path) || self.named.is_shared(path);
+        self.unobserved
+            .as_ref()?
+            .lock()
+            .describe(self.named.own_outputs(), is_followed)
     }
 
     /// Leaves out what `--ignore` matches.
@@ -91,7 +109,9 @@ impl FileView for StartFiles<'_> {
     }
 
     fn find_lost_output(&self, record: &Record) -> Option<Cause> {
-        self.named.find_lost_output(record).filter(|cause| !self.observed.is_ignored(cause.path.as_path()))
+        self.named
+            .find_lost_output(record)
+            .filter(|cause| !self.observed.is_ignored(cause.path.as_path()))
     }
 
     fn check_observed(
@@ -111,7 +131,9 @@ impl FileView for StartFiles<'_> {
         self.observed.note_reuse(record);
         if !record.is_fully_observed() {
             self.note_unobserved();
-            self.unobserved.iter().for_each(|results| results.lock().add(record));
+            self.unobserved
+                .iter()
+                .for_each(|results| results.lock().add(record));
         }
     }
 }

@@ -18,41 +18,80 @@ use crate::{
 
 /// Runs `--join`, unless an earlier start ran it with the same results and files. Returns false if the run was stopped.
 pub(super) fn join_pieces(pool: &Pool<'_>, data: &LocalData, template: &Template) -> Result<bool> {
-    let stamp = pool.tracker.lock().stamp_join(pool.files.named.sign_join(template));
+    let stamp = pool
+        .tracker
+        .lock()
+        .stamp_join(pool.files.named.sign_join(template));
     let read_named = |earlier: &[_]| read_named(pool, template, earlier);
-    let record = match find_joined(data.list_joins()?, stamp, &pool.context.run.options, read_named, pool.files) {
+    let record = match find_joined(
+        data.list_joins()?,
+        stamp,
+        &pool.context.run.options,
+        read_named,
+        pool.files,
+    ) {
         Ok(record) => {
             pool.files.note_reuse(&record);
             pool.tracker.lock().note_reused_join(&record);
-            Record { cpu_micros: 0, ..record }
+            Record {
+                cpu_micros: 0,
+                ..record
+            }
         }
         Err(cause) => {
-            pool.add_notes(cause.map(|cause| format!("--join runs again, because {}", cause.describe(false))));
-            let Some(record) = run_command(pool, data, template)? else { return Ok(false) };
+            pool.add_notes(
+                cause.map(|cause| format!("--join runs again, because {}", cause.describe(false))),
+            );
+            let Some(record) = run_command(pool, data, template)? else {
+                return Ok(false);
+            };
             record
         }
     };
-    let record = Record { id: PieceId::JOIN, stamp, start: pool.start, edition: pool.edition, ..record };
+    let record = Record {
+        id: PieceId::JOIN,
+        stamp,
+        start: pool.start,
+        edition: pool.edition,
+        ..record
+    };
     pool.tracker.lock().add_join(&record);
     pool.add_records([record]);
     Ok(true)
 }
 
 fn read_named(pool: &Pool<'_>, template: &Template, earlier: &[SeenPath]) -> Vec<SeenPath> {
-    pool.files.hide_ignored(pool.files.named.read_join_paths(template, earlier))
+    pool.files
+        .hide_ignored(pool.files.named.read_join_paths(template, earlier))
 }
 
 fn run_command(pool: &Pool<'_>, data: &LocalData, template: &Template) -> Result<Option<Record>> {
-    let mut bundle = pool.create_bundles(BUNDLES_PER_START - 1..BUNDLES_PER_START)?.remove(0);
+    let mut bundle = pool
+        .create_bundles(BUNDLES_PER_START - 1..BUNDLES_PER_START)?
+        .remove(0);
     let before = read_named(pool, template, &[]);
     let mut watch = CommandWatch::new(&pool.run.policy);
     pool.active.store(1, Ordering::Relaxed);
-    let record = run_join(pool.context.executor, template, data, &pool.folder.join("tmp"), &mut watch, &mut bundle);
+    let record = run_join(
+        pool.context.executor,
+        template,
+        data,
+        &pool.folder.join("tmp"),
+        &mut watch,
+        &mut bundle,
+    );
     pool.active.store(0, Ordering::Relaxed);
-    let Some(record) = record? else { return Ok(None) };
-    pool.files.named.settle_join(&mut pool.memory.lock().shared, record.began);
+    let Some(record) = record? else {
+        return Ok(None);
+    };
+    pool.files
+        .named
+        .settle_join(&mut pool.memory.lock().shared, record.began);
     let program = template.find_searched_program();
-    let listed = &ListedPiece { id: PieceId::JOIN, ..ListedPiece::default() };
+    let listed = &ListedPiece {
+        id: PieceId::JOIN,
+        ..ListedPiece::default()
+    };
     let piece = RecordedPiece {
         listed,
         companions: vec![],
@@ -67,13 +106,27 @@ fn run_command(pool: &Pool<'_>, data: &LocalData, template: &Template) -> Result
         began: crate::clock::read_clock(),
         has_failed: !record.is_success(),
     };
-    let observed = watch.take_trace().map(|trace| Recorder::new(&pool.files.observed, false).record(&piece, trace));
-    let mut record = Record { observed: observed.map(Box::new), ..record };
+    let observed = watch
+        .take_trace()
+        .map(|trace| Recorder::new(&pool.files.observed, false).record(&piece, trace));
+    let mut record = Record {
+        observed: observed.map(Box::new),
+        ..record
+    };
     if !record.is_fully_observed() {
         pool.files.note_unobserved();
-        let earlier = data.list_joins()?.into_iter().next().unwrap_or_default().seen;
-        record.seen =
-            Writers::default().explain_changes(&record, &before, read_named(pool, template, &before), &earlier);
+        let earlier = data
+            .list_joins()?
+            .into_iter()
+            .next()
+            .unwrap_or_default()
+            .seen;
+        record.seen = Writers::default().explain_changes(
+            &record,
+            &before,
+            read_named(pool, template, &before),
+            &earlier,
+        );
         record.variables = pool.files.hash_variables(listed, &record);
     }
     Ok(Some(record))

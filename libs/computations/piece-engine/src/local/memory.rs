@@ -52,9 +52,15 @@ impl Memory {
     fn from_format1(description: &Description) -> Self {
         let mut signature = description.signature.clone();
         // A missing file was probably a log.
-        let others = description.other_files.iter().filter(|(path, _)| Path::new(path).is_file());
+        let others = description
+            .other_files
+            .iter()
+            .filter(|(path, _)| Path::new(path).is_file());
         others.for_each(|(path, fingerprint)| signature.add(path, fingerprint));
-        Self { history: History::from_format1(signature, description.start), ..Self::default() }
+        Self {
+            history: History::from_format1(signature, description.start),
+            ..Self::default()
+        }
     }
 
     pub fn read(folder: &RunFolder, description: &Description) -> Result<Self> {
@@ -68,7 +74,10 @@ impl Memory {
             }
             bytes => decode_object(&bytes.on_path("read", &path)?).map_err(|_| {
                 let message = format!("{} is damaged", RawText::from(&*path));
-                Error::invalid(message, "save the result, and delete the run with `marea delete --local NAME`")
+                Error::invalid(
+                    message,
+                    "save the result, and delete the run with `marea delete --local NAME`",
+                )
             }),
         }
     }

@@ -14,13 +14,15 @@ use std::{
 
 use parking_lot::Mutex;
 use pieces::{
-    BundleWriter, Change, Error, IoContext as _, Journal, ListedPiece, RawText, Record, Result, RunStatus, SeenPath,
-    Start, Usage,
+    BundleWriter, Change, Error, IoContext as _, Journal, ListedPiece, RawText, Record, Result,
+    RunStatus, SeenPath, Start, Usage,
     local::{RunFolder, STOP_FILE, sync_folder},
     plan::{EditionId, Writers},
 };
 
-use super::{LocalRun, Stop, files::StartFiles, memory::Memory, stream::OutputStream, tails::TailWriter};
+use super::{
+    LocalRun, Stop, files::StartFiles, memory::Memory, stream::OutputStream, tails::TailWriter,
+};
 use crate::{LiveLog, Tracker, WorkContext};
 
 /// Time between two commits. Pieces that ended since the last one run again after a crash.
@@ -99,7 +101,11 @@ impl<'p> Pool<'p> {
     }
 
     /// Does some work, and meanwhile commits records and reports the progress. Commits once more at the end.
-    pub fn supervise(&self, report: &(dyn Fn(&RunStatus) + Sync), work: impl FnOnce() -> Result<()>) -> Result<()> {
+    pub fn supervise(
+        &self,
+        report: &(dyn Fn(&RunStatus) + Sync),
+        work: impl FnOnce() -> Result<()>,
+    ) -> Result<()> {
         let mut reaped = Instant::now();
         let commit = || {
             let committed = self.commit().and_then(|()| self.write_tails(false));
@@ -117,7 +123,10 @@ impl<'p> Pool<'p> {
             }
         };
         thread::scope(|scope| {
-            let _stops = [repeat(scope, COMMIT_INTERVAL, commit), repeat(scope, REPORT_INTERVAL, observe)];
+            let _stops = [
+                repeat(scope, COMMIT_INTERVAL, commit),
+                repeat(scope, REPORT_INTERVAL, observe),
+            ];
             self.note_error(work());
         });
         self.note_error(self.commit().and_then(|()| self.write_tails(true)));
@@ -126,14 +135,22 @@ impl<'p> Pool<'p> {
 
     pub fn read_status(&self) -> RunStatus {
         let active = self.active.load(Ordering::Relaxed);
-        let running = self.logs.iter().filter(|_| active > 0).filter_map(|log| log.describe()).collect();
+        let running = self
+            .logs
+            .iter()
+            .filter(|_| active > 0)
+            .filter_map(|log| log.describe())
+            .collect();
         let mut tracker = self.tracker.lock();
         tracker.set_running(running);
         tracker.update(active).clone()
     }
 
     fn write_tails(&self, is_last: bool) -> Result<()> {
-        self.tails.lock().iter_mut().try_for_each(|tail| tail.write(self.folder, is_last))
+        self.tails
+            .lock()
+            .iter_mut()
+            .try_for_each(|tail| tail.write(self.folder, is_last))
     }
 
     /// Stops the run at an error, and keeps the first one.
@@ -173,12 +190,16 @@ impl<'p> Pool<'p> {
 
     /// Takes the records of a piece or a batch that has run, and stops the run if their failure asks for that.
     pub fn end_pieces(&self, pieces: &[ListedPiece], records: Vec<Record>) {
-        pieces.iter().zip(&records).for_each(|(listed, record)| self.count_record(listed, record));
+        pieces
+            .iter()
+            .zip(&records)
+            .for_each(|(listed, record)| self.count_record(listed, record));
         let description = &self.run.description;
         if !records.iter().all(Record::is_success) {
             if description.options.fail_fast {
                 self.run.stop(Stop::FailedPiece);
-            } else if description.work.shares_processes() && self.tracker.lock().has_only_failures(&description.options)
+            } else if description.work.shares_processes()
+                && self.tracker.lock().has_only_failures(&description.options)
             {
                 self.run.stop(Stop::OnlyFailures);
             }
@@ -196,36 +217,63 @@ impl<'p> Pool<'p> {
         }
         let mut memory = self.memory.lock();
         let obstacles = self.run.policy.read_obstacles();
-        let has_new_obstacle = std::mem::replace(&mut memory.obstacles, obstacles.clone()) != obstacles;
+        let has_new_obstacle =
+            std::mem::replace(&mut memory.obstacles, obstacles.clone()) != obstacles;
         if memory.history.learn(self.edition, &self.writers.lock()) || has_new_obstacle {
             memory.write(self.folder)?;
         }
         self.files.observed.write_sets()?;
-        let bundles = records.iter().filter(|record| record.count_bytes() > 0).map(|record| record.stdout.bundle);
-        for path in bundles.collect::<HashSet<_>>().into_iter().map(|number| self.folder.bundle_path(number)) {
-            File::open(&path).and_then(|bundle| bundle.sync_data()).on_path("write", &path)?;
+        let bundles = records
+            .iter()
+            .filter(|record| record.count_bytes() > 0)
+            .map(|record| record.stdout.bundle);
+        for path in bundles
+            .collect::<HashSet<_>>()
+            .into_iter()
+            .map(|number| self.folder.bundle_path(number))
+        {
+            File::open(&path)
+                .and_then(|bundle| bundle.sync_data())
+                .on_path("write", &path)?;
         }
         let mut journal = self.journal.lock();
-        journal.append(&records).and_then(|()| journal.sync()).on_path("write", &self.folder.join("journal"))
+        journal
+            .append(&records)
+            .and_then(|()| journal.sync())
+            .on_path("write", &self.folder.join("journal"))
     }
 
     fn mark_changed_code(&self, records: &mut [Record]) {
         let mut changed = self.changed_code.lock();
-        *changed = changed.take().or_else(|| self.files.named.find_changed_code().cloned());
+        *changed = changed
+            .take()
+            .or_else(|| self.files.named.find_changed_code().cloned());
         let Some(path) = changed.clone() else { return };
-        let seen =
-            SeenPath { path, usage: Usage::Input, is_shared: true, change: Change::Unexplained, ..SeenPath::default() };
+        let seen = SeenPath {
+            path,
+            usage: Usage::Input,
+            is_shared: true,
+            change: Change::Unexplained,
+            ..SeenPath::default()
+        };
         // The others list the state in which they have read it.
-        for record in records.iter_mut().filter(|record| !record.is_fully_observed()) {
+        for record in records
+            .iter_mut()
+            .filter(|record| !record.is_fully_observed())
+        {
             record.seen.retain(|other| other.path != seen.path);
-            record.seen.insert(record.seen.partition_point(|other| other.path < seen.path), seen.clone());
+            record.seen.insert(
+                record.seen.partition_point(|other| other.path < seen.path),
+                seen.clone(),
+            );
         }
     }
 
     /// Creates the bundles of these workers.
     pub fn create_bundles(&self, slots: std::ops::Range<u64>) -> Result<Vec<BundleWriter>> {
         let numbers = slots.map(|slot| self.start * BUNDLES_PER_START + slot);
-        let bundles = numbers.map(|number| BundleWriter::create(&self.folder.bundle_path(number), number));
+        let bundles =
+            numbers.map(|number| BundleWriter::create(&self.folder.bundle_path(number), number));
         let bundles = bundles.collect::<Result<_>>()?;
         sync_folder(&self.folder.join("bundles")).map(|()| bundles)
     }

@@ -11,8 +11,8 @@ use std::{
 
 use parking_lot::Mutex;
 use pieces::{
-    Bundles, JournalIndex, Parsed, Phase, Piece, PieceCommands, PieceCounter, PieceKind, PieceList, RawText, Record,
-    Result, RunDescription, RunStatus, Template,
+    Bundles, JournalIndex, Parsed, Phase, Piece, PieceCommands, PieceCounter, PieceKind, PieceList,
+    RawText, Record, Result, RunDescription, RunStatus, Template,
     local::{LocalData, Plan, PlanWriter, RunFolder, STOP_FILE},
     observed::{ObservedPath, PathState},
     remove_folder,
@@ -28,8 +28,8 @@ use super::{
     work::run_pieces,
 };
 use crate::{
-    Batcher, Executor, ObjectSource, Pacer, WatchPolicy, WorkContext, follow::InputFiles, pacer::LocalPacer,
-    planner::Planner, share_threads, sources::OwnOutputs,
+    Batcher, Executor, ObjectSource, Pacer, WatchPolicy, WorkContext, follow::InputFiles,
+    pacer::LocalPacer, planner::Planner, share_threads, sources::OwnOutputs,
 };
 
 /// Maximum number of pieces that run at the same time.
@@ -116,11 +116,25 @@ impl LocalRun {
         let threads = cores / workers.max(1) as usize;
         let given = description.options.collect_variables();
         let mut variables = share_threads(threads, |name| given.contains_key(name));
-        variables.extend(given.iter().map(|(name, value)| (name.into(), Some(value.into()))));
-        let path = given.get("PATH").map(Into::into).or_else(|| std::env::var_os("PATH"));
-        variables
-            .extend(packages.as_ref().map(|packages| packages.environment.list_variables(path)).into_iter().flatten());
-        let executor = Executor::new(variables).for_workers(workers).hiding(&description.options.secret);
+        variables.extend(
+            given
+                .iter()
+                .map(|(name, value)| (name.into(), Some(value.into()))),
+        );
+        let path = given
+            .get("PATH")
+            .map(Into::into)
+            .or_else(|| std::env::var_os("PATH"));
+        variables.extend(
+            packages
+                .as_ref()
+                .map(|packages| packages.environment.list_variables(path))
+                .into_iter()
+                .flatten(),
+        );
+        let executor = Executor::new(variables)
+            .for_workers(workers)
+            .hiding(&description.options.secret);
         let policy = WatchPolicy::new(&description.options, false);
         Self {
             description,
@@ -167,14 +181,16 @@ impl LocalRun {
     /// Installs the packages of the run, if it has any. Returns false if it was stopped. `announce` is called unless
     /// they are installed already.
     pub fn install_packages(&self, announce: impl FnOnce()) -> Result<bool> {
-        self.packages
-            .as_ref()
-            .map_or(Ok(true), |packages| packages.install(&self.description, &self.executor, announce))
+        self.packages.as_ref().map_or(Ok(true), |packages| {
+            packages.install(&self.description, &self.executor, announce)
+        })
     }
 
     fn check_commands(&self, list: &PieceList) -> Result<Commands> {
-        let commands =
-            Commands { pieces: self.description.check_commands(&list.kind)?, join: self.description.check_join()? };
+        let commands = Commands {
+            pieces: self.description.check_commands(&list.kind)?,
+            join: self.description.check_join()?,
+        };
         commands
             .pieces
             .shared()
@@ -202,8 +218,10 @@ impl LocalRun {
         let result = std::thread::scope(|scope| {
             let (sender, ended) = mpsc::channel();
             let printer = stream.map(|output| {
-                scope
-                    .spawn(move || print_outputs(folder, &ended, output).inspect_err(|_| self.stop(Stop::ClosedOutput)))
+                scope.spawn(move || {
+                    print_outputs(folder, &ended, output)
+                        .inspect_err(|_| self.stop(Stop::ClosedOutput))
+                })
             });
             let stream = OutputStream(printer.as_ref().map(|_| sender));
             let result = self.run_locked(folder, pieces, &commands, stream, report);
@@ -216,7 +234,13 @@ impl LocalRun {
             self.executor.kill_orphans();
         }
         remove_folder(&folder.join("tmp"));
-        if result.is_err() && is_new && folder.join("journal").metadata().map_or(true, |journal| journal.len() == 0) {
+        if result.is_err()
+            && is_new
+            && folder
+                .join("journal")
+                .metadata()
+                .map_or(true, |journal| journal.len() == 0)
+        {
             // The first error is the one to report.
             let _ = folder.remove_locked(lock);
         }
@@ -233,31 +257,54 @@ impl LocalRun {
     ) -> Result<RunStatus> {
         let kind = pieces.list.kind.clone();
         let index = folder.open_journal()?;
-        let (opening, files) = self.open_plan(folder, Some(&index), &commands.pieces, &kind, true)?;
-        let (mut planned, growing) = self.plan(folder, &mut pieces, &index, opening, &files, stream)?;
-        let LocalPieces { list, more, inputs, objects } = pieces;
+        let (opening, files) =
+            self.open_plan(folder, Some(&index), &commands.pieces, &kind, true)?;
+        let (mut planned, growing) =
+            self.plan(folder, &mut pieces, &index, opening, &files, stream)?;
+        let LocalPieces {
+            list,
+            more,
+            inputs,
+            objects,
+        } = pieces;
         drop(list);
         planned.tracker.status.phase = Phase::Running;
         folder.write_status(planned.tracker.update(0))?;
         report(&planned.tracker.status);
-        let pacer = self.description.options.rate.as_ref().and_then(Parsed::value).map(LocalPacer::new);
+        let pacer = self
+            .description
+            .options
+            .rate
+            .as_ref()
+            .and_then(Parsed::value)
+            .map(LocalPacer::new);
         let context = WorkContext {
             executor: &self.executor,
             run: &self.description,
             commands: &commands.pieces,
             inputs: inputs.as_deref().map(|inputs| inputs as &dyn Bundles),
             pacer: pacer.as_ref().map(|pacer| pacer as &dyn Pacer),
-            objects: objects.as_deref().map(|objects| objects as &dyn ObjectSource),
+            objects: objects
+                .as_deref()
+                .map(|objects| objects as &dyn ObjectSource),
             memory_limit: None,
         };
         let pool = Pool::new(self, context, folder, &files, planned);
         let ran = pool.supervise(report, || match more.zip(growing) {
             Some((lines, growing)) => self.run_growing(&pool, lines, growing, &kind, &index),
             None => {
-                let workers = self.workers.min(pool.tracker.lock().status.count_unfinished());
+                let workers = self
+                    .workers
+                    .min(pool.tracker.lock().status.count_unfinished());
                 let plan = Plan::open(folder)?;
                 let batcher = Batcher::new(&self.description, &commands.pieces);
-                run_pieces(&pool, &mut PlanFeed::new(&plan, batcher), workers, &kind, &index)
+                run_pieces(
+                    &pool,
+                    &mut PlanFeed::new(&plan, batcher),
+                    workers,
+                    &kind,
+                    &index,
+                )
             }
         });
         drop(index);
@@ -305,7 +352,12 @@ impl LocalRun {
     }
 
     /// Decides the outcome of the pieces, joins their outputs, and drops the results that are replaced.
-    fn finish(&self, pool: &Pool<'_>, join: Option<&Template>, report: StatusReporter<'_>) -> Result<()> {
+    fn finish(
+        &self,
+        pool: &Pool<'_>,
+        join: Option<&Template>,
+        report: StatusReporter<'_>,
+    ) -> Result<()> {
         if pool.tracker.lock().status.count_unfinished() > 0 {
             self.end_early(pool);
         }
@@ -315,24 +367,50 @@ impl LocalRun {
         pool.tracker.lock().end_pieces(&data, join.is_some())?;
         let is_joining = pool.tracker.lock().status.phase == Phase::Joining;
         if let Some(template) = join.filter(|_| is_joining) {
-            let join =
-                || join_pieces(pool, &data, template).map(|has_ended| _ = (!has_ended).then(|| self.end_early(pool)));
+            let join = || {
+                join_pieces(pool, &data, template)
+                    .map(|has_ended| _ = (!has_ended).then(|| self.end_early(pool)))
+            };
             pool.supervise(report, join)?;
             data = pool.folder.open_data()?;
         }
-        pool.add_notes(self.policy.list_notes().into_iter().chain(pool.files.list_notes()));
+        pool.add_notes(
+            self.policy
+                .list_notes()
+                .into_iter()
+                .chain(pool.files.list_notes()),
+        );
         if let Some(save) = &self.paths.save {
-            let records = data.read_pieces().map(|state| Ok(state?.record)).chain([Ok(data.joined().cloned())]);
+            let records = data
+                .read_pieces()
+                .map(|state| Ok(state?.record))
+                .chain([Ok(data.joined().cloned())]);
             let list_paths = |record: Option<Record>| {
-                record.into_iter().flat_map(|record| record.files).map(|file| file.path).collect()
+                record
+                    .into_iter()
+                    .flat_map(|record| record.files)
+                    .map(|file| file.path)
+                    .collect()
             };
-            pool.files.observed.note_saved(save, records.map(|record| record.map(list_paths)))?;
+            pool.files
+                .observed
+                .note_saved(save, records.map(|record| record.map(list_paths)))?;
             add_saved_origins(pool, &data, save)?;
         }
         let mut memory = pool.memory.lock();
-        memory.writes = pool.files.observed.settle(pool.start, self.stopped().is_none());
+        memory.writes = pool
+            .files
+            .observed
+            .settle(pool.start, self.stopped().is_none());
         let newest_start = pool.tracker.lock().newest_start;
-        if let Some(origin) = pool.tracker.lock().status.origin.as_mut().filter(|_| newest_start > 0) {
+        if let Some(origin) = pool
+            .tracker
+            .lock()
+            .status
+            .origin
+            .as_mut()
+            .filter(|_| newest_start > 0)
+        {
             origin.commit = memory.commits.get(&newest_start).cloned();
         }
         memory.unsettled = None;
@@ -341,7 +419,8 @@ impl LocalRun {
         }
         memory.write(pool.folder)?;
         if data.journal().needs_compaction(&memory.history) {
-            pool.folder.compact_journal(data.journal(), &memory.history)?;
+            pool.folder
+                .compact_journal(data.journal(), &memory.history)?;
         }
         pool.tracker.lock().status.stored_bytes = pool.folder.measure_bundles();
         Ok(())
@@ -349,18 +428,28 @@ impl LocalRun {
 
     /// Records how the files changed while the pieces ran.
     fn note_changes(&self, pool: &Pool<'_>, data: &LocalData) -> Result<()> {
-        let notes = pool.files.named.settle_folders(&mut pool.memory.lock().shared, data, pool.start)?;
+        let notes =
+            pool.files
+                .named
+                .settle_folders(&mut pool.memory.lock().shared, data, pool.start)?;
         pool.add_notes(notes.into_iter().filter(|_| pool.files.has_unobserved()));
         let notes = pool.writers.lock().list_notes();
         pool.add_notes(notes);
         pool.add_notes(find_replaced_input(pool, data)?.map(|path| {
             format!("a piece has changed {path}, which a reused piece names, so the same command runs that one again")
         }));
-        let code = pool.changed_code.lock().clone().filter(|_| pool.files.has_unobserved());
-        pool.add_notes(
-            code.map(|code| format!("{code} changed while the pieces ran, so the same command runs them again")),
-        );
-        let orphan = self.executor.find_orphan().filter(|_| !self.executor.is_stopped());
+        let code = pool
+            .changed_code
+            .lock()
+            .clone()
+            .filter(|_| pool.files.has_unobserved());
+        pool.add_notes(code.map(|code| {
+            format!("{code} changed while the pieces ran, so the same command runs them again")
+        }));
+        let orphan = self
+            .executor
+            .find_orphan()
+            .filter(|_| !self.executor.is_stopped());
         let limits = if self.policy.observes() {
             ", and without --no-observe they cannot use setuid programs or debuggers"
         } else {
@@ -377,10 +466,14 @@ impl LocalRun {
         match self.stopped() {
             Some(Stop::FailedPiece) => tracker.fail_fast(),
             Some(Stop::OnlyFailures) => tracker.give_up(&self.description.options),
-            Some(Stop::ClosedOutput) => tracker.status.end(Phase::Interrupted, "the output of --stream was closed"),
+            Some(Stop::ClosedOutput) => tracker
+                .status
+                .end(Phase::Interrupted, "the output of --stream was closed"),
             Some(Stop::Requested) => tracker.stop(),
             Some(Stop::TimeLimit(limit)) => tracker.time_out(limit),
-            Some(Stop::Signal(_)) | None => tracker.status.end(Phase::Interrupted, "the run was interrupted"),
+            Some(Stop::Signal(_)) | None => tracker
+                .status
+                .end(Phase::Interrupted, "the run was interrupted"),
         }
     }
 }
@@ -391,10 +484,16 @@ fn add_saved_origins(pool: &Pool<'_>, data: &LocalData, folder: &Path) -> Result
     let records = || data.read_pieces().filter_map(|state| state.ok()?.record);
     let list_reads = |record: Record| record.observed.map(|observed| *observed);
     match data.joined() {
-        Some(join) => observed
-            .add_saved_origin(folder, join, data, || records().chain([join.clone()]).filter_map(list_reads).collect()),
+        Some(join) => observed.add_saved_origin(folder, join, data, || {
+            records()
+                .chain([join.clone()])
+                .filter_map(list_reads)
+                .collect()
+        }),
         None => records().for_each(|record| {
-            observed.add_saved_origin(folder, &record, data, || Vec::from_iter(list_reads(record.clone())))
+            observed.add_saved_origin(folder, &record, data, || {
+                Vec::from_iter(list_reads(record.clone()))
+            })
         }),
     }
     observed.write_sets()
@@ -407,9 +506,13 @@ fn taint_race_losers(pool: &Pool<'_>) -> Result<()> {
         return Ok(());
     }
     for state in pool.folder.open_data()?.read_pieces() {
-        let Some(mut record) = state?.record.filter(|record| record.start == pool.start) else { continue };
+        let Some(mut record) = state?.record.filter(|record| record.start == pool.start) else {
+            continue;
+        };
         if let Some((path, observed)) = losers.get(&record.id).zip(record.observed.as_mut()) {
-            observed.paths.insert(0, ObservedPath(path.clone(), PathState::Tainted));
+            observed
+                .paths
+                .insert(0, ObservedPath(path.clone(), PathState::Tainted));
             pool.add_records([record]);
         }
     }
@@ -418,9 +521,15 @@ fn taint_race_losers(pool: &Pool<'_>) -> Result<()> {
 
 fn find_replaced_input(pool: &Pool<'_>, data: &LocalData) -> Result<Option<RawText>> {
     let writers = pool.writers.lock();
-    for state in data.read_pieces().take(if writers.has_writes() { usize::MAX } else { 0 }) {
+    for state in data
+        .read_pieces()
+        .take(if writers.has_writes() { usize::MAX } else { 0 })
+    {
         let reused = state?.record.filter(|record| record.start != pool.start);
-        if let Some(path) = reused.as_ref().and_then(|record| writers.find_replaced_input(record)) {
+        if let Some(path) = reused
+            .as_ref()
+            .and_then(|record| writers.find_replaced_input(record))
+        {
             return Ok(Some(path.clone()));
         }
     }

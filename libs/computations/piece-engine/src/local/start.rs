@@ -4,8 +4,8 @@ use std::{collections::HashSet, fs::File};
 
 use jiff::Timestamp;
 use pieces::{
-    GPU_VARIABLE, IoContext as _, Journal, JournalIndex, ListedPiece, PieceCommands, PieceKind, PieceList, RawText,
-    Record, Result, Source, Start, hash_value,
+    GPU_VARIABLE, IoContext as _, Journal, JournalIndex, ListedPiece, PieceCommands, PieceKind,
+    PieceList, RawText, Record, Result, Source, Start, hash_value,
     local::{Description, PlanHead, PlanWriter, PlannedPiece, RunFolder, list_landmarks},
     packages::PACKAGES_PART,
     results::RunData as _,
@@ -27,7 +27,9 @@ use crate::{
         Follower,
         fingerprint::{read_change_time, read_path},
     },
-    observe::{ObservedFiles, StartFacts, Surroundings, VariableRules, WriteMemory, list_lookup_variables},
+    observe::{
+        ObservedFiles, StartFacts, Surroundings, VariableRules, WriteMemory, list_lookup_variables,
+    },
     planner::{Decision, Planner},
 };
 
@@ -54,11 +56,18 @@ impl LocalRun {
         has_lock: bool,
     ) -> Result<(Opening, StartFiles<'f>)> {
         let options = &self.description.options;
-        let mut follower = Follower::new(&self.description, commands, kind.clone(), &self.own_outputs);
+        let mut follower =
+            Follower::new(&self.description, commands, kind.clone(), &self.own_outputs);
         let description = folder.read_description()?.unwrap_or_default();
-        let start = Timestamp::now().as_millisecond().unsigned_abs().max(description.start + 1);
+        let start = Timestamp::now()
+            .as_millisecond()
+            .unsigned_abs()
+            .max(description.start + 1);
         let mut memory = Memory::read(folder, &description)?;
-        let killed = memory.unsettled.take().and_then(|killed| Some((killed, folder.open_data().ok()?)));
+        let killed = memory
+            .unsettled
+            .take()
+            .and_then(|killed| Some((killed, folder.open_data().ok()?)));
         if let Some((killed, data)) = &killed {
             follower.settle_folders(&mut memory.shared, data, *killed)?;
         }
@@ -67,12 +76,20 @@ impl LocalRun {
             basis.signature.add(PACKAGES_PART, &packages.requirements);
             basis.settings = Some(hash_value(&(basis.settings, &packages.requirements)));
         }
-        self.update_memory(&mut memory, hash_value(&(&basis.signature, &options.join)), start);
+        self.update_memory(
+            &mut memory,
+            hash_value(&(&basis.signature, &options.join)),
+            start,
+        );
         let with_results = journal.map(JournalIndex::list_editions).unwrap_or_default();
         let history = std::mem::take(&mut memory.history);
-        let planner =
-            Planner::new(history, &with_results, &basis, options.reuse(), start).for_run(&self.description, commands);
-        let planner = if !options.no_observe && observer::is_observed() { planner.within_observer() } else { planner };
+        let planner = Planner::new(history, &with_results, &basis, options.reuse(), start)
+            .for_run(&self.description, commands);
+        let planner = if !options.no_observe && observer::is_observed() {
+            planner.within_observer()
+        } else {
+            planner
+        };
         let mut exempt = HashSet::from_iter(follower.list_signed_variables());
         if !self.gpus.is_empty() {
             exempt.insert(GPU_VARIABLE.to_owned());
@@ -80,10 +97,18 @@ impl LocalRun {
         let surroundings = Surroundings {
             folder,
             own: self.own_outputs.clone(),
-            start: StartFacts { time: start, settings: basis.settings, ignored: self.paths.ignored.clone(), has_lock },
+            start: StartFacts {
+                time: start,
+                settings: basis.settings,
+                ignored: self.paths.ignored.clone(),
+                has_lock,
+            },
             command: self.description.show_command(),
             read_variable: &|name| self.executor.read_variable(name),
-            variables: VariableRules { exempt, secrets: options.secret.iter().cloned().collect() },
+            variables: VariableRules {
+                exempt,
+                secrets: options.secret.iter().cloned().collect(),
+            },
         };
         let observed = ObservedFiles::open(surroundings, memory.writes.clone())?;
         observed.add_scripts(follower.list_code());
@@ -99,7 +124,15 @@ impl LocalRun {
         }
         let variables_since = *memory.variables_since.get_or_insert(start);
         let files = StartFiles::new(follower, observed, options.no_observe, variables_since);
-        Ok((Opening { description, memory, planner, start }, files))
+        Ok((
+            Opening {
+                description,
+                memory,
+                planner,
+                start,
+            },
+            files,
+        ))
     }
 
     /// Notes the settings of a start. Obstacles count as long as the commands and scripts have this hash.
@@ -116,21 +149,37 @@ impl LocalRun {
         if options.again {
             memory.writes = WriteMemory::default();
         }
-        memory.commits.extend(options.origin.iter().filter_map(|origin| Some((start, origin.commit.clone()?))));
+        memory.commits.extend(
+            options
+                .origin
+                .iter()
+                .filter_map(|origin| Some((start, origin.commit.clone()?))),
+        );
         if memory.commits.len() > MAX_COMMITS {
             memory.commits.pop_first();
         }
         let read_own = |name: &str| {
-            let value =
-                self.executor.read_variable(name).filter(|value| Some(value) != std::env::var_os(name).as_ref())?;
+            let value = self
+                .executor
+                .read_variable(name)
+                .filter(|value| Some(value) != std::env::var_os(name).as_ref())?;
             Some((name.to_owned(), RawText::from(value)))
         };
         let known = memory.last_start.list.take().map(|(_, state)| state);
         memory.last_start = StartSettings {
             variables: list_lookup_variables().filter_map(read_own).collect(),
             ignored: self.paths.ignored.clone(),
-            each: self.paths.each.iter().map(|path| path.as_path().into()).collect(),
-            list: self.paths.list.as_deref().and_then(|path| Some((path.into(), read_path(path, known)?))),
+            each: self
+                .paths
+                .each
+                .iter()
+                .map(|path| path.as_path().into())
+                .collect(),
+            list: self
+                .paths
+                .list
+                .as_deref()
+                .and_then(|path| Some((path.into(), read_path(path, known)?))),
             earlier_run: options.from.as_ref().map(|name| name.text().to_owned()),
         };
     }
@@ -144,14 +193,25 @@ impl LocalRun {
         visit: &mut dyn FnMut(ListedPiece, bool) -> Result<()>,
     ) -> Result<Vec<String>> {
         let commands = self.description.check_commands(&list.kind)?;
-        let journal =
-            File::open(folder.join("journal")).ok().map(JournalIndex::read).transpose().during(READ_JOURNAL)?;
+        let journal = File::open(folder.join("journal"))
+            .ok()
+            .map(JournalIndex::read)
+            .transpose()
+            .during(READ_JOURNAL)?;
         let (Opening { mut planner, .. }, files) =
             self.open_plan(folder, journal.as_ref(), &commands, &list.kind, false)?;
-        let pieces = list.read_pieces(commands.uses_index())?.map(|listed| add_records(listed?, journal.as_ref()));
-        planner.decide_all(pieces, &files, |listed, decision| visit(listed, decision != Decision::Run))?;
+        let pieces = list
+            .read_pieces(commands.uses_index())?
+            .map(|listed| add_records(listed?, journal.as_ref()));
+        planner.decide_all(pieces, &files, |listed, decision| {
+            visit(listed, decision != Decision::Run)
+        })?;
         let (_, notes) = planner.finish(commands.uses_index());
-        Ok(notes.into_iter().chain(files.describe_unobserved()).chain(files.list_notes()).collect())
+        Ok(notes
+            .into_iter()
+            .chain(files.describe_unobserved())
+            .chain(files.list_notes())
+            .collect())
     }
 
     /// Stores a new start and its plan, and counts the reused pieces. Also returns what continues a growing plan.
@@ -167,51 +227,104 @@ impl LocalRun {
         let commands = files.named.commands();
         let is_growing = pieces.more.is_some();
         let list = &mut pieces.list;
-        let Opening { description, mut memory, mut planner, start } = opening;
+        let Opening {
+            description,
+            mut memory,
+            mut planner,
+            start,
+        } = opening;
         // In this order, so that a program of format 1 never takes the run for its own, and no record lacks its edition.
         folder.write_description(&self.describe_start(folder, description, start)?)?;
         memory.history = planner.history().clone();
         memory.unsettled = Some(start);
         memory.write(folder)?;
         let mut journal = Journal::resume(index).on_path("write", &folder.join("journal"))?;
-        let mut tracker = Tracker::new(&self.description.name, self.description.show_command(), start);
+        let mut tracker = Tracker::new(
+            &self.description.name,
+            self.description.show_command(),
+            start,
+        );
         tracker.set_total(list.count());
-        tracker.status.origin.clone_from(&self.description.options.origin);
+        tracker
+            .status
+            .origin
+            .clone_from(&self.description.options.origin);
         let edition = planner.edition();
-        let head = PlanHead { start, total: list.count(), edition, kind: Some(list.kind.clone()), is_growing };
+        let head = PlanHead {
+            start,
+            total: list.count(),
+            edition,
+            kind: Some(list.kind.clone()),
+            is_growing,
+        };
         let mut plan = PlanWriter::create(folder, &head)?;
         // After a stop, no file is read any more.
-        let find_records =
-            |listed: Result<ListedPiece>| add_records(listed?, Some(index).filter(|_| !self.executor.is_stopped()));
-        planner.decide_all(list.read_pieces(commands.uses_index())?.map(find_records), files, |listed, decision| {
-            if let Decision::Refresh(record) = &decision {
-                journal.append([record]).on_path("write", &folder.join("journal"))?;
-            }
-            if let Some(record) = decision.record() {
-                tracker.add_piece(&listed, record);
-                stream.add(listed.index, record);
-            }
-            plan.append(&PlannedPiece { listed, is_reused: decision != Decision::Run })
-        })?;
+        let find_records = |listed: Result<ListedPiece>| {
+            add_records(listed?, Some(index).filter(|_| !self.executor.is_stopped()))
+        };
+        planner.decide_all(
+            list.read_pieces(commands.uses_index())?.map(find_records),
+            files,
+            |listed, decision| {
+                if let Decision::Refresh(record) = &decision {
+                    journal
+                        .append([record])
+                        .on_path("write", &folder.join("journal"))?;
+                }
+                if let Some(record) = decision.record() {
+                    tracker.add_piece(&listed, record);
+                    stream.add(listed.index, record);
+                }
+                plan.append(&PlannedPiece {
+                    listed,
+                    is_reused: decision != Decision::Run,
+                })
+            },
+        )?;
         files.observed.write_sets()?;
         plan.publish()?;
         let ((writers, notes), growing) = match is_growing {
             true => ((planner.open_writers(), vec![]), Some((planner, plan))),
             false => (planner.finish(commands.uses_index()), None),
         };
-        let notes = notes.into_iter().chain(files.describe_unobserved()).chain(files.list_notes());
+        let notes = notes
+            .into_iter()
+            .chain(files.describe_unobserved())
+            .chain(files.list_notes());
         tracker.status.notes.splice(..0, notes);
-        Ok((PlannedStart { edition, memory, writers, tracker, journal, stream }, growing))
+        Ok((
+            PlannedStart {
+                edition,
+                memory,
+                writers,
+                tracker,
+                journal,
+                stream,
+            },
+            growing,
+        ))
     }
 
-    fn describe_start(&self, folder: &RunFolder, earlier: Description, start: Start) -> Result<Description> {
+    fn describe_start(
+        &self,
+        folder: &RunFolder,
+        earlier: Description,
+        start: Start,
+    ) -> Result<Description> {
         let here = std::env::current_dir().during("read the working folder")?;
         let working_folder = RawText::from(&*here);
         let has_moved = earlier.start > 0 && earlier.working_folder != working_folder;
-        let earlier_folder =
-            if has_moved { Some(earlier.working_folder.clone()) } else { earlier.earlier_folder.clone() };
+        let earlier_folder = if has_moved {
+            Some(earlier.working_folder.clone())
+        } else {
+            earlier.earlier_folder.clone()
+        };
         // The parts of format 1 stay until the memory has them.
-        let rest = if folder.join("memory").exists() { Description::default() } else { earlier };
+        let rest = if folder.join("memory").exists() {
+            Description::default()
+        } else {
+            earlier
+        };
         let name = self.description.name.clone();
         Ok(Description {
             format: FORMAT,
@@ -230,10 +343,15 @@ fn find_last_sign_of_life(folder: &RunFolder) -> u64 {
     /// The status is written several times within this many microseconds.
     const STATUS_MICROS: u64 = 1_000_000;
     let status = folder.join("status.json").metadata();
-    status.map_or(0, |about| read_change_time((&about).into()) + STATUS_MICROS).min(read_clock())
+    status
+        .map_or(0, |about| read_change_time((&about).into()) + STATUS_MICROS)
+        .min(read_clock())
 }
 
-fn add_records(listed: ListedPiece, journal: Option<&JournalIndex>) -> Result<(ListedPiece, Vec<Record>)> {
+fn add_records(
+    listed: ListedPiece,
+    journal: Option<&JournalIndex>,
+) -> Result<(ListedPiece, Vec<Record>)> {
     match journal {
         Some(journal) => journal.add_records(listed),
         None => Ok((listed, vec![])),

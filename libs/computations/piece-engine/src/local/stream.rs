@@ -30,15 +30,36 @@ pub(super) struct OutputStream(pub Option<Sender<EndedOutput>>);
 impl OutputStream {
     pub fn add(&self, index: u32, record: &Record) {
         let Some(sender) = &self.0 else { return };
-        let Record { stdout, heading_bytes, heading_hash, .. } = *record;
-        let output = EndedOutput { index, stdout, heading_bytes, heading_hash };
+        let Record {
+            stdout,
+            heading_bytes,
+            heading_hash,
+            ..
+        } = *record;
+        let output = EndedOutput {
+            index,
+            stdout,
+            heading_bytes,
+            heading_hash,
+        };
         // If the printer has ended, it has reported why.
-        let _ = sender.send(if record.is_success() { output } else { EndedOutput { index, ..EndedOutput::default() } });
+        let _ = sender.send(if record.is_success() {
+            output
+        } else {
+            EndedOutput {
+                index,
+                ..EndedOutput::default()
+            }
+        });
     }
 }
 
 /// Prints until the stream is dropped.
-pub(super) fn print_outputs(folder: &RunFolder, ended: &Receiver<EndedOutput>, output: &mut dyn Write) -> Result<()> {
+pub(super) fn print_outputs(
+    folder: &RunFolder,
+    ended: &Receiver<EndedOutput>,
+    output: &mut dyn Write,
+) -> Result<()> {
     let bundles = LocalBundles::new(folder);
     let mut output = BufWriter::new(output);
     let mut joiner = OutputJoiner::default();
@@ -47,8 +68,19 @@ pub(super) fn print_outputs(folder: &RunFolder, ended: &Receiver<EndedOutput>, o
     while let Ok(first) = ended.recv() {
         for piece in [first].into_iter().chain(ended.try_iter()) {
             waiting.insert(piece.index, piece);
-            while let Some(EndedOutput { stdout, heading_bytes, heading_hash, .. }) = waiting.remove(&next) {
-                let record = Record { stdout, heading_bytes, heading_hash, ..Record::default() };
+            while let Some(EndedOutput {
+                stdout,
+                heading_bytes,
+                heading_hash,
+                ..
+            }) = waiting.remove(&next)
+            {
+                let record = Record {
+                    stdout,
+                    heading_bytes,
+                    heading_hash,
+                    ..Record::default()
+                };
                 copy_extent(&bundles, joiner.select(&record), &mut output)?;
                 next += 1;
             }

@@ -19,18 +19,34 @@ pub(super) struct TailWriter {
 
 impl TailWriter {
     pub fn new() -> Self {
-        Self { log: Arc::default(), version: 0, stored: None }
+        Self {
+            log: Arc::default(),
+            version: 0,
+            stored: None,
+        }
     }
 
     /// Brings the file up to date. With `is_last`, also for a piece that has just begun.
     pub fn write(&mut self, folder: &RunFolder, is_last: bool) -> Result<()> {
         let running = self.log.describe();
-        if let Some(ended) = self.stored.take_if(|stored| running.as_ref().is_none_or(|piece| piece.index != *stored)) {
+        if let Some(ended) = self
+            .stored
+            .take_if(|stored| running.as_ref().is_none_or(|piece| piece.index != *stored))
+        {
             folder.remove_file(&format!("live/{ended}"))?;
         }
         let is_due = running.is_some_and(|piece| is_last || piece.seconds >= MIN_SECONDS);
-        let Some(tail) = is_due.then(|| self.log.read_changes(&mut self.version)).flatten() else { return Ok(()) };
+        let Some(tail) = is_due
+            .then(|| self.log.read_changes(&mut self.version))
+            .flatten()
+        else {
+            return Ok(());
+        };
         self.stored = Some(tail.index);
-        folder.replace_file(&format!("live/{}", tail.index), &encode_object(&tail), false)
+        folder.replace_file(
+            &format!("live/{}", tail.index),
+            &encode_object(&tail),
+            false,
+        )
     }
 }

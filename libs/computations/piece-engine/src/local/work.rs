@@ -9,8 +9,8 @@ use std::{
 
 use parking_lot::Mutex;
 use pieces::{
-    BundleWriter, Error, GPU_VARIABLE, IoContext as _, JournalIndex, ListedPiece, PieceKind, RawText, Record, Result,
-    SeenPath, Template, observed::Observation,
+    BundleWriter, Error, GPU_VARIABLE, IoContext as _, JournalIndex, ListedPiece, PieceKind,
+    RawText, Record, Result, SeenPath, Template, observed::Observation,
 };
 
 use super::{
@@ -43,13 +43,39 @@ pub(super) fn run_pieces(
         for (number, (bundle, log)) in bundles.into_iter().zip(&pool.logs).enumerate() {
             let scratch = pool.folder.join("tmp");
             let watch = CommandWatch::new(&pool.run.policy);
-            let mut worker = PieceWorker::new(number as u32, &scratch, pool.context.run, kind, Arc::clone(log), watch);
-            pool.run.gpus.get(number).into_iter().for_each(|gpus| worker.set_variable(GPU_VARIABLE, gpus));
+            let mut worker = PieceWorker::new(
+                number as u32,
+                &scratch,
+                pool.context.run,
+                kind,
+                Arc::clone(log),
+                watch,
+            );
+            pool.run
+                .gpus
+                .get(number)
+                .into_iter()
+                .for_each(|gpus| worker.set_variable(GPU_VARIABLE, gpus));
             scope.spawn(move || {
-                let program = pool.context.commands.shared().and_then(Template::find_searched_program);
-                let recorder = Recorder::new(&pool.files.observed, pool.context.run.work.is_resident());
+                let program = pool
+                    .context
+                    .commands
+                    .shared()
+                    .and_then(Template::find_searched_program);
+                let recorder =
+                    Recorder::new(&pool.files.observed, pool.context.run.work.is_resident());
                 pool.note_error(
-                    WorkerThread { pool, earlier, worker, recorder, programs, program, bundle, held: None }.work(feed),
+                    WorkerThread {
+                        pool,
+                        earlier,
+                        worker,
+                        recorder,
+                        programs,
+                        program,
+                        bundle,
+                        held: None,
+                    }
+                    .work(feed),
                 );
                 pool.active.fetch_sub(1, Ordering::Relaxed);
             });
@@ -88,7 +114,11 @@ type OpenPieces = HashMap<u32, (ListedPiece, PiecePaths)>;
 impl WorkerThread<'_> {
     /// Works until the feed has ended or the run is stopped.
     fn work(mut self, feed: &Mutex<&mut dyn Feed>) -> Result<()> {
-        let worked = if self.pool.context.run.work.is_call() { self.take_calls(feed) } else { self.take_pieces(feed) };
+        let worked = if self.pool.context.run.work.is_call() {
+            self.take_calls(feed)
+        } else {
+            self.take_pieces(feed)
+        };
         let closed = self.worker.close(self.pool.context);
         self.recorder.end_process();
         let released = self.release(closed.as_ref().ok().cloned().flatten());
@@ -106,10 +136,15 @@ impl WorkerThread<'_> {
                 Next::Later => vec![],
                 Next::End => break,
             };
-            let fault = self.worker.check_last_answer(self.pool.context, pieces.first())?;
+            let fault = self
+                .worker
+                .check_last_answer(self.pool.context, pieces.first())?;
             self.release(fault)?;
             if !pieces.is_empty() {
-                let paths = pieces.iter().map(|listed| self.read_paths(listed)).collect::<Result<Vec<_>>>()?;
+                let paths = pieces
+                    .iter()
+                    .map(|listed| self.read_paths(listed))
+                    .collect::<Result<Vec<_>>>()?;
                 self.run_batch(&pieces, &paths)?;
             }
         }
@@ -117,7 +152,11 @@ impl WorkerThread<'_> {
     }
 
     fn take_next(&self, feed: &Mutex<&mut dyn Feed>, may_wait: bool) -> Result<Next> {
-        let feed = if may_wait { Some(feed.lock()) } else { feed.try_lock_for(FEED_PATIENCE) };
+        let feed = if may_wait {
+            Some(feed.lock())
+        } else {
+            feed.try_lock_for(FEED_PATIENCE)
+        };
         feed.map_or(Ok(Next::Later), |mut feed| feed.next(self.pool, may_wait))
     }
 
@@ -138,11 +177,18 @@ impl WorkerThread<'_> {
                     Next::End => has_more = false,
                 }
             }
-            let subject = WatchSubject { owner: None, programs: self.programs };
-            let Some(ended) = self.worker.await_calls(self.pool.context, subject, has_more, &mut self.bundle)? else {
+            let subject = WatchSubject {
+                owner: None,
+                programs: self.programs,
+            };
+            let Some(ended) =
+                self.worker
+                    .await_calls(self.pool.context, subject, has_more, &mut self.bundle)?
+            else {
                 self.worker.watch.end_stopped();
-                open.into_values()
-                    .for_each(|(listed, paths)| _ = self.record_trace(&[listed], &[paths], &OpenPieces::new(), true));
+                open.into_values().for_each(|(listed, paths)| {
+                    _ = self.record_trace(&[listed], &[paths], &OpenPieces::new(), true)
+                });
                 break;
             };
             for (listed, record) in ended {
@@ -170,10 +216,19 @@ impl WorkerThread<'_> {
     }
 
     fn read_paths(&self, listed: &ListedPiece) -> Result<PiecePaths> {
-        let last = self.earlier.find_all(listed.id).during("read the journal")?.into_iter().next();
+        let last = self
+            .earlier
+            .find_all(listed.id)
+            .during("read the journal")?
+            .into_iter()
+            .next();
         let earlier = last.map(|record| record.seen).unwrap_or_default();
         Ok(PiecePaths {
-            before: self.pool.files.named.read_paths(listed, &earlier, &|seen| self.is_log(seen)),
+            before: self
+                .pool
+                .files
+                .named
+                .read_paths(listed, &earlier, &|seen| self.is_log(seen)),
             earlier,
             began: read_clock(),
         })
@@ -181,11 +236,21 @@ impl WorkerThread<'_> {
 
     fn run_batch(&mut self, pieces: &[ListedPiece], paths: &[PiecePaths]) -> Result<()> {
         let own_programs = self.pool.files.named.list_own_programs(&pieces[0]);
-        let subject = match own_programs.is_empty() && self.pool.context.commands.shared().is_some() {
-            true => WatchSubject { owner: None, programs: self.programs },
-            false => WatchSubject { owner: Some(pieces[0].id), programs: &[self.programs, &own_programs].concat() },
+        let subject = match own_programs.is_empty() && self.pool.context.commands.shared().is_some()
+        {
+            true => WatchSubject {
+                owner: None,
+                programs: self.programs,
+            },
+            false => WatchSubject {
+                owner: Some(pieces[0].id),
+                programs: &[self.programs, &own_programs].concat(),
+            },
         };
-        let records = match self.worker.run(self.pool.context, pieces, subject, &mut self.bundle)? {
+        let records = match self
+            .worker
+            .run(self.pool.context, pieces, subject, &mut self.bundle)?
+        {
             Outcome::Ended(records) => records,
             Outcome::Stopped => {
                 // So that its partial outputs are known as such, and repeat no piece that has listed their folder.
@@ -199,7 +264,9 @@ impl WorkerThread<'_> {
             }
         };
         let mut records = self.complete_records(pieces, paths, records, &OpenPieces::new());
-        match matches!(self.pool.context.run.work, pieces::Work::Persistent(_)) && records[0].is_success() {
+        match matches!(self.pool.context.run.work, pieces::Work::Persistent(_))
+            && records[0].is_success()
+        {
             true => self.held = Some((pieces[0].clone(), records.remove(0))),
             false => self.pool.end_pieces(pieces, records),
         }
@@ -218,17 +285,28 @@ impl WorkerThread<'_> {
         let began = paths[0].began;
         let ended = read_clock();
         let has_failed = !records.iter().all(Record::is_success);
-        let observed =
-            self.record_trace(pieces, paths, open, has_failed).map(|observed| share_observation(observed, paths));
+        let observed = self
+            .record_trace(pieces, paths, open, has_failed)
+            .map(|observed| share_observation(observed, paths));
         let mut observed = observed.into_iter().flatten().map(Box::new);
         let complete = |(record, (listed, paths)): (Record, (&ListedPiece, &PiecePaths))| {
             let observed = observed.next();
-            let record = Record { start: pool.start, edition: pool.edition, began, ended, observed, ..record };
+            let record = Record {
+                start: pool.start,
+                edition: pool.edition,
+                began,
+                ended,
+                observed,
+                ..record
+            };
             if record.is_fully_observed() {
                 return record;
             }
             pool.files.note_unobserved();
-            let after = pool.files.named.read_paths(listed, &paths.before, &|seen| self.is_log(seen));
+            let after = pool
+                .files
+                .named
+                .read_paths(listed, &paths.before, &|seen| self.is_log(seen));
             let seen = pool.writers.lock().explain_changes(
                 &record,
                 &paths.before,
@@ -236,9 +314,16 @@ impl WorkerThread<'_> {
                 &paths.earlier,
             );
             let record = Record { seen, ..record };
-            Record { variables: pool.files.hash_variables(listed, &record), ..record }
+            Record {
+                variables: pool.files.hash_variables(listed, &record),
+                ..record
+            }
         };
-        records.into_iter().zip(pieces.iter().zip(paths)).map(complete).collect()
+        records
+            .into_iter()
+            .zip(pieces.iter().zip(paths))
+            .map(complete)
+            .collect()
     }
 
     /// Returns what the command that has just run was seen to use, if it was observed.
@@ -250,21 +335,39 @@ impl WorkerThread<'_> {
         has_failed: bool,
     ) -> Option<Observation> {
         let trace = self.worker.watch.take_trace()?;
-        let companions = || open.values().take(if trace.own.files.is_empty() { 0 } else { usize::MAX });
+        let companions = || {
+            open.values().take(if trace.own.files.is_empty() {
+                0
+            } else {
+                usize::MAX
+            })
+        };
         let named = &self.pool.files.named;
         for listed in pieces {
             self.pool.files.note_scripts(listed);
         }
-        let own_files =
-            pieces.iter().zip(paths).flat_map(|(listed, paths)| named.select_own_files(listed, &paths.before));
+        let own_files = pieces
+            .iter()
+            .zip(paths)
+            .flat_map(|(listed, paths)| named.select_own_files(listed, &paths.before));
         let piece = RecordedPiece {
             listed: &pieces[0],
             companions: companions().map(|(listed, _)| listed).collect(),
-            named: paths.iter().chain(companions().map(|(_, paths)| paths)).flat_map(|paths| &paths.before).collect(),
+            named: paths
+                .iter()
+                .chain(companions().map(|(_, paths)| paths))
+                .flat_map(|paths| &paths.before)
+                .collect(),
             own_files: own_files.collect(),
             program: self.program.as_ref(),
             own_command: named.find_own_command(&pieces[0]),
-            list_patterns: &|| if pieces.len() == 1 { named.list_patterns(&pieces[0]) } else { vec![] },
+            list_patterns: &|| {
+                if pieces.len() == 1 {
+                    named.list_patterns(&pieces[0])
+                } else {
+                    vec![]
+                }
+            },
             read_earlier: &|| find_last_observation(self.earlier.find_all(pieces[0].id).ok()?),
             finds_secret: &|text| self.pool.context.executor.finds_secret(text),
             began: paths[0].began,
@@ -281,15 +384,22 @@ pub(super) fn find_last_observation(records: Vec<Record>) -> Option<Box<Observat
 
 /// Returns the observation of each piece of a batch. Each has the inputs that only it names, and the first has the rest.
 fn share_observation(mut first: Observation, paths: &[PiecePaths]) -> Vec<Observation> {
-    let empty = Observation { blind_spot: first.blind_spot.clone(), ..Observation::default() };
+    let empty = Observation {
+        blind_spot: first.blind_spot.clone(),
+        ..Observation::default()
+    };
     let mut others = vec![empty; paths.len() - 1];
     let named = paths[1..]
         .iter()
         .enumerate()
         .flat_map(|(position, paths)| paths.before.iter().map(move |seen| (seen, position)));
-    let owners: HashMap<&RawText, usize> =
-        named.filter(|(seen, _)| !seen.is_shared).map(|(seen, position)| (&seen.path, position)).collect();
-    for path in first.paths.extract_if(.., |path| !path.1.is_write() && owners.contains_key(&path.0)) {
+    let owners: HashMap<&RawText, usize> = named
+        .filter(|(seen, _)| !seen.is_shared)
+        .map(|(seen, position)| (&seen.path, position))
+        .collect();
+    for path in first.paths.extract_if(.., |path| {
+        !path.1.is_write() && owners.contains_key(&path.0)
+    }) {
         others[owners[&path.0]].paths.push(path);
     }
     [first].into_iter().chain(others).collect()

@@ -16,22 +16,39 @@ pub(super) fn list_shared_files(call: &CallFiles, places: &Places) -> Vec<RawTex
     if call.listing.is_empty() {
         return vec![];
     }
-    let pieces = Companions::new(call.pieces.iter().map(|piece| ValueTexts::new(piece, places)).collect());
+    let pieces = Companions::new(
+        call.pieces
+            .iter()
+            .map(|piece| ValueTexts::new(piece, places))
+            .collect(),
+    );
     let parse = |entry: &[u8]| {
         let (count, path) = entry.split_at(memchr::memchr(b' ', entry)?);
         let count: u64 = std::str::from_utf8(count).ok()?.parse().ok()?;
         Some((places.shorten(RawText(path[1..].to_vec()).as_path()), count))
     };
     let is_own = |(path, _): &(RawText, u64)| {
-        pieces.list_candidates(&path.0).into_iter().any(|at| pieces.texts[at].find_form(&path.0).is_some())
+        pieces
+            .list_candidates(&path.0)
+            .into_iter()
+            .any(|at| pieces.texts[at].find_form(&path.0).is_some())
     };
-    let (own, foreign): (Vec<_>, Vec<_>) = call.listing.split(|byte| *byte == 0).filter_map(parse).partition(is_own);
+    let (own, foreign): (Vec<_>, Vec<_>) = call
+        .listing
+        .split(|byte| *byte == 0)
+        .filter_map(parse)
+        .partition(is_own);
     let mut fewest = HashMap::new();
     for (path, count) in &own {
         let least = fewest.entry(path.as_path().extension()).or_insert(*count);
         *least = (*least).min(*count);
     }
     let is_batch = call.pieces.len() > 1;
-    let repeated = own.iter().filter(|(path, count)| is_batch && *count > fewest[&path.as_path().extension()]);
-    repeated.chain(&foreign).map(|(path, _)| path.clone()).collect()
+    let repeated = own
+        .iter()
+        .filter(|(path, count)| is_batch && *count > fewest[&path.as_path().extension()]);
+    repeated
+        .chain(&foreign)
+        .map(|(path, _)| path.clone())
+        .collect()
 }

@@ -49,7 +49,9 @@ impl ObservedFiles {
         let paths = self.examine_all(&observation.paths, &mut findings);
         let mut sets = vec![];
         for id in &observation.sets {
-            let verdict = self.examine_set(*id, memory).ok_or(Cause::without_path(CauseKind::Unrecorded))?;
+            let verdict = self
+                .examine_set(*id, memory)
+                .ok_or(Cause::without_path(CauseKind::Unrecorded))?;
             findings.extend_from_slice(&verdict.findings);
             sets.push(verdict.renewed);
         }
@@ -57,10 +59,17 @@ impl ObservedFiles {
         let mut remarks = vec![];
         for finding in findings {
             let cause = match finding {
-                Finding::Change(cause) if self.is_unnamed_loader_cache(piece, &cause.path) => continue,
+                Finding::Change(cause) if self.is_unnamed_loader_cache(piece, &cause.path) => {
+                    continue;
+                }
                 Finding::Change(cause) => cause,
-                Finding::NewModule(path) if self.would_import(&path, piece, observation, memory) => {
-                    Cause { kind: CauseKind::Appeared, path }
+                Finding::NewModule(path)
+                    if self.would_import(&path, piece, observation, memory) =>
+                {
+                    Cause {
+                        kind: CauseKind::Appeared,
+                        path,
+                    }
                 }
                 Finding::NewModule(_) => continue,
                 remark => {
@@ -70,26 +79,42 @@ impl ObservedFiles {
             };
             let is_own = || {
                 cause.kind != CauseKind::Tainted
-                    && ValueTexts::new(piece, &self.places).find_form(&cause.path.0).is_some()
+                    && ValueTexts::new(piece, &self.places)
+                        .find_form(&cause.path.0)
+                        .is_some()
             };
-            if !keeps_shared || cause.is_about_output() || cause.kind == CauseKind::Unrecorded || is_own() {
+            if !keeps_shared
+                || cause.is_about_output()
+                || cause.kind == CauseKind::Unrecorded
+                || is_own()
+            {
                 return Err(cause);
             }
             kept.get_or_insert(cause);
         }
-        remarks.into_iter().for_each(|remark| self.add_remark(remark));
-        if let Some(path) = observation.sought_output.as_ref().filter(|path| !self.is_ignored(path.as_path())) {
+        remarks
+            .into_iter()
+            .for_each(|remark| self.add_remark(remark));
+        if let Some(path) = observation
+            .sought_output
+            .as_ref()
+            .filter(|path| !self.is_ignored(path.as_path()))
+        {
             self.second_passes.lock().add(piece, path);
         }
 
-        let is_renewed = paths.is_some() || sets != observation.sets || observation.sought_output.is_some();
+        let is_renewed =
+            paths.is_some() || sets != observation.sets || observation.sought_output.is_some();
         let renew = || Observation {
             sets,
             paths: paths.unwrap_or_else(|| observation.paths.clone()),
             blind_spot: observation.blind_spot.clone(),
             sought_output: None,
         };
-        Ok(ObservationCheck { renewed: is_renewed.then(renew), kept })
+        Ok(ObservationCheck {
+            renewed: is_renewed.then(renew),
+            kept,
+        })
     }
 
     /// Notes a finding that makes no piece run again.
@@ -112,26 +137,41 @@ impl ObservedFiles {
     }
 
     /// Returns each path of a piece, with its changes.
-    pub fn explain(&self, piece: &Piece, observation: &Observation) -> Vec<(ObservedPath, Vec<String>)> {
+    pub fn explain(
+        &self,
+        piece: &Piece,
+        observation: &Observation,
+    ) -> Vec<(ObservedPath, Vec<String>)> {
         let mut paths = vec![];
         let mut known = HashSet::new();
-        self.visit_paths(observation, |id| known.insert(id), |path| paths.push(path.clone()));
+        self.visit_paths(
+            observation,
+            |id| known.insert(id),
+            |path| paths.push(path.clone()),
+        );
         let memory = &mut *self.checked.lock();
         let mut describe = |finding: Finding| match finding {
             Finding::Change(cause) => Some(cause.describe(false)),
-            Finding::NewModule(path) => {
-                self.would_import(&path, piece, observation, memory).then(|| format!("{path} is new"))
-            }
-            Finding::SystemUpdate(path) => Some(format!("{path} was updated, but updates of the system are ignored")),
-            Finding::Outdated(file) => {
-                Some(format!("{} is outdated, because {}", file.path, file.staleness.cause.describe(false)))
-            }
+            Finding::NewModule(path) => self
+                .would_import(&path, piece, observation, memory)
+                .then(|| format!("{path} is new")),
+            Finding::SystemUpdate(path) => Some(format!(
+                "{path} was updated, but updates of the system are ignored"
+            )),
+            Finding::Outdated(file) => Some(format!(
+                "{} is outdated, because {}",
+                file.path,
+                file.staleness.cause.describe(false)
+            )),
             Finding::Remark(_, note) => Some(note.trim_start_matches("warning: ").to_owned()),
         };
         let explain = |path: ObservedPath| {
             let mut findings = vec![];
             self.examine(&path, &mut findings);
-            (path, findings.into_iter().filter_map(&mut describe).collect())
+            (
+                path,
+                findings.into_iter().filter_map(&mut describe).collect(),
+            )
         };
         paths.into_iter().map(explain).collect()
     }
@@ -147,12 +187,18 @@ impl ObservedFiles {
         }
         for (id, set) in pending.into_iter().rev() {
             let inherited = set.parent.map(|parent| memory.verdicts[&parent].clone());
-            let mut findings = inherited.iter().flat_map(|verdict| verdict.findings.iter().cloned()).collect();
+            let mut findings = inherited
+                .iter()
+                .flat_map(|verdict| verdict.findings.iter().cloned())
+                .collect();
             let paths = self.examine_all(&set.paths, &mut findings);
             let parent = inherited.map(|verdict| verdict.renewed);
             let renewed = match paths {
                 None if parent == set.parent => id,
-                paths => self.sets.lock().add(PathSet { parent, paths: paths.unwrap_or_else(|| set.paths.clone()) }),
+                paths => self.sets.lock().add(PathSet {
+                    parent,
+                    paths: paths.unwrap_or_else(|| set.paths.clone()),
+                }),
             };
             let mut counts = [0; 4];
             findings.retain(|finding| {
@@ -166,16 +212,29 @@ impl ObservedFiles {
                 *count += 1;
                 *count <= limit
             });
-            memory.verdicts.insert(id, SetVerdict { findings: findings.into(), renewed });
+            memory.verdicts.insert(
+                id,
+                SetVerdict {
+                    findings: findings.into(),
+                    renewed,
+                },
+            );
         }
         memory.verdicts.get(&id).cloned()
     }
 
     /// Returns the paths with the states of now, if any differs.
-    fn examine_all(&self, paths: &[ObservedPath], findings: &mut Vec<Finding>) -> Option<Vec<ObservedPath>> {
+    fn examine_all(
+        &self,
+        paths: &[ObservedPath],
+        findings: &mut Vec<Finding>,
+    ) -> Option<Vec<ObservedPath>> {
         let mut renewed: Option<Vec<ObservedPath>> = None;
         for (position, path) in paths.iter().enumerate() {
-            if let Some(state) = self.examine(path, findings).filter(|state| *state != path.1) {
+            if let Some(state) = self
+                .examine(path, findings)
+                .filter(|state| *state != path.1)
+            {
                 renewed.get_or_insert_with(|| paths.to_vec())[position].1 = state;
             }
         }
@@ -191,8 +250,15 @@ impl ObservedFiles {
     ) -> bool {
         let mut own = ImportedNames::read(&observation.paths);
         own.add_source(&self.command.replace(['\'', '"'], "\n"));
-        piece.0.iter().for_each(|value| own.add_name(&value.to_string()));
-        observation.sets.iter().any(|id| self.set_imports(*id, module, memory)) || own.would_import(module.as_path())
+        piece
+            .0
+            .iter()
+            .for_each(|value| own.add_name(&value.to_string()));
+        observation
+            .sets
+            .iter()
+            .any(|id| self.set_imports(*id, module, memory))
+            || own.would_import(module.as_path())
     }
 
     /// Returns true if the code in a set or in its parents would import a module.
@@ -200,8 +266,9 @@ impl ObservedFiles {
         let answers = memory.importers.entry(module.clone()).or_default();
         let mut pending = vec![];
         let mut next = Some(id);
-        while let Some((id, set)) =
-            next.filter(|id| !answers.contains_key(id)).and_then(|id| Some((id, self.sets.lock().find(id)?)))
+        while let Some((id, set)) = next
+            .filter(|id| !answers.contains_key(id))
+            .and_then(|id| Some((id, self.sets.lock().find(id)?)))
         {
             next = set.parent;
             pending.push((id, set));

@@ -71,25 +71,40 @@ impl Viewer {
 
     /// Returns the viewer for an origin in a run, unless too many have been followed.
     pub fn enter(self, run: usize) -> Option<Self> {
-        (self.depth < MAX_DEPTH).then_some(Self { run, depth: self.depth + 1 })
+        (self.depth < MAX_DEPTH).then_some(Self {
+            run,
+            depth: self.depth + 1,
+        })
     }
 
     /// Calls a function that follows further origins; in a long chain, on another stack.
     pub fn call<T: Send>(self, follow: impl FnOnce() -> T + Send) -> T {
         match self.depth.is_multiple_of(DEPTH_PER_THREAD) {
-            true => std::thread::scope(|scope| scope.spawn(follow).join().expect("examining does not panic")),
+            true => std::thread::scope(|scope| {
+                scope
+                    .spawn(follow)
+                    .join()
+                    .expect("examining does not panic")
+            }),
             false => follow(),
         }
     }
 }
 
 fn change(kind: CauseKind, path: &RawText) -> Finding {
-    Finding::Change(Cause { kind, path: path.clone() })
+    Finding::Change(Cause {
+        kind,
+        path: path.clone(),
+    })
 }
 
 impl ObservedFiles {
     /// Adds the findings for a path. Returns the state to store in a reused record; `None` keeps the recorded one.
-    pub(super) fn examine(&self, path: &ObservedPath, findings: &mut Vec<Finding>) -> Option<PathState> {
+    pub(super) fn examine(
+        &self,
+        path: &ObservedPath,
+        findings: &mut Vec<Finding>,
+    ) -> Option<PathState> {
         self.examine_as(Viewer::OWN, path, findings)
     }
 
@@ -117,14 +132,23 @@ impl ObservedFiles {
             PathState::Library(found) => {
                 let now = self.lookups.locate_library(path, &self.places);
                 let counts = now != *found && !self.is_ignored(path.as_path());
-                (counts.then_some(CauseKind::OtherLibrary), PathState::Library(now))
+                (
+                    counts.then_some(CauseKind::OtherLibrary),
+                    PathState::Library(now),
+                )
             }
             PathState::Program(found) => {
                 let now = self.lookups.locate_program(path, &self.places);
-                let is_ignored =
-                    |program: &Option<RawText>| program.as_ref().is_some_and(|path| self.is_ignored(path.as_path()));
+                let is_ignored = |program: &Option<RawText>| {
+                    program
+                        .as_ref()
+                        .is_some_and(|path| self.is_ignored(path.as_path()))
+                };
                 let counts = now != *found && !is_ignored(found) && !is_ignored(&now);
-                (counts.then_some(CauseKind::OtherProgram), PathState::Program(now))
+                (
+                    counts.then_some(CauseKind::OtherProgram),
+                    PathState::Program(now),
+                )
             }
             _ if self.is_ignored(path.as_path()) => return None,
             PathState::Log => (self.examine_log(path, findings), PathState::Log),
@@ -139,23 +163,36 @@ impl ObservedFiles {
             }
             PathState::Tainted => (Some(CauseKind::Tainted), NOTHING),
             PathState::System(state) => {
-                let has_changed = read_stat(path.as_path()).map(describe_system_file) != Some(*state);
+                let has_changed =
+                    read_stat(path.as_path()).map(describe_system_file) != Some(*state);
                 findings.extend(has_changed.then(|| Finding::SystemUpdate(path.clone())));
                 return None;
             }
-            PathState::Listed(_) | PathState::Searched(_) => return self.examine_folder(viewer, path, state, findings),
+            PathState::Listed(_) | PathState::Searched(_) => {
+                return self.examine_folder(viewer, path, state, findings);
+            }
             PathState::NotExecutable if is_executable(path.as_path()) => {
                 (Some(CauseKind::Executable), PathState::FileExists)
             }
             PathState::NotExecutable => return None,
             PathState::Missing if is_sqlite_log(path) => {
                 let has_commits = read_stat(path.as_path()).is_some_and(|stat| stat.bytes > 0);
-                (has_commits.then_some(CauseKind::Appeared), PathState::Missing)
+                (
+                    has_commits.then_some(CauseKind::Appeared),
+                    PathState::Missing,
+                )
             }
             PathState::Link(target) => {
                 let now = hash_link(path.as_path());
-                let kind = if path.as_path().symlink_metadata().is_ok() { CauseKind::Changed } else { CauseKind::Gone };
-                ((now != Some(*target)).then_some(kind), now.map_or(NOTHING, PathState::Link))
+                let kind = if path.as_path().symlink_metadata().is_ok() {
+                    CauseKind::Changed
+                } else {
+                    CauseKind::Gone
+                };
+                (
+                    (now != Some(*target)).then_some(kind),
+                    now.map_or(NOTHING, PathState::Link),
+                )
             }
             _ => self.examine_file(viewer, observed, findings)?,
         };
@@ -168,8 +205,9 @@ impl ObservedFiles {
         if path.as_path().exists() {
             return self.is_made_again(path).then_some(CauseKind::OutputChanged);
         } else if !is_named_log(path) && !self.was_removed(path) {
-            let note =
-                format!("warning: {path}, which reused pieces have written to, is gone; to make it again, use --again");
+            let note = format!(
+                "warning: {path}, which reused pieces have written to, is gone; to make it again, use --again"
+            );
             findings.push(Finding::Remark("lost log", note));
         }
         None
@@ -184,11 +222,15 @@ impl ObservedFiles {
     ) -> Option<(Option<CauseKind>, PathState)> {
         let ObservedPath(path, state) = observed;
         let about = fs::metadata(path.as_path()).ok();
-        let stat = about.as_ref().map(observer::FileStat::from).filter(|stat| stat.kind != FileKind::Other);
+        let stat = about
+            .as_ref()
+            .map(observer::FileStat::from)
+            .filter(|stat| stat.kind != FileKind::Other);
         let is_file = about.as_ref().is_some_and(fs::Metadata::is_file);
         let is_folder = about.as_ref().is_some_and(fs::Metadata::is_dir);
         let read = |known: Option<Fingerprint>, limit| {
-            stat.filter(|_| is_file).map(|stat| self.states.read(path.as_path(), stat, known, limit))
+            stat.filter(|_| is_file)
+                .map(|stat| self.states.read(path.as_path(), stat, known, limit))
         };
         let other = if is_folder {
             PathState::FolderExists
@@ -197,21 +239,29 @@ impl ObservedFiles {
         } else {
             PathState::Missing
         };
-        let compare =
-            |before: &Fingerprint, limit, wrap: fn(Fingerprint) -> PathState, [gone, changed]: [CauseKind; 2]| {
-                match read(Some(*before), limit) {
-                    None => (Some(gone), other.clone()),
-                    Some(now) if now.identify() == before.identify() => (None, wrap(now)),
-                    Some(now) if now.content == before.content => (Some(CauseKind::Touched), wrap(now)),
-                    Some(now) => (Some(changed), wrap(now)),
-                }
-            };
+        let compare = |before: &Fingerprint,
+                       limit,
+                       wrap: fn(Fingerprint) -> PathState,
+                       [gone, changed]: [CauseKind; 2]| {
+            match read(Some(*before), limit) {
+                None => (Some(gone), other.clone()),
+                Some(now) if now.identify() == before.identify() => (None, wrap(now)),
+                Some(now) if now.content == before.content => (Some(CauseKind::Touched), wrap(now)),
+                Some(now) => (Some(changed), wrap(now)),
+            }
+        };
         let of_input = [CauseKind::Gone, CauseKind::Changed];
         let (kind, now) = match state {
-            PathState::Read(before) => compare(before, MAX_COMPARED_BYTES, PathState::Read, of_input),
-            PathState::Inspected(before) => compare(before, MAX_INSPECTED_BYTES, PathState::Inspected, of_input),
+            PathState::Read(before) => {
+                compare(before, MAX_COMPARED_BYTES, PathState::Read, of_input)
+            }
+            PathState::Inspected(before) => {
+                compare(before, MAX_INSPECTED_BYTES, PathState::Inspected, of_input)
+            }
             PathState::Cached(_) if !is_file || self.writes.lock().is_scratch(path) => return None,
-            PathState::Cached(before) => compare(before, MAX_COMPARED_BYTES, PathState::Cached, of_input),
+            PathState::Cached(before) => {
+                compare(before, MAX_COMPARED_BYTES, PathState::Cached, of_input)
+            }
             PathState::Output(before) => compare(
                 before,
                 MAX_COMPARED_BYTES,
@@ -222,25 +272,29 @@ impl ObservedFiles {
                 let Some(now) = read(Some(*before), MAX_COMPARED_BYTES) else {
                     return Some((Some(CauseKind::Gone), other));
                 };
-                let is_same =
-                    now.identify() == before.identify() || now.stamp & WRITE_BITS == before.stamp & WRITE_BITS;
+                let is_same = now.identify() == before.identify()
+                    || now.stamp & WRITE_BITS == before.stamp & WRITE_BITS;
                 let mut own = vec![];
-                let is_outdated =
-                    matches!(state, PathState::Outdated(_)) && self.examine_origin(viewer, observed, now, &mut own);
+                let is_outdated = matches!(state, PathState::Outdated(_))
+                    && self.examine_origin(viewer, observed, now, &mut own);
                 if is_same || is_outdated {
                     findings.append(&mut own);
                     return None;
                 }
                 return Some((Some(CauseKind::Changed), PathState::Read(now)));
             }
-            PathState::Disturbed => {
-                (Some(CauseKind::ChangedMeanwhile), read(None, MAX_COMPARED_BYTES).map_or(other, PathState::Read))
+            PathState::Disturbed => (
+                Some(CauseKind::ChangedMeanwhile),
+                read(None, MAX_COMPARED_BYTES).map_or(other, PathState::Read),
+            ),
+            PathState::OutputFolder => {
+                ((!is_folder).then_some(CauseKind::OutputGone), state.clone())
             }
-            PathState::OutputFolder => ((!is_folder).then_some(CauseKind::OutputGone), state.clone()),
             PathState::Removed => (stat.map(|_| CauseKind::Appeared), state.clone()),
-            PathState::Missing => {
-                (stat.map(|_| CauseKind::Appeared), read(None, MAX_COMPARED_BYTES).map_or(other, PathState::Read))
-            }
+            PathState::Missing => (
+                stat.map(|_| CauseKind::Appeared),
+                read(None, MAX_COMPARED_BYTES).map_or(other, PathState::Read),
+            ),
             _ => ((other != *state).then_some(CauseKind::Gone), other),
         };
         if kind.is_none() {
@@ -250,22 +304,30 @@ impl ObservedFiles {
             return Some((None, now));
         }
         let mut writes = self.writes.lock();
-        let has_other_content = is_file && matches!(state, PathState::Read(_) | PathState::Inspected(_));
+        let has_other_content =
+            is_file && matches!(state, PathState::Read(_) | PathState::Inspected(_));
         let is_excused = match writes.find_log(path) {
             // A piece that has only read a log depends on the lines that others add to it.
             Some(Some(left)) if is_file && !state.is_write() => {
-                read(Some(left), MAX_COMPARED_BYTES).map(Fingerprint::identify) == Some(left.identify())
+                read(Some(left), MAX_COMPARED_BYTES).map(Fingerprint::identify)
+                    == Some(left.identify())
             }
-            Some(_) => is_file || !matches!(state, PathState::Read(_)) || writes.is_read_by_writers(path),
+            Some(_) => {
+                is_file || !matches!(state, PathState::Read(_)) || writes.is_read_by_writers(path)
+            }
             None => writes.is_scratch(path) && !has_other_content && !state.is_write(),
         };
-        let stamps = state.fingerprint().zip(stat).map(|(earlier, now)| (earlier.stamp, stamp_file(now)));
-        let is_refreshed =
-            has_other_content && stamps.is_some_and(|(earlier, now)| writes.refreshes().leads_to(path, earlier, now));
+        let stamps = state
+            .fingerprint()
+            .zip(stat)
+            .map(|(earlier, now)| (earlier.stamp, stamp_file(now)));
+        let is_refreshed = has_other_content
+            && stamps.is_some_and(|(earlier, now)| writes.refreshes().leads_to(path, earlier, now));
         drop(writes);
 
         let is_own = about.is_some_and(|about| self.places.own.is_redirected(&about));
-        let mut is_later_work = || self.is_later_work(viewer, observed, now.fingerprint(), findings);
+        let mut is_later_work =
+            || self.is_later_work(viewer, observed, now.fingerprint(), findings);
         (!is_excused && !is_refreshed && !is_own && !is_later_work()).then_some((kind, now))
     }
 }

@@ -39,7 +39,10 @@ struct PathFamily {
 
 impl PathFamily {
     fn hash_texts(&self, texts: &ValueTexts) -> Vec<u64> {
-        self.slots.iter().map(|slot| hash_quickly(&texts.text(slot.text))).collect()
+        self.slots
+            .iter()
+            .map(|slot| hash_quickly(&texts.text(slot.text)))
+            .collect()
     }
 
     fn compute_key(&self, texts: &[u64]) -> u64 {
@@ -81,13 +84,28 @@ struct LedPaths {
 impl LedPaths {
     /// Keeps a path if the texts lead to it, and returns true then.
     fn add(&mut self, texts: &ValueTexts, path: &ObservedPath) -> bool {
-        let is_file = !matches!(path.1, PathState::Program(_) | PathState::Variable(_) | PathState::System(_));
-        let Some(PathForm { shape, slots }) = texts.find_form(&path.0.0).filter(|_| is_file) else { return false };
-        let position = self.families.iter().position(|family| family.shape == shape).unwrap_or(self.families.len());
+        let is_file = !matches!(
+            path.1,
+            PathState::Program(_) | PathState::Variable(_) | PathState::System(_)
+        );
+        let Some(PathForm { shape, slots }) = texts.find_form(&path.0.0).filter(|_| is_file) else {
+            return false;
+        };
+        let position = self
+            .families
+            .iter()
+            .position(|family| family.shape == shape)
+            .unwrap_or(self.families.len());
         if position == MAX_FAMILIES {
             return false;
         } else if position == self.families.len() {
-            self.families.push(PathFamily { shape, slots, members: vec![], index: HashMap::new(), is_shared: false });
+            self.families.push(PathFamily {
+                shape,
+                slots,
+                members: vec![],
+                index: HashMap::new(),
+                is_shared: false,
+            });
         } else if self.families[position].is_shared {
             return false;
         }
@@ -101,14 +119,26 @@ impl LedPaths {
     /// Gives up the families in which these paths differ only by their numbers, and returns their members.
     fn share_neighbors(&mut self, paths: &[ObservedPath]) -> Vec<ObservedPath> {
         let hash_form = |path: &ObservedPath| {
-            let words = path.0.0.split(u8::is_ascii_digit).filter(|word| !word.is_empty());
+            let words = path
+                .0
+                .0
+                .split(u8::is_ascii_digit)
+                .filter(|word| !word.is_empty());
             matches!(path.1, PathState::Read(_)).then(|| hash_quickly(&Vec::from_iter(words)))
         };
-        let forms: HashSet<u64> =
-            paths.iter().filter(|path| path.0.0.iter().any(u8::is_ascii_digit)).filter_map(hash_form).collect();
+        let forms: HashSet<u64> = paths
+            .iter()
+            .filter(|path| path.0.0.iter().any(u8::is_ascii_digit))
+            .filter_map(hash_form)
+            .collect();
         let mut shared = vec![];
         for family in self.families.iter_mut().filter(|_| !forms.is_empty()) {
-            if family.members.last().and_then(|(_, path)| hash_form(path)).is_some_and(|form| forms.contains(&form)) {
+            if family
+                .members
+                .last()
+                .and_then(|(_, path)| hash_form(path))
+                .is_some_and(|form| forms.contains(&form))
+            {
                 family.is_shared = true;
                 family.index.clear();
                 shared.extend(family.members.drain(..).map(|(_, path)| path));
@@ -120,8 +150,13 @@ impl LedPaths {
     /// Returns the paths that count for a piece with these texts.
     fn select<'l>(&'l self, texts: &'l ValueTexts) -> impl Iterator<Item = &'l ObservedPath> {
         self.families.iter().flat_map(|family| {
-            let members = family.index.get(&family.compute_key(&family.hash_texts(texts)));
-            members.into_iter().flatten().map(|position| &family.members[*position].1)
+            let members = family
+                .index
+                .get(&family.compute_key(&family.hash_texts(texts)));
+            members
+                .into_iter()
+                .flatten()
+                .map(|position| &family.members[*position].1)
         })
     }
 }
@@ -140,8 +175,15 @@ pub(super) struct KeptFiles {
 
 impl KeptFiles {
     /// Begins with what a process has used before its first piece.
-    pub fn new(files: &ObservedFiles, mut paths: Vec<ObservedPath>, blind_spot: Option<String>) -> Self {
-        let mut kept = Self { blind_spot, ..Self::default() };
+    pub fn new(
+        files: &ObservedFiles,
+        mut paths: Vec<ObservedPath>,
+        blind_spot: Option<String>,
+    ) -> Self {
+        let mut kept = Self {
+            blind_spot,
+            ..Self::default()
+        };
         paths.sort_by(|a, b| a.0.cmp(&b.0));
         kept.add_common(files, paths);
         kept
@@ -150,15 +192,23 @@ impl KeptFiles {
     fn add_common(&mut self, files: &ObservedFiles, mut paths: Vec<ObservedPath>) {
         paths.retain(|path| self.known.insert(hash_quickly(path)));
         if !paths.is_empty() {
-            self.common = Some(files.sets.lock().add(PathSet { parent: self.common, paths }));
+            self.common = Some(files.sets.lock().add(PathSet {
+                parent: self.common,
+                paths,
+            }));
         }
     }
 
     /// Lets the paths of these sets count for all later pieces.
     pub fn add_sets(&mut self, files: &ObservedFiles, sets: &[(SetId, u32)]) {
         for (id, _) in sets {
-            let set = self.known.insert(*id).then(|| files.sets.lock().find(*id)).flatten();
-            set.into_iter().for_each(|set| self.add_common(files, set.paths.clone()));
+            let set = self
+                .known
+                .insert(*id)
+                .then(|| files.sets.lock().find(*id))
+                .flatten();
+            set.into_iter()
+                .for_each(|set| self.add_common(files, set.paths.clone()));
         }
     }
 
@@ -175,13 +225,24 @@ impl KeptFiles {
         blind_spot.clone_from(&self.blind_spot);
         if !paths.is_empty() || !self.led.families.is_empty() {
             let texts = ValueTexts::new(piece, &files.places);
-            let mut read: Vec<ObservedPath> = paths.extract_if(.., |path| !path.1.is_write()).collect();
+            let mut read: Vec<ObservedPath> =
+                paths.extract_if(.., |path| !path.1.is_write()).collect();
             read.retain(|path| {
-                let candidates = companions.list_candidates(&path.0.0).into_iter().map(|at| &companions.texts[at]);
-                let is_led =
-                    [&texts].into_iter().chain(candidates).filter(|texts| self.led.add(texts, path)).count() > 0;
+                let candidates = companions
+                    .list_candidates(&path.0.0)
+                    .into_iter()
+                    .map(|at| &companions.texts[at]);
+                let is_led = [&texts]
+                    .into_iter()
+                    .chain(candidates)
+                    .filter(|texts| self.led.add(texts, path))
+                    .count()
+                    > 0;
                 if is_led && !companions.texts.is_empty() {
-                    self.guessed.insert(files.places.shorten(&files.places.locate(path.0.as_path())), path.clone());
+                    self.guessed.insert(
+                        files.places.shorten(&files.places.locate(path.0.as_path())),
+                        path.clone(),
+                    );
                 }
                 !is_led
             });
@@ -193,13 +254,24 @@ impl KeptFiles {
 
     /// Returns the paths so far that count for a piece.
     pub fn select(&self, files: &ObservedFiles, piece: &Piece) -> Observation {
-        let paths = self.led.select(&ValueTexts::new(piece, &files.places)).cloned().collect();
-        Observation { sets: Vec::from_iter(self.common), paths, ..Observation::default() }
+        let paths = self
+            .led
+            .select(&ValueTexts::new(piece, &files.places))
+            .cloned()
+            .collect();
+        Observation {
+            sets: Vec::from_iter(self.common),
+            paths,
+            ..Observation::default()
+        }
     }
 
     /// Lets these paths count for all pieces from now on, whatever leads to them. Returns the set of all such paths.
     pub fn share(&mut self, files: &ObservedFiles, paths: &[RawText]) -> Option<SetId> {
-        let shared = paths.iter().filter_map(|path| self.guessed.remove(path)).collect();
+        let shared = paths
+            .iter()
+            .filter_map(|path| self.guessed.remove(path))
+            .collect();
         self.add_common(files, shared);
         self.common
     }

@@ -56,12 +56,27 @@ impl LinkReader {
     }
 
     fn follow(&self, path: &Path, remaining: usize) -> Links {
-        let Some(folder) = path.parent().filter(|_| remaining > 0) else { return Links::default() };
+        let Some(folder) = path.parent().filter(|_| remaining > 0) else {
+            return Links::default();
+        };
         let above = self.recall(folder, remaining);
-        let read = || Some((fs::read_link(path).ok()?, fs::canonicalize(folder).ok()?, path.file_name()?));
-        let Some((target, real_folder, name)) = read() else { return above };
+        let read = || {
+            Some((
+                fs::read_link(path).ok()?,
+                fs::canonicalize(folder).ok()?,
+                path.file_name()?,
+            ))
+        };
+        let Some((target, real_folder, name)) = read() else {
+            return above;
+        };
         let own = (real_folder.join(name), hash_target(&target));
         let further = self.follow(&real_folder.join(target), remaining - 1);
-        above.iter().cloned().chain([own]).chain(further.iter().cloned()).collect()
+        above
+            .iter()
+            .cloned()
+            .chain([own])
+            .chain(further.iter().cloned())
+            .collect()
     }
 }

@@ -35,19 +35,31 @@ const MODULE_VARIABLES: [(&str, &[&str]); 15] = [
     ("clang", COMPILER_VARIABLES),
     ("gfortran", COMPILER_VARIABLES),
 ];
-const COMPILER_VARIABLES: &[&str] = &["CPATH", "C_INCLUDE_PATH", "CPLUS_INCLUDE_PATH", "LIBRARY_PATH"];
+const COMPILER_VARIABLES: &[&str] = &[
+    "CPATH",
+    "C_INCLUDE_PATH",
+    "CPLUS_INCLUDE_PATH",
+    "LIBRARY_PATH",
+];
 const LIBRARY_VARIABLE: &str = "LD_LIBRARY_PATH";
 /// Linux reads this much of a program for its line `#!`.
 const HEAD_BYTES: u64 = 256;
 
 /// Returns the names of the variables by which programs, libraries and modules are found.
 pub(crate) fn list_lookup_variables() -> impl Iterator<Item = &'static str> {
-    MODULE_VARIABLES.iter().flat_map(|(_, names)| *names).copied().chain(["PATH", LIBRARY_VARIABLE])
+    MODULE_VARIABLES
+        .iter()
+        .flat_map(|(_, names)| *names)
+        .copied()
+        .chain(["PATH", LIBRARY_VARIABLE])
 }
 
 /// Returns true if a piece may depend on a variable that none of its scripts names.
 pub(super) fn is_lookup_variable(name: &str) -> bool {
-    name.starts_with(FUNCTION_PREFIX) || MODULE_VARIABLES.iter().any(|(_, names)| names.contains(&name))
+    name.starts_with(FUNCTION_PREFIX)
+        || MODULE_VARIABLES
+            .iter()
+            .any(|(_, names)| names.contains(&name))
 }
 
 /// What the kernel does for a program without a call that could be seen.
@@ -78,10 +90,16 @@ impl Lookups {
     pub fn new(read_variable: &dyn Fn(&str) -> Option<OsString>) -> Self {
         let read = |name| Some((name, read_variable(name).filter(|value| !value.is_empty())?));
         let variables: BTreeMap<_, _> = list_lookup_variables().filter_map(read).collect();
-        let first = variables.get("PATH").and_then(|path| std::env::split_paths(path).next()).unwrap_or_default();
+        let first = variables
+            .get("PATH")
+            .and_then(|path| std::env::split_paths(path).next())
+            .unwrap_or_default();
         let first_folder = remove_dots(&std::env::current_dir().unwrap_or_default().join(first));
         let mut functions = shell_functions::hash_exported();
-        functions.insert(FUNCTION_PREFIX.to_owned(), hash_value(&Vec::from_iter(functions.keys())));
+        functions.insert(
+            FUNCTION_PREFIX.to_owned(),
+            hash_value(&Vec::from_iter(functions.keys())),
+        );
         Self {
             variables,
             first_folder,
@@ -94,27 +112,49 @@ impl Lookups {
 
     /// Returns the name of the program if a look at this path begins a search in `PATH`.
     pub fn find_searched_name(&self, path: &Path) -> Option<RawText> {
-        let rest =
-            path.as_os_str().as_encoded_bytes().strip_prefix(self.first_folder.as_os_str().as_encoded_bytes())?;
-        rest.strip_prefix(b"/").filter(|name| !name.contains(&b'/')).map(|name| RawText(name.to_vec()))
+        let rest = path
+            .as_os_str()
+            .as_encoded_bytes()
+            .strip_prefix(self.first_folder.as_os_str().as_encoded_bytes())?;
+        rest.strip_prefix(b"/")
+            .filter(|name| !name.contains(&b'/'))
+            .map(|name| RawText(name.to_vec()))
     }
 
     /// Returns the program that `PATH` leads to. Its own link stays, because that selects a virtual environment.
     pub fn locate_program(&self, name: &RawText, places: &Places) -> Option<RawText> {
         let search = || {
-            let folders = self.variables.get("PATH").map(|path| path.as_encoded_bytes()).unwrap_or_default();
+            let folders = self
+                .variables
+                .get("PATH")
+                .map(|path| path.as_encoded_bytes())
+                .unwrap_or_default();
             let found = search_program(name.as_path(), folders)?;
             let path = fs::canonicalize(found.parent()?).ok()?.join(name.as_path());
-            Some(if places.is_in_state(&path) { "the packages of the run".into() } else { places.shorten(&path) })
+            Some(if places.is_in_state(&path) {
+                "the packages of the run".into()
+            } else {
+                places.shorten(&path)
+            })
         };
-        self.programs.lock().entry(name.clone()).or_insert_with(search).clone()
+        self.programs
+            .lock()
+            .entry(name.clone())
+            .or_insert_with(search)
+            .clone()
     }
 
     /// Returns a hash of the value of a variable that a move of the project keeps; 0 if it is not set.
     pub fn hash_variable(&self, name: &str, places: &Places) -> u64 {
-        let hash = |value: &OsString| hash_value(&places.remove_working_folder(value.as_encoded_bytes()));
+        let hash =
+            |value: &OsString| hash_value(&places.remove_working_folder(value.as_encoded_bytes()));
         if is_lookup_variable(name) {
-            return self.variables.get(name).map(hash).or_else(|| self.functions.get(name).copied()).unwrap_or(0);
+            return self
+                .variables
+                .get(name)
+                .map(hash)
+                .or_else(|| self.functions.get(name).copied())
+                .unwrap_or(0);
         }
         // The variables that Marea sets for the commands do not count.
         std::env::var_os(name).as_ref().map_or(0, hash)
@@ -127,16 +167,22 @@ impl Lookups {
 
     /// Returns the variables by which a program finds modules.
     pub fn list_module_variables(program: &Path) -> &'static [&'static str] {
-        let name = program.file_name().and_then(|name| name.to_str()).unwrap_or_default();
+        let name = program
+            .file_name()
+            .and_then(|name| name.to_str())
+            .unwrap_or_default();
         let name = name.trim_end_matches(|last: char| last.is_ascii_digit() || last == '.');
-        MODULE_VARIABLES.iter().find(|(own, _)| *own == name).map_or(&[], |(_, names)| names)
+        MODULE_VARIABLES
+            .iter()
+            .find(|(own, _)| *own == name)
+            .map_or(&[], |(_, names)| names)
     }
 
     /// Returns the name of a shared library, by which the loader may have looked for it.
     pub fn find_library_name(path: &Path) -> Option<RawText> {
         let name = path.file_name()?.as_encoded_bytes();
-        let is_library =
-            name.starts_with(b"lib") && (name.ends_with(b".so") || memchr::memmem::find(name, b".so.").is_some());
+        let is_library = name.starts_with(b"lib")
+            && (name.ends_with(b".so") || memchr::memmem::find(name, b".so.").is_some());
         is_library.then(|| RawText(name.to_vec()))
     }
 
@@ -145,21 +191,37 @@ impl Lookups {
         let folders = self.variables.get(LIBRARY_VARIABLE)?;
         let search = || {
             let locate = |folder: PathBuf| fs::canonicalize(folder.join(name.as_path())).ok();
-            std::env::split_paths(folders).find_map(locate).map(|path| places.shorten(&path))
+            std::env::split_paths(folders)
+                .find_map(locate)
+                .map(|path| places.shorten(&path))
         };
-        self.libraries.lock().entry(name.clone()).or_insert_with(search).clone()
+        self.libraries
+            .lock()
+            .entry(name.clone())
+            .or_insert_with(search)
+            .clone()
     }
 
     pub fn read_head(&self, program: &Path, stamp: u64) -> ProgramHead {
         let read = || {
             let mut head = vec![];
             // A program that may only be executed has no line that an interpreter could read.
-            let _ = File::open(program).and_then(|file| file.take(HEAD_BYTES).read_to_end(&mut head));
-            let line = head.strip_prefix(b"#!").and_then(|rest| rest.split(|byte| *byte == b'\n').next());
-            let word = line.and_then(|line| line.split(u8::is_ascii_whitespace).find(|word| !word.is_empty()));
+            let _ =
+                File::open(program).and_then(|file| file.take(HEAD_BYTES).read_to_end(&mut head));
+            let line = head
+                .strip_prefix(b"#!")
+                .and_then(|rest| rest.split(|byte| *byte == b'\n').next());
+            let word = line.and_then(|line| {
+                line.split(u8::is_ascii_whitespace)
+                    .find(|word| !word.is_empty())
+            });
             let interpreter = word.map(|word| RawText(word.to_vec()).as_path().to_owned());
             let is_bash = fs::canonicalize(program).is_ok_and(|real| real.ends_with("bash"));
-            ProgramHead { interpreter, is_foreign: head.starts_with(b"\x7fELF\x01"), is_bash }
+            ProgramHead {
+                interpreter,
+                is_foreign: head.starts_with(b"\x7fELF\x01"),
+                is_bash,
+            }
         };
         self.heads.lock().entry(stamp).or_insert_with(read).clone()
     }

@@ -17,15 +17,30 @@ use pieces::{
 };
 
 /// Functions that import the module whose name is their first argument.
-const IMPORT_CALLS: [&str; 4] = ["import_module(", "__import__(", "find_spec(", "import_optional_dependency("];
+const IMPORT_CALLS: [&str; 4] = [
+    "import_module(",
+    "__import__(",
+    "find_spec(",
+    "import_optional_dependency(",
+];
 
 /// Returns the sorted names of the modules and packages in a folder, and of the files `.pth`.
 pub(super) fn list_modules(folder: &Path, entries: &[FolderEntry]) -> Vec<RawText> {
     let is_module = |entry: &&FolderEntry| {
-        [&b".py"[..], b".so", b".pth"].iter().any(|ending| entry.name.ends_with(ending))
-            || (!entry.is_file && folder.join(RawText(entry.name.clone()).as_path()).join("__init__.py").exists())
+        [&b".py"[..], b".so", b".pth"]
+            .iter()
+            .any(|ending| entry.name.ends_with(ending))
+            || (!entry.is_file
+                && folder
+                    .join(RawText(entry.name.clone()).as_path())
+                    .join("__init__.py")
+                    .exists())
     };
-    let mut names: Vec<RawText> = entries.iter().filter(is_module).map(|entry| RawText(entry.name.clone())).collect();
+    let mut names: Vec<RawText> = entries
+        .iter()
+        .filter(is_module)
+        .map(|entry| RawText(entry.name.clone()))
+        .collect();
     names.sort_unstable();
     names
 }
@@ -40,7 +55,8 @@ pub(super) struct ImportedNames {
 }
 
 fn split_words(text: &str) -> impl Iterator<Item = &str> {
-    text.split(|letter: char| !letter.is_alphanumeric() && letter != '_').filter(|word| !word.is_empty())
+    text.split(|letter: char| !letter.is_alphanumeric() && letter != '_')
+        .filter(|word| !word.is_empty())
 }
 
 impl ImportedNames {
@@ -49,32 +65,53 @@ impl ImportedNames {
         let mut names = Self::default();
         for ObservedPath(path, state) in paths {
             let path = path.as_path();
-            if !matches!(state, PathState::Read(_) | PathState::Inspected(_) | PathState::Cached(_)) {
+            if !matches!(
+                state,
+                PathState::Read(_) | PathState::Inspected(_) | PathState::Cached(_)
+            ) {
                 continue;
             }
             let extension = path.extension().unwrap_or_default();
             // A script may have no extension.
             if extension == "py" || (extension.is_empty() && is_python_script(path)) {
-                names.add_source(&String::from_utf8_lossy(&fs::read(path).unwrap_or_default()));
+                names.add_source(&String::from_utf8_lossy(
+                    &fs::read(path).unwrap_or_default(),
+                ));
             }
         }
         names
     }
 
     pub fn add_source(&mut self, source: &str) {
-        let statements =
-            source.split(['\n', ';', ':']).filter(|text| text.contains("import") || text.contains("find_spec"));
-        for statement in statements.map(|statement| statement.trim_start_matches([' ', '\t', '\'', '"'])) {
-            let mut modules: Vec<&str> = match (statement.strip_prefix("import "), statement.strip_prefix("from ")) {
+        let statements = source
+            .split(['\n', ';', ':'])
+            .filter(|text| text.contains("import") || text.contains("find_spec"));
+        for statement in
+            statements.map(|statement| statement.trim_start_matches([' ', '\t', '\'', '"']))
+        {
+            let mut modules: Vec<&str> = match (
+                statement.strip_prefix("import "),
+                statement.strip_prefix("from "),
+            ) {
                 (Some(list), _) => list.split(',').collect(),
                 (_, Some(rest)) => vec![rest],
                 _ => vec![],
             };
-            let arguments = IMPORT_CALLS.iter().filter_map(|call| statement.split_once(call)).map(|(_, rest)| rest);
+            let arguments = IMPORT_CALLS
+                .iter()
+                .filter_map(|call| statement.split_once(call))
+                .map(|(_, rest)| rest);
             modules.extend(arguments.filter_map(|rest| rest.strip_prefix(['"', '\''])));
-            let absolute = modules.iter().filter(|module| !module.trim_start().starts_with('.'));
-            self.top.extend(absolute.filter_map(|module| split_words(module).next()).map(str::to_owned));
-            self.inner.extend(modules.into_iter().flat_map(split_words).map(str::to_owned));
+            let absolute = modules
+                .iter()
+                .filter(|module| !module.trim_start().starts_with('.'));
+            self.top.extend(
+                absolute
+                    .filter_map(|module| split_words(module).next())
+                    .map(str::to_owned),
+            );
+            self.inner
+                .extend(modules.into_iter().flat_map(split_words).map(str::to_owned));
         }
     }
 

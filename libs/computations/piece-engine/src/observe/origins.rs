@@ -74,14 +74,23 @@ impl Version {
     }
 
     fn has_stamp(&self, stamp: u64) -> bool {
-        stamp != 0 && self.file().kind.state().is_some_and(|state| state.stamp & WRITE_BITS == stamp & WRITE_BITS)
+        stamp != 0
+            && self
+                .file()
+                .kind
+                .state()
+                .is_some_and(|state| state.stamp & WRITE_BITS == stamp & WRITE_BITS)
     }
 
     /// Returns true if a file in this state is as the piece has left it.
     fn matches(&self, now: Fingerprint) -> bool {
-        let Some(left) = self.file().kind.state() else { return false };
-        let is_comparable = left.content != 0 && now.content != 0 && now.bytes <= MAX_INSPECTED_BYTES;
-        (left.content != 0 && left.identify() == now.identify()) || (!is_comparable && self.has_stamp(now.stamp))
+        let Some(left) = self.file().kind.state() else {
+            return false;
+        };
+        let is_comparable =
+            left.content != 0 && now.content != 0 && now.bytes <= MAX_INSPECTED_BYTES;
+        (left.content != 0 && left.identify() == now.identify())
+            || (!is_comparable && self.has_stamp(now.stamp))
     }
 }
 
@@ -121,10 +130,27 @@ struct Index {
 
 impl Index {
     /// Adds the files of an origin. The runs must be added one after the other.
-    fn add(&mut self, run: usize, offset: u64, execution: u64, files: &[FileVersion], places: &Places) {
+    fn add(
+        &mut self,
+        run: usize,
+        offset: u64,
+        execution: u64,
+        files: &[FileVersion],
+        places: &Places,
+    ) {
         for (position, file) in files.iter().enumerate() {
-            let place = Place { offset, execution, run: run as u32, position: position as u32, next: None };
-            let key = if file.kind == VersionKind::Wanted { Key::Wanted } else { Key::Path };
+            let place = Place {
+                offset,
+                execution,
+                run: run as u32,
+                position: position as u32,
+                next: None,
+            };
+            let key = if file.kind == VersionKind::Wanted {
+                Key::Wanted
+            } else {
+                Key::Path
+            };
             self.insert(key.hash(&places.normalize(&file.path).0), place);
             if let VersionKind::Output(state) | VersionKind::Scratch(state) = file.kind {
                 self.insert(hash_stamp(state.stamp), place);
@@ -134,18 +160,31 @@ impl Index {
 
     fn insert(&mut self, key: u64, place: Place) {
         let first = self.first.get(&key).copied();
-        match first.map(|at| &mut self.places[at as usize]).filter(|known| known.run == place.run) {
-            Some(known) => *known = Place { next: known.next, ..place },
+        match first
+            .map(|at| &mut self.places[at as usize])
+            .filter(|known| known.run == place.run)
+        {
+            Some(known) => {
+                *known = Place {
+                    next: known.next,
+                    ..place
+                }
+            }
             None => {
                 self.first.insert(key, self.places.len() as u32);
-                self.places.push(Place { next: first, ..place });
+                self.places.push(Place {
+                    next: first,
+                    ..place
+                });
             }
         }
     }
 
     fn list(&self, key: u64) -> impl Iterator<Item = Place> {
         let read = |at: Option<u32>| at.map(|at| self.places[at as usize]);
-        std::iter::successors(read(self.first.get(&key).copied()), move |place| read(place.next))
+        std::iter::successors(read(self.first.get(&key).copied()), move |place| {
+            read(place.next)
+        })
     }
 }
 
@@ -173,15 +212,30 @@ impl Origins {
         let describe = |run: &RunFolder| run.read_description().ok().flatten().unwrap_or_default();
         let own = describe(folder);
         // After a move, the other runs follow the folder only at their next start.
-        let earlier = own.earlier_folder.iter().chain([&own.working_folder]).map(RawText::as_path);
+        let earlier = own
+            .earlier_folder
+            .iter()
+            .chain([&own.working_folder])
+            .map(RawText::as_path);
         let here = std::env::current_dir().unwrap_or_default();
-        let working_folders: Vec<&Path> = earlier.filter(|earlier| !earlier.exists()).chain([&*here]).collect();
-        let folders: Vec<RunFolder> =
-            [folder.clone()].into_iter().chain(folder.list_neighbors(&working_folders)).collect();
+        let working_folders: Vec<&Path> = earlier
+            .filter(|earlier| !earlier.exists())
+            .chain([&*here])
+            .collect();
+        let folders: Vec<RunFolder> = [folder.clone()]
+            .into_iter()
+            .chain(folder.list_neighbors(&working_folders))
+            .collect();
         let mut index = Index::default();
         let open = |(run, folder): (usize, RunFolder)| {
             let log = OriginLog::open(&folder, |offset, head| {
-                index.add(run, offset, identify_execution(head.start, head.kept_changes), &head.files, &places);
+                index.add(
+                    run,
+                    offset,
+                    identify_execution(head.start, head.kept_changes),
+                    &head.files,
+                    &places,
+                );
             });
             let description = describe(&folder);
             FolderRun {
@@ -196,7 +250,12 @@ impl Origins {
         // The own run comes last, because this start adds to it.
         let mut runs: Vec<FolderRun> = folders.into_iter().enumerate().rev().map(open).collect();
         runs.reverse();
-        Self { places, runs, index: index.into(), error: Mutex::default() }
+        Self {
+            places,
+            runs,
+            index: index.into(),
+            error: Mutex::default(),
+        }
     }
 
     pub fn run(&self, run: usize) -> &FolderRun {
@@ -207,40 +266,63 @@ impl Origins {
     fn find_maker(&self, path: &RawText) -> Option<Version> {
         let mut outputs = self.list_versions(path);
         outputs.retain(|version| version.run != OWN_RUN && version.is_output());
-        outputs.iter().all(|version| self.is_listed(version)).then(|| outputs.pop()).flatten()
+        outputs
+            .iter()
+            .all(|version| self.is_listed(version))
+            .then(|| outputs.pop())
+            .flatten()
     }
 
     /// Returns true if a piece has written a path, and its run no longer lists that piece.
     fn is_abandoned(&self, path: &RawText) -> bool {
-        self.list_versions(path).iter().any(|version| version.is_output() && !self.is_listed(version))
+        self.list_versions(path)
+            .iter()
+            .any(|version| version.is_output() && !self.is_listed(version))
     }
 
     fn is_listed(&self, version: &Version) -> bool {
         let run = &self.runs[version.run];
         let read = || {
             let plan = Plan::open(&run.folder).ok()?;
-            let numbers = plan.read_pieces().map(|planned| Some(planned.ok()?.listed.id.to_number()));
+            let numbers = plan
+                .read_pieces()
+                .map(|planned| Some(planned.ok()?.listed.id.to_number()));
             numbers.chain([Some(PieceId::JOIN.to_number())]).collect()
         };
-        run.pieces.get_or_init(read).as_ref().is_none_or(|pieces| pieces.contains(&version.origin.piece))
+        run.pieces
+            .get_or_init(read)
+            .as_ref()
+            .is_none_or(|pieces| pieces.contains(&version.origin.piece))
     }
 
     /// Returns the runs that have written a version, in their order.
     fn list_editors(&self, version: &Version) -> Vec<String> {
         let editors = &version.file().editors;
-        if editors.is_empty() { vec![self.runs[version.run].name.clone()] } else { editors.clone() }
+        if editors.is_empty() {
+            vec![self.runs[version.run].name.clone()]
+        } else {
+            editors.clone()
+        }
     }
 
     /// Returns true if the run of a version comes after another run, among those that write its file.
     fn is_later(&self, version: &Version, run: usize) -> bool {
-        let find = |run: usize| version.file().editors.iter().position(|name| *name == self.runs[run].name);
+        let find = |run: usize| {
+            version
+                .file()
+                .editors
+                .iter()
+                .position(|name| *name == self.runs[run].name)
+        };
         version.run != run && find(run) <= find(version.run)
     }
 
     /// Returns a set of another run.
     fn find_foreign_set(&self, run: usize, id: SetId) -> Option<Arc<PathSet>> {
         let run = &self.runs[run];
-        run.sets.get_or_init(|| PathSets::read(&run.folder).unwrap_or_default()).find(id)
+        run.sets
+            .get_or_init(|| PathSets::read(&run.folder).unwrap_or_default())
+            .find(id)
     }
 
     /// Stores an origin of the own run.
@@ -268,12 +350,18 @@ impl Origins {
     pub fn may_know(&self, path: &RawText, stamp: u64) -> bool {
         let index = self.index.lock();
         !index.first.is_empty()
-            && [self.hash_path(Key::Path, path), hash_stamp(stamp)].iter().any(|key| index.first.contains_key(key))
+            && [self.hash_path(Key::Path, path), hash_stamp(stamp)]
+                .iter()
+                .any(|key| index.first.contains_key(key))
     }
 
     /// Returns which execution has made the own run's latest version of a path.
     fn find_own_execution(&self, path: &RawText) -> Option<u64> {
-        let own = self.index.lock().list(self.hash_path(Key::Path, path)).find(|place| place.run as usize == OWN_RUN);
+        let own = self
+            .index
+            .lock()
+            .list(self.hash_path(Key::Path, path))
+            .find(|place| place.run as usize == OWN_RUN);
         own.map(|place| place.execution)
     }
 
@@ -284,12 +372,22 @@ impl Origins {
         if index.decoded.len() > MAX_DECODED {
             index.decoded.clear();
         }
-        let decode = |Place { run, offset, position, .. }| {
+        let decode = |Place {
+                          run,
+                          offset,
+                          position,
+                          ..
+                      }| {
             let run = run as usize;
             let known = index.decoded.get(&(run, offset)).cloned();
             let origin = known.or_else(|| self.runs[run].log.lock().read(offset).map(Arc::new))?;
             index.decoded.insert((run, offset), Arc::clone(&origin));
-            Some(Version { run, offset, origin, position: position as usize })
+            Some(Version {
+                run,
+                offset,
+                origin,
+                position: position as usize,
+            })
         };
         let mut versions: Vec<Version> = places.into_iter().filter_map(decode).collect();
         versions.sort_by_key(|version| std::cmp::Reverse(version.origin.ended));
@@ -312,7 +410,11 @@ impl Origins {
 
     /// Returns the verb for getting rid of what pieces have written to a file.
     fn advise_removal(&self, path: &RawText) -> &'static str {
-        if self.is_created(path) { "delete" } else { "restore" }
+        if self.is_created(path) {
+            "delete"
+        } else {
+            "restore"
+        }
     }
 
     /// Returns the version that a file is now. Its path may lead there through links.
@@ -321,21 +423,36 @@ impl Origins {
             let resolve = |path: &RawText| std::fs::canonicalize(path.as_path()).ok();
             version.matches(now) && resolve(path) == resolve(&version.file().path)
         };
-        let named = self.list_versions(path).into_iter().find(|version| version.matches(now));
-        named.or_else(|| self.list_by_key(hash_stamp(now.stamp)).into_iter().find(is_same_file))
+        let named = self
+            .list_versions(path)
+            .into_iter()
+            .find(|version| version.matches(now));
+        named.or_else(|| {
+            self.list_by_key(hash_stamp(now.stamp))
+                .into_iter()
+                .find(is_same_file)
+        })
     }
 
     /// Returns the version that a file was when it had this stamp.
     pub fn find_earlier(&self, path: &RawText, stamp: u64) -> Option<Version> {
-        self.list_versions(path).into_iter().find(|version| version.has_stamp(stamp))
+        self.list_versions(path)
+            .into_iter()
+            .find(|version| version.has_stamp(stamp))
     }
 
     /// Returns the removal of a path or of a folder above it, if nothing has written there since.
     fn find_removal(&self, path: &RawText) -> Option<Version> {
-        let latest = path.as_path().ancestors().filter_map(|path| self.list_versions(&path.into()).into_iter().next());
-        let concerns_path = |version: &Version| version.file().kind.state().is_none() || self.is_of(version, path);
+        let latest = path
+            .as_path()
+            .ancestors()
+            .filter_map(|path| self.list_versions(&path.into()).into_iter().next());
+        let concerns_path =
+            |version: &Version| version.file().kind.state().is_none() || self.is_of(version, path);
         // Of equal ones, that of the path itself.
-        let latest = latest.filter(concerns_path).min_by_key(|version| std::cmp::Reverse(version.origin.ended))?;
+        let latest = latest
+            .filter(concerns_path)
+            .min_by_key(|version| std::cmp::Reverse(version.origin.ended))?;
         latest.file().kind.state().is_none().then_some(latest)
     }
 
@@ -346,11 +463,17 @@ impl Origins {
     /// Returns true if a piece has missed a file after this time.
     fn is_wanted(&self, path: &RawText, since: u64) -> bool {
         let marks = |path: &RawText| self.list_by_key(self.hash_path(Key::Wanted, path));
-        [path, &locate_parent(path)].into_iter().flat_map(marks).any(|mark| mark.origin.ended > since)
+        [path, &locate_parent(path)]
+            .into_iter()
+            .flat_map(marks)
+            .any(|mark| mark.origin.ended > since)
     }
 }
 
 /// Returns the folder of a path, as records have it.
 fn locate_parent(path: &RawText) -> RawText {
-    path.as_path().parent().filter(|parent| *parent != "").map_or_else(|| ".".into(), RawText::from)
+    path.as_path()
+        .parent()
+        .filter(|parent| *parent != "")
+        .map_or_else(|| ".".into(), RawText::from)
 }

@@ -49,7 +49,12 @@ const MACHINE_FILES: [&str; 14] = [
     "/var/run/utmp",
 ];
 /// Entries that programs and file managers create by themselves.
-const INCIDENTAL_NAMES: [&[u8]; 4] = [b"__pycache__", b".DS_Store", b".ipynb_checkpoints", OBJECT_FOLDER.as_bytes()];
+const INCIDENTAL_NAMES: [&[u8]; 4] = [
+    b"__pycache__",
+    b".DS_Store",
+    b".ipynb_checkpoints",
+    OBJECT_FOLDER.as_bytes(),
+];
 const TEMPORARY_FOLDERS: [&str; 3] = ["/tmp", "/var/tmp", "/dev/shm"];
 /// Variables that name caches.
 const CACHE_VARIABLES: [&str; 3] = ["XDG_CACHE_HOME", "MPLCONFIGDIR", "PYTHONPYCACHEPREFIX"];
@@ -99,7 +104,11 @@ pub(super) struct Places {
 /// Returns the rest of a path after a folder. Both are without `.` and double slashes, so their bytes can be compared.
 fn strip_folder<'p>(path: &'p Path, folder: &Path) -> Option<&'p [u8]> {
     let folder = folder.as_os_str().as_encoded_bytes();
-    match path.as_os_str().as_encoded_bytes().strip_prefix(folder.strip_suffix(b"/").unwrap_or(folder))? {
+    match path
+        .as_os_str()
+        .as_encoded_bytes()
+        .strip_prefix(folder.strip_suffix(b"/").unwrap_or(folder))?
+    {
         [] => Some(&[]),
         rest => rest.strip_prefix(b"/"),
     }
@@ -107,7 +116,8 @@ fn strip_folder<'p>(path: &'p Path, folder: &Path) -> Option<&'p [u8]> {
 
 /// Returns true for an entry of a folder that says nothing about its content, such as the backup of an editor.
 pub(super) fn is_incidental_entry(name: &[u8]) -> bool {
-    let is_swap_file = name.starts_with(b".") && (name.ends_with(b".swp") || name.ends_with(b".swo"));
+    let is_swap_file =
+        name.starts_with(b".") && (name.ends_with(b".swp") || name.ends_with(b".swo"));
     INCIDENTAL_NAMES.contains(&name)
         || name.starts_with(b".nfs")
         || name.ends_with(b"~")
@@ -127,26 +137,40 @@ pub(super) fn is_named_log(path: &RawText) -> bool {
 
 /// Returns the source of a file with Python's bytecode, unless that belongs to an installed package.
 pub(super) fn locate_source(bytecode: &Path) -> Option<PathBuf> {
-    let folder = bytecode.parent().filter(|folder| folder.ends_with("__pycache__"))?;
-    let (module, _) = bytecode.file_name()?.to_str()?.strip_suffix(".pyc")?.split_once('.')?;
-    let is_installed = memchr::memmem::find(folder.as_os_str().as_encoded_bytes(), b"/lib/python").is_some();
+    let folder = bytecode
+        .parent()
+        .filter(|folder| folder.ends_with("__pycache__"))?;
+    let (module, _) = bytecode
+        .file_name()?
+        .to_str()?
+        .strip_suffix(".pyc")?
+        .split_once('.')?;
+    let is_installed =
+        memchr::memmem::find(folder.as_os_str().as_encoded_bytes(), b"/lib/python").is_some();
     (!is_installed).then(|| folder.with_file_name(format!("{module}.py")))
 }
 
 /// Returns true if a folder is marked as a cache. Some tools also mark virtual environments, to keep them out of backups.
 pub(super) fn has_cache_tag(folder: &Path) -> bool {
     let mut beginning = [0; CACHE_SIGNATURE.len()];
-    let read = fs::File::open(folder.join(CACHE_TAG)).and_then(|mut file| file.read_exact(&mut beginning));
+    let read =
+        fs::File::open(folder.join(CACHE_TAG)).and_then(|mut file| file.read_exact(&mut beginning));
     read.is_ok() && beginning == *CACHE_SIGNATURE && !folder.join("pyvenv.cfg").exists()
 }
 
 /// Returns true if a path of records is in a hidden folder.
 pub(super) fn is_in_hidden_folder(path: &RawText) -> bool {
-    path.0.split(|byte| *byte == b'/').rev().skip(1).any(|name| name.starts_with(b".") && name != b"..")
+    path.0
+        .split(|byte| *byte == b'/')
+        .rev()
+        .skip(1)
+        .any(|name| name.starts_with(b".") && name != b"..")
 }
 
 fn is_cache_name(name: &[u8]) -> bool {
-    let ends_with = |end: &[u8]| name.len() >= end.len() && name[name.len() - end.len()..].eq_ignore_ascii_case(end);
+    let ends_with = |end: &[u8]| {
+        name.len() >= end.len() && name[name.len() - end.len()..].eq_ignore_ascii_case(end)
+    };
     ends_with(b"cache") || ends_with(b"caches") || ends_with(b"cache__")
 }
 
@@ -158,10 +182,15 @@ fn is_system(path: &[u8]) -> bool {
         // Debian has them in a folder such as `x86_64-linux-gnu`, next to the packages of some languages.
         let is_architecture = memchr::memmem::find(first, b"-linux-").is_some();
         let is_package = second.is_some_and(|name| name.starts_with(b"perl") || name == b"ruby");
-        (is_architecture && !is_package) || (second.is_none() && memchr::memmem::find(first, b".so").is_some())
+        (is_architecture && !is_package)
+            || (second.is_none() && memchr::memmem::find(first, b".so").is_some())
     };
-    LIBRARY_FOLDERS.iter().any(|folder| path.strip_prefix(folder.as_bytes()).is_some_and(is_library))
-        || SYSTEM_DATA.iter().any(|start| path.starts_with(start.as_bytes()))
+    LIBRARY_FOLDERS
+        .iter()
+        .any(|folder| path.strip_prefix(folder.as_bytes()).is_some_and(is_library))
+        || SYSTEM_DATA
+            .iter()
+            .any(|start| path.starts_with(start.as_bytes()))
 }
 
 impl Places {
@@ -174,11 +203,21 @@ impl Places {
         let state = remove_dots(surroundings.folder.locate_state());
         Self {
             logical: find_logical_folder(),
-            state: [fs::canonicalize(&state).unwrap_or_else(|_| state.clone()), state],
+            state: [
+                fs::canonicalize(&state).unwrap_or_else(|_| state.clone()),
+                state,
+            ],
             home: (surroundings.read_variable)("HOME").map(|home| remove_dots(home.as_ref())),
             previous: read_folder("OLDPWD").filter(|folder| !folder.starts_with(&here)),
-            caches: CACHE_VARIABLES.into_iter().filter_map(read_folder).collect(),
-            temporary: TEMPORARY_FOLDERS.into_iter().map(PathBuf::from).chain(read_folder("TMPDIR")).collect(),
+            caches: CACHE_VARIABLES
+                .into_iter()
+                .filter_map(read_folder)
+                .collect(),
+            temporary: TEMPORARY_FOLDERS
+                .into_iter()
+                .map(PathBuf::from)
+                .chain(read_folder("TMPDIR"))
+                .collect(),
             ignored: parse_ignored(&surroundings.start.ignored),
             own: surroundings.own.clone(),
             here,
@@ -190,7 +229,8 @@ impl Places {
     }
 
     fn strip_working_folder<'p>(&self, path: &'p Path) -> Option<&'p [u8]> {
-        self.list_working_folders().find_map(|folder| strip_folder(path, folder))
+        self.list_working_folders()
+            .find_map(|folder| strip_folder(path, folder))
     }
 
     /// Returns the absolute form of a path from the working folder.
@@ -211,8 +251,11 @@ impl Places {
 
     /// Returns the same for a path that was named from the working folder, even if it leaves that.
     pub fn shorten_relative(&self, path: &Path) -> RawText {
-        let shared =
-            self.here.ancestors().enumerate().find_map(|(steps, folder)| Some((steps, strip_folder(path, folder)?)));
+        let shared = self
+            .here
+            .ancestors()
+            .enumerate()
+            .find_map(|(steps, folder)| Some((steps, strip_folder(path, folder)?)));
         match shared {
             Some((steps @ 1.., [])) => RawText(vec![".."; steps].join("/").into_bytes()),
             Some((steps @ 1.., rest)) => RawText([&b"../".repeat(steps), rest].concat()),
@@ -236,14 +279,20 @@ impl Places {
     /// Returns true for a path of records that is a folder with a `CACHEDIR.TAG`, or is in one.
     fn is_in_tagged_cache(&self, path: &RawText) -> bool {
         let absolute = self.locate(path.as_path());
-        absolute.ancestors().take_while(|folder| !self.contains_working_folder(folder)).any(has_cache_tag)
+        absolute
+            .ancestors()
+            .take_while(|folder| !self.contains_working_folder(folder))
+            .any(has_cache_tag)
     }
 
     /// Returns true for a cache that is hardly made from the input of the piece that happened to write it: compiled code,
     /// a tagged one, or one that many projects share.
     pub fn is_tool_cache(&self, path: &RawText) -> bool {
         !self.is_in_working_folder(path)
-            || path.as_path().parent().is_some_and(|folder| folder.ends_with("__pycache__"))
+            || path
+                .as_path()
+                .parent()
+                .is_some_and(|folder| folder.ends_with("__pycache__"))
             || self.is_in_tagged_cache(path)
     }
 
@@ -257,7 +306,9 @@ impl Places {
 
     /// Returns true for the working folder and those above it, which a move renames.
     pub fn contains_working_folder(&self, folder: &Path) -> bool {
-        self.list_working_folders().chain(&self.state).any(|own| strip_folder(own, folder).is_some())
+        self.list_working_folders()
+            .chain(&self.state)
+            .any(|own| strip_folder(own, folder).is_some())
     }
 
     /// Returns true for an absolute path that is not the project's. A run in `/`, where many containers start, does not
@@ -268,15 +319,28 @@ impl Places {
 
     /// Returns an absolute path without the folders that it shares with the project. Their names say nothing about it.
     pub fn strip_common_folders<'p>(&self, path: &'p Path) -> &'p [u8] {
-        let below = || self.here.ancestors().find_map(|folder| strip_folder(path, folder));
-        self.strip_working_folder(path).or_else(below).unwrap_or(path.as_os_str().as_encoded_bytes())
+        let below = || {
+            self.here
+                .ancestors()
+                .find_map(|folder| strip_folder(path, folder))
+        };
+        self.strip_working_folder(path)
+            .or_else(below)
+            .unwrap_or(path.as_os_str().as_encoded_bytes())
     }
 
     /// Returns true for a path in a hidden folder of the home folder, where version managers install programs.
     pub fn is_tool_of_home(&self, path: &Path) -> bool {
-        let Some(rest) = self.home.as_ref().and_then(|home| strip_folder(path, home)) else { return false };
-        let is_own = [&b".config/"[..], b".local/bin/"].iter().any(|folder| rest.starts_with(folder));
-        rest.starts_with(b".") && rest.contains(&b'/') && !is_own && self.strip_common_folders(path).len() >= rest.len()
+        let Some(rest) = self.home.as_ref().and_then(|home| strip_folder(path, home)) else {
+            return false;
+        };
+        let is_own = [&b".config/"[..], b".local/bin/"]
+            .iter()
+            .any(|folder| rest.starts_with(folder));
+        rest.starts_with(b".")
+            && rest.contains(&b'/')
+            && !is_own
+            && self.strip_common_folders(path).len() >= rest.len()
     }
 
     /// Returns true for the folder in `OLDPWD`, which bash looks at when it starts.
@@ -285,7 +349,9 @@ impl Places {
     }
 
     pub fn is_in_state(&self, path: &Path) -> bool {
-        self.state.iter().any(|state| strip_folder(path, state).is_some())
+        self.state
+            .iter()
+            .any(|state| strip_folder(path, state).is_some())
     }
 
     /// Returns the kind of the file with this absolute path.
@@ -294,11 +360,15 @@ impl Places {
         let rest = self.strip_common_folders(path);
         let names = || rest.split(|byte| *byte == b'/');
         let is_foreign = self.is_foreign(path);
-        let is_machine = is_foreign && MACHINE_FILES.iter().any(|start| bytes.starts_with(start.as_bytes()));
+        let is_machine = is_foreign
+            && MACHINE_FILES
+                .iter()
+                .any(|start| bytes.starts_with(start.as_bytes()));
         // Other programs keep compiled code next to Python's bytecode, and it may be made from any file.
         let is_compiled = || {
             let name = names().next_back().unwrap_or_default();
-            names().rev().nth(1) == Some(b"__pycache__") && memchr::memmem::find(name, b".pyc").is_none()
+            names().rev().nth(1) == Some(b"__pycache__")
+                && memchr::memmem::find(name, b".pyc").is_none()
         };
         let is_incidental = names().any(|name| INCIDENTAL_NAMES.contains(&name)) && !is_compiled();
         if is_machine || self.is_in_state(path) || is_incidental {
@@ -307,7 +377,10 @@ impl Places {
             PathClass::System
         } else if names().rev().skip(1).any(is_cache_name)
             || (rest.ends_with(b".cache") && path.is_dir())
-            || self.caches.iter().any(|cache| strip_folder(path, cache).is_some() && !self.here.starts_with(cache))
+            || self
+                .caches
+                .iter()
+                .any(|cache| strip_folder(path, cache).is_some() && !self.here.starts_with(cache))
         {
             PathClass::Cache
         } else {
@@ -325,10 +398,19 @@ impl Places {
     pub fn find_scratch(&self, path: &Path, is_created: impl Fn(&Path) -> bool) -> Option<Scratch> {
         let is_inside = self.strip_working_folder(path).is_some();
         let classify = |folder: &PathBuf| {
-            let top = folder.join(path.strip_prefix(folder).ok()?.iter().next().unwrap_or_default());
+            let top = folder.join(
+                path.strip_prefix(folder)
+                    .ok()?
+                    .iter()
+                    .next()
+                    .unwrap_or_default(),
+            );
             // A project and its neighbors may be in a temporary folder, too.
             let has_project = self.here.starts_with(folder);
-            let is_common = has_project || TEMPORARY_FOLDERS.iter().any(|common| folder == Path::new(common));
+            let is_common = has_project
+                || TEMPORARY_FOLDERS
+                    .iter()
+                    .any(|common| folder == Path::new(common));
             match top == path || is_created(&top) {
                 _ if has_project && is_inside => None,
                 true => Some(Scratch::Temporary),
@@ -336,7 +418,10 @@ impl Places {
             }
         };
         let is_setting = |home: &PathBuf| {
-            let first = path.strip_prefix(home).ok().and_then(|rest| rest.iter().next());
+            let first = path
+                .strip_prefix(home)
+                .ok()
+                .and_then(|rest| rest.iter().next());
             first.is_some_and(|name| {
                 name.as_encoded_bytes().starts_with(b".") && !self.here.starts_with(home.join(name))
             })
@@ -353,7 +438,11 @@ impl Places {
     /// Returns true for a path of records that is below such a folder, and not in the working folder.
     pub fn is_in_temporary_folder(&self, path: &RawText) -> bool {
         let absolute = self.locate(path.as_path());
-        !self.is_in_working_folder(path) && self.temporary.iter().any(|folder| absolute.starts_with(folder))
+        !self.is_in_working_folder(path)
+            && self
+                .temporary
+                .iter()
+                .any(|folder| absolute.starts_with(folder))
     }
 
     /// Returns true if `--ignore` matches a path, which may start in the working folder.
@@ -369,13 +458,21 @@ impl Places {
         let absolute = self.locate(path);
         let relative = self.shorten_relative(&absolute);
         // A name alone must not match the folders above the project.
-        let is_match =
-            |pattern: &PathPattern| pattern.matches(if pattern.is_absolute() { &absolute } else { relative.as_path() });
+        let is_match = |pattern: &PathPattern| {
+            pattern.matches(if pattern.is_absolute() {
+                &absolute
+            } else {
+                relative.as_path()
+            })
+        };
         patterns.iter().any(is_match)
     }
 }
 
 /// Parses the values of `--ignore`.
 pub(super) fn parse_ignored(texts: &[RawText]) -> Vec<PathPattern> {
-    texts.iter().filter_map(|text| PathPattern::parse(&text.0, true)).collect()
+    texts
+        .iter()
+        .filter_map(|text| PathPattern::parse(&text.0, true))
+        .collect()
 }

@@ -44,14 +44,24 @@ impl Races {
         }
         let key = hash_quickly(path);
         let older = self.users[1].remove(&key);
-        let users = self.users[0].entry(key).or_insert_with(|| older.unwrap_or_default());
+        let users = self.users[0]
+            .entry(key)
+            .or_insert_with(|| older.unwrap_or_default());
         let mut has_collided = false;
-        for other in users.iter().rev().take_while(|(other, _)| other.ended > period.began) {
-            for [(_, writer), (reader, read)] in [[*other, (period, used)], [(period, used), *other]] {
+        for other in users
+            .iter()
+            .rev()
+            .take_while(|(other, _)| other.ended > period.began)
+        {
+            for [(_, writer), (reader, read)] in
+                [[*other, (period, used)], [(period, used), *other]]
+            {
                 let collides = writer.overwrites && read.reads;
                 has_collided |= collides;
                 if collides && !read.updates {
-                    self.losers.entry(reader.piece).or_insert_with(|| path.clone());
+                    self.losers
+                        .entry(reader.piece)
+                        .or_insert_with(|| path.clone());
                 }
             }
         }

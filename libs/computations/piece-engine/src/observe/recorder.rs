@@ -92,7 +92,11 @@ impl<'f> Recorder<'f> {
     pub fn record(
         &mut self,
         piece: &RecordedPiece<'_>,
-        PieceTrace { opening, mut own, call }: PieceTrace,
+        PieceTrace {
+            opening,
+            mut own,
+            call,
+        }: PieceTrace,
     ) -> Observation {
         let files = self.files;
         let program = || {
@@ -103,20 +107,42 @@ impl<'f> Recorder<'f> {
         let number = files.count_piece();
         if let Some(opening) = opening {
             self.end_process();
-            let ReadUses { mut paths, sets, blind_spot, .. } =
-                self.read_trace(piece, opening, TraceOwner::Opening, number);
+            let ReadUses {
+                mut paths,
+                sets,
+                blind_spot,
+                ..
+            } = self.read_trace(piece, opening, TraceOwner::Opening, number);
             paths.extend(program());
-            self.kept.insert(KeptFiles::new(files, paths, blind_spot)).add_sets(files, &sets);
+            self.kept
+                .insert(KeptFiles::new(files, paths, blind_spot))
+                .add_sets(files, &sets);
         }
-        let owner = if self.kept.is_some() { TraceOwner::Resident } else { TraceOwner::Command };
+        let owner = if self.kept.is_some() {
+            TraceOwner::Resident
+        } else {
+            TraceOwner::Command
+        };
         let (companions, unclaimed) = self.separate_writes(piece, &mut own);
-        let ReadUses { mut paths, mut sets, mut blind_spot, written, .. } = self.read_trace(piece, own, owner, number);
+        let ReadUses {
+            mut paths,
+            mut sets,
+            mut blind_spot,
+            written,
+            ..
+        } = self.read_trace(piece, own, owner, number);
         let sought_output = self.find_sought_output(piece, &written);
         self.turn_into_logs(&mut paths, &unclaimed);
         let mut inherited = None;
         match &mut self.kept {
             Some(kept) => {
-                kept.add_piece(files, &piece.listed.piece, &companions, &mut paths, &mut blind_spot);
+                kept.add_piece(
+                    files,
+                    &piece.listed.piece,
+                    &companions,
+                    &mut paths,
+                    &mut blind_spot,
+                );
                 kept.add_sets(files, &std::mem::take(&mut sets));
                 inherited = kept.share(files, &list_shared_files(&call, &files.places));
             }
@@ -136,44 +162,75 @@ impl<'f> Recorder<'f> {
                 format!("Marea cannot observe all that the command does, because {reason}; for that part, it follows only the files that the command names")
             });
         }
-        let mut observation = Observation { blind_spot, sought_output, ..files.share_paths(paths, number) };
-        observation.sets.extend(sets.into_iter().map(|(id, _)| id).chain(inherited));
+        let mut observation = Observation {
+            blind_spot,
+            sought_output,
+            ..files.share_paths(paths, number)
+        };
+        observation
+            .sets
+            .extend(sets.into_iter().map(|(id, _)| id).chain(inherited));
         observation
     }
 
     /// Returns an output that the piece would have found in a second pass. One that the command does not name comes first.
-    fn find_sought_output(&self, piece: &RecordedPiece<'_>, written: &[WrittenFile]) -> Option<RawText> {
+    fn find_sought_output(
+        &self,
+        piece: &RecordedPiece<'_>,
+        written: &[WrittenFile],
+    ) -> Option<RawText> {
         let is_sought = |file: &&WrittenFile| {
             file.is_sought
                 && matches!(file.kind, VersionKind::Output(_))
                 && self.files.places.is_in_working_folder(&file.path)
         };
         let is_named = |file: &&WrittenFile| piece.named.iter().any(|seen| seen.path == file.path);
-        written.iter().filter(is_sought).min_by_key(is_named).map(|file| file.path.clone())
+        written
+            .iter()
+            .filter(is_sought)
+            .min_by_key(is_named)
+            .map(|file| file.path.clone())
     }
 
     /// Leaves the files that companions have written to them, and takes those of this piece. Also returns the files to
     /// which no values lead.
-    fn separate_writes(&mut self, piece: &RecordedPiece<'_>, trace: &mut Trace) -> (Companions, HashSet<RawText>) {
+    fn separate_writes(
+        &mut self,
+        piece: &RecordedPiece<'_>,
+        trace: &mut Trace,
+    ) -> (Companions, HashSet<RawText>) {
         let places = &self.files.places;
         let mut companions = Companions::default();
         let mut unclaimed = HashSet::new();
         if !piece.companions.is_empty() {
             let all = piece.companions.iter().chain([&piece.listed]);
-            companions = Companions::new(all.map(|listed| ValueTexts::new(&listed.piece, places)).collect());
+            companions = Companions::new(
+                all.map(|listed| ValueTexts::new(&listed.piece, places))
+                    .collect(),
+            );
             trace.files.retain(|used| {
-                let Some(path) = used.writer.map(|_| places.shorten(&used.path)) else { return true };
+                let Some(path) = used.writer.map(|_| places.shorten(&used.path)) else {
+                    return true;
+                };
                 let writer = companions.find_writer(&path.0);
                 unclaimed.extend(writer.is_none().then_some(path));
-                let Some(other) = writer.and_then(|position| piece.companions.get(position)) else { return true };
-                self.deferred.entry(other.id).or_default().push(used.clone());
+                let Some(other) = writer.and_then(|position| piece.companions.get(position)) else {
+                    return true;
+                };
+                self.deferred
+                    .entry(other.id)
+                    .or_default()
+                    .push(used.clone());
                 false
             });
         }
         if let Some(files) = self.deferred.remove(&piece.listed.id) {
             let later = std::mem::take(&mut trace.files);
             trace.files = files;
-            trace.extend(Trace { files: later, ..Trace::default() });
+            trace.extend(Trace {
+                files: later,
+                ..Trace::default()
+            });
         }
         (companions, unclaimed)
     }
@@ -182,7 +239,9 @@ impl<'f> Recorder<'f> {
     fn turn_into_logs(&self, paths: &mut [ObservedPath], unclaimed: &HashSet<RawText>) {
         for ObservedPath(path, state) in paths.iter_mut().filter(|_| !unclaimed.is_empty()) {
             let absolute = self.files.places.locate(path.as_path());
-            if matches!(state, PathState::Output(_)) && unclaimed.contains(&self.files.places.shorten(&absolute)) {
+            if matches!(state, PathState::Output(_))
+                && unclaimed.contains(&self.files.places.shorten(&absolute))
+            {
                 *state = PathState::Log;
                 self.files.writes.lock().note_log(path, false);
                 self.files.add_note("unclaimed output", || {
@@ -192,20 +251,36 @@ impl<'f> Recorder<'f> {
         }
     }
 
-    fn read_trace(&mut self, piece: &RecordedPiece<'_>, trace: Trace, owner: TraceOwner, number: u32) -> ReadUses {
+    fn read_trace(
+        &mut self,
+        piece: &RecordedPiece<'_>,
+        trace: Trace,
+        owner: TraceOwner,
+        number: u32,
+    ) -> ReadUses {
         if trace.files.is_empty() && trace.folders.is_empty() {
             return ReadUses::new(trace.blind_spot);
         }
         let files = self.files;
         self.listed.add(trace.folders);
-        let named: HashSet<PathBuf> = piece.named.iter().map(|seen| files.places.locate(seen.path.as_path())).collect();
-        let above = piece.named.iter().map(|seen| seen.path.as_path()).filter(|path| path.starts_with(".."));
+        let named: HashSet<PathBuf> = piece
+            .named
+            .iter()
+            .map(|seen| files.places.locate(seen.path.as_path()))
+            .collect();
+        let above = piece
+            .named
+            .iter()
+            .map(|seen| seen.path.as_path())
+            .filter(|path| path.starts_with(".."));
         let named_above: Vec<PathBuf> = above.map(|path| files.places.locate(path)).collect();
         let find_patterns = |folder: &RawText| select_patterns(&(piece.list_patterns)(), folder);
         let texts = LazyCell::new(|| ValueTexts::new(&piece.listed.piece, &files.places));
         let has_value = &|path: &RawText| texts.find_form(&path.0).is_some();
         let variables = match owner {
-            TraceOwner::Command | TraceOwner::Opening => files.list_command_variables(piece.own_command),
+            TraceOwner::Command | TraceOwner::Opening => {
+                files.list_command_variables(piece.own_command)
+            }
             TraceOwner::Resident => Default::default(),
         };
         let mut found = UseReader {
@@ -235,7 +310,10 @@ impl<'f> Recorder<'f> {
         let mut writes = files.writes.lock();
         found.paths.iter().for_each(|path| writes.note_path(path));
         if owner != TraceOwner::Command {
-            found.writable.drain(..).for_each(|(path, stat)| _ = self.writable.entry(path).or_insert(stat));
+            found
+                .writable
+                .drain(..)
+                .for_each(|(path, stat)| _ = self.writable.entry(path).or_insert(stat));
         }
         found
     }
@@ -249,8 +327,16 @@ impl<'f> Recorder<'f> {
         let began = piece.began.max(self.ended);
         let mut races = self.files.races.lock();
         self.ended = read_clock();
-        let period = Period { piece: piece.listed.id, began, ended: self.ended };
-        for (path, used) in found.shared.drain(..).filter(|(path, _)| !self.files.is_ignored(path.as_path())) {
+        let period = Period {
+            piece: piece.listed.id,
+            began,
+            ended: self.ended,
+        };
+        for (path, used) in found
+            .shared
+            .drain(..)
+            .filter(|(path, _)| !self.files.is_ignored(path.as_path()))
+        {
             if races.add(&path, period, used) {
                 self.files.add_note("race", || {
                     format!("warning: simultaneous pieces have overwritten and read {path}, so their results may be mixed up; give each piece a file of its own, or use --workers 1, and start again")
@@ -269,8 +355,18 @@ impl<'f> Recorder<'f> {
         number: u32,
     ) {
         let files = self.files;
-        let RecordedPiece { read_earlier, has_failed, .. } = *piece;
-        let execution = Execution { piece: piece.listed.id, has_failed, read_earlier, has_value, known: &self.known };
+        let RecordedPiece {
+            read_earlier,
+            has_failed,
+            ..
+        } = *piece;
+        let execution = Execution {
+            piece: piece.listed.id,
+            has_failed,
+            read_earlier,
+            has_value,
+            known: &self.known,
+        };
         files.read_carriers(&execution, found);
         for (path, state, source) in found.bytecode.drain(..) {
             files.add_bytecode(&execution, &path, state, source);
@@ -280,17 +376,22 @@ impl<'f> Recorder<'f> {
             files.add_origin(
                 &execution,
                 found,
-                kept.map(|kept| kept.select(files, &piece.listed.piece)).unwrap_or_default(),
+                kept.map(|kept| kept.select(files, &piece.listed.piece))
+                    .unwrap_or_default(),
                 number,
             );
         }
         // The next start warns as long as such a file is outdated.
         for (path, order) in std::mem::take(&mut found.continued) {
-            let state = files.states.read_path(path.as_path()).map_or(PathState::Tainted, PathState::Outdated);
+            let state = files
+                .states
+                .read_path(path.as_path())
+                .map_or(PathState::Tainted, PathState::Outdated);
             found.add(order, ObservedPath(path, state));
         }
         if owner != TraceOwner::Command {
-            self.known.extend(found.paths.iter().map(|path| hash_quickly(&path.0)));
+            self.known
+                .extend(found.paths.iter().map(|path| hash_quickly(&path.0)));
         }
     }
 
@@ -315,10 +416,15 @@ fn select_patterns(patterns: &[RawText], folder: &RawText) -> Vec<RawText> {
             return vec![];
         }
         let mut own = path.iter().map(|part| part.as_encoded_bytes());
-        let leads_here = folder
-            .iter()
-            .all(|name| own.next().is_some_and(|part| pieces::pattern::matches_part(part, name.as_encoded_bytes())));
-        parts.extend(own.next().filter(|_| leads_here).map(|part| RawText(part.to_vec())));
+        let leads_here = folder.iter().all(|name| {
+            own.next()
+                .is_some_and(|part| pieces::pattern::matches_part(part, name.as_encoded_bytes()))
+        });
+        parts.extend(
+            own.next()
+                .filter(|_| leads_here)
+                .map(|part| RawText(part.to_vec())),
+        );
     }
     parts
 }

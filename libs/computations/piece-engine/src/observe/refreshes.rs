@@ -29,15 +29,24 @@ impl Refreshes {
 
     /// Returns true if only pieces have changed a file between two of its stamps.
     pub fn leads_to(&self, path: &RawText, earlier: u64, now: u64) -> bool {
-        let Some(successors) = self.0.get(path) else { return false };
-        let later = std::iter::successors(successors.get(&(earlier & WRITE_BITS)), |stamp| successors.get(stamp));
-        later.take(successors.len()).any(|stamp| *stamp == now & WRITE_BITS)
+        let Some(successors) = self.0.get(path) else {
+            return false;
+        };
+        let later = std::iter::successors(successors.get(&(earlier & WRITE_BITS)), |stamp| {
+            successors.get(stamp)
+        });
+        later
+            .take(successors.len())
+            .any(|stamp| *stamp == now & WRITE_BITS)
     }
 
     /// Lets each version lead straight to the present one, and forgets those that somebody else has changed since.
     pub fn settle(&mut self) {
         self.0.retain(|path, successors| {
-            let Some(now) = read_stat(path.as_path()).map(|stat| stamp_file(stat) & WRITE_BITS) else { return false };
+            let Some(now) = read_stat(path.as_path()).map(|stat| stamp_file(stat) & WRITE_BITS)
+            else {
+                return false;
+            };
 
             let mut predecessors: BTreeMap<u64, Vec<u64>> = BTreeMap::new();
             for (replaced, left) in std::mem::take(successors) {

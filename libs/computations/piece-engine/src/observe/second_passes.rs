@@ -17,9 +17,16 @@ impl SecondPasses {
         self.count += 1;
 
         let extension = path.as_path().extension();
-        let is_new = self.examples.iter().all(|(known, _)| known.as_path().extension() != extension);
+        let is_new = self
+            .examples
+            .iter()
+            .all(|(known, _)| known.as_path().extension() != extension);
         if is_new && self.examples.len() < MAX_NAMED_FILES {
-            let writer = if piece.0.is_empty() { String::new() } else { format!(" (piece `{}`)", piece.label()) };
+            let writer = if piece.0.is_empty() {
+                String::new()
+            } else {
+                format!(" (piece `{}`)", piece.label())
+            };
             self.examples.push((path.clone(), writer));
         }
     }
@@ -29,7 +36,12 @@ impl SecondPasses {
             return None;
         }
 
-        let files = format_examples(self.examples.iter().map(|(path, writer)| format!("{path}{writer}")), self.count);
+        let files = format_examples(
+            self.examples
+                .iter()
+                .map(|(path, writer)| format!("{path}{writer}")),
+            self.count,
+        );
         Some(format!(
             "reused pieces had looked for files before they wrote them: {files}; that matters only if their \
              program needs a second pass, as LaTeX does: then use --again"

@@ -27,16 +27,30 @@ pub(super) fn read_stat(path: &Path) -> Option<FileStat> {
 
 /// Returns the state of a file of the system without reading it. An update changes its size or its time.
 pub(super) fn describe_system_file(stat: FileStat) -> Fingerprint {
-    Fingerprint { modified: stat.modified.0 as u64, bytes: stat.bytes, ..Fingerprint::default() }
+    Fingerprint {
+        modified: stat.modified.0 as u64,
+        bytes: stat.bytes,
+        ..Fingerprint::default()
+    }
 }
 
 impl StateReader {
     /// Returns the fingerprint of a file that is compared by content up to `limit` bytes. `known` is an earlier one.
-    pub fn read(&self, path: &Path, stat: FileStat, known: Option<Fingerprint>, limit: u64) -> Fingerprint {
+    pub fn read(
+        &self,
+        path: &Path,
+        stat: FileStat,
+        known: Option<Fingerprint>,
+        limit: u64,
+    ) -> Fingerprint {
         let stamp = stamp_file(stat);
         // Other pieces must not get a fingerprint that has only the attributes.
-        let is_private = |known: &Fingerprint| known.bytes < MIN_SHARED_BYTES || *known == describe_attributes(stat);
-        if let Some(known) = known.filter(|known| known.stamp == stamp && !known.is_recent && is_private(known)) {
+        let is_private = |known: &Fingerprint| {
+            known.bytes < MIN_SHARED_BYTES || *known == describe_attributes(stat)
+        };
+        if let Some(known) =
+            known.filter(|known| known.stamp == stamp && !known.is_recent && is_private(known))
+        {
             return known;
         }
         let key = xxh3_64_with_seed(&stamp.to_le_bytes(), u64::from(stat.bytes > limit));

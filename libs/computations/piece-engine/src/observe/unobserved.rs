@@ -35,38 +35,66 @@ pub(crate) struct UnobservedResults {
 impl UnobservedResults {
     pub fn add(&mut self, record: &Record) {
         self.count += 1;
-        let period = self.periods.entry(record.start).or_insert((record.start * 1_000, record.start * 1_000));
+        let period = self
+            .periods
+            .entry(record.start)
+            .or_insert((record.start * 1_000, record.start * 1_000));
         period.1 = period.1.max(record.ended);
-        self.followed.extend(record.seen.iter().map(|seen| seen.path.as_path().to_owned()));
+        self.followed.extend(
+            record
+                .seen
+                .iter()
+                .map(|seen| seen.path.as_path().to_owned()),
+        );
     }
 
     /// Returns the note. `is_followed` knows the other files that a change of would repeat pieces, or that do not matter.
-    pub fn describe(&self, own: &OwnOutputs, is_followed: impl Fn(&Path) -> bool) -> Option<String> {
+    pub fn describe(
+        &self,
+        own: &OwnOutputs,
+        is_followed: impl Fn(&Path) -> bool,
+    ) -> Option<String> {
         let (oldest, _) = *self.periods.values().next()?;
         let is_wanted = |entry: &walkdir::DirEntry| {
             let path = remove_dots(entry.path());
             let name = entry.file_name().as_encoded_bytes();
-            let is_own = entry.file_type().is_dir() && (name.starts_with(b".") || own.holds_results(entry.path()));
+            let is_own = entry.file_type().is_dir()
+                && (name.starts_with(b".") || own.holds_results(entry.path()));
             entry.depth() == 0
-                || !(is_own || is_incidental_entry(name) || self.followed.contains(&path) || is_followed(&path))
+                || !(is_own
+                    || is_incidental_entry(name)
+                    || self.followed.contains(&path)
+                    || is_followed(&path))
         };
         let has_changed = |entry: &walkdir::DirEntry| {
-            let Some(about) = entry.metadata().ok().filter(|about| about.is_file() && !own.is_redirected(about)) else {
+            let Some(about) = entry
+                .metadata()
+                .ok()
+                .filter(|about| about.is_file() && !own.is_redirected(about))
+            else {
                 return false;
             };
             // Not the time of the last write, which `mv` and `cp -p` keep.
             let time = read_change_time((&about).into());
             // The pieces have probably written it themselves.
-            let is_within = |(began, ended): &(u64, u64)| (began.saturating_sub(CLOCK_TICK)..=*ended).contains(&time);
+            let is_within = |(began, ended): &(u64, u64)| {
+                (began.saturating_sub(CLOCK_TICK)..=*ended).contains(&time)
+            };
             time > oldest && !self.periods.values().any(is_within)
         };
-        let entries =
-            WalkDir::new(".").sort_by_file_name().into_iter().filter_entry(is_wanted).flatten().take(MAX_ENTRIES);
-        let show = |entry: walkdir::DirEntry| RawText::from(&*remove_dots(entry.path())).to_string();
+        let entries = WalkDir::new(".")
+            .sort_by_file_name()
+            .into_iter()
+            .filter_entry(is_wanted)
+            .flatten()
+            .take(MAX_ENTRIES);
+        let show =
+            |entry: walkdir::DirEntry| RawText::from(&*remove_dots(entry.path())).to_string();
         let changed: Vec<String> = entries.filter(has_changed).map(show).collect();
         let results = format_count(self.count, "reused result");
-        let opening =
-            format!("for {results}, Marea has not observed all files, and follows those that the command names");
+        let opening = format!(
+            "for {results}, Marea has not observed all files, and follows those that the command names"
+        );
         if changed.is_empty() {
             return Some(opening);
         }

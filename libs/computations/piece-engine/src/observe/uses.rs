@@ -40,7 +40,12 @@ use crate::follow::{
     is_executable,
 };
 
-const WRITES: [Access; 4] = [Access::Write, Access::Append, Access::MakeFolder, Access::Remove];
+const WRITES: [Access; 4] = [
+    Access::Write,
+    Access::Append,
+    Access::MakeFolder,
+    Access::Remove,
+];
 /// Maximum number of interpreters that are scripts themselves, as in Linux.
 const MAX_INTERPRETERS: usize = 4;
 
@@ -111,20 +116,31 @@ struct Neighbors<'t> {
 impl<'t> Neighbors<'t> {
     fn new(uses: &'t [FileUse]) -> Self {
         let mut parents = HashSet::new();
-        for used in uses.iter().filter(|used| used.found.is_some() || used.has_any(&WRITES)) {
+        for used in uses
+            .iter()
+            .filter(|used| used.found.is_some() || used.has_any(&WRITES))
+        {
             let path = used.path.as_os_str().as_encoded_bytes();
             memchr::memrchr_iter(b'/', path).all(|end| parents.insert(&path[..end]));
         }
-        let select =
-            |is_wanted: fn(&FileUse) -> bool| uses.iter().filter(move |used| is_wanted(used)).map(|used| &*used.path);
-        let is_relative_folder =
-            |used: &FileUse| used.is_relative && used.found.is_some_and(|stat| stat.kind == FileKind::Folder);
+        let select = |is_wanted: fn(&FileUse) -> bool| {
+            uses.iter()
+                .filter(move |used| is_wanted(used))
+                .map(|used| &*used.path)
+        };
+        let is_relative_folder = |used: &FileUse| {
+            used.is_relative && used.found.is_some_and(|stat| stat.kind == FileKind::Folder)
+        };
         Self {
             parents,
             relative_folders: select(is_relative_folder).collect(),
-            created_folders: select(|used| used.before.is_none() && used.has_any(&[Access::MakeFolder])).collect(),
+            created_folders: select(|used| {
+                used.before.is_none() && used.has_any(&[Access::MakeFolder])
+            })
+            .collect(),
             sources: select(|used| {
-                used.has_any(&[Access::Read]) && used.path.extension().is_some_and(|own| own == "py")
+                used.has_any(&[Access::Read])
+                    && used.path.extension().is_some_and(|own| own == "py")
             })
             .collect(),
             compiled: select(|used| {
@@ -136,7 +152,11 @@ impl<'t> Neighbors<'t> {
                 .iter()
                 .filter(|used| used.writer.is_some() && used.has_any(&[Access::Remove]))
                 .filter_map(|used| {
-                    let file = used.path.as_os_str().as_encoded_bytes().strip_suffix(LOCK_ENDING)?;
+                    let file = used
+                        .path
+                        .as_os_str()
+                        .as_encoded_bytes()
+                        .strip_suffix(LOCK_ENDING)?;
                     Some((file, **used.last_read.as_ref()?))
                 })
                 .collect(),
@@ -145,7 +165,9 @@ impl<'t> Neighbors<'t> {
                 .filter(|used| used.has_any(&[Access::Remove]))
                 .filter_map(|used| Some((used.before?.inode, used.before?)))
                 .collect(),
-            written: select(|used| used.has_any(&WRITES)).map(|path| (path, read_stat(path))).collect(),
+            written: select(|used| used.has_any(&WRITES))
+                .map(|path| (path, read_stat(path)))
+                .collect(),
         }
     }
 
@@ -160,15 +182,29 @@ impl UseReader<'_, '_> {
         self.add_variables(variables);
 
         let mut neighbors = Neighbors::new(uses);
-        neighbors.relative_folders.extend(self.named_above.iter().map(PathBuf::as_path));
-        let listed = uses.iter().filter(|used| used.has_any(&[Access::List, Access::Expand]));
+        neighbors
+            .relative_folders
+            .extend(self.named_above.iter().map(PathBuf::as_path));
+        let listed = uses
+            .iter()
+            .filter(|used| used.has_any(&[Access::List, Access::Expand]));
         let listed: HashSet<&OsStr> = listed.map(|used| used.path.as_os_str()).collect();
         let is_surveyed = |used: &FileUse| {
-            let is_listed = || used.path.parent().is_some_and(|folder| listed.contains(folder.as_os_str()));
-            used.has_only(Access::Stat) && used.found.is_some_and(|stat| stat.kind == FileKind::File) && is_listed()
+            let is_listed = || {
+                used.path
+                    .parent()
+                    .is_some_and(|folder| listed.contains(folder.as_os_str()))
+            };
+            used.has_only(Access::Stat)
+                && used.found.is_some_and(|stat| stat.kind == FileKind::File)
+                && is_listed()
         };
-        let is_survey =
-            !listed.is_empty() && uses.iter().filter(|used| is_surveyed(used)).nth(MAX_SURVEYED_FILES).is_some();
+        let is_survey = !listed.is_empty()
+            && uses
+                .iter()
+                .filter(|used| is_surveyed(used))
+                .nth(MAX_SURVEYED_FILES)
+                .is_some();
         for used in uses {
             self.order = used.order;
             self.is_surveyed = is_survey && is_surveyed(used);
@@ -184,7 +220,11 @@ impl UseReader<'_, '_> {
         } else {
             TimeChecks::new(uses, &self.files.places)
         };
-        ReadUses { own_paths: self.found.paths.len(), time_checks, ..self.found }
+        ReadUses {
+            own_paths: self.found.paths.len(),
+            time_checks,
+            ..self.found
+        }
     }
 
     fn add(&mut self, path: RawText, state: PathState) {
@@ -192,40 +232,68 @@ impl UseReader<'_, '_> {
     }
 
     fn add_variables(&mut self, variables: &[NamedVariable]) {
-        variables.iter().for_each(|variable| self.found.add(self.order, variable.to_observed()));
+        variables
+            .iter()
+            .for_each(|variable| self.found.add(self.order, variable.to_observed()));
     }
 
     /// Adds the search in `PATH` that an access begins, and what a program needs without a call of its own.
     fn read_lookups(&mut self, used: &FileUse) {
-        let ObservedFiles { lookups, places, .. } = self.files;
+        let ObservedFiles {
+            lookups, places, ..
+        } = self.files;
         let may_search =
-            used.has_any(&[Access::Run, Access::Stat, Access::Probe, Access::ProbeRun]) && !used.has_any(&WRITES);
-        if let Some(name) = lookups.find_searched_name(&used.path).filter(|_| may_search) {
+            used.has_any(&[Access::Run, Access::Stat, Access::Probe, Access::ProbeRun])
+                && !used.has_any(&WRITES);
+        if let Some(name) = lookups
+            .find_searched_name(&used.path)
+            .filter(|_| may_search)
+        {
             let program = lookups.locate_program(&name, places);
             self.add(name, PathState::Program(program));
         }
         let is_loaded = used.has_any(&[Access::Read]) && !used.has_any(&WRITES);
-        if let Some(name) = is_loaded.then(|| Lookups::find_library_name(&used.path)).flatten() {
+        if let Some(name) = is_loaded
+            .then(|| Lookups::find_library_name(&used.path))
+            .flatten()
+        {
             let library = lookups.locate_library(&name, places);
             self.add(name, PathState::Library(library));
         }
         let mut variables: Vec<&str> = vec![];
-        let mut next = used.found.filter(|_| used.has_any(&[Access::Run])).map(|stat| (used.path.clone(), stat));
+        let mut next = used
+            .found
+            .filter(|_| used.has_any(&[Access::Run]))
+            .map(|stat| (used.path.clone(), stat));
         for _ in 0..=MAX_INTERPRETERS {
-            let Some((program, stat)) = next.take().filter(|(_, stat)| stat.kind == FileKind::File) else { break };
+            let Some((program, stat)) = next.take().filter(|(_, stat)| stat.kind == FileKind::File)
+            else {
+                break;
+            };
             variables.extend(Lookups::list_module_variables(&program));
             let head = lookups.read_head(&program, stamp_file(stat));
             variables.extend(lookups.list_functions().filter(|_| head.is_bash));
             if head.is_foreign {
-                self.found.blind_spot = Some(format!("it runs `{}`, a 32-bit program", places.shorten(&program)));
+                self.found.blind_spot = Some(format!(
+                    "it runs `{}`, a 32-bit program",
+                    places.shorten(&program)
+                ));
             }
-            let Some(interpreter) = head.interpreter.map(|path| places.locate(&path)) else { break };
+            let Some(interpreter) = head.interpreter.map(|path| places.locate(&path)) else {
+                break;
+            };
             let stat = read_stat(&interpreter);
-            self.read_use(&FileUse::new(interpreter.clone(), Access::Run, stat), &Neighbors::new(&[]));
+            self.read_use(
+                &FileUse::new(interpreter.clone(), Access::Run, stat),
+                &Neighbors::new(&[]),
+            );
             next = stat.map(|stat| (interpreter, stat));
         }
         for name in variables {
-            self.add(name.into(), PathState::Variable(lookups.hash_variable(name, places)));
+            self.add(
+                name.into(),
+                PathState::Variable(lookups.hash_variable(name, places)),
+            );
         }
     }
 
@@ -236,7 +304,11 @@ impl UseReader<'_, '_> {
             return;
         }
 
-        let mut class = if is_named { PathClass::Plain } else { places.classify(&used.path) };
+        let mut class = if is_named {
+            PathClass::Plain
+        } else {
+            places.classify(&used.path)
+        };
         self.cache_use = None;
         if !is_named && matches!(class, PathClass::Plain | PathClass::Cache) {
             self.cache_use = self.caches.classify(used, places);
@@ -245,42 +317,79 @@ impl UseReader<'_, '_> {
             class = PathClass::Cache;
         }
 
-        let is_relative =
-            used.is_relative || neighbors.relative_folders.iter().any(|folder| used.path.starts_with(folder));
-        let name = || if is_relative { places.shorten_relative(&used.path) } else { places.shorten(&used.path) };
+        let is_relative = used.is_relative
+            || neighbors
+                .relative_folders
+                .iter()
+                .any(|folder| used.path.starts_with(folder));
+        let name = || {
+            if is_relative {
+                places.shorten_relative(&used.path)
+            } else {
+                places.shorten(&used.path)
+            }
+        };
         if class == PathClass::Plain && !self.is_surveyed {
             self.read_links(used, is_relative);
         }
         match (class, neighbors.written.get(&*used.path)) {
             (PathClass::Incidental, after) => self.read_bytecode(used, after.copied(), neighbors),
             (PathClass::System, _) => {
-                let read =
-                    used.found.filter(|stat| stat.kind == FileKind::File && used.has_any(&[Access::Read, Access::Run]));
-                read.into_iter().for_each(|stat| self.add(name(), PathState::System(describe_system_file(stat))));
+                let read = used.found.filter(|stat| {
+                    stat.kind == FileKind::File && used.has_any(&[Access::Read, Access::Run])
+                });
+                read.into_iter().for_each(|stat| {
+                    self.add(name(), PathState::System(describe_system_file(stat)))
+                });
             }
-            (_, Some(after)) if has_written(used, *after) => self.read_write(used, name(), *after, class, neighbors),
+            (_, Some(after)) if has_written(used, *after) => {
+                self.read_write(used, name(), *after, class, neighbors)
+            }
             (_, Some(after)) if used.has_any(&[Access::AppendOrRead]) => {
                 self.files.writes.lock().note_entry(&name());
-                self.read_input(&FileUse::new(used.path.clone(), Access::Read, *after), name(), class, neighbors);
+                self.read_input(
+                    &FileUse::new(used.path.clone(), Access::Read, *after),
+                    name(),
+                    class,
+                    neighbors,
+                );
             }
             (_, Some(_))
-                if !used.has_any(&[Access::Read, Access::Run, Access::List, Access::Expand, Access::Search]) => {}
+                if !used.has_any(&[
+                    Access::Read,
+                    Access::Run,
+                    Access::List,
+                    Access::Expand,
+                    Access::Search,
+                ]) => {}
             _ => self.read_input(used, name(), class, neighbors),
         }
     }
 
-    fn read_input(&mut self, used: &FileUse, name: RawText, class: PathClass, neighbors: &Neighbors<'_>) {
+    fn read_input(
+        &mut self,
+        used: &FileUse,
+        name: RawText,
+        class: PathClass,
+        neighbors: &Neighbors<'_>,
+    ) {
         let places = &self.files.places;
         if used.has_any(&[Access::ReadLink]) && !places.contains_working_folder(&used.path) {
-            hash_link(&used.path).into_iter().for_each(|target| self.add(name.clone(), PathState::Link(target)));
+            hash_link(&used.path)
+                .into_iter()
+                .for_each(|target| self.add(name.clone(), PathState::Link(target)));
         }
         match used.found {
             None if class == PathClass::Cache
                 || used.has_any(&[Access::ReadLink])
                 || neighbors.has_children(&used.path) => {}
-            None if used.has_any(&[Access::List]) && used.path.is_dir() => self.read_folder(used, name, neighbors),
+            None if used.has_any(&[Access::List]) && used.path.is_dir() => {
+                self.read_folder(used, name, neighbors)
+            }
             None => self.add(name, PathState::Missing),
-            Some(stat) if stat.kind == FileKind::File => self.read_file(used, name, stat, class, neighbors),
+            Some(stat) if stat.kind == FileKind::File => {
+                self.read_file(used, name, stat, class, neighbors)
+            }
             Some(stat) if stat.kind == FileKind::Folder && class != PathClass::Cache => {
                 self.read_folder(used, name, neighbors)
             }
@@ -294,14 +403,31 @@ impl UseReader<'_, '_> {
         if used.has_any(&[Access::Search]) {
             let modules = self.folders.find_names(&used.path, &name, true);
             // Other code may make the same calls as an import, but hardly for a folder with modules.
-            let is_empty = self.files.sets.lock().find(modules).is_some_and(|set| set.paths.is_empty());
+            let is_empty = self
+                .files
+                .sets
+                .lock()
+                .find(modules)
+                .is_some_and(|set| set.paths.is_empty());
             is_listed |= is_empty && name.0 != b"." && !name.0.ends_with(b"-packages");
             self.add(name.clone(), PathState::Searched(modules));
         }
-        if (is_listed || used.has_any(&[Access::Expand])) && !places.is_temporary_folder(&used.path) {
+        if (is_listed || used.has_any(&[Access::Expand])) && !places.is_temporary_folder(&used.path)
+        {
             let names = self.folders.find_names(&used.path, &name, false);
-            let patterns = if is_listed { vec![] } else { (self.find_patterns)(&name) };
-            self.add(name, PathState::Listed(Listing { names, start: self.files.start.time, patterns }));
+            let patterns = if is_listed {
+                vec![]
+            } else {
+                (self.find_patterns)(&name)
+            };
+            self.add(
+                name,
+                PathState::Listed(Listing {
+                    names,
+                    start: self.files.start.time,
+                    patterns,
+                }),
+            );
         } else if !neighbors.has_children(&used.path)
             && !places.contains_working_folder(&used.path)
             && !used.has_any(&[Access::Search, Access::MakeFolder])
@@ -313,7 +439,8 @@ impl UseReader<'_, '_> {
     /// Adds the links on the way to a path, unless they lead to the working folder, which a move renames.
     fn read_links(&mut self, used: &FileUse, is_relative: bool) {
         let ObservedFiles { places, links, .. } = self.files;
-        let follows = used.found.is_some() && !used.has_any(&WRITES) && !used.has_only(Access::ReadLink);
+        let follows =
+            used.found.is_some() && !used.has_any(&WRITES) && !used.has_only(Access::ReadLink);
         let found: Links = match used.path.parent() {
             Some(folder) if !follows => links.recall_links(folder),
             _ => links.list_links(&used.path),
@@ -324,7 +451,11 @@ impl UseReader<'_, '_> {
                 && !places.contains_working_folder(link)
             {
                 self.add(
-                    if is_relative { places.shorten_relative(link) } else { places.shorten(link) },
+                    if is_relative {
+                        places.shorten_relative(link)
+                    } else {
+                        places.shorten(link)
+                    },
                     PathState::Link(*target),
                 );
             }
@@ -353,44 +484,82 @@ impl UseReader<'_, '_> {
 
         // Python only inspects a source whose bytecode is current.
         let is_imported = || {
-            used.path.extension().is_some_and(|extension| extension == "py")
-                && used.path.file_prefix().is_some_and(|module| neighbors.compiled.contains(module))
+            used.path
+                .extension()
+                .is_some_and(|extension| extension == "py")
+                && used
+                    .path
+                    .file_prefix()
+                    .is_some_and(|module| neighbors.compiled.contains(module))
         };
         if class == PathClass::Plain
             && (is_read || is_imported())
-            && let Some(variables) = self.files.list_script_variables(&used.path, stat, used.has_any(&[Access::Run]))
+            && let Some(variables) =
+                self.files
+                    .list_script_variables(&used.path, stat, used.has_any(&[Access::Run]))
         {
             self.add_variables(&variables);
         }
 
-        if self.is_surveyed && class == PathClass::Plain && !self.files.places.own.may_be_redirected(stat.inode) {
+        if self.is_surveyed
+            && class == PathClass::Plain
+            && !self.files.places.own.may_be_redirected(stat.inode)
+        {
             return self.add(name, PathState::Inspected(describe_attributes(stat)));
         }
         let about = fs::metadata(&used.path).ok();
         let now = about.as_ref().map(FileStat::from);
-        let is_own = about.as_ref().is_some_and(|about| self.files.places.own.is_redirected(about));
-        if is_own || (stat.bytes == 0 && used.has_any(&[Access::Lock, Access::Write]) && is_lock(used, stat)) {
+        let is_own = about
+            .as_ref()
+            .is_some_and(|about| self.files.places.own.is_redirected(about));
+        if is_own
+            || (stat.bytes == 0
+                && used.has_any(&[Access::Lock, Access::Write])
+                && is_lock(used, stat))
+        {
             return;
         }
         let state = match now.filter(|now| now.has_same_content(stat)) {
             // The piece has written it under another name, through a link.
-            None if now.is_some() && neighbors.written.values().any(|written| *written == now) => return,
+            None if now.is_some() && neighbors.written.values().any(|written| *written == now) => {
+                return;
+            }
             None if class == PathClass::Cache && now.is_none() => return,
             // The next start knows whether a piece has changed it.
-            None if self.cache_use.is_some() => return self.add(name, PathState::Cached(describe_stamp(stat))),
-            None => PathState::Disturbed,
-            Some(now) if class == PathClass::Cache => {
-                PathState::Cached(self.files.states.read(&used.path, now, None, MAX_COMPARED_BYTES))
+            None if self.cache_use.is_some() => {
+                return self.add(name, PathState::Cached(describe_stamp(stat)));
             }
-            Some(now) if is_read => PathState::Read(self.files.states.read(&used.path, now, None, MAX_COMPARED_BYTES)),
-            Some(now) => PathState::Inspected(self.files.states.read(&used.path, now, None, MAX_INSPECTED_BYTES)),
+            None => PathState::Disturbed,
+            Some(now) if class == PathClass::Cache => PathState::Cached(self.files.states.read(
+                &used.path,
+                now,
+                None,
+                MAX_COMPARED_BYTES,
+            )),
+            Some(now) if is_read => PathState::Read(self.files.states.read(
+                &used.path,
+                now,
+                None,
+                MAX_COMPARED_BYTES,
+            )),
+            Some(now) => PathState::Inspected(self.files.states.read(
+                &used.path,
+                now,
+                None,
+                MAX_INSPECTED_BYTES,
+            )),
         };
-        self.found.writable.extend(used.writer.map(|_| (name.clone(), stat)));
+        self.found
+            .writable
+            .extend(used.writer.map(|_| (name.clone(), stat)));
         match state.fingerprint() {
             Some(now) => self.add_carrier(used, &name, class, Some(now)),
             None => {
-                let shared =
-                    SharedUse { overwrites: false, reads: is_read && class == PathClass::Plain, updates: false };
+                let shared = SharedUse {
+                    overwrites: false,
+                    reads: is_read && class == PathClass::Plain,
+                    updates: false,
+                };
                 self.found.shared.push((name.clone(), shared));
 
                 // Another piece may have refreshed it. Then the stamp shows which version this one has read.
@@ -406,5 +575,9 @@ impl UseReader<'_, '_> {
 
 /// Returns a fingerprint without the content, which only recognizes the unchanged file.
 fn describe_stamp(stat: FileStat) -> Fingerprint {
-    Fingerprint { bytes: stat.bytes, stamp: stamp_file(stat), ..Fingerprint::default() }
+    Fingerprint {
+        bytes: stat.bytes,
+        stamp: stamp_file(stat),
+        ..Fingerprint::default()
+    }
 }

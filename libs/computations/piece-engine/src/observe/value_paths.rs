@@ -32,17 +32,32 @@ pub(super) struct PathForm {
 
 impl ValueTexts {
     pub fn new(piece: &Piece, places: &Places) -> Self {
-        Self::from_values(piece, |path| if path.is_absolute() { places.shorten(path) } else { path.into() })
+        Self::from_values(piece, |path| {
+            if path.is_absolute() {
+                places.shorten(path)
+            } else {
+                path.into()
+            }
+        })
     }
 
     pub fn from_values(piece: &Piece, shorten: impl Fn(&std::path::Path) -> RawText) -> Self {
         let list_forms = |text: RawText| {
             let path = shorten(&remove_dots(text.as_path()));
             let parts = [path.as_path().file_name(), path.as_path().file_stem()];
-            let [name, stem] = parts.map(|part| part.unwrap_or_default().as_encoded_bytes().to_vec());
+            let [name, stem] =
+                parts.map(|part| part.unwrap_or_default().as_encoded_bytes().to_vec());
             [path.0, name, stem]
         };
-        Self(piece.0.iter().flat_map(list_texts).take(piece.0.len() + MAX_JSON_TEXTS).flat_map(list_forms).collect())
+        Self(
+            piece
+                .0
+                .iter()
+                .flat_map(list_texts)
+                .take(piece.0.len() + MAX_JSON_TEXTS)
+                .flat_map(list_forms)
+                .collect(),
+        )
     }
 
     pub fn list(&self) -> impl Iterator<Item = &[u8]> {
@@ -55,19 +70,32 @@ impl ValueTexts {
 
     /// Finds the texts in a path, the longest first, and each at its last place.
     pub fn find_form(&self, path: &[u8]) -> Option<PathForm> {
-        let is_installed = INSTALLED_FOLDERS.iter().any(|folder| memchr::memmem::find(path, folder).is_some());
+        let is_installed = INSTALLED_FOLDERS
+            .iter()
+            .any(|folder| memchr::memmem::find(path, folder).is_some());
         // Once it is imported, any later piece may use a module without a look at its file.
         let is_module = path.ends_with(b".py") || path.ends_with(b".so");
-        let mut order: Vec<usize> = (0..self.0.len()).filter(|position| !self.0[*position].is_empty()).collect();
+        let mut order: Vec<usize> = (0..self.0.len())
+            .filter(|position| !self.0[*position].is_empty())
+            .collect();
         order.sort_by_key(|position| std::cmp::Reverse(self.0[*position].len()));
         let mut places: Vec<(usize, usize, usize)> = vec![];
         for position in order {
             let text = &self.0[position];
-            let is_free = |begin: &usize| places.iter().all(|(from, to, _)| begin + text.len() <= *from || begin >= to);
+            let is_free = |begin: &usize| {
+                places
+                    .iter()
+                    .all(|(from, to, _)| begin + text.len() <= *from || begin >= to)
+            };
             // A number may have zeros in front.
             let is_number = text.iter().all(u8::is_ascii_digit);
             let widen = |begin: usize| {
-                begin - path[..begin].iter().rev().take_while(|byte| is_number && **byte == b'0').count()
+                begin
+                    - path[..begin]
+                        .iter()
+                        .rev()
+                        .take_while(|byte| is_number && **byte == b'0')
+                        .count()
             };
             let is_word = |begin: &usize| {
                 let is_whole = *begin == 0 && (!is_module || text.len() == path.len());
@@ -75,20 +103,35 @@ impl ValueTexts {
                     && (is_whole || !(is_installed || is_module))
             };
             let is_new_value = places.iter().all(|(.., other)| other / 3 != position / 3);
-            let found =
-                memchr::memmem::rfind_iter(path, text).find(|begin| is_new_value && is_word(begin) && is_free(begin));
+            let found = memchr::memmem::rfind_iter(path, text)
+                .find(|begin| is_new_value && is_word(begin) && is_free(begin));
             places.extend(found.map(|begin| (widen(begin), begin + text.len(), position)));
         }
         places.sort_unstable();
-        let mut form = PathForm { shape: vec![], slots: vec![] };
+        let mut form = PathForm {
+            shape: vec![],
+            slots: vec![],
+        };
         let mut copied = 0;
         for (begin, end, text) in places {
-            form.shape.extend([&hide_shards(&path[copied..begin])[..], b"\0", &text.to_le_bytes()].concat());
+            form.shape.extend(
+                [
+                    &hide_shards(&path[copied..begin])[..],
+                    b"\0",
+                    &text.to_le_bytes(),
+                ]
+                .concat(),
+            );
             copied = end;
-            let is_name =
-                matches!(path[..begin].last(), None | Some(b'/')) && matches!(path.get(end), None | Some(b'/' | b'.'));
-            let is_number = path[begin..end].iter().all(|byte| byte.is_ascii_digit() || *byte == b'.');
-            form.slots.push(Slot { text, is_certain: (is_name && !is_number) || (begin, end) == (0, path.len()) });
+            let is_name = matches!(path[..begin].last(), None | Some(b'/'))
+                && matches!(path.get(end), None | Some(b'/' | b'.'));
+            let is_number = path[begin..end]
+                .iter()
+                .all(|byte| byte.is_ascii_digit() || *byte == b'.');
+            form.slots.push(Slot {
+                text,
+                is_certain: (is_name && !is_number) || (begin, end) == (0, path.len()),
+            });
         }
         (!form.slots.is_empty()).then_some(form)
     }
@@ -96,7 +139,10 @@ impl ValueTexts {
 
 /// Leaves out the names of folders such as `17` and `3f`, over which many files of one kind are spread.
 fn hide_shards(text: &[u8]) -> Vec<u8> {
-    let is_shard = |part: &&[u8]| part.strip_suffix(b"/").is_some_and(|name| name.iter().all(u8::is_ascii_hexdigit));
+    let is_shard = |part: &&[u8]| {
+        part.strip_suffix(b"/")
+            .is_some_and(|name| name.iter().all(u8::is_ascii_hexdigit))
+    };
     text.split_inclusive(|byte| *byte == b'/')
         .flat_map(|part| if is_shard(&part) { b"/" } else { part })
         .copied()

@@ -66,8 +66,17 @@ pub(crate) struct NamedVariable {
 
 impl NamedVariable {
     fn new(name: &str, hash: u64, evidence: Evidence) -> Self {
-        let recorded_name = if hash == 0 { hide_name(name) } else { name.into() };
-        Self { name: name.to_owned(), hash, is_certain: evidence == Evidence::Certain, recorded_name }
+        let recorded_name = if hash == 0 {
+            hide_name(name)
+        } else {
+            name.into()
+        };
+        Self {
+            name: name.to_owned(),
+            hash,
+            is_certain: evidence == Evidence::Certain,
+            recorded_name,
+        }
     }
 
     pub(super) fn to_observed(&self) -> ObservedPath {
@@ -77,7 +86,9 @@ impl NamedVariable {
 
 /// Returns the form in which records have the name of a variable that is not set. Such a word may be a password.
 pub(super) fn hide_name(name: &str) -> RawText {
-    format!("{HIDDEN_MARK}{:x}", hash_value(&name)).as_str().into()
+    format!("{HIDDEN_MARK}{:x}", hash_value(&name))
+        .as_str()
+        .into()
 }
 
 /// Returns true for a result of [`hide_name`].
@@ -119,18 +130,25 @@ impl VariableMemory {
 impl ObservedFiles {
     /// Returns true for a variable that is never recorded.
     fn is_exempt(&self, name: &str) -> bool {
-        name.starts_with(OWN_PREFIX) || SHELL_VARIABLES.contains(&name) || self.variables.rules.exempt.contains(name)
+        name.starts_with(OWN_PREFIX)
+            || SHELL_VARIABLES.contains(&name)
+            || self.variables.rules.exempt.contains(name)
     }
 
     /// Returns true if a change of a variable that a script names repeats its pieces at this start.
     pub(crate) fn follows_variable(&self, name: &str) -> bool {
-        !self.is_exempt(name) && !self.variables.rules.secrets.contains(name) && !self.is_ignored(Path::new(name))
+        !self.is_exempt(name)
+            && !self.variables.rules.secrets.contains(name)
+            && !self.is_ignored(Path::new(name))
     }
 
     /// Notes files that a command runs or loads, from the working folder. They are scripts whatever their names.
     pub(crate) fn add_scripts<'p>(&self, paths: impl Iterator<Item = &'p Path>) {
         for path in paths.filter(|path| !has_script_name(path)) {
-            self.variables.scripts.write().insert(self.places.locate(path));
+            self.variables
+                .scripts
+                .write()
+                .insert(self.places.locate(path));
         }
     }
 
@@ -158,14 +176,23 @@ impl ObservedFiles {
 
         let now = self.lookups.hash_variable(&name, &self.places);
         // Without the command line of the run, a variable may be one of its secrets, or be set only for that command.
-        let is_unknown = (hash == SECRET && self.start.settings.is_none()) || (now == 0 && self.skips_unset_variables);
-        if now == hash || !(is_lookup_variable(&name) || (self.follows_variable(&name) && !is_unknown)) {
+        let is_unknown = (hash == SECRET && self.start.settings.is_none())
+            || (now == 0 && self.skips_unset_variables);
+        if now == hash
+            || !(is_lookup_variable(&name) || (self.follows_variable(&name) && !is_unknown))
+        {
             return None;
         }
 
         let cause = match shell_functions::name_function(&name) {
-            Some(function) => Cause { kind: CauseKind::Function, path: function.into() },
-            None => Cause { kind: CauseKind::Variable, path: name.as_str().into() },
+            Some(function) => Cause {
+                kind: CauseKind::Function,
+                path: function.into(),
+            },
+            None => Cause {
+                kind: CauseKind::Variable,
+                path: name.as_str().into(),
+            },
         };
         Some((cause, now))
     }
@@ -192,7 +219,12 @@ impl ObservedFiles {
     }
 
     /// Returns the variables in a file with this absolute path, if it is one of the user's scripts.
-    pub(super) fn list_script_variables(&self, path: &Path, stat: FileStat, is_run: bool) -> Option<VariableList> {
+    pub(super) fn list_script_variables(
+        &self,
+        path: &Path,
+        stat: FileStat,
+        is_run: bool,
+    ) -> Option<VariableList> {
         if stat.kind != FileKind::File || has_installed_path(path, &self.places) {
             return None;
         }
@@ -218,12 +250,16 @@ impl ObservedFiles {
     }
 
     /// Returns the variables in the scripts among some paths from the working folder.
-    pub(crate) fn list_file_variables<'p>(&self, paths: impl Iterator<Item = &'p Path>) -> BTreeSet<NamedVariable> {
+    pub(crate) fn list_file_variables<'p>(
+        &self,
+        paths: impl Iterator<Item = &'p Path>,
+    ) -> BTreeSet<NamedVariable> {
         let mut variables = BTreeSet::new();
         for path in paths.map(|path| self.places.locate(path)) {
             if (self.is_known_script(&path) || path.extension().is_none())
                 && self.places.classify(&path) == PathClass::Plain
-                && let Some(found) = read_stat(&path).and_then(|stat| self.list_script_variables(&path, stat, false))
+                && let Some(found) =
+                    read_stat(&path).and_then(|stat| self.list_script_variables(&path, stat, false))
             {
                 variables.extend(found.iter().cloned());
             }
@@ -232,7 +268,10 @@ impl ObservedFiles {
     }
 
     /// Returns the variables in the scripts that a piece has read. Earlier versions have not recorded them.
-    pub(crate) fn list_observed_variables(&self, observation: &Observation) -> BTreeSet<NamedVariable> {
+    pub(crate) fn list_observed_variables(
+        &self,
+        observation: &Observation,
+    ) -> BTreeSet<NamedVariable> {
         let mut variables = self.list_file_variables(select_read(&observation.paths));
         for id in &observation.sets {
             variables.extend(self.list_set_variables(*id).iter().cloned());
@@ -246,12 +285,16 @@ impl ObservedFiles {
         let mut pending = vec![];
         let mut next = Some(id);
         while let Some(id) = next.filter(|id| !known.contains_key(id)) {
-            let Some(set) = self.sets.lock().find(id) else { break };
+            let Some(set) = self.sets.lock().find(id) else {
+                break;
+            };
             next = set.parent;
             pending.push((id, set));
         }
 
-        let mut inherited = next.and_then(|id| known.get(&id).cloned()).unwrap_or_default();
+        let mut inherited = next
+            .and_then(|id| known.get(&id).cloned())
+            .unwrap_or_default();
         for (id, set) in pending.into_iter().rev() {
             let mut variables = self.list_file_variables(select_read(&set.paths));
             if !variables.is_empty() {
@@ -274,9 +317,14 @@ impl ObservedFiles {
                 *known = evidence.max(*known);
             }
 
-            let is_called =
-                |name: &str| list_words(name.as_bytes()).all(|part| list_words(text).any(|word| word == part));
-            pending.extend(uncalled.extract_if(.., |(name, _)| is_called(name)).map(|(_, text)| &text[..]));
+            let is_called = |name: &str| {
+                list_words(name.as_bytes()).all(|part| list_words(text).any(|word| word == part))
+            };
+            pending.extend(
+                uncalled
+                    .extract_if(.., |(name, _)| is_called(name))
+                    .map(|(_, text)| &text[..]),
+            );
         }
         names
     }
@@ -284,13 +332,19 @@ impl ObservedFiles {
     fn read_values(&self, names: BTreeMap<&str, Evidence>) -> VariableList {
         let mut variables = vec![];
         for (name, evidence) in names.into_iter().filter(|(name, _)| !self.is_exempt(name)) {
-            let is_secret = self.variables.rules.secrets.contains(name) && !is_lookup_variable(name);
-            let hash = if is_secret { SECRET } else { self.lookups.hash_variable(name, &self.places) };
+            let is_secret =
+                self.variables.rules.secrets.contains(name) && !is_lookup_variable(name);
+            let hash = if is_secret {
+                SECRET
+            } else {
+                self.lookups.hash_variable(name, &self.places)
+            };
             variables.push(NamedVariable::new(name, hash, evidence));
         }
 
         variables.sort_by_key(|variable| (variable.hash == 0, !variable.is_certain));
-        variables.truncate(variables.partition_point(|variable| variable.hash != 0) + MAX_UNSET_NAMES);
+        variables
+            .truncate(variables.partition_point(|variable| variable.hash != 0) + MAX_UNSET_NAMES);
         variables.into()
     }
 }
@@ -298,9 +352,11 @@ impl ObservedFiles {
 /// Returns the files that a piece may have run. Python only inspects a source whose bytecode is current.
 fn select_read(paths: &[ObservedPath]) -> impl Iterator<Item = &Path> {
     let is_python = |path: &RawText| path.0.ends_with(b".py");
-    paths.iter().filter_map(move |ObservedPath(path, state)| match state {
-        PathState::Read(_) => Some(path.as_path()),
-        PathState::Inspected(_) if is_python(path) => Some(path.as_path()),
-        _ => None,
-    })
+    paths
+        .iter()
+        .filter_map(move |ObservedPath(path, state)| match state {
+            PathState::Read(_) => Some(path.as_path()),
+            PathState::Inspected(_) if is_python(path) => Some(path.as_path()),
+            _ => None,
+        })
 }

@@ -77,7 +77,12 @@ fn identify(path: &RawText) -> u64 {
 
 impl Writes {
     pub fn new(memory: WriteMemory) -> Self {
-        Self { memory, users: HashMap::new(), changed: BTreeSet::new(), doubtful_log: None }
+        Self {
+            memory,
+            users: HashMap::new(),
+            changed: BTreeSet::new(),
+            doubtful_log: None,
+        }
     }
 
     pub fn has_listings(&self) -> bool {
@@ -90,11 +95,21 @@ impl Writes {
     }
 
     /// Notes the logs that their writers also read, and that somebody else has changed. Returns the first.
-    pub fn note_edited_logs(&mut self, read: impl Fn(&Path) -> Option<Fingerprint>) -> Option<RawText> {
+    pub fn note_edited_logs(
+        &mut self,
+        read: impl Fn(&Path) -> Option<Fingerprint>,
+    ) -> Option<RawText> {
         let memory = &mut self.memory;
         for path in &memory.read_logs {
-            let left = memory.logs.get(path).copied().flatten().filter(|left| *left != Fingerprint::default());
-            if left.is_some_and(|left| read(path.as_path()).is_some_and(|now| left.identify() != now.identify())) {
+            let left = memory
+                .logs
+                .get(path)
+                .copied()
+                .flatten()
+                .filter(|left| *left != Fingerprint::default());
+            if left.is_some_and(|left| {
+                read(path.as_path()).is_some_and(|now| left.identify() != now.identify())
+            }) {
                 memory.edited_logs.insert(path.clone());
             }
         }
@@ -134,12 +149,18 @@ impl Writes {
 
     /// Returns true if a piece has written an entry of a folder, in this start or a later one.
     pub fn is_written_since(&self, path: &RawText, start: Start) -> bool {
-        self.is_scratch(path) || self.memory.written.get(&identify(path)).is_some_and(|written| *written >= start)
+        self.is_scratch(path)
+            || self
+                .memory
+                .written
+                .get(&identify(path))
+                .is_some_and(|written| *written >= start)
     }
 
     fn add_writer(&mut self, path: &RawText, piece: PieceId) -> &mut PathUsers {
         let users = self.users.entry(identify(path)).or_default();
-        users.has_many_writers |= *users.writer.get_or_insert(piece.to_number()) != piece.to_number();
+        users.has_many_writers |=
+            *users.writer.get_or_insert(piece.to_number()) != piece.to_number();
         users
     }
 
@@ -177,7 +198,9 @@ impl Writes {
         let users = self.users.entry(identify(path)).or_default();
         users.is_temporary = true;
         users.is_written |= exists;
-        self.memory.scratch.extend((exists && is_cache).then(|| identify(path)));
+        self.memory
+            .scratch
+            .extend((exists && is_cache).then(|| identify(path)));
     }
 
     /// Notes an entry of a folder that a piece has listed.
@@ -223,7 +246,9 @@ impl Writes {
     ) -> WriteMemory {
         let Self { memory, users, .. } = self;
         memory.logs.retain(|path, state| {
-            let Some(users) = users.get(&identify(path)) else { return true };
+            let Some(users) = users.get(&identify(path)) else {
+                return true;
+            };
             if users.is_written && users.has_reused_reader {
                 // The content that they read is gone, so the state of the pieces must not excuse them.
                 *state = Some(Fingerprint::default());
@@ -231,7 +256,8 @@ impl Writes {
                 *state = Some(read(path.as_path()).unwrap_or_default());
             } else if users.has_reader
                 && is_complete
-                && read(path.as_path()).map(Fingerprint::identify) != state.map(Fingerprint::identify)
+                && read(path.as_path()).map(Fingerprint::identify)
+                    != state.map(Fingerprint::identify)
             {
                 // Its readers have run again for somebody else's change, so the state of the pieces excuses nothing.
                 *state = Some(Fingerprint::default());
@@ -240,9 +266,13 @@ impl Writes {
         });
         memory.refreshes.settle();
         memory.killed.retain(|_| !is_complete);
-        memory.read_logs.retain(|path| memory.logs.contains_key(path));
+        memory
+            .read_logs
+            .retain(|path| memory.logs.contains_key(path));
         memory.edited_logs.retain(|path| {
-            let is_reused = users.get(&identify(path)).is_some_and(|users| users.is_used_by_reused);
+            let is_reused = users
+                .get(&identify(path))
+                .is_some_and(|users| users.is_used_by_reused);
             memory.read_logs.contains(path) && (is_reused || !is_complete)
         });
 
@@ -258,14 +288,26 @@ impl Writes {
 
     /// Returns remarks about the changes during this start.
     pub fn list_notes(&self, is_ignored: impl Fn(&RawText) -> bool) -> Vec<String> {
-        let is_temporary = |path: &RawText| self.users.get(&identify(path)).is_some_and(|users| users.is_temporary);
+        let is_temporary = |path: &RawText| {
+            self.users
+                .get(&identify(path))
+                .is_some_and(|users| users.is_temporary)
+        };
         let is_outdated = |path: &&RawText| {
-            self.users.get(&identify(path)).is_some_and(|users| users.is_written && users.has_reused_reader)
+            self.users
+                .get(&identify(path))
+                .is_some_and(|users| users.is_written && users.has_reused_reader)
         };
         let counts = |path: &&RawText| {
-            self.find_log(path).is_none() && !is_temporary(path) && !self.memory.refreshes.contains(path)
+            self.find_log(path).is_none()
+                && !is_temporary(path)
+                && !self.memory.refreshes.contains(path)
         };
-        let changed = self.changed.iter().filter(counts).chain(self.memory.logs.keys().filter(is_outdated));
+        let changed = self
+            .changed
+            .iter()
+            .filter(counts)
+            .chain(self.memory.logs.keys().filter(is_outdated));
         let changed = changed.into_iter().find(|path| !is_ignored(path)).map(|path| {
             format!(
                 "{path} changed while the pieces ran, so the same command runs those again that have read it before"

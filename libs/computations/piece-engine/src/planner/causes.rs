@@ -10,16 +10,40 @@ use pieces::{
 };
 
 /// Returns what differs between the paths of a record and those of now, and for each whether all pieces name it.
-pub(super) fn compare_paths(earlier: &[SeenPath], now: &[SeenPath], writers: &Writers) -> Vec<(Cause, bool)> {
-    let changed = earlier.iter().map(|old| (old, compare_path(old, find_seen(now, &old.path), writers)));
-    let is_new =
-        |new: &&SeenPath| new.state.is_some() && new.usage.has_content() && find_seen(earlier, &new.path).is_none();
+pub(super) fn compare_paths(
+    earlier: &[SeenPath],
+    now: &[SeenPath],
+    writers: &Writers,
+) -> Vec<(Cause, bool)> {
+    let changed = earlier
+        .iter()
+        .map(|old| (old, compare_path(old, find_seen(now, &old.path), writers)));
+    let is_new = |new: &&SeenPath| {
+        new.state.is_some() && new.usage.has_content() && find_seen(earlier, &new.path).is_none()
+    };
     let new = now.iter().filter(is_new).map(|new| {
         // An empty folder has no state.
-        (new, Some(if new.usage == Usage::SharedFolder { CauseKind::Changed } else { CauseKind::Appeared }))
+        (
+            new,
+            Some(if new.usage == Usage::SharedFolder {
+                CauseKind::Changed
+            } else {
+                CauseKind::Appeared
+            }),
+        )
     });
     let causes = changed.chain(new).filter(|(seen, _)| !writers.is_log(seen));
-    causes.filter_map(|(seen, kind)| Some((Cause { kind: kind?, path: seen.path.clone() }, seen.is_shared))).collect()
+    causes
+        .filter_map(|(seen, kind)| {
+            Some((
+                Cause {
+                    kind: kind?,
+                    path: seen.path.clone(),
+                },
+                seen.is_shared,
+            ))
+        })
+        .collect()
 }
 
 fn compare_path(old: &SeenPath, new: Option<&SeenPath>, writers: &Writers) -> Option<CauseKind> {
@@ -28,12 +52,20 @@ fn compare_path(old: &SeenPath, new: Option<&SeenPath>, writers: &Writers) -> Op
         _ if old.change == Change::Unexplained && !is_output => Some(CauseKind::ChangedMeanwhile),
         _ if new.is_some_and(|new| new.usage == Usage::Unfollowed) => None,
         (None, None) => None,
-        (Some(_), None) => Some(if is_output { CauseKind::OutputGone } else { CauseKind::Gone }),
+        (Some(_), None) => Some(if is_output {
+            CauseKind::OutputGone
+        } else {
+            CauseKind::Gone
+        }),
         _ if !old.usage.has_content() => None,
         (None, Some(_)) => Some(CauseKind::Appeared),
         (Some(before), Some(after)) if before.identify() == after.identify() => None,
         (Some(before), Some(after)) if before.content == after.content => Some(CauseKind::Touched),
-        _ => Some(if is_output { CauseKind::OutputChanged } else { CauseKind::Changed }),
+        _ => Some(if is_output {
+            CauseKind::OutputChanged
+        } else {
+            CauseKind::Changed
+        }),
     }
 }
 
@@ -47,13 +79,24 @@ pub(super) fn has_unknown_output(record: &Record, now: &[SeenPath]) -> bool {
 }
 
 /// Returns the paths of a record that counts, with their states of now.
-pub(super) fn refresh_paths(record: &Record, now: Vec<SeenPath>, is_kept: bool, writers: &Writers) -> Vec<SeenPath> {
+pub(super) fn refresh_paths(
+    record: &Record,
+    now: Vec<SeenPath>,
+    is_kept: bool,
+    writers: &Writers,
+) -> Vec<SeenPath> {
     let refresh = |now: SeenPath| match find_seen(&record.seen, &now.path) {
         Some(old) if !now.usage.has_content() || writers.is_log(old) => Some(old.clone()),
         Some(old) if is_kept && old.change == Change::Unexplained => now.state.map(|_| now),
-        Some(old) => Some(SeenPath { change: old.change, ..now }),
+        Some(old) => Some(SeenPath {
+            change: old.change,
+            ..now
+        }),
         None if writers.is_log(&now) || now.usage == Usage::Unfollowed => None,
-        None => now.state.filter(|_| now.usage.has_content() || (record.is_format1 && !now.is_shared)).map(|_| now),
+        None => now
+            .state
+            .filter(|_| now.usage.has_content() || (record.is_format1 && !now.is_shared))
+            .map(|_| now),
     };
     now.into_iter().filter_map(refresh).collect()
 }
@@ -72,7 +115,11 @@ pub(super) struct Causes(BTreeMap<CauseKind, CauseGroup>);
 impl Causes {
     pub fn add(&mut self, cause: Cause) {
         let group = self.0.entry(cause.kind);
-        let group = group.or_insert_with(|| CauseGroup { first: cause.clone(), pieces: 0, has_other_paths: false });
+        let group = group.or_insert_with(|| CauseGroup {
+            first: cause.clone(),
+            pieces: 0,
+            has_other_paths: false,
+        });
         group.pieces += 1;
         group.has_other_paths |= group.first.path != cause.path;
     }
@@ -84,9 +131,14 @@ impl Causes {
             let runs = choose_form(group.pieces, "runs", "run");
             let is = choose_form(group.pieces, "is", "are");
             match group.first.kind {
-                CauseKind::New if uses_index => format!("{pieces} {is} new, unfinished, or at another {{index}}"),
+                CauseKind::New if uses_index => {
+                    format!("{pieces} {is} new, unfinished, or at another {{index}}")
+                }
                 CauseKind::New => format!("{pieces} {is} new or unfinished"),
-                _ => format!("{pieces} {runs} again, because {}", group.first.describe(group.has_other_paths)),
+                _ => format!(
+                    "{pieces} {runs} again, because {}",
+                    group.first.describe(group.has_other_paths)
+                ),
             }
         })
     }

@@ -18,8 +18,16 @@ pub(super) struct Collisions {
 impl Collisions {
     /// Returns `None` if the command cannot name such files.
     pub fn new(run: &RunDescription, commands: &PieceCommands) -> Option<Self> {
-        let template = commands.shared().filter(|template| template.uses_out())?.clone();
-        Some(Self { template, batch_size: run.batch_size(), owners: HashMap::new(), warning: None })
+        let template = commands
+            .shared()
+            .filter(|template| template.uses_out())?
+            .clone();
+        Some(Self {
+            template,
+            batch_size: run.batch_size(),
+            owners: HashMap::new(),
+            warning: None,
+        })
     }
 
     pub fn add(&mut self, listed: &ListedPiece) {
@@ -27,8 +35,10 @@ impl Collisions {
             return;
         }
         for path in self.template.list_out_files(listed) {
-            let (index, label) =
-                self.owners.entry(path.clone()).or_insert_with(|| (listed.index, listed.piece.label()));
+            let (index, label) = self
+                .owners
+                .entry(path.clone())
+                .or_insert_with(|| (listed.index, listed.piece.label()));
             if listed.index - *index >= self.batch_size {
                 self.warning = Some(format!(
                     "warning: the pieces `{label}` and `{}` both name {path}; if both write it, the run fails at its \

@@ -11,29 +11,50 @@ use super::{
 };
 
 impl Planner {
-    pub(super) fn decide(&mut self, listed: &ListedPiece, earlier: Vec<Record>, files: &dyn FileView) -> Decision {
-        earlier.first().iter().for_each(|record| self.writers.remember(record));
+    pub(super) fn decide(
+        &mut self,
+        listed: &ListedPiece,
+        earlier: Vec<Record>,
+        files: &dyn FileView,
+    ) -> Decision {
+        earlier
+            .first()
+            .iter()
+            .for_each(|record| self.writers.remember(record));
         let newest = earlier.iter().find(|record| record.edition == self.edition);
         let has_failed = newest.is_some_and(|newest| !newest.is_success());
         let mut cause = has_failed.then(|| Cause::without_path(CauseKind::Failed));
         let mut successes: Vec<Record> = earlier.into_iter().filter(Record::is_success).collect();
-        let is_donated =
-            |record: &Record| Some(record.edition) == self.donor && !self.history.is_discredited(record.start);
-        let own = successes.iter().position(|record| record.edition == self.edition);
-        let first = own.or_else(|| successes.iter().position(is_donated)).map(|position| successes.remove(position));
+        let is_donated = |record: &Record| {
+            Some(record.edition) == self.donor && !self.history.is_discredited(record.start)
+        };
+        let own = successes
+            .iter()
+            .position(|record| record.edition == self.edition);
+        let first = own
+            .or_else(|| successes.iter().position(is_donated))
+            .map(|position| successes.remove(position));
         // An observed result does not depend on the scripts that it has not used.
-        successes.retain(|record| record.edition != self.edition && self.history.may_adopt(record, self.settings));
-        let first = first.map(|record| (record.edition != self.edition || self.keeps_edition, record));
-        for (is_kept, record) in first.into_iter().chain(successes.into_iter().map(|record| (false, record))) {
+        successes.retain(|record| {
+            record.edition != self.edition && self.history.may_adopt(record, self.settings)
+        });
+        let first =
+            first.map(|record| (record.edition != self.edition || self.keeps_edition, record));
+        for (is_kept, record) in first
+            .into_iter()
+            .chain(successes.into_iter().map(|record| (false, record)))
+        {
             match self.check_record(listed, record, is_kept, files) {
                 Ok(decision) => {
-                    self.opening.take_if(|_| std::mem::take(&mut self.is_explained));
+                    self.opening
+                        .take_if(|_| std::mem::take(&mut self.is_explained));
                     return decision;
                 }
                 Err(found) => _ = cause.get_or_insert(found),
             }
         }
-        self.causes.add(cause.unwrap_or(Cause::without_path(CauseKind::New)));
+        self.causes
+            .add(cause.unwrap_or(Cause::without_path(CauseKind::New)));
         Decision::Run
     }
 
@@ -46,7 +67,10 @@ impl Planner {
         files: &dyn FileView,
     ) -> Result<Decision, Cause> {
         if record.is_format1 && record.stamp != files.stamp_format1(listed) {
-            return Err(Cause { kind: CauseKind::Format1, path: listed.piece.value().clone() });
+            return Err(Cause {
+                kind: CauseKind::Format1,
+                path: listed.piece.value().clone(),
+            });
         } else if record.input_version != listed.input.as_ref().map_or(0, PieceInput::version) {
             return Err(Cause::without_path(CauseKind::InputChanged));
         } else if !self.ok_exits.contains(record.exit_code) {
@@ -57,7 +81,10 @@ impl Planner {
             return Err(Cause::without_path(CauseKind::PipeError));
         }
         let keeps_shared = self.reuse == Reuse::DespiteChanges;
-        let observed = record.observed.as_ref().map(|observed| files.check_observed(listed, observed, keeps_shared));
+        let observed = record
+            .observed
+            .as_ref()
+            .map(|observed| files.check_observed(listed, observed, keeps_shared));
         let ObservationCheck { renewed, mut kept } = observed.transpose()?.unwrap_or_default();
         let seen = match record.is_fully_observed() {
             true => vec![],
@@ -79,20 +106,23 @@ impl Planner {
             self.kept_earlier += 1;
             self.kept_changes = self.kept_changes.max(kept_changes);
         }
-        let is_current = seen == record.seen && renewed.is_none() && variables.renewed.is_none() && !is_kept;
-        Ok(match is_current && !record.is_format1 && record.edition == self.edition {
-            true => Decision::Reuse(record),
-            false => Decision::Refresh(Record {
-                seen,
-                observed: renewed.map(Box::new).or(record.observed),
-                variables: variables.renewed.or(record.variables),
-                kept_changes,
-                edition: self.edition,
-                is_format1: false,
-                stamp: 0,
-                ..record
-            }),
-        })
+        let is_current =
+            seen == record.seen && renewed.is_none() && variables.renewed.is_none() && !is_kept;
+        Ok(
+            match is_current && !record.is_format1 && record.edition == self.edition {
+                true => Decision::Reuse(record),
+                false => Decision::Refresh(Record {
+                    seen,
+                    observed: renewed.map(Box::new).or(record.observed),
+                    variables: variables.renewed.or(record.variables),
+                    kept_changes,
+                    edition: self.edition,
+                    is_format1: false,
+                    stamp: 0,
+                    ..record
+                }),
+            },
+        )
     }
 
     /// Compares the paths that the command names, and returns them with their states of now. `kept` gets a change that
@@ -114,7 +144,8 @@ impl Planner {
                 kept.get_or_insert(cause);
             }
         }
-        self.lacks_outputs = Some(self.lacks_outputs != Some(false) && has_unknown_output(record, &now));
+        self.lacks_outputs =
+            Some(self.lacks_outputs != Some(false) && has_unknown_output(record, &now));
         Ok(refresh_paths(record, now, kept.is_some(), &self.writers))
     }
 }
@@ -128,13 +159,22 @@ pub fn find_joined(
     read_named: impl Fn(&[SeenPath]) -> Vec<SeenPath>,
     files: &dyn FileView,
 ) -> Result<Record, Option<Cause>> {
-    let record = earlier.into_iter().find(|record| record.is_success() && record.stamp == stamp).ok_or(None)?;
+    let record = earlier
+        .into_iter()
+        .find(|record| record.is_success() && record.stamp == stamp)
+        .ok_or(None)?;
     if options.pipefail && record.pipe_error.is_some() {
         return Err(Some(Cause::without_path(CauseKind::PipeError)));
     }
 
-    let listed = ListedPiece { id: PieceId::JOIN, ..ListedPiece::default() };
-    let observed = record.observed.as_ref().map(|observed| files.check_observed(&listed, observed, false));
+    let listed = ListedPiece {
+        id: PieceId::JOIN,
+        ..ListedPiece::default()
+    };
+    let observed = record
+        .observed
+        .as_ref()
+        .map(|observed| files.check_observed(&listed, observed, false));
     let renewed = observed.transpose()?.and_then(|check| check.renewed);
     if !record.is_fully_observed() {
         let changes = compare_paths(&record.seen, &read_named(&record.seen), &Writers::default());

@@ -82,11 +82,20 @@ struct Cutter<'c> {
 }
 
 /// Lists one piece per chunk of a text. `name` is that of its file.
-pub fn list_chunks(mut text: impl Read, rules: ChunkRules, name: &str, limit: u32) -> Result<PieceList> {
+pub fn list_chunks(
+    mut text: impl Read,
+    rules: ChunkRules,
+    name: &str,
+    limit: u32,
+) -> Result<PieceList> {
     let action = format!("read {name}");
     let mut read_block = |buffer: &mut Vec<u8>| {
         buffer.reserve(BLOCK_BYTES);
-        text.by_ref().take(BLOCK_BYTES as u64).read_to_end(buffer).map(|length| length == 0).during(&action)
+        text.by_ref()
+            .take(BLOCK_BYTES as u64)
+            .read_to_end(buffer)
+            .map(|length| length == 0)
+            .during(&action)
     };
     let mut beginning = vec![];
     let mut is_end = read_block(&mut beginning)?;
@@ -94,7 +103,12 @@ pub fn list_chunks(mut text: impl Read, rules: ChunkRules, name: &str, limit: u3
     while rules.has_heading && !is_end && needs_more_text(&beginning) {
         is_end = read_block(&mut beginning)?;
     }
-    let mut cutter = Cutter::new(rules, name, PieceList::new(PieceKind::Chunks, limit)?, beginning);
+    let mut cutter = Cutter::new(
+        rules,
+        name,
+        PieceList::new(PieceKind::Chunks, limit)?,
+        beginning,
+    );
     loop {
         cutter.scan(is_end)?;
         cutter.drop_records()?;
@@ -102,9 +116,15 @@ pub fn list_chunks(mut text: impl Read, rules: ChunkRules, name: &str, limit: u3
         if cutter.is_quoted && (is_end || is_too_long) {
             cutter.ignore_quotes()?;
         } else if is_too_long {
-            let message =
-                format!("{}: this line is longer than {}", cutter.locate(), format_bytes(MAX_RECORD_BYTES as u64));
-            return Err(Error::invalid(message, "--chunks needs a text whose lines end with \\n or \\r\\n"));
+            let message = format!(
+                "{}: this line is longer than {}",
+                cutter.locate(),
+                format_bytes(MAX_RECORD_BYTES as u64)
+            );
+            return Err(Error::invalid(
+                message,
+                "--chunks needs a text whose lines end with \\n or \\r\\n",
+            ));
         } else if is_end {
             return cutter.finish();
         }
@@ -113,18 +133,29 @@ pub fn list_chunks(mut text: impl Read, rules: ChunkRules, name: &str, limit: u3
 }
 
 fn check_format(beginning: &[u8], name: &str) -> Result<()> {
-    let other = OTHER_FORMATS.iter().find(|(mark, _)| beginning.starts_with(mark));
+    let other = OTHER_FORMATS
+        .iter()
+        .find(|(mark, _)| beginning.starts_with(mark));
     let is_bzip2 = matches!(beginning, [b'B', b'Z', b'h', _, b'1', b'A', b'Y', ..]);
-    other.map(|(_, format)| *format).or(is_bzip2.then_some("compressed with bzip2")).map_or(Ok(()), |format| {
-        let hint = "convert it to plain text such as UTF-8, and pipe that into --chunks -";
-        Err(Error::invalid(format!("{name} is {format}, so it cannot be cut at line ends"), hint))
-    })
+    other
+        .map(|(_, format)| *format)
+        .or(is_bzip2.then_some("compressed with bzip2"))
+        .map_or(Ok(()), |format| {
+            let hint = "convert it to plain text such as UTF-8, and pipe that into --chunks -";
+            Err(Error::invalid(
+                format!("{name} is {format}, so it cannot be cut at line ends"),
+                hint,
+            ))
+        })
 }
 
 impl<'c> Cutter<'c> {
     fn new(rules: ChunkRules, name: &'c str, mut list: PieceList, beginning: Vec<u8>) -> Self {
         let heading = find_heading(&beginning).filter(|_| rules.has_heading);
-        let layout = Layout::recognize(&beginning[heading.map_or(0, |heading| heading.end)..], rules.group_lines);
+        let layout = Layout::recognize(
+            &beginning[heading.map_or(0, |heading| heading.end)..],
+            rules.group_lines,
+        );
         if let Some(heading) = heading.filter(|heading| heading.names > 0) {
             let lines = memchr_iter(b'\n', &beginning[..heading.end]).count();
             let names = &beginning[heading.names..heading.end];
@@ -136,7 +167,9 @@ impl<'c> Cutter<'c> {
                 false => format!("{name}: the heading with its comments is lines 1-{lines}"),
             });
         } else if !rules.has_heading && beginning.starts_with(b"##fileformat=VCF") {
-            list.notes.push(format!("warning: {name} is VCF, and only its first chunk has the header; add --heading"));
+            list.notes.push(format!(
+                "warning: {name} is VCF, and only its first chunk has the header; add --heading"
+            ));
         }
         Self {
             rules,
@@ -184,14 +217,31 @@ impl<'c> Cutter<'c> {
     fn skip_records(&mut self, buffer: &[u8]) {
         let from = (self.scanned.offset - self.buffer_offset) as usize;
         let limit = (self.chunk_start.offset + self.rules.bytes).saturating_sub(self.buffer_offset);
-        let mut end =
-            if self.layout == Layout::Rows && self.heading.is_some() { buffer.len().min(limit as usize) } else { 0 };
+        let mut end = if self.layout == Layout::Rows && self.heading.is_some() {
+            buffer.len().min(limit as usize)
+        } else {
+            0
+        };
         for _ in 0..MAX_SKIP_ATTEMPTS {
-            let Some(line_end) = buffer.get(from..end).and_then(|bytes| memrchr(b'\n', bytes)) else { return };
+            let Some(line_end) = buffer
+                .get(from..end)
+                .and_then(|bytes| memrchr(b'\n', bytes))
+            else {
+                return;
+            };
             let skipped = &buffer[from..=from + line_end];
-            match self.follows_quotes.then(|| memrchr(b'"', skipped)).flatten().map(|at| from + at) {
+            match self
+                .follows_quotes
+                .then(|| memrchr(b'"', skipped))
+                .flatten()
+                .map(|at| from + at)
+            {
                 None if self.is_quoted => return,
-                Some(at) if begins_cell(&buffer[..at]) || matches!(buffer[at - 1], b'"' | b'\\') => end = at,
+                Some(at)
+                    if begins_cell(&buffer[..at]) || matches!(buffer[at - 1], b'"' | b'\\') =>
+                {
+                    end = at
+                }
                 _ => {
                     self.is_quoted = false;
                     self.scanned.offset += skipped.len() as u64;
@@ -214,14 +264,21 @@ impl<'c> Cutter<'c> {
             if buffer[at] == b'\n' {
                 self.scanned.lines += 1;
                 if self.end_line(buffer, at)? {
-                    self.end_record(TextPosition { offset: after, lines: self.scanned.lines }, buffer)?;
+                    self.end_record(
+                        TextPosition {
+                            offset: after,
+                            lines: self.scanned.lines,
+                        },
+                        buffer,
+                    )?;
                     if self.chunk_start.offset != chunk_start {
                         self.scanned.offset = after;
                         return Ok(());
                     }
                 }
             } else if !self.is_quoted {
-                self.is_quoted = after > self.names_start && (begins_cell(&buffer[..at]) || self.closed + 1 == after);
+                self.is_quoted = after > self.names_start
+                    && (begins_cell(&buffer[..at]) || self.closed + 1 == after);
             } else if !self.is_escaped(buffer, at) {
                 self.is_quoted = false;
                 self.closed = after;
@@ -234,22 +291,38 @@ impl<'c> Cutter<'c> {
     /// Returns true if the line break at a position ends a record or the heading.
     fn end_line(&mut self, buffer: &[u8], at: usize) -> Result<bool> {
         let after = self.buffer_offset + at as u64 + 1;
-        let line =
-            &buffer[std::mem::replace(&mut self.line_start, after).saturating_sub(self.buffer_offset) as usize..at];
+        let line = &buffer[std::mem::replace(&mut self.line_start, after)
+            .saturating_sub(self.buffer_offset) as usize..at];
         if self.heading.is_none() {
             return Ok(after > self.names_start && !self.is_quoted);
         }
         let count = self.scanned.lines - self.record_end.lines;
-        let ends = self.layout.ends_record(line, count, buffer.get(at + 1).copied()).map_err(|fault| {
-            Error::invalid(format!("{}: {fault}", self.locate()), "to cut at any line end, add --chunk-group 1")
-        })?;
+        let ends = self
+            .layout
+            .ends_record(line, count, buffer.get(at + 1).copied())
+            .map_err(|fault| {
+                Error::invalid(
+                    format!("{}: {fault}", self.locate()),
+                    "to cut at any line end, add --chunk-group 1",
+                )
+            })?;
         Ok(ends && !self.is_quoted)
     }
 
     /// Returns true if a backslash keeps the quote at a position from ending its cell. In `"C:\data\",` it does not.
     fn is_escaped(&mut self, buffer: &[u8], at: usize) -> bool {
-        let has_backslash = buffer[..at].iter().rev().take_while(|byte| **byte == b'\\').count() % 2 == 1;
-        let continues = || buffer.get(at + 1).is_some_and(|next| !b"\",;\t|\r\n".contains(next));
+        let has_backslash = buffer[..at]
+            .iter()
+            .rev()
+            .take_while(|byte| **byte == b'\\')
+            .count()
+            % 2
+            == 1;
+        let continues = || {
+            buffer
+                .get(at + 1)
+                .is_some_and(|next| !b"\",;\t|\r\n".contains(next))
+        };
         if has_backslash && self.first_escape.is_none() && continues() {
             self.first_escape = Some(self.scanned.lines + 1);
         }
@@ -264,7 +337,9 @@ impl<'c> Cutter<'c> {
         if end.offset - self.chunk_start.offset > self.rules.bytes {
             self.end_chunk(buffer)?;
             if end.offset - self.chunk_start.offset > self.rules.bytes {
-                self.oversized.get_or_insert((0, self.record_end.lines + 1, end.lines)).0 += 1;
+                self.oversized
+                    .get_or_insert((0, self.record_end.lines + 1, end.lines))
+                    .0 += 1;
             }
         }
         self.record_end = end;
@@ -273,7 +348,11 @@ impl<'c> Cutter<'c> {
 
     fn end_heading(&mut self, end: TextPosition, buffer: &[u8]) -> Result<()> {
         if end.offset > MAX_HEADING_BYTES as u64 {
-            let message = format!("the heading of {} exceeds {}", self.name, format_bytes(MAX_HEADING_BYTES as u64));
+            let message = format!(
+                "the heading of {} exceeds {}",
+                self.name,
+                format_bytes(MAX_HEADING_BYTES as u64)
+            );
             return Err(Error::invalid(message, "leave out --heading"));
         }
         let heading = &buffer[..end.offset as usize];
@@ -310,14 +389,20 @@ impl<'c> Cutter<'c> {
         self.hash.update(heading);
         self.chunk_start = end;
         let value = format!("lines {}-{}", start.lines + 1, end.lines);
-        self.list.push_with_input(&Piece(vec![value.as_str().into()]), Some(&PieceInput::Chunk(chunk)))
+        self.list.push_with_input(
+            &Piece(vec![value.as_str().into()]),
+            Some(&PieceInput::Chunk(chunk)),
+        )
     }
 
     /// Keeps only the unfinished record in memory. A sequence that exceeds a chunk is one of its own, and need not stay.
     fn drop_records(&mut self) -> Result<()> {
         let mut buffer = std::mem::take(&mut self.buffer);
         let mut end = self.record_end.offset;
-        if self.layout == Layout::Fasta && self.heading.is_some() && self.scanned.offset - end > self.rules.bytes {
+        if self.layout == Layout::Fasta
+            && self.heading.is_some()
+            && self.scanned.offset - end > self.rules.bytes
+        {
             self.end_chunk(&buffer)?;
             end = self.scanned.offset;
         }
@@ -330,9 +415,18 @@ impl<'c> Cutter<'c> {
 
     /// Goes back to a quote that is never closed. In a text that is no table, it is a character like any other.
     fn ignore_quotes(&mut self) -> Result<()> {
-        if self.name.to_ascii_lowercase().split('.').skip(1).any(|extension| extension == "csv") {
+        if self
+            .name
+            .to_ascii_lowercase()
+            .split('.')
+            .skip(1)
+            .any(|extension| extension == "csv")
+        {
             return Err(Error::invalid(
-                format!("{}: a quote opens a cell in this row, and is never closed", self.locate()),
+                format!(
+                    "{}: a quote opens a cell in this row, and is never closed",
+                    self.locate()
+                ),
                 "the file may be cut off; to ignore quotes, pipe it into --chunks -",
             ));
         }
@@ -348,7 +442,10 @@ impl<'c> Cutter<'c> {
         let buffer = std::mem::take(&mut self.buffer);
         if self.scanned.offset > self.record_end.offset {
             let lacks_end = self.line_start < self.scanned.offset;
-            let end = TextPosition { lines: self.scanned.lines + u64::from(lacks_end), ..self.scanned };
+            let end = TextPosition {
+                lines: self.scanned.lines + u64::from(lacks_end),
+                ..self.scanned
+            };
             self.check_last_record(&buffer, end.lines - self.record_end.lines)?;
             self.end_record(end, &buffer)?;
         }
@@ -367,30 +464,56 @@ impl<'c> Cutter<'c> {
                 format_number(count)
             )
         }));
-        self.list.notes.extend(self.first_escape.map(|line| describe_escapes(self.name, line)));
+        self.list.notes.extend(
+            self.first_escape
+                .map(|line| describe_escapes(self.name, line)),
+        );
         Ok(self.list)
     }
 
     /// Checks the text after the last complete record, which has this many lines.
     fn check_last_record(&mut self, rest: &[u8], lines: u64) -> Result<()> {
-        let has_bare_return = rest.trim_ascii_end().windows(2).any(|pair| pair[0] == b'\r' && pair[1] != b'\n');
+        let has_bare_return = rest
+            .trim_ascii_end()
+            .windows(2)
+            .any(|pair| pair[0] == b'\r' && pair[1] != b'\n');
         if self.record_end.offset == 0 && has_bare_return {
             let message = format!("the lines of {} end with \\r, as on old Macs", self.name);
-            return Err(Error::invalid(message, "convert it: tr '\\r' '\\n' < FILE | marea run … --chunks -"));
+            return Err(Error::invalid(
+                message,
+                "convert it: tr '\\r' '\\n' < FILE | marea run … --chunks -",
+            ));
         }
         if matches!(self.layout, Layout::Fastq(_)) {
-            let last_line = rest.rsplit(|byte| *byte == b'\n').next().unwrap_or_default();
-            if self.layout.ends_record(last_line, lines, None).is_err() || self.layout != Layout::Fastq(FastqPart::Name)
+            let last_line = rest
+                .rsplit(|byte| *byte == b'\n')
+                .next()
+                .unwrap_or_default();
+            if self.layout.ends_record(last_line, lines, None).is_err()
+                || self.layout != Layout::Fastq(FastqPart::Name)
             {
                 let message = format!("{}: the last record of FASTQ is incomplete", self.locate());
-                return Err(Error::invalid(message, "the file may be cut off; copy or download it again"));
+                return Err(Error::invalid(
+                    message,
+                    "the file may be cut off; copy or download it again",
+                ));
             }
         }
-        let group = if let Layout::Groups(lines) = self.layout { lines.into() } else { 1 };
+        let group = if let Layout::Groups(lines) = self.layout {
+            lines.into()
+        } else {
+            1
+        };
         if lines < group && self.heading.is_some() && !rest.trim_ascii().is_empty() {
-            let message =
-                format!("{}: the last group has {} instead of {group}", self.locate(), format_count(lines, "line"));
-            return Err(Error::invalid(message, "the file may be cut off; otherwise check --chunk-group"));
+            let message = format!(
+                "{}: the last group has {} instead of {group}",
+                self.locate(),
+                format_count(lines, "line")
+            );
+            return Err(Error::invalid(
+                message,
+                "the file may be cut off; otherwise check --chunk-group",
+            ));
         }
         Ok(())
     }
@@ -399,5 +522,10 @@ impl<'c> Cutter<'c> {
 /// Returns true if a quote after this text opens a cell. Within a cell, as in `5" disk`, it is a character.
 #[inline]
 fn begins_cell(before: &[u8]) -> bool {
-    matches!(before, [] | [0xef, 0xbb, 0xbf] | [.., b'\n' | b',' | b';' | b'\t' | b'|'] | [.., b',' | b';', b' '])
+    matches!(
+        before,
+        [] | [0xef, 0xbb, 0xbf]
+            | [.., b'\n' | b',' | b';' | b'\t' | b'|']
+            | [.., b',' | b';', b' ']
+    )
 }

@@ -61,7 +61,12 @@ enum Omission {
 impl Omission {
     fn of(path: &Path) -> Self {
         match path.is_symlink() {
-            _ if path.file_name().is_some_and(|name| name.as_bytes().starts_with(b".")) => Self::Hidden,
+            _ if path
+                .file_name()
+                .is_some_and(|name| name.as_bytes().starts_with(b".")) =>
+            {
+                Self::Hidden
+            }
             _ if path.is_dir() => Self::FolderLink,
             true if !path.exists() => Self::BrokenLink,
             _ => Self::Device,
@@ -77,7 +82,9 @@ impl Omission {
             Self::Missing => "it does not exist",
             Self::OwnOutput => "it is the output of this command",
             Self::Archive => "a later run has packed the files of earlier pieces into it",
-            Self::Removed => "a later run has removed it; to keep its result, put the pattern in quotes",
+            Self::Removed => {
+                "a later run has removed it; to keep its result, put the pattern in quotes"
+            }
         }
     }
 }
@@ -103,8 +110,13 @@ impl FileSearch<'_> {
             let before = found.places.len();
             // A shell may have turned a pattern into many thousand files.
             if !self.removed.paths.is_empty() && !argument.is_file() {
-                let pattern = PathPattern::parse(argument.as_os_str().as_bytes(), false).unwrap_or_default();
-                let mut matches = self.removed.paths.iter().filter(|path| pattern.matches(path));
+                let pattern =
+                    PathPattern::parse(argument.as_os_str().as_bytes(), false).unwrap_or_default();
+                let mut matches = self
+                    .removed
+                    .paths
+                    .iter()
+                    .filter(|path| pattern.matches(path));
                 matches.try_for_each(|path| self.add_file(path, &mut found))?;
                 removed.retain(|path| !pattern.matches(path));
             }
@@ -115,15 +127,24 @@ impl FileSearch<'_> {
                 Ok(_) => return Err(self.refuse(argument, "is neither a file nor a folder", "")),
                 Err(_) if is_pattern => self.add_matches(argument, &mut found)?,
                 Err(_) if found.places.len() > before => {}
-                Err(error) => return Err(self.refuse(argument, &format!("cannot be read: {}", describe(&error)), "")),
+                Err(error) => {
+                    return Err(self.refuse(
+                        argument,
+                        &format!("cannot be read: {}", describe(&error)),
+                        "",
+                    ));
+                }
             }
             // A shell turns `*` into many arguments, of which some may be empty folders.
             if found.places.len() == before && is_pattern && !argument.exists() {
                 if found.has_skipped_folder {
-                    return Err(self.refuse(argument, "matches no file outside the folder of --save", SKIPPED_HINT));
+                    return Err(self.refuse(
+                        argument,
+                        "matches no file outside the folder of --save",
+                        SKIPPED_HINT,
+                    ));
                 }
-                let hint =
-                    "patterns start in the working folder; `*` stays in one folder, and `**` includes subfolders";
+                let hint = "patterns start in the working folder; `*` stays in one folder, and `**` includes subfolders";
                 return Err(self.refuse(
                     argument,
                     "matches no file",
@@ -133,11 +154,21 @@ impl FileSearch<'_> {
         }
         if let Some(first) = arguments.first().filter(|_| found.places.is_empty()) {
             return Err(match found.has_skipped_folder {
-                true => self.refuse(first, "has no file outside the folder of --save", SKIPPED_HINT),
-                false => self.refuse(first, "contains no file", "hidden files count only if you name them"),
+                true => self.refuse(
+                    first,
+                    "has no file outside the folder of --save",
+                    SKIPPED_HINT,
+                ),
+                false => self.refuse(
+                    first,
+                    "contains no file",
+                    "hidden files count only if you name them",
+                ),
             });
         }
-        removed.into_iter().for_each(|path| found.leave_out(path, Omission::Removed));
+        removed
+            .into_iter()
+            .for_each(|path| found.leave_out(path, Omission::Removed));
         let FoundFiles { bytes, places, .. } = &mut found;
         let path = |(start, length): &(usize, u32)| &bytes[*start..][..*length as usize];
         places.sort_unstable_by(|a, b| path(a).cmp(path(b)));
@@ -146,7 +177,10 @@ impl FileSearch<'_> {
     }
 
     fn refuse(&self, argument: &Path, fault: &str, hint: &str) -> Error {
-        Error::invalid(format!("{}: `{}` {fault}", self.option, RawText::from(argument)), hint)
+        Error::invalid(
+            format!("{}: `{}` {fault}", self.option, RawText::from(argument)),
+            hint,
+        )
     }
 
     fn skips(&self, folder: &Path, found: &mut FoundFiles) -> bool {
@@ -157,8 +191,15 @@ impl FileSearch<'_> {
 
     /// Adds a file unless it is in a skipped folder, where a shell's pattern may have found it.
     fn add_named_file(&self, path: &Path, found: &mut FoundFiles) -> Result<()> {
-        let mut folders = path.ancestors().skip(1).filter(|folder| folder.file_name().is_some());
-        if folders.any(|folder| self.skips(folder, found)) { Ok(()) } else { self.add_file(path, found) }
+        let mut folders = path
+            .ancestors()
+            .skip(1)
+            .filter(|folder| folder.file_name().is_some());
+        if folders.any(|folder| self.skips(folder, found)) {
+            Ok(())
+        } else {
+            self.add_file(path, found)
+        }
     }
 
     fn add_file(&self, path: &Path, found: &mut FoundFiles) -> Result<()> {
@@ -172,7 +213,9 @@ impl FileSearch<'_> {
             return Ok(());
         }
         check_count(found.places.len() as u64 + 1, self.limit)?;
-        found.places.push((found.bytes.len(), path.as_os_str().len() as u32));
+        found
+            .places
+            .push((found.bytes.len(), path.as_os_str().len() as u32));
         found.bytes.extend_from_slice(path.as_os_str().as_bytes());
         Ok(())
     }
@@ -198,26 +241,34 @@ impl FileSearch<'_> {
     fn add_matches(&self, pattern: &Path, found: &mut FoundFiles) -> Result<()> {
         let has_skipped = Cell::new(false);
         let is_skipped = |folder: &Path| {
-            let is_skipped = fs::canonicalize(folder).is_ok_and(|folder| (self.is_skipped)(&folder));
+            let is_skipped =
+                fs::canonicalize(folder).is_ok_and(|folder| (self.is_skipped)(&folder));
             has_skipped.set(has_skipped.get() || is_skipped);
             is_skipped
         };
         // `**` also matches the contents of a folder that it has matched.
         let mut folders: HashSet<PathBuf> = HashSet::new();
-        visit_matches(pattern.as_os_str().as_bytes(), &is_skipped, &mut |matched| {
-            let (PatternMatch::Found(path) | PatternMatch::LeftOut(path) | PatternMatch::Missing(path)) = &matched;
-            match &matched {
-                _ if !folders.is_empty() && path.ancestors().any(|folder| folders.contains(folder)) => {}
-                PatternMatch::Found(_) if path.is_file() => self.add_file(path, found)?,
-                PatternMatch::Found(_) if path.is_dir() => {
-                    folders.insert(path.clone());
-                    self.add_folder(path, found)?;
+        visit_matches(
+            pattern.as_os_str().as_bytes(),
+            &is_skipped,
+            &mut |matched| {
+                let (PatternMatch::Found(path)
+                | PatternMatch::LeftOut(path)
+                | PatternMatch::Missing(path)) = &matched;
+                match &matched {
+                    _ if !folders.is_empty()
+                        && path.ancestors().any(|folder| folders.contains(folder)) => {}
+                    PatternMatch::Found(_) if path.is_file() => self.add_file(path, found)?,
+                    PatternMatch::Found(_) if path.is_dir() => {
+                        folders.insert(path.clone());
+                        self.add_folder(path, found)?;
+                    }
+                    PatternMatch::Missing(_) => found.leave_out(path, Omission::Missing),
+                    _ => found.leave_out(path, Omission::of(path)),
                 }
-                PatternMatch::Missing(_) => found.leave_out(path, Omission::Missing),
-                _ => found.leave_out(path, Omission::of(path)),
-            }
-            Ok(())
-        })?;
+                Ok(())
+            },
+        )?;
         found.has_skipped_folder |= has_skipped.get();
         Ok(())
     }
@@ -226,39 +277,54 @@ impl FileSearch<'_> {
 impl FoundFiles {
     /// Returns the paths.
     pub fn paths(&self) -> impl ExactSizeIterator<Item = &Path> + Clone {
-        self.places
-            .iter()
-            .map(|(start, length)| Path::new(OsStr::from_bytes(&self.bytes[*start..][..*length as usize])))
+        self.places.iter().map(|(start, length)| {
+            Path::new(OsStr::from_bytes(&self.bytes[*start..][..*length as usize]))
+        })
     }
 
     /// Lists one piece per file.
     pub fn list(&self, limit: u32) -> Result<PieceList> {
         let mut list = PieceList::new(PieceKind::Files, limit)?;
-        self.paths().try_for_each(|path| list.push(&Piece(vec![path.into()])))?;
+        self.paths()
+            .try_for_each(|path| list.push(&Piece(vec![path.into()])))?;
         Ok(list)
     }
 
     /// Returns a sentence for each kind of entries that were left out.
     pub fn describe_left_out(&self) -> impl Iterator<Item = String> {
         self.left_out.iter().map(|(omission, (count, first))| {
-            format!("left out {} such as `{first}`: {}", format_count(*count, "item"), omission.describe())
+            format!(
+                "left out {} such as `{first}`: {}",
+                format_count(*count, "item"),
+                omission.describe()
+            )
         })
     }
 
     fn leave_out(&mut self, path: &Path, omission: Omission) {
-        self.left_out.entry(omission).or_insert_with(|| (0, remove_dots(path).as_path().into())).0 += 1;
+        self.left_out
+            .entry(omission)
+            .or_insert_with(|| (0, remove_dots(path).as_path().into()))
+            .0 += 1;
     }
 }
 
 fn read_entry(entry: walkdir::Result<DirEntry>, folder: &Path) -> Result<DirEntry> {
     entry.or_else(|error| {
         let path = error.path().unwrap_or(folder).to_owned();
-        Err(error.into_io_error().unwrap_or_else(|| std::io::Error::other("links form a loop"))).on_path("read", &path)
+        Err(error
+            .into_io_error()
+            .unwrap_or_else(|| std::io::Error::other("links form a loop")))
+        .on_path("read", &path)
     })
 }
 
 fn describe(error: &std::io::Error) -> String {
-    if error.kind() == std::io::ErrorKind::NotFound { "it does not exist".to_owned() } else { error.kind().to_string() }
+    if error.kind() == std::io::ErrorKind::NotFound {
+        "it does not exist".to_owned()
+    } else {
+        error.kind().to_string()
+    }
 }
 
 fn is_hidden(entry: &DirEntry) -> bool {

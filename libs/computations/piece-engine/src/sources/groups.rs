@@ -19,23 +19,46 @@ impl Grouper {
     /// Finds the `wanted` columns among those of the run `name`.
     pub fn new(name: &str, kind: &PieceKind, wanted: &[String]) -> Result<Self> {
         let has_value = kind.has_value() && *kind != PieceKind::Batches;
-        let names: Vec<&str> = has_value.then_some("value").into_iter().chain(kind.list_columns()).collect();
+        let names: Vec<&str> = has_value
+            .then_some("value")
+            .into_iter()
+            .chain(kind.list_columns())
+            .collect();
         let locate = |column: &String| {
-            names.iter().rposition(|own| normalize_name(own) == normalize_name(column)).ok_or_else(|| {
-                let hint = match &names[..] {
-                    [] => "it has none; a run with --batch loses its columns".to_owned(),
-                    _ if column.contains(',') => "for several columns, repeat --group-by".to_owned(),
-                    _ => format!("its columns are: {}", RawText::from(names.join(", ").as_str())),
-                };
-                let column = RawText::from(column.as_str());
-                Error::invalid(format!("--group-by: the run `{name}` has no column `{column}`"), hint)
-            })
+            names
+                .iter()
+                .rposition(|own| normalize_name(own) == normalize_name(column))
+                .ok_or_else(|| {
+                    let hint = match &names[..] {
+                        [] => "it has none; a run with --batch loses its columns".to_owned(),
+                        _ if column.contains(',') => {
+                            "for several columns, repeat --group-by".to_owned()
+                        }
+                        _ => format!(
+                            "its columns are: {}",
+                            RawText::from(names.join(", ").as_str())
+                        ),
+                    };
+                    let column = RawText::from(column.as_str());
+                    Error::invalid(
+                        format!("--group-by: the run `{name}` has no column `{column}`"),
+                        hint,
+                    )
+                })
         };
         let mut positions = wanted.iter().map(locate).collect::<Result<Vec<_>>>()?;
         let mut seen = HashSet::new();
         positions.retain(|position| seen.insert(*position));
-        let columns = positions.iter().map(|position| names[*position].to_owned()).collect();
-        Ok(Self { columns, positions, groups: vec![], numbers: HashMap::new() })
+        let columns = positions
+            .iter()
+            .map(|position| names[*position].to_owned())
+            .collect();
+        Ok(Self {
+            columns,
+            positions,
+            groups: vec![],
+            numbers: HashMap::new(),
+        })
     }
 
     /// Returns what the values of the groups are.
@@ -44,8 +67,11 @@ impl Grouper {
     }
 
     pub fn add(&mut self, piece: &Piece, record: Record) {
-        let values: Vec<RawText> =
-            self.positions.iter().map(|at| piece.0.get(*at).cloned().unwrap_or_default()).collect();
+        let values: Vec<RawText> = self
+            .positions
+            .iter()
+            .map(|at| piece.0.get(*at).cloned().unwrap_or_default())
+            .collect();
         let number = *self.numbers.entry(values).or_insert_with_key(|values| {
             self.groups.push((Piece(values.clone()), vec![]));
             self.groups.len() - 1
@@ -66,6 +92,8 @@ impl Grouper {
             ))
         }));
         let mut groups = self.groups.into_iter();
-        groups.try_for_each(|(piece, members)| list.push_with_input(&piece, Some(&PieceInput::Group(members))))
+        groups.try_for_each(|(piece, members)| {
+            list.push_with_input(&piece, Some(&PieceInput::Group(members)))
+        })
     }
 }

@@ -21,13 +21,18 @@ pub(crate) struct Heading {
 pub(crate) fn find_heading(text: &[u8]) -> Option<Heading> {
     let mut names = 0;
     let mut end = text.len() - skip_byte_order_mark(text).len();
-    let mut lines = text[end..].split_inclusive(|byte| *byte == b'\n').peekable();
+    let mut lines = text[end..]
+        .split_inclusive(|byte| *byte == b'\n')
+        .peekable();
     let mut last_comment = None;
     while let Some(line) = lines.next() {
         let is_blank = last_comment.is_some() && line.trim_ascii().is_empty();
         let next = lines.peek().copied().unwrap_or_default();
         let is_comment = is_comment(line, next);
-        if !is_comment && !is_blank && last_comment.is_some_and(|comment| begins_data(line, comment, next)) {
+        if !is_comment
+            && !is_blank
+            && last_comment.is_some_and(|comment| begins_data(line, comment, next))
+        {
             break;
         }
         names = if last_comment.is_some() { end } else { 0 };
@@ -38,7 +43,9 @@ pub(crate) fn find_heading(text: &[u8]) -> Option<Heading> {
             break;
         }
     }
-    text[..end].ends_with(b"\n").then_some(Heading { names, end })
+    text[..end]
+        .ends_with(b"\n")
+        .then_some(Heading { names, end })
 }
 
 /// Returns true if more of a text is needed to find its heading. Only the line after a heading shows where it ends.
@@ -51,13 +58,18 @@ pub(crate) fn needs_more_text(beginning: &[u8]) -> bool {
 fn is_comment(line: &[u8], next: &[u8]) -> bool {
     match line {
         [b'#', b'#' | b' ' | b'!' | b'\r' | b'\n', ..] => true,
-        [b'#', ..] => find_separator(line).is_none() && (find_separator(next).is_some() || next.starts_with(b"#")),
+        [b'#', ..] => {
+            find_separator(line).is_none()
+                && (find_separator(next).is_some() || next.starts_with(b"#"))
+        }
         _ => is_sam_header(line),
     }
 }
 
 pub(crate) fn is_sam_header(line: &[u8]) -> bool {
-    [b"@HD\t", b"@SQ\t", b"@RG\t", b"@PG\t", b"@CO\t"].iter().any(|mark| line.starts_with(*mark))
+    [b"@HD\t", b"@SQ\t", b"@RG\t", b"@PG\t", b"@CO\t"]
+        .iter()
+        .any(|mark| line.starts_with(*mark))
 }
 
 /// Returns true if the first line after the comments is no heading: the last comment has the names, or the format has none.
@@ -73,10 +85,18 @@ fn begins_data(line: &[u8], comment: &[u8], next: &[u8]) -> bool {
         Some(separator) => {
             // Prose has a space after its commas.
             let count = |text: &[u8]| {
-                let spaced = text.windows(2).filter(|pair| *pair == [separator, b' ']).count();
-                (text.iter().filter(|byte| **byte == separator).count(), spaced)
+                let spaced = text
+                    .windows(2)
+                    .filter(|pair| *pair == [separator, b' '])
+                    .count();
+                (
+                    text.iter().filter(|byte| **byte == separator).count(),
+                    spaced,
+                )
             };
-            count(comment) == count(line) || (count(comment).0 == count(line).0 && has_number) || has_only_numbers(line)
+            count(comment) == count(line)
+                || (count(comment).0 == count(line).0 && has_number)
+                || has_only_numbers(line)
         }
     }
 }
@@ -87,7 +107,9 @@ fn find_separator(line: &[u8]) -> Option<u8> {
 
 fn split_cells(line: &[u8]) -> impl Iterator<Item = &[u8]> {
     let separator = find_separator(line).unwrap_or(b' ');
-    line.split(move |byte| *byte == separator).map(<[u8]>::trim_ascii).filter(|cell| !cell.is_empty())
+    line.split(move |byte| *byte == separator)
+        .map(<[u8]>::trim_ascii)
+        .filter(|cell| !cell.is_empty())
 }
 
 fn is_number(cell: &[u8]) -> bool {

@@ -3,10 +3,18 @@
 use std::io::BufRead;
 
 use document::csv::remove_byte_order_mark;
-use pieces::{IoContext as _, MAX_VALUE_BYTES, Piece, PieceKind, PieceList, RawText, Result, sources::Separator};
+use pieces::{
+    IoContext as _, MAX_VALUE_BYTES, Piece, PieceKind, PieceList, RawText, Result,
+    sources::Separator,
+};
 
 /// Lists one piece per line that is not blank. `name` is for messages.
-pub fn list_lines(reader: impl BufRead, separator: Separator, name: &str, limit: u32) -> Result<PieceList> {
+pub fn list_lines(
+    reader: impl BufRead,
+    separator: Separator,
+    name: &str,
+    limit: u32,
+) -> Result<PieceList> {
     let mut list = PieceList::new(PieceKind::Lines, limit)?;
     visit_lines(reader, separator, name, |piece| list.push(&piece)).map(|()| list)
 }
@@ -20,7 +28,13 @@ pub fn visit_lines(
 ) -> Result<()> {
     let mut line = vec![];
     let action = format!("read {name}");
-    let is_end = |byte: &u8| if separator == Separator::Null { *byte == 0 } else { matches!(byte, b'\n' | b'\r') };
+    let is_end = |byte: &u8| {
+        if separator == Separator::Null {
+            *byte == 0
+        } else {
+            matches!(byte, b'\n' | b'\r')
+        }
+    };
     loop {
         let bytes = reader.fill_buf().during(&action)?;
         let end = bytes.iter().position(is_end);
@@ -34,7 +48,8 @@ pub fn visit_lines(
             if separator == Separator::Line {
                 remove_byte_order_mark(&mut value);
             }
-            if !value.is_empty() && (separator == Separator::Null || !value.trim_ascii().is_empty()) {
+            if !value.is_empty() && (separator == Separator::Null || !value.trim_ascii().is_empty())
+            {
                 visit(Piece(vec![RawText(value)]))?;
             }
         }

@@ -30,15 +30,31 @@ pub struct ObjectLister<'a> {
 impl<'a> ObjectLister<'a> {
     /// Begins a list. Objects below `save` are results, and no pieces.
     pub fn new(address: &'a BucketAddress, save: Option<&BucketAddress>) -> Result<Self> {
-        let saved = save.filter(|save| save.bucket == address.bucket).map(BucketAddress::to_folder);
+        let saved = save
+            .filter(|save| save.bucket == address.bucket)
+            .map(BucketAddress::to_folder);
         let pattern = address.prefix.as_bytes();
-        if saved.as_ref().is_some_and(|saved| address.to_folder().starts_with(saved)) {
+        if saved
+            .as_ref()
+            .is_some_and(|saved| address.to_folder().starts_with(saved))
+        {
             let message = "--save names a folder with the objects of --each, so the results would become inputs";
-            return Err(Error::invalid(message, "save them in a folder of their own"));
+            return Err(Error::invalid(
+                message,
+                "save them in a folder of their own",
+            ));
         }
-        let too_many = || Error::invalid(format!("the braces of {address} stand for too many patterns"), "");
-        let patterns =
-            if is_pattern(pattern) { expand_braces(pattern, MAX_PATTERNS).ok_or_else(too_many)? } else { vec![] };
+        let too_many = || {
+            Error::invalid(
+                format!("the braces of {address} stand for too many patterns"),
+                "",
+            )
+        };
+        let patterns = if is_pattern(pattern) {
+            expand_braces(pattern, MAX_PATTERNS).ok_or_else(too_many)?
+        } else {
+            vec![]
+        };
         Ok(Self {
             address,
             patterns,
@@ -51,18 +67,27 @@ impl<'a> ObjectLister<'a> {
 
     /// Adds an object, unless the address leaves it out. Returns false if the address names no later one.
     pub fn add(&mut self, key: &str, version: ObjectVersion) -> Result<bool> {
-        if self.patterns.is_empty() && key != self.address.prefix && !key.starts_with(&self.address.to_folder()) {
+        if self.patterns.is_empty()
+            && key != self.address.prefix
+            && !key.starts_with(&self.address.to_folder())
+        {
             return Ok(false);
         }
         if !self.is_wanted(key) {
             return Ok(true);
         }
         let named_parts = self.address.prefix.split_terminator('/').count();
-        if self.patterns.is_empty() && key.split('/').skip(named_parts).any(|part| part.starts_with('.')) {
+        if self.patterns.is_empty()
+            && key
+                .split('/')
+                .skip(named_parts)
+                .any(|part| part.starts_with('.'))
+        {
             self.hidden += 1;
             return Ok(true);
         }
-        self.list.push_with_input(&Piece(vec![key.into()]), Some(&PieceInput::Object(version)))?;
+        self.list
+            .push_with_input(&Piece(vec![key.into()]), Some(&PieceInput::Object(version)))?;
         Ok(key != self.address.prefix)
     }
 
@@ -79,8 +104,16 @@ impl<'a> ObjectLister<'a> {
     }
 
     fn is_wanted(&self, key: &str) -> bool {
-        let is_saved = self.saved.as_ref().is_some_and(|saved| key.starts_with(saved));
-        !is_saved && (self.patterns.is_empty() || self.patterns.iter().any(|pattern| matches_key(pattern, key)))
+        let is_saved = self
+            .saved
+            .as_ref()
+            .is_some_and(|saved| key.starts_with(saved));
+        !is_saved
+            && (self.patterns.is_empty()
+                || self
+                    .patterns
+                    .iter()
+                    .any(|pattern| matches_key(pattern, key)))
     }
 
     /// Returns true until an object is a piece.
@@ -100,11 +133,18 @@ impl<'a> ObjectLister<'a> {
             )
         });
         if self.is_empty() {
-            return Err(Error::invalid(format!("--each: {} has no objects", self.address), odd.unwrap_or_default()));
+            return Err(Error::invalid(
+                format!("--each: {} has no objects", self.address),
+                odd.unwrap_or_default(),
+            ));
         }
-        self.list.notes.extend(odd.map(|text| format!("warning: --each: {text}")));
+        self.list
+            .notes
+            .extend(odd.map(|text| format!("warning: --each: {text}")));
         let hidden = format_count(self.hidden, "hidden object");
-        self.list.notes.extend((self.hidden > 0).then(|| format!("--each: left out {hidden}")));
+        self.list
+            .notes
+            .extend((self.hidden > 0).then(|| format!("--each: left out {hidden}")));
         Ok(self.list)
     }
 }

@@ -22,10 +22,19 @@ pub struct OwnOutputs {
 impl OwnOutputs {
     /// Finds the files into which standard output and standard error are redirected, and these folders.
     pub fn find<'p>(folders: impl IntoIterator<Item = &'p Path>) -> Self {
-        let streams = [io::stdout().as_fd().try_clone_to_owned(), io::stderr().as_fd().try_clone_to_owned()];
-        let files = streams.into_iter().flatten().filter_map(|stream| File::from(stream).metadata().ok());
+        let streams = [
+            io::stdout().as_fd().try_clone_to_owned(),
+            io::stderr().as_fd().try_clone_to_owned(),
+        ];
+        let files = streams
+            .into_iter()
+            .flatten()
+            .filter_map(|stream| File::from(stream).metadata().ok());
         Self {
-            files: files.filter(Metadata::is_file).map(|about| identify(&about)).collect(),
+            files: files
+                .filter(Metadata::is_file)
+                .map(|about| identify(&about))
+                .collect(),
             folders: folders
                 .into_iter()
                 .filter_map(|path| fs::metadata(path).ok())

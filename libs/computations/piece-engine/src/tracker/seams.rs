@@ -27,18 +27,29 @@ impl Seams {
             self.last_output = self.last_output.max(listed.index);
         }
         self.has_binary |= record.is_binary;
-        if record.lacks_line_break && self.unended.as_ref().is_none_or(|(first, _)| listed.index < *first) {
+        if record.lacks_line_break
+            && self
+                .unended
+                .as_ref()
+                .is_none_or(|(first, _)| listed.index < *first)
+        {
             self.unended = Some(name());
         }
         if record.heading_hash != 0
-            && self.heading.get_or_insert_with(|| (record.heading_hash, name())).0 != record.heading_hash
+            && self
+                .heading
+                .get_or_insert_with(|| (record.heading_hash, name()))
+                .0
+                != record.heading_hash
         {
             self.other_heading.get_or_insert_with(name);
         }
     }
 
     pub fn list_warnings(self) -> impl Iterator<Item = String> {
-        let unended = self.unended.filter(|(index, _)| *index < self.last_output && !self.has_binary);
+        let unended = self
+            .unended
+            .filter(|(index, _)| *index < self.last_output && !self.has_binary);
         let glued = unended.map(|(_, label)| {
             format!(
                 "warning: the output of the piece `{label}` does not end with a line break, so the next output \

@@ -14,15 +14,18 @@ use std::{
 };
 
 use pieces::{
-    BundleWriter, IoContext as _, ListedPiece, OutputJoiner, Parsed, RawText, Record, Result, RunDescription, Work,
-    remove_folder,
+    BundleWriter, IoContext as _, ListedPiece, OutputJoiner, Parsed, RawText, Record, Result,
+    RunDescription, Work, remove_folder,
 };
 
 use self::queue::{Call, CallQueue};
 use super::{PieceWorker, WorkContext, WorkerFolders, describe_job, objects::ObjectFetcher};
 use crate::{
     LiveLog, WatchSubject,
-    execute::{CallFiles, Finished, PING, ReplyHead, ReplyKind, RequestWriter, Resident, ResidentJob, Waited},
+    execute::{
+        CallFiles, Finished, PING, ReplyHead, ReplyKind, RequestWriter, Resident, ResidentJob,
+        Waited,
+    },
     live_log::Stream,
 };
 
@@ -116,10 +119,13 @@ impl PieceWorker {
         bundle: &mut BundleWriter,
     ) -> Result<Option<EndedPieces>> {
         while !context.executor.is_stopped() {
-            let ended = self.run_round(context, subject, wants_more, bundle).or_else(|error| {
-                self.calls = CallState::new(context.run);
-                self.kill_resident(context).and(Err(context.executor.masker.mask_error(error)))
-            })?;
+            let ended = self
+                .run_round(context, subject, wants_more, bundle)
+                .or_else(|error| {
+                    self.calls = CallState::new(context.run);
+                    self.kill_resident(context)
+                        .and(Err(context.executor.masker.mask_error(error)))
+                })?;
             if !ended.is_empty() || !self.has_calls() || (wants_more && self.has_room()) {
                 return Ok(Some(ended));
             }
@@ -138,26 +144,63 @@ impl PieceWorker {
         let executor = context.executor;
         if self.calls.queue.running.is_empty() {
             let pause = self.calls.queue.measure_pause(executor.read_clock());
-            executor.sleep(if wants_more && self.has_room() { pause.min(START_INTERVAL) } else { pause });
+            executor.sleep(if wants_more && self.has_room() {
+                pause.min(START_INTERVAL)
+            } else {
+                pause
+            });
             if executor.is_stopped() || self.calls.queue.find_due(executor.read_clock()).is_none() {
                 return Ok(vec![]);
             }
         }
-        let failed_start = if self.resident.is_none() { self.load_function(context, subject)? } else { None };
-        let Self { calls, resident, requests, folders, fetcher, live, watch, .. } = self;
+        let failed_start = if self.resident.is_none() {
+            self.load_function(context, subject)?
+        } else {
+            None
+        };
+        let Self {
+            calls,
+            resident,
+            requests,
+            folders,
+            fetcher,
+            live,
+            watch,
+            ..
+        } = self;
         let job = describe_job(context, live);
-        let mut round = CallRound { context, job, state: calls, resident, requests, folders, fetcher };
+        let mut round = CallRound {
+            context,
+            job,
+            state: calls,
+            resident,
+            requests,
+            folders,
+            fetcher,
+        };
         let attempt = watch.begin_attempt();
         let end = match failed_start {
             Some(finished) => round.blame_next_call(finished),
-            None => round.start_calls()?.map_or_else(|| round.await_end(), |end| Ok(Some(end)))?,
+            None => round
+                .start_calls()?
+                .map_or_else(|| round.await_end(), |end| Ok(Some(end)))?,
         };
-        let Some(mut end) = end else { return Ok(vec![]) };
-        let mut answered = Finished { record: Record::default(), stderr: vec![] };
+        let Some(mut end) = end else {
+            return Ok(vec![]);
+        };
+        let mut answered = Finished {
+            record: Record::default(),
+            stderr: vec![],
+        };
         let finished = match &mut end {
-            AttemptEnd::Failed(_, finished) | AttemptEnd::Late(_, finished) | AttemptEnd::Crashed(finished) => finished,
+            AttemptEnd::Failed(_, finished)
+            | AttemptEnd::Late(_, finished)
+            | AttemptEnd::Crashed(finished) => finished,
             AttemptEnd::Answered(_) => {
-                round.resident.iter_mut().for_each(|resident| answered = resident.end_attempt(job));
+                round
+                    .resident
+                    .iter_mut()
+                    .for_each(|resident| answered = resident.end_attempt(job));
                 &mut answered
             }
         };
@@ -173,21 +216,38 @@ impl PieceWorker {
     }
 
     /// Starts the process, and waits until it is ready. Returns its failure.
-    fn load_function(&mut self, context: WorkContext<'_>, subject: WatchSubject<'_>) -> Result<Option<Finished>> {
-        let (Work::Call(function), Some(template)) = (&context.run.work, context.commands.shared()) else {
+    fn load_function(
+        &mut self,
+        context: WorkContext<'_>,
+        subject: WatchSubject<'_>,
+    ) -> Result<Option<Finished>> {
+        let (Work::Call(function), Some(template)) = (&context.run.work, context.commands.shared())
+        else {
             return Err(pieces::Error::invalid("the run calls no function", ""));
         };
-        let invocation = self.prepare_resident(template, &ListedPiece::default())?.map(|mut invocation| {
-            self.requests.insert_caller(&mut invocation, function, context.run, &self.folders.out);
-            invocation
-        });
+        let invocation = self
+            .prepare_resident(template, &ListedPiece::default())?
+            .map(|mut invocation| {
+                self.requests.insert_caller(
+                    &mut invocation,
+                    function,
+                    context.run,
+                    &self.folders.out,
+                );
+                invocation
+            });
         if let Err(reason) = self.start_resident(context, template, invocation, subject)? {
             return Ok(Some(Finished::without_process(reason)));
         }
-        let Some(resident) = &mut self.resident else { return Ok(None) };
+        let Some(resident) = &mut self.resident else {
+            return Ok(None);
+        };
         remove_folder(&self.folders.inputs);
         let queue = &self.calls.queue;
-        queue.find_next().into_iter().for_each(|call| show_call(&self.live, call, Duration::ZERO, context));
+        queue
+            .find_next()
+            .into_iter()
+            .for_each(|call| show_call(&self.live, call, Duration::ZERO, context));
         self.calls.pinged = None;
         let loaded = resident.await_function(describe_job(context, &self.live))?;
         self.watch.end_opening();
@@ -226,14 +286,22 @@ impl CallRound<'_> {
     fn blame_next_call(&mut self, finished: Finished) -> Option<AttemptEnd> {
         let now = self.read_clock();
         let position = self.state.queue.find_due(now)?;
-        Some(AttemptEnd::Failed(self.state.queue.start(position, now), finished))
+        Some(AttemptEnd::Failed(
+            self.state.queue.start(position, now),
+            finished,
+        ))
     }
 
     /// Sends the calls that are due. Returns the end of one that cannot be sent.
     fn start_calls(&mut self) -> Result<Option<AttemptEnd>> {
         let executor = self.context.executor;
         let mut now = self.read_clock();
-        while let Some(position) = self.state.queue.find_due(now).filter(|_| !executor.is_stopped()) {
+        while let Some(position) = self
+            .state
+            .queue
+            .find_due(now)
+            .filter(|_| !executor.is_stopped())
+        {
             let may_wait = self.state.queue.running.is_empty();
             if let Some(pacer) = self.context.pacer {
                 if !pacer.take_turn(executor, may_wait) {
@@ -244,7 +312,10 @@ impl CallRound<'_> {
             let number = self.state.queue.start(position, now);
             self.show_oldest();
             if let Err(reason) = self.send_call(number)? {
-                return Ok(Some(AttemptEnd::Failed(number, Finished::without_process(reason))));
+                return Ok(Some(AttemptEnd::Failed(
+                    number,
+                    Finished::without_process(reason),
+                )));
             }
         }
         Ok(None)
@@ -258,30 +329,52 @@ impl CallRound<'_> {
             fs::create_dir_all(&out).on_path("create", &out)?;
         }
         let is_new_piece = call.pieces.len() == 1 && call.failures == 0;
-        let (copies, pieces) = match self.fetcher.fetch(self.context, &call.pieces, is_new_piece)? {
+        let (copies, pieces) = match self
+            .fetcher
+            .fetch(self.context, &call.pieces, is_new_piece)?
+        {
             Ok(fetched) => fetched,
             Err(reason) => return Ok(Err(reason)),
         };
         let earlier = self.save_inputs(number, &pieces)?;
         let request = self.requests.write_call(number, &pieces, earlier);
         let now = self.read_clock();
-        let call = self.state.queue.running.get_mut(&number).expect("it has just started");
+        let call = self
+            .state
+            .queue
+            .running
+            .get_mut(&number)
+            .expect("it has just started");
         call.copies = copies;
         if !call.copies.is_empty() {
             call.begin = now;
         }
-        self.resident.iter_mut().try_for_each(|resident| resident.send_request(&request)).map(Ok)
+        self.resident
+            .iter_mut()
+            .try_for_each(|resident| resident.send_request(&request))
+            .map(Ok)
     }
 
     /// With `--from`, returns the folder of each earlier piece, and a file with their outputs.
-    fn save_inputs(&self, number: u64, pieces: &[ListedPiece]) -> Result<Option<(Vec<RawText>, RawText)>> {
-        let Some(data) = self.context.inputs else { return Ok(None) };
+    fn save_inputs(
+        &self,
+        number: u64,
+        pieces: &[ListedPiece],
+    ) -> Result<Option<(Vec<RawText>, RawText)>> {
+        let Some(data) = self.context.inputs else {
+            return Ok(None);
+        };
         let folder = self.folders.inputs.join(number.to_string());
         let path = folder.join("input");
-        let mut file = fs::create_dir_all(&folder).and_then(|()| File::create(&path)).on_path("write", &path)?;
+        let mut file = fs::create_dir_all(&folder)
+            .and_then(|()| File::create(&path))
+            .on_path("write", &path)?;
         let mut joiner = OutputJoiner::default();
         let mut folders = vec![];
-        for (listed, input) in pieces.iter().filter_map(|listed| Some((listed, listed.input.as_ref()?))) {
+        for (listed, input) in pieces
+            .iter()
+            .filter_map(|listed| Some((listed, listed.input.as_ref()?)))
+        {
             let own = folder.join(listed.index.to_string());
             input.save_files(data, &own)?;
             input.write(data, &mut joiner, &mut file)?;
@@ -311,40 +404,69 @@ impl CallRound<'_> {
             return;
         }
         match oldest {
-            Some((_, call)) => {
-                show_call(self.job.live, call, self.read_clock().saturating_sub(call.begin), self.context)
-            }
+            Some((_, call)) => show_call(
+                self.job.live,
+                call,
+                self.read_clock().saturating_sub(call.begin),
+                self.context,
+            ),
             None => self.job.live.end(),
         }
     }
 
     /// Returns the time after which the worker must look for further calls to start.
     fn choose_patience(&self) -> Option<Duration> {
-        let rate = self.context.run.options.rate.as_ref().and_then(Parsed::value);
+        let rate = self
+            .context
+            .run
+            .options
+            .rate
+            .as_ref()
+            .and_then(Parsed::value);
         let rate = rate.filter(|_| self.state.queue.find_due(self.read_clock()).is_some());
-        let patience = rate.map_or(START_INTERVAL, |rate| (rate.interval / LOOKS_PER_TURN).min(START_INTERVAL));
+        let patience = rate.map_or(START_INTERVAL, |rate| {
+            (rate.interval / LOOKS_PER_TURN).min(START_INTERVAL)
+        });
         self.is_concurrent().then_some(patience)
     }
 
     /// Waits for the end of an attempt. Returns `None` after a stop, and after a moment if calls run side by side.
     fn await_end(&mut self) -> Result<Option<AttemptEnd>> {
-        let patience = self.choose_patience().map(|patience| Instant::now() + patience);
+        let patience = self
+            .choose_patience()
+            .map(|patience| Instant::now() + patience);
         while !self.state.queue.running.is_empty() {
             let now = self.read_clock();
             let queue = &self.state.queue;
             let left = queue.list_time_left(now).map(|(_, left)| left).min();
-            let Some(resident) = self.resident.as_mut() else { break };
-            if left == Some(Duration::ZERO) && queue.running.len() > 1 && self.state.pinged.is_none() {
+            let Some(resident) = self.resident.as_mut() else {
+                break;
+            };
+            if left == Some(Duration::ZERO)
+                && queue.running.len() > 1
+                && self.state.pinged.is_none()
+            {
                 self.state.pinged = Some(now);
                 resident.send_request(PING)?;
             }
-            let left = self.state.pinged.map(|pinged| PING_TIME.saturating_sub(now.saturating_sub(pinged))).or(left);
-            let limit = left.into_iter().chain(patience.map(|end| end.saturating_duration_since(Instant::now()))).min();
+            let left = self
+                .state
+                .pinged
+                .map(|pinged| PING_TIME.saturating_sub(now.saturating_sub(pinged)))
+                .or(left);
+            let limit = left
+                .into_iter()
+                .chain(patience.map(|end| end.saturating_duration_since(Instant::now())))
+                .min();
             let end = match resident.await_reply(self.job, limit)? {
                 Ok(head) => self.read_reply(head)?,
                 Err(Waited::TimedOut) if left != Some(Duration::ZERO) => None,
                 Err(Waited::TimedOut) if self.state.pinged.is_none() => self.end_late_calls()?,
-                Err(waited) => return self.end_process(waited).map(|finished| finished.map(AttemptEnd::Crashed)),
+                Err(waited) => {
+                    return self
+                        .end_process(waited)
+                        .map(|finished| finished.map(AttemptEnd::Crashed));
+                }
             };
             if end.is_some() || patience.is_some_and(|end| Instant::now() >= end) {
                 return Ok(end);
@@ -355,13 +477,19 @@ impl CallRound<'_> {
 
     /// Handles a reply, and returns the end of an attempt if it is one.
     fn read_reply(&mut self, head: ReplyHead) -> Result<Option<AttemptEnd>> {
-        let Some(resident) = self.resident.as_mut() else { return Ok(None) };
+        let Some(resident) = self.resident.as_mut() else {
+            return Ok(None);
+        };
         if matches!(head.kind, ReplyKind::Output | ReplyKind::FailedPiece) {
             return Ok(Some(AttemptEnd::Answered(head)));
         }
         let text = match resident.read_payload(self.job, head)? {
             Ok(text) => text,
-            Err(waited) => return self.end_process(waited).map(|finished| finished.map(AttemptEnd::Crashed)),
+            Err(waited) => {
+                return self
+                    .end_process(waited)
+                    .map(|finished| finished.map(AttemptEnd::Crashed));
+            }
         };
         match head.kind {
             ReplyKind::FailedCall => {
@@ -374,16 +502,34 @@ impl CallRound<'_> {
                 return self.end_late_calls();
             }
             ReplyKind::Opened => {
-                let pieces = self.state.queue.running.get(&head.call).into_iter().flat_map(|call| &call.pieces);
-                self.state.opened =
-                    CallFiles { pieces: pieces.map(|listed| listed.piece.clone()).collect(), listing: text };
+                let pieces = self
+                    .state
+                    .queue
+                    .running
+                    .get(&head.call)
+                    .into_iter()
+                    .flat_map(|call| &call.pieces);
+                self.state.opened = CallFiles {
+                    pieces: pieces.map(|listed| listed.piece.clone()).collect(),
+                    listing: text,
+                };
             }
-            ReplyKind::Note => self.state.notes.push(self.context.executor.masker.mask_text(RawText(text).to_string())),
+            ReplyKind::Note => self.state.notes.push(
+                self.context
+                    .executor
+                    .masker
+                    .mask_text(RawText(text).to_string()),
+            ),
             _ => {
                 // A task that a finished call has left behind prints into the log of the oldest one.
                 let running = &mut self.state.queue.running;
-                let number = Some(head.call).filter(|number| running.contains_key(number)).or(self.state.shown);
-                number.and_then(|number| running.get_mut(&number)).into_iter().for_each(|call| call.log.append(&text));
+                let number = Some(head.call)
+                    .filter(|number| running.contains_key(number))
+                    .or(self.state.shown);
+                number
+                    .and_then(|number| running.get_mut(&number))
+                    .into_iter()
+                    .for_each(|call| call.log.append(&text));
                 if number == self.state.shown {
                     self.job.live.append(Stream::Stderr, &text);
                 }
@@ -394,18 +540,32 @@ impl CallRound<'_> {
 
     /// Ends the process if calls have reached their time limits.
     fn end_late_calls(&mut self) -> Result<Option<AttemptEnd>> {
-        let late = self.state.queue.list_time_left(self.read_clock()).filter(|(_, left)| left.is_zero());
+        let late = self
+            .state
+            .queue
+            .list_time_left(self.read_clock())
+            .filter(|(_, left)| left.is_zero());
         let late: Vec<u64> = late.map(|(number, _)| number).collect();
         if late.is_empty() {
             return Ok(None);
         }
-        Ok(self.end_process(Waited::TimedOut)?.map(|finished| AttemptEnd::Late(late, finished)))
+        Ok(self
+            .end_process(Waited::TimedOut)?
+            .map(|finished| AttemptEnd::Late(late, finished)))
     }
 
     /// Ends the process after a wait in vain. Returns `None` after a stop.
     fn end_process(&mut self, waited: Waited) -> Result<Option<Finished>> {
-        let Some(mut resident) = self.resident.take() else { return Ok(None) };
-        let limit = self.state.queue.running.values().next().and_then(|call| self.state.queue.find_time_limit(call));
+        let Some(mut resident) = self.resident.take() else {
+            return Ok(None);
+        };
+        let limit = self
+            .state
+            .queue
+            .running
+            .values()
+            .next()
+            .and_then(|call| self.state.queue.find_time_limit(call));
         resident.end_calls(self.job, waited, limit)
     }
 }

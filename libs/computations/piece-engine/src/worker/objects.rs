@@ -39,27 +39,46 @@ impl ObjectFetcher {
             Err(error) => error,
         };
         let is_unreached = error.kind() == io::ErrorKind::NotConnected;
-        self.unreached_pieces = if is_unreached { self.unreached_pieces + u32::from(is_new_piece) } else { 0 };
-        let is_hopeless =
-            self.unreached_pieces >= MAX_UNREACHED_PIECES || error.kind() == io::ErrorKind::ConnectionRefused;
+        self.unreached_pieces = if is_unreached {
+            self.unreached_pieces + u32::from(is_new_piece)
+        } else {
+            0
+        };
+        let is_hopeless = self.unreached_pieces >= MAX_UNREACHED_PIECES
+            || error.kind() == io::ErrorKind::ConnectionRefused;
         if is_hopeless && !context.executor.is_stopped() {
             let message = format!("cannot fetch the objects of --each: {error}");
-            return Err(Error::invalid(message, "the same command runs only what is missing"));
+            return Err(Error::invalid(
+                message,
+                "the same command runs only what is missing",
+            ));
         }
         Ok(Err(format!("its object cannot be fetched: {error}")))
     }
 }
 
-fn fetch_objects<'p>(context: WorkContext<'_>, pieces: &'p [ListedPiece]) -> io::Result<Fetched<'p>> {
+fn fetch_objects<'p>(
+    context: WorkContext<'_>,
+    pieces: &'p [ListedPiece],
+) -> io::Result<Fetched<'p>> {
     let (Some(source), Source::Objects(address)) = (context.objects, &context.run.source) else {
         return Ok((vec![], pieces.into()));
     };
     let mut pieces = pieces.to_vec();
     let mut copies = vec![];
     for listed in &mut pieces {
-        let Some(PieceInput::Object(version)) = &listed.input else { continue };
+        let Some(PieceInput::Object(version)) = &listed.input else {
+            continue;
+        };
         let key = listed.piece.value();
-        let download = |file: &File| source.download(&String::from_utf8_lossy(&key.0), version, file, context.executor);
+        let download = |file: &File| {
+            source.download(
+                &String::from_utf8_lossy(&key.0),
+                version,
+                file,
+                context.executor,
+            )
+        };
         let copy = ObjectCopy::open(locate_copy(&address.bucket, key), version, download)?;
         listed.piece.0[0] = copy.path.as_path().into();
         copies.push(copy);

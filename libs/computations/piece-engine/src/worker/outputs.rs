@@ -3,7 +3,10 @@
 use std::{io::Read as _, os::unix::fs::FileExt as _};
 
 use document::csv::skip_byte_order_mark;
-use pieces::{BundleWriter, Extent, FileCursor, IoContext as _, ListedPiece, RawText, Record, Result, is_binary};
+use pieces::{
+    BundleWriter, Extent, FileCursor, IoContext as _, ListedPiece, RawText, Record, Result,
+    is_binary,
+};
 use xxhash_rust::xxh3::xxh3_64;
 
 use super::WorkContext;
@@ -32,7 +35,10 @@ pub(super) fn inspect_output(
     }
     let is_declared = context.run.options.output_heading;
     let mut expected = vec![];
-    for (input, data) in pieces.iter().filter_map(|listed| listed.input.as_ref().zip(context.inputs)) {
+    for (input, data) in pieces
+        .iter()
+        .filter_map(|listed| listed.input.as_ref().zip(context.inputs))
+    {
         if expected.is_empty() && !is_declared {
             expected = input.read_heading(data)?;
         }
@@ -41,12 +47,14 @@ pub(super) fn inspect_output(
         return Ok(());
     }
     let beginning = read_beginning(record, bundle, expected.len())?;
-    let Some((length, names)) = match_heading(&beginning, &expected) else { return Ok(()) };
+    let Some((length, names)) = match_heading(&beginning, &expected) else {
+        return Ok(());
+    };
     if is_declared && has_only_numbers(&names) {
         let line = RawText(names.trim_ascii_end().to_vec());
-        record
-            .notes
-            .push(format!("warning: --output-heading takes `{line}` for a heading, although it has only numbers"));
+        record.notes.push(format!(
+            "warning: --output-heading takes `{line}` for a heading, although it has only numbers"
+        ));
     }
     if is_declared && beginning[..length - 1].contains(&b'\n') {
         let note = "--output-heading takes the comments at the top of each output and the names below them for its \
@@ -63,25 +71,43 @@ fn inspect_end(record: &mut Record, bundle: &BundleWriter) -> Result<()> {
     let Extent { offset, bytes, .. } = record.stdout;
     let mut end = vec![0; bytes.min(END_BYTES) as usize];
     let end_offset = offset + bytes - end.len() as u64;
-    bundle.file().read_exact_at(&mut end, end_offset).during(READ_OUTPUT)?;
+    bundle
+        .file()
+        .read_exact_at(&mut end, end_offset)
+        .during(READ_OUTPUT)?;
     if end.ends_with(b"\n") {
         return Ok(());
     }
 
     let mut beginning = vec![0; bytes.min(BEGINNING_BYTES) as usize];
-    bundle.file().read_exact_at(&mut beginning, offset).during(READ_OUTPUT)?;
+    bundle
+        .file()
+        .read_exact_at(&mut beginning, offset)
+        .during(READ_OUTPUT)?;
     record.is_binary = is_binary(&beginning) || is_binary(&end);
     record.lacks_line_break = !record.is_binary;
     Ok(())
 }
 
 /// Reads the beginning of an output, beyond the end of its heading.
-fn read_beginning(record: &Record, bundle: &BundleWriter, expected_bytes: usize) -> Result<Vec<u8>> {
-    let mut output = FileCursor { file: bundle.file(), offset: record.stdout.offset }.take(record.stdout.bytes);
+fn read_beginning(
+    record: &Record,
+    bundle: &BundleWriter,
+    expected_bytes: usize,
+) -> Result<Vec<u8>> {
+    let mut output = FileCursor {
+        file: bundle.file(),
+        offset: record.stdout.offset,
+    }
+    .take(record.stdout.bytes);
     let mut beginning = vec![];
     let mut wanted = BEGINNING_BYTES + 2 * expected_bytes as u64;
     loop {
-        output.by_ref().take(wanted).read_to_end(&mut beginning).during(READ_OUTPUT)?;
+        output
+            .by_ref()
+            .take(wanted)
+            .read_to_end(&mut beginning)
+            .during(READ_OUTPUT)?;
         if output.limit() == 0 || !needs_more_text(&beginning) {
             return Ok(beginning);
         }
@@ -93,27 +119,44 @@ fn read_beginning(record: &Record, bundle: &BundleWriter, expected_bytes: usize)
 /// names count. The comments above them may differ, because programs add their own.
 fn match_heading(output: &[u8], expected: &[u8]) -> Option<(usize, Vec<u8>)> {
     // Programs drop or add a byte-order mark, and change the ends of lines.
-    let normalize =
-        |text: &[u8]| -> Vec<u8> { skip_byte_order_mark(text).iter().copied().filter(|byte| *byte != b'\r').collect() };
+    let normalize = |text: &[u8]| -> Vec<u8> {
+        skip_byte_order_mark(text)
+            .iter()
+            .copied()
+            .filter(|byte| *byte != b'\r')
+            .collect()
+    };
     let split_lines = |text| <[u8]>::split_inclusive(text, |byte| *byte == b'\n');
     let expected_names = split_lines(expected).next_back().map(normalize);
     // A quoted cell of a heading may have line breaks.
-    let length = split_lines(output).take(split_lines(expected).count()).map(<[u8]>::len).sum();
-    if let Some(names) = expected_names.clone().filter(|_| normalize(&output[..length]) == normalize(expected)) {
+    let length = split_lines(output)
+        .take(split_lines(expected).count())
+        .map(<[u8]>::len)
+        .sum();
+    if let Some(names) = expected_names
+        .clone()
+        .filter(|_| normalize(&output[..length]) == normalize(expected))
+    {
         // Programs add lines at the end of the header of SAM.
-        let added = split_lines(&output[length..]).take_while(|line| is_sam_header(&names) && is_sam_header(line));
+        let added = split_lines(&output[length..])
+            .take_while(|line| is_sam_header(&names) && is_sam_header(line));
         return Some((length + added.map(<[u8]>::len).sum::<usize>(), names));
     }
     let heading = find_heading(output)?;
     let names = normalize(&output[heading.names..heading.end]);
-    expected_names.is_none_or(|expected| has_same_names(&expected, &names)).then_some((heading.end, names))
+    expected_names
+        .is_none_or(|expected| has_same_names(&expected, &names))
+        .then_some((heading.end, names))
 }
 
 /// Returns true if two lines differ only in their quotes, separators, other punctuation and the case of letters.
 fn has_same_names(one: &[u8], other: &[u8]) -> bool {
     let list_words = |line: &[u8]| -> Vec<Vec<u8>> {
         let words = line.split(|byte| byte.is_ascii() && !byte.is_ascii_alphanumeric());
-        words.filter(|word| !word.is_empty()).map(<[u8]>::to_ascii_lowercase).collect()
+        words
+            .filter(|word| !word.is_empty())
+            .map(<[u8]>::to_ascii_lowercase)
+            .collect()
     };
     let words = list_words(one);
     one == other || (!words.is_empty() && words == list_words(other))

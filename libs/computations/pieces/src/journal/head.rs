@@ -15,7 +15,11 @@ pub(super) struct RecordHead {
 
 impl From<Record> for RecordHead {
     fn from(record: Record) -> Self {
-        Self { id: record.id, edition: record.edition, is_success: record.is_success() }
+        Self {
+            id: record.id,
+            edition: record.edition,
+            is_success: record.is_success(),
+        }
     }
 }
 
@@ -23,9 +27,13 @@ impl RecordHead {
     /// Reads a record of format 2 up to its field `attempts`, which every record has.
     pub fn read(bytes: &[u8]) -> io::Result<Self> {
         let mut head = None;
-        let read = rmp_serde::Deserializer::from_read_ref(bytes).deserialize_map(HeadVisitor(&mut head));
+        let read =
+            rmp_serde::Deserializer::from_read_ref(bytes).deserialize_map(HeadVisitor(&mut head));
         // The decoder takes the unread fields for an error.
-        head.ok_or_else(|| read.err().map_or(io::ErrorKind::InvalidData.into(), io::Error::other))
+        head.ok_or_else(|| {
+            read.err()
+                .map_or(io::ErrorKind::InvalidData.into(), io::Error::other)
+        })
     }
 }
 
@@ -39,8 +47,14 @@ impl<'de> Visitor<'de> for HeadVisitor<'_> {
     }
 
     fn visit_map<A: MapAccess<'de>>(self, mut fields: A) -> Result<(), A::Error> {
-        let mut head = RecordHead { is_success: true, ..RecordHead::default() };
-        while let Some(name) = fields.next_key::<&str>()?.filter(|name| *name != "attempts") {
+        let mut head = RecordHead {
+            is_success: true,
+            ..RecordHead::default()
+        };
+        while let Some(name) = fields
+            .next_key::<&str>()?
+            .filter(|name| *name != "attempts")
+        {
             match name {
                 "id" => head.id = fields.next_value()?,
                 "edition" => head.edition = fields.next_value()?,

@@ -24,7 +24,9 @@ pub struct EarlierResults {
 }
 
 fn read_current(data: &LocalData) -> impl Iterator<Item = Result<Record>> + '_ {
-    let pieces = data.read_pieces().filter_map(|state| state.map(|state| state.record).transpose());
+    let pieces = data
+        .read_pieces()
+        .filter_map(|state| state.map(|state| state.record).transpose());
     pieces.chain(data.joined().cloned().map(Ok))
 }
 
@@ -42,7 +44,11 @@ impl RunFolder {
     /// Returns the size of all files of the run, including its packages.
     pub fn measure_all(&self) -> u64 {
         let entries = walkdir::WalkDir::new(self.path()).into_iter().flatten();
-        entries.filter_map(|entry| entry.metadata().ok()).filter(|about| about.is_file()).map(|about| about.len()).sum()
+        entries
+            .filter_map(|entry| entry.metadata().ok())
+            .filter(|about| about.is_file())
+            .map(|about| about.len())
+            .sum()
     }
 
     /// Returns what [`RunFolder::free_earlier_results`] would free.
@@ -50,7 +56,10 @@ impl RunFolder {
         let data = self.open_data()?;
         let used: u64 = measure_use(&data)?.values().sum();
         let editions = data.journal().list_editions().len().saturating_sub(1);
-        Ok(EarlierResults { editions, bytes: self.measure_bundles().saturating_sub(used) })
+        Ok(EarlierResults {
+            editions,
+            bytes: self.measure_bundles().saturating_sub(used),
+        })
     }
 
     /// Keeps only the results of the latest start, and returns true. If that start is incomplete, the earlier results are
@@ -63,8 +72,11 @@ impl RunFolder {
         }
         let data = self.open_data()?;
         let used = measure_use(&data)?;
-        let is_whole =
-            |number: &u64| self.bundle_path(*number).metadata().is_ok_and(|about| about.len() == used[number]);
+        let is_whole = |number: &u64| {
+            self.bundle_path(*number)
+                .metadata()
+                .is_ok_and(|about| about.len() == used[number])
+        };
         let whole: HashSet<u64> = used.keys().copied().filter(is_whole).collect();
         let number = FIRST_COPY_NUMBER + jiff::Timestamp::now().as_microsecond().unsigned_abs();
         let mut bundle = BundleWriter::create(&self.bundle_path(number), number)?;
@@ -72,21 +84,46 @@ impl RunFolder {
         for record in read_current(&data) {
             let record = record?;
             let is_moved = !whole.contains(&record.stdout.bundle);
-            places.push(if is_moved { Extent { bytes: record.stdout.bytes, ..bundle.end() } } else { record.stdout });
+            places.push(if is_moved {
+                Extent {
+                    bytes: record.stdout.bytes,
+                    ..bundle.end()
+                }
+            } else {
+                record.stdout
+            });
             if is_moved {
-                let outputs = open_whole(&data, Extent { bytes: record.count_bytes(), ..record.stdout });
+                let outputs = open_whole(
+                    &data,
+                    Extent {
+                        bytes: record.count_bytes(),
+                        ..record.stdout
+                    },
+                );
                 bundle.append_from(outputs.during("read the outputs of a piece")?)?;
             }
         }
-        bundle.file().sync_data().on_path("write", &self.bundle_path(number))?;
+        bundle
+            .file()
+            .sync_data()
+            .on_path("write", &self.bundle_path(number))?;
         sync_folder(&self.join("bundles"))?;
         // Without these places, readers search the records.
         let listed = std::mem::take(&mut status.files).len();
         self.write_status(&status)?;
-        let records = read_current(&data).zip(places).map(|(record, stdout)| Ok(Record { stdout, ..record? }));
-        self.replace_journal(records.map(|record: Result<Record>| record.map_err(io::Error::other)))?;
+        let records = read_current(&data)
+            .zip(places)
+            .map(|(record, stdout)| Ok(Record { stdout, ..record? }));
+        self.replace_journal(
+            records.map(|record: Result<Record>| record.map_err(io::Error::other)),
+        )?;
         let files = list_first_files(&self.open_data()?, listed)?;
-        self.write_status(&RunStatus { files, stored_bytes: self.measure_bundles(), ..status }).map(|()| true)
+        self.write_status(&RunStatus {
+            files,
+            stored_bytes: self.measure_bundles(),
+            ..status
+        })
+        .map(|()| true)
     }
 }
 

@@ -12,8 +12,8 @@ use serde::{Deserialize, Serialize};
 
 use super::RunFolder;
 use crate::{
-    Bundles, Error, Extent, IoContext as _, JournalIndex, ListedPiece, PieceId, PieceKind, PieceTail, Record, Result,
-    Start,
+    Bundles, Error, Extent, IoContext as _, JournalIndex, ListedPiece, PieceId, PieceKind,
+    PieceTail, Record, Result, Start,
     frames::{FileCursor, FrameReader},
     plan::EditionId,
     results::{PieceState, RunData},
@@ -42,8 +42,18 @@ pub struct PlanHead {
 
 impl Stored for PlanHead {
     fn take_format1(bytes: &[u8]) -> io::Result<(Self, &[u8])> {
-        take_positional(bytes)
-            .map(|((start, total), rest)| (Self { start, total, edition: 0, kind: None, is_growing: false }, rest))
+        take_positional(bytes).map(|((start, total), rest)| {
+            (
+                Self {
+                    start,
+                    total,
+                    edition: 0,
+                    kind: None,
+                    is_growing: false,
+                },
+                rest,
+            )
+        })
     }
 }
 
@@ -80,20 +90,38 @@ impl Plan {
             file => file.on_path("read", &path)?,
         };
         let mut reader = FrameReader::new(&file);
-        let head = reader.read_value().on_path("read", &path)?.ok_or_else(missing)?;
+        let head = reader
+            .read_value()
+            .on_path("read", &path)?
+            .ok_or_else(missing)?;
         let first_piece = reader.offset;
-        Ok(Self { file, head, first_piece })
+        Ok(Self {
+            file,
+            head,
+            first_piece,
+        })
     }
 
     /// Returns the pieces in their order.
     pub fn read_pieces(&self) -> impl Iterator<Item = Result<PlannedPiece>> + Send + '_ {
         let mut reader = FrameReader::at(&self.file, self.first_piece, 1 << 16);
-        let damaged = || Error::invalid("the stored list of pieces is damaged", "run the same command again");
-        let total = if self.head.is_growing { u32::MAX } else { self.head.total };
-        (0..total).map_while(move |_| match reader.read_value().during("read the list of pieces") {
-            Ok(None) if !self.head.is_growing => Some(Err(damaged())),
-            read => read.transpose(),
-        })
+        let damaged = || {
+            Error::invalid(
+                "the stored list of pieces is damaged",
+                "run the same command again",
+            )
+        };
+        let total = if self.head.is_growing {
+            u32::MAX
+        } else {
+            self.head.total
+        };
+        (0..total).map_while(
+            move |_| match reader.read_value().during("read the list of pieces") {
+                Ok(None) if !self.head.is_growing => Some(Err(damaged())),
+                read => read.transpose(),
+            },
+        )
     }
 }
 
@@ -114,14 +142,21 @@ pub struct LocalBundles {
 impl LocalBundles {
     /// Opens each bundle when it is first read.
     pub fn new(folder: &RunFolder) -> Self {
-        Self { folder: folder.clone(), open: Mutex::default() }
+        Self {
+            folder: folder.clone(),
+            open: Mutex::default(),
+        }
     }
 }
 
 impl RunFolder {
     /// Returns what the pieces that run or were interrupted have printed.
     pub fn read_tails(&self) -> Vec<PieceTail> {
-        let paths = fs::read_dir(self.join("live")).into_iter().flatten().flatten().map(|entry| entry.path());
+        let paths = fs::read_dir(self.join("live"))
+            .into_iter()
+            .flatten()
+            .flatten()
+            .map(|entry| entry.path());
         // A file disappears when its piece ends.
         paths
             .filter(|path| path.extension().is_none())
@@ -134,15 +169,28 @@ impl RunFolder {
         self.read_description()?;
         let plan = Plan::open(self)?;
         let path = self.join("journal");
-        let journal = File::open(&path).and_then(JournalIndex::read).on_path("read", &path)?;
-        let joined = journal.find(PieceId::JOIN, plan.head.edition, false).on_path("read", &path)?;
+        let journal = File::open(&path)
+            .and_then(JournalIndex::read)
+            .on_path("read", &path)?;
+        let joined = journal
+            .find(PieceId::JOIN, plan.head.edition, false)
+            .on_path("read", &path)?;
         let joined = joined.filter(|record| record.start == plan.head.start);
-        Ok(LocalData { plan, journal, joined, bundles: LocalBundles::new(self) })
+        Ok(LocalData {
+            plan,
+            journal,
+            joined,
+            bundles: LocalBundles::new(self),
+        })
     }
 
     /// Opens bytes of a bundle, without reading the journal.
     pub fn open_extent(&self, extent: Extent) -> io::Result<impl Read + use<>> {
-        Ok(FileCursor { file: File::open(self.bundle_path(extent.bundle))?, offset: extent.offset }.take(extent.bytes))
+        Ok(FileCursor {
+            file: File::open(self.bundle_path(extent.bundle))?,
+            offset: extent.offset,
+        }
+        .take(extent.bytes))
     }
 }
 
@@ -154,7 +202,9 @@ impl LocalData {
 
     /// Returns the records of `--join` from all starts.
     pub fn list_joins(&self) -> Result<Vec<Record>> {
-        self.journal.find_all(PieceId::JOIN).during("read the journal")
+        self.journal
+            .find_all(PieceId::JOIN)
+            .during("read the journal")
     }
 }
 
@@ -166,8 +216,14 @@ impl RunData for LocalData {
     fn read_pieces(&self) -> Box<dyn Iterator<Item = Result<PieceState>> + '_> {
         Box::new(self.plan.read_pieces().map(|planned| {
             let PlannedPiece { listed, is_reused } = planned?;
-            let record = self.journal.find(listed.id, self.plan.head.edition, is_reused).during("read the journal")?;
-            Ok(PieceState { listed, record: record.filter(|record| is_reused || record.start == self.plan.head.start) })
+            let record = self
+                .journal
+                .find(listed.id, self.plan.head.edition, is_reused)
+                .during("read the journal")?;
+            Ok(PieceState {
+                listed,
+                record: record.filter(|record| is_reused || record.start == self.plan.head.start),
+            })
         }))
     }
 
@@ -193,8 +249,14 @@ impl Bundles for LocalBundles {
             if bundles.len() == MAX_OPEN_BUNDLES {
                 bundles.clear();
             }
-            bundles.insert(extent.bundle, Arc::new(File::open(self.folder.bundle_path(extent.bundle))?));
+            bundles.insert(
+                extent.bundle,
+                Arc::new(File::open(self.folder.bundle_path(extent.bundle))?),
+            );
         }
-        Ok(Box::new(FileCursor { file: Arc::clone(&bundles[&extent.bundle]), offset: extent.offset }))
+        Ok(Box::new(FileCursor {
+            file: Arc::clone(&bundles[&extent.bundle]),
+            offset: extent.offset,
+        }))
     }
 }

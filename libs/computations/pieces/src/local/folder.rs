@@ -78,7 +78,11 @@ impl RunFolder {
 
     /// Returns a text that identifies the run among those of all working folders. It is safe in a URL.
     pub fn key(&self) -> String {
-        self.path.file_name().unwrap_or_default().to_string_lossy().into_owned()
+        self.path
+            .file_name()
+            .unwrap_or_default()
+            .to_string_lossy()
+            .into_owned()
     }
 
     /// Returns true if the run has been started.
@@ -127,9 +131,15 @@ impl RunFolder {
         // Asked first: a run writes its last status before it releases the lock.
         let is_running = is_locked(&self.path);
         // The file is not synced, so a power loss may leave it empty or outdated.
-        let stored = fs::read(self.join("status.json")).ok().and_then(|bytes| serde_json::from_slice(&bytes).ok());
+        let stored = fs::read(self.join("status.json"))
+            .ok()
+            .and_then(|bytes| serde_json::from_slice(&bytes).ok());
         let stored = stored.filter(|status: &RunStatus| status.start == start);
-        let mut status = stored.unwrap_or(RunStatus { name, start, ..RunStatus::default() });
+        let mut status = stored.unwrap_or(RunStatus {
+            name,
+            start,
+            ..RunStatus::default()
+        });
         if !is_running {
             status.end(Phase::Interrupted, "the process of the run was killed");
         }
@@ -149,7 +159,9 @@ impl RunFolder {
             file.write_all(content)?;
             if is_durable { file.sync_data() } else { Ok(()) }
         });
-        written.and_then(|()| fs::rename(&new, &path)).on_path("write", &path)
+        written
+            .and_then(|()| fs::rename(&new, &path))
+            .on_path("write", &path)
     }
 
     /// Creates the folder, and takes its lock.
@@ -172,8 +184,12 @@ impl RunFolder {
     pub fn remove_locked(&self, lock: RunLock) -> Result<()> {
         // First, so that an interrupted deletion leaves no record without its outputs.
         self.remove_file("journal")?;
-        let entries = fs::read_dir(&self.path).on_path("read", &self.path)?.flatten();
-        entries.filter(|entry| !is_lock_file(&entry.file_name())).for_each(|entry| remove_folder(&entry.path()));
+        let entries = fs::read_dir(&self.path)
+            .on_path("read", &self.path)?
+            .flatten();
+        entries
+            .filter(|entry| !is_lock_file(&entry.file_name()))
+            .for_each(|entry| remove_folder(&entry.path()));
         self.remove_file(LOCK_FILE)?;
         // NFS keeps a removed file under another name until a moment after it is closed.
         drop(lock);
@@ -182,7 +198,10 @@ impl RunFolder {
             match fs::remove_dir(&self.path) {
                 // Another start has taken the folder.
                 Err(_) if self.join(LOCK_FILE).exists() => return Ok(()),
-                Err(error) if error.kind() == io::ErrorKind::DirectoryNotEmpty && began.elapsed() < REMOVE_TIMEOUT => {
+                Err(error)
+                    if error.kind() == io::ErrorKind::DirectoryNotEmpty
+                        && began.elapsed() < REMOVE_TIMEOUT =>
+                {
                     std::thread::sleep(LOCK_PAUSE);
                 }
                 removed => return removed.on_path("remove", &self.path),
@@ -205,5 +224,7 @@ fn encode_json(value: &impl Serialize) -> Vec<u8> {
 
 /// Makes the entries of a folder durable.
 pub fn sync_folder(path: &Path) -> Result<()> {
-    File::open(path).and_then(|folder| folder.sync_all()).on_path("write", path)
+    File::open(path)
+        .and_then(|folder| folder.sync_all())
+        .on_path("write", path)
 }

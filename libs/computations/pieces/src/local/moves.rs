@@ -18,23 +18,43 @@ const MAX_LANDMARKS: usize = 8;
 pub fn list_landmarks(folder: &Path) -> Vec<u64> {
     // The system gives the inode of a deleted folder to the next one, but not its time of birth.
     let identify = |about: Metadata| Some(hash_value(&(about.ino(), about.created().ok()?)));
-    let entries = fs::read_dir(folder).into_iter().flatten().flatten().take(MAX_ENTRIES);
-    let read = |entry: fs::DirEntry| Some((entry.metadata().ok()?.modified().ok()?, RawText::from(entry.file_name())));
+    let entries = fs::read_dir(folder)
+        .into_iter()
+        .flatten()
+        .flatten()
+        .take(MAX_ENTRIES);
+    let read = |entry: fs::DirEntry| {
+        Some((
+            entry.metadata().ok()?.modified().ok()?,
+            RawText::from(entry.file_name()),
+        ))
+    };
     let mut entries: Vec<_> = entries.filter_map(read).collect();
     entries.sort_unstable();
     let own = fs::metadata(folder).ok().and_then(identify);
-    own.into_iter().chain(entries.iter().take(MAX_LANDMARKS).map(hash_value)).collect()
+    own.into_iter()
+        .chain(entries.iter().take(MAX_LANDMARKS).map(hash_value))
+        .collect()
 }
 
 impl LocalRuns {
     /// Finds the run that a working folder had under another path.
     pub fn find_moved(&self, working_folder: &Path, name: &str) -> Option<RunFolder> {
         let landmarks = list_landmarks(working_folder);
-        let is_named = |run: &RunFolder| run.key().rsplit_once('-').is_some_and(|(own, _)| own == name);
+        let is_named = |run: &RunFolder| {
+            run.key()
+                .rsplit_once('-')
+                .is_some_and(|(own, _)| own == name)
+        };
         let runs = self.list().ok()?.into_iter().filter(is_named);
         let moved = runs.filter_map(|run| {
             let description = run.read_description().ok()??;
-            let is_here = |marks: &[u64]| description.landmarks.iter().any(|mark| marks.contains(mark));
+            let is_here = |marks: &[u64]| {
+                description
+                    .landmarks
+                    .iter()
+                    .any(|mark| marks.contains(mark))
+            };
             // A copy has the same entries, but its original is still there.
             let has_left = !is_here(&list_landmarks(description.working_folder.as_path()));
             (is_here(&landmarks) && has_left).then_some((description.start, run))
@@ -51,10 +71,16 @@ impl LocalRuns {
         may_move: bool,
     ) -> Result<(RunFolder, Option<String>)> {
         let own = self.locate(working_folder, name);
-        let Some(moved) = (!own.exists()).then(|| self.find_moved(working_folder, name)).flatten() else {
+        let Some(moved) = (!own.exists())
+            .then(|| self.find_moved(working_folder, name))
+            .flatten()
+        else {
             return Ok((own, None));
         };
-        let note = format!("this folder was {}, so the results from there count", moved.read_working_folder()?);
+        let note = format!(
+            "this folder was {}, so the results from there count",
+            moved.read_working_folder()?
+        );
         if !may_move {
             return Ok((moved, Some(note)));
         }
@@ -67,12 +93,26 @@ impl LocalRuns {
     /// Lets a folder below a moved working folder keep the list of the files that a run has saved there.
     pub(super) fn move_inventory(&self, name: &str, folder: &Path) {
         let inventory = self.inventory_path(name, folder);
-        let Some(here) = std::env::current_dir().ok().filter(|_| !inventory.exists()) else { return };
-        let earlier = self.locate(&here, name).read_description().ok().flatten().and_then(|run| run.earlier_folder);
+        let Some(here) = std::env::current_dir().ok().filter(|_| !inventory.exists()) else {
+            return;
+        };
+        let earlier = self
+            .locate(&here, name)
+            .read_description()
+            .ok()
+            .flatten()
+            .and_then(|run| run.earlier_folder);
         if let Some((earlier, below)) = earlier.zip(folder.strip_prefix(&here).ok()) {
             // Without the list, saving only refuses to replace files.
             let _ = fs::rename(
-                self.inventory_path(name, &earlier.as_path().join(below).components().collect::<std::path::PathBuf>()),
+                self.inventory_path(
+                    name,
+                    &earlier
+                        .as_path()
+                        .join(below)
+                        .components()
+                        .collect::<std::path::PathBuf>(),
+                ),
                 inventory,
             );
         }

@@ -75,7 +75,8 @@ pub struct FileVersion {
 impl FileVersion {
     /// Returns true if a piece has created the file, so that it holds nothing of the user's own.
     pub fn is_created(&self) -> bool {
-        self.is_created.unwrap_or(matches!(self.kind, VersionKind::Scratch(_)) && self.edited.is_empty())
+        self.is_created
+            .unwrap_or(matches!(self.kind, VersionKind::Scratch(_)) && self.edited.is_empty())
     }
 }
 
@@ -125,8 +126,19 @@ pub struct OriginHead {
 }
 
 impl From<Origin> for OriginHead {
-    fn from(Origin { start, kept_changes, files, .. }: Origin) -> Self {
-        Self { start, kept_changes, files }
+    fn from(
+        Origin {
+            start,
+            kept_changes,
+            files,
+            ..
+        }: Origin,
+    ) -> Self {
+        Self {
+            start,
+            kept_changes,
+            files,
+        }
     }
 }
 
@@ -151,12 +163,20 @@ impl OriginLog {
                 visit(std::mem::replace(&mut length, reader.offset), head);
             }
         }
-        Self { path, file, is_writable: false, length }
+        Self {
+            path,
+            file,
+            is_writable: false,
+            length,
+        }
     }
 
     /// Returns the origin at an offset.
     pub fn read(&self, offset: u64) -> Option<Origin> {
-        FrameReader::at(self.file.as_ref()?, offset, ORIGIN_BUFFER_BYTES).read_value().ok().flatten()
+        FrameReader::at(self.file.as_ref()?, offset, ORIGIN_BUFFER_BYTES)
+            .read_value()
+            .ok()
+            .flatten()
     }
 
     /// Appends an origin, and returns its offset. The caller must have the lock of the run.
@@ -164,7 +184,9 @@ impl OriginLog {
         let mut bytes = vec![];
         append_frame(&mut bytes, origin);
         let offset = self.length;
-        self.open_writable().and_then(|file| file.write_all_at(&bytes, offset)).on_path("write", &self.path)?;
+        self.open_writable()
+            .and_then(|file| file.write_all_at(&bytes, offset))
+            .on_path("write", &self.path)?;
         self.length += bytes.len() as u64;
         Ok(offset)
     }
@@ -173,7 +195,12 @@ impl OriginLog {
         let file = match self.file.take() {
             Some(file) if self.is_writable => file,
             _ => {
-                let file = File::options().read(true).write(true).create(true).truncate(false).open(&self.path)?;
+                let file = File::options()
+                    .read(true)
+                    .write(true)
+                    .create(true)
+                    .truncate(false)
+                    .open(&self.path)?;
                 file.set_len(self.length).map(|()| file)?
             }
         };
@@ -189,10 +216,18 @@ impl RunFolder {
         let is_neighbor = |run: &RunFolder| {
             let key = run.key();
             let name = key.rsplit_once('-').map_or("", |(name, _)| name);
-            key != self.key() && working_folders.iter().any(|folder| runs.locate(folder, name).key() == key)
+            key != self.key()
+                && working_folders
+                    .iter()
+                    .any(|folder| runs.locate(folder, name).key() == key)
         };
-        let entries = std::fs::read_dir(runs.path().join("runs")).into_iter().flatten().flatten();
-        let neighbors = entries.map(|entry| RunFolder::new(entry.path())).filter(is_neighbor);
+        let entries = std::fs::read_dir(runs.path().join("runs"))
+            .into_iter()
+            .flatten()
+            .flatten();
+        let neighbors = entries
+            .map(|entry| RunFolder::new(entry.path()))
+            .filter(is_neighbor);
         neighbors.filter(|run| run.join(FILE).exists()).collect()
     }
 
@@ -202,9 +237,13 @@ impl RunFolder {
         let log = OriginLog::open(self, |offset, head| {
             for FileVersion { path, kind, .. } in head.files {
                 // Temporary files have new names at each start.
-                let is_gone =
-                    matches!(kind, VersionKind::Scratch(_)) && path.as_path().is_absolute() && !path.as_path().exists();
-                latest.insert((path, kind == VersionKind::Wanted), Some(offset).filter(|_| !is_gone));
+                let is_gone = matches!(kind, VersionKind::Scratch(_))
+                    && path.as_path().is_absolute()
+                    && !path.as_path().exists();
+                latest.insert(
+                    (path, kind == VersionKind::Wanted),
+                    Some(offset).filter(|_| !is_gone),
+                );
             }
         });
         let mut offsets: Vec<u64> = latest.into_values().flatten().collect();
@@ -215,6 +254,10 @@ impl RunFolder {
             origin.reads.iter().for_each(|part| sets.add(part));
             append_frame(&mut kept, &origin);
         }
-        if kept.len() as u64 == log.length { Ok(()) } else { self.replace_file(FILE, &kept, true) }
+        if kept.len() as u64 == log.length {
+            Ok(())
+        } else {
+            self.replace_file(FILE, &kept, true)
+        }
     }
 }

@@ -54,7 +54,11 @@ impl PathSets {
         while let Some(StoredSet { id, set }) = reader.read_value().on_path("read", &path)? {
             sets.insert(id, Arc::new(set));
         }
-        Ok(Self { sets, length: reader.offset, unwritten: vec![] })
+        Ok(Self {
+            sets,
+            length: reader.offset,
+            unwritten: vec![],
+        })
     }
 
     /// Returns a set.
@@ -81,8 +85,13 @@ impl PathSets {
             return Ok(());
         }
         let path = folder.join(FILE);
-        let file = File::options().write(true).create(true).truncate(false).open(&path);
-        file.and_then(|file| file.write_all_at(&self.unwritten, self.length)).on_path("write", &path)?;
+        let file = File::options()
+            .write(true)
+            .create(true)
+            .truncate(false)
+            .open(&path);
+        file.and_then(|file| file.write_all_at(&self.unwritten, self.length))
+            .on_path("write", &path)?;
         self.length += std::mem::take(&mut self.unwritten).len() as u64;
         Ok(())
     }
@@ -95,7 +104,12 @@ pub(super) struct NeededSets(HashSet<SetId>);
 impl NeededSets {
     pub fn add(&mut self, observation: &Observation) {
         self.0.extend(&observation.sets);
-        self.0.extend(observation.paths.iter().filter_map(|path| path.1.find_names()));
+        self.0.extend(
+            observation
+                .paths
+                .iter()
+                .filter_map(|path| path.1.find_names()),
+        );
     }
 
     /// Drops all other sets from the file.
@@ -105,9 +119,18 @@ impl NeededSets {
         let mut kept = vec![];
         while let Some(id) = pending.pop() {
             let Some(set) = all.remove(&id) else { continue };
-            pending.extend(set.paths.iter().filter_map(|path| path.1.find_names()).chain(set.parent));
+            pending.extend(
+                set.paths
+                    .iter()
+                    .filter_map(|path| path.1.find_names())
+                    .chain(set.parent),
+            );
             append_frame(&mut kept, &StoredSet { id, set: &*set });
         }
-        if all.is_empty() { Ok(()) } else { folder.replace_file(FILE, &kept, true) }
+        if all.is_empty() {
+            Ok(())
+        } else {
+            folder.replace_file(FILE, &kept, true)
+        }
     }
 }

@@ -13,22 +13,32 @@ use super::{
     path_sets::NeededSets,
 };
 use crate::{
-    IoContext as _, Journal, JournalIndex, Record, Result, frames::append_frame, plan::History, remove_folder,
+    IoContext as _, Journal, JournalIndex, Record, Result, frames::append_frame, plan::History,
+    remove_folder,
 };
 
 /// Bytes of the plan that are collected before they are written.
 const BUFFER_BYTES: usize = 1 << 16;
 
 fn open_index(path: &Path) -> Result<JournalIndex> {
-    let file = File::options().read(true).write(true).create(true).truncate(false).open(path);
+    let file = File::options()
+        .read(true)
+        .write(true)
+        .create(true)
+        .truncate(false)
+        .open(path);
     file.and_then(JournalIndex::read).on_path("open", path)
 }
 
 impl RunFolder {
     /// Opens the journal for a start, and empties the folder for its pieces.
     pub fn open_journal(&self) -> Result<JournalIndex> {
-        ["tmp", "live"].into_iter().for_each(|name| remove_folder(&self.join(name)));
-        ["tmp", "live", "bundles"].into_iter().try_for_each(|name| create_private_folder(&self.join(name)))?;
+        ["tmp", "live"]
+            .into_iter()
+            .for_each(|name| remove_folder(&self.join(name)));
+        ["tmp", "live", "bundles"]
+            .into_iter()
+            .try_for_each(|name| create_private_folder(&self.join(name)))?;
         open_index(&self.join("journal"))
     }
 
@@ -38,7 +48,10 @@ impl RunFolder {
     }
 
     /// Replaces the journal, and drops the bundles that its new records do not need.
-    pub(super) fn replace_journal(&self, records: impl Iterator<Item = io::Result<Record>>) -> Result<()> {
+    pub(super) fn replace_journal(
+        &self,
+        records: impl Iterator<Item = io::Result<Record>>,
+    ) -> Result<()> {
         let new = self.join("journal.new");
         self.remove_file("journal.new")?;
         let mut journal = Journal::resume(&open_index(&new)?).on_path("write", &new)?;
@@ -46,16 +59,25 @@ impl RunFolder {
         let mut sets = NeededSets::default();
         let records = records.inspect(|record| {
             needed.extend(record.iter().map(|record: &Record| record.stdout.bundle));
-            record.iter().flat_map(|record| &record.observed).for_each(|observed| sets.add(observed));
+            record
+                .iter()
+                .flat_map(|record| &record.observed)
+                .for_each(|observed| sets.add(observed));
         });
         journal.append_all(records).on_path("write", &new)?;
-        journal.sync().and_then(|()| fs::rename(&new, self.join("journal"))).on_path("write", &new)?;
+        journal
+            .sync()
+            .and_then(|()| fs::rename(&new, self.join("journal")))
+            .on_path("write", &new)?;
         self.sync_entries()?;
         self.compact_origins(&mut sets)?;
         sets.drop_others(self)?;
         let folder = self.join("bundles");
         for entry in fs::read_dir(&folder).on_path("read", &folder)?.flatten() {
-            let number = entry.file_name().to_str().and_then(|name| name.parse().ok());
+            let number = entry
+                .file_name()
+                .to_str()
+                .and_then(|name| name.parse().ok());
             if number.is_some_and(|number| !needed.contains(&number)) {
                 fs::remove_file(entry.path()).on_path("remove", &entry.path())?;
             }
@@ -65,8 +87,14 @@ impl RunFolder {
 
     /// Returns the size of all stored outputs.
     pub fn measure_bundles(&self) -> u64 {
-        let entries = fs::read_dir(self.join("bundles")).into_iter().flatten().flatten();
-        entries.filter_map(|entry| entry.metadata().ok()).map(|about| about.len()).sum()
+        let entries = fs::read_dir(self.join("bundles"))
+            .into_iter()
+            .flatten()
+            .flatten();
+        entries
+            .filter_map(|entry| entry.metadata().ok())
+            .map(|about| about.len())
+            .sum()
     }
 }
 
@@ -83,18 +111,28 @@ impl PlanWriter {
         let path = folder.join("plan.new");
         let mut buffer = vec![];
         append_frame(&mut buffer, head);
-        Ok(Self { folder: folder.clone(), file: File::create(&path).on_path("write", &path)?, buffer })
+        Ok(Self {
+            folder: folder.clone(),
+            file: File::create(&path).on_path("write", &path)?,
+            buffer,
+        })
     }
 
     /// Adds the next piece.
     pub fn append(&mut self, planned: &PlannedPiece) -> Result<()> {
         append_frame(&mut self.buffer, planned);
-        if self.buffer.len() > BUFFER_BYTES { self.flush() } else { Ok(()) }
+        if self.buffer.len() > BUFFER_BYTES {
+            self.flush()
+        } else {
+            Ok(())
+        }
     }
 
     /// Writes the buffered pieces.
     pub fn flush(&mut self) -> Result<()> {
-        self.file.write_all(&self.buffer).on_path("write", &self.folder.join("plan"))?;
+        self.file
+            .write_all(&self.buffer)
+            .on_path("write", &self.folder.join("plan"))?;
         self.buffer.clear();
         Ok(())
     }
@@ -102,7 +140,9 @@ impl PlanWriter {
     /// Makes the added pieces durable.
     pub fn sync(&mut self) -> Result<()> {
         self.flush()?;
-        self.file.sync_data().on_path("write", &self.folder.join("plan"))
+        self.file
+            .sync_data()
+            .on_path("write", &self.folder.join("plan"))
     }
 
     /// Replaces the last plan. A growing one can be continued afterwards.

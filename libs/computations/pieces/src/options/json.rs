@@ -6,11 +6,20 @@ pub mod map {
 
     use serde::{Deserialize as _, Deserializer, Serialize as _, Serializer};
 
-    pub fn serialize<S: Serializer>(given: &[(String, String)], serializer: S) -> Result<S::Ok, S::Error> {
-        given.iter().cloned().collect::<BTreeMap<_, _>>().serialize(serializer)
+    pub fn serialize<S: Serializer>(
+        given: &[(String, String)],
+        serializer: S,
+    ) -> Result<S::Ok, S::Error> {
+        given
+            .iter()
+            .cloned()
+            .collect::<BTreeMap<_, _>>()
+            .serialize(serializer)
     }
 
-    pub fn deserialize<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Vec<(String, String)>, D::Error> {
+    pub fn deserialize<'de, D: Deserializer<'de>>(
+        deserializer: D,
+    ) -> Result<Vec<(String, String)>, D::Error> {
         BTreeMap::<String, String>::deserialize(deserializer).map(Vec::from_iter)
     }
 }
@@ -25,7 +34,9 @@ pub mod set {
         given.iter().collect::<BTreeSet<_>>().serialize(serializer)
     }
 
-    pub fn deserialize<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Vec<String>, D::Error> {
+    pub fn deserialize<'de, D: Deserializer<'de>>(
+        deserializer: D,
+    ) -> Result<Vec<String>, D::Error> {
         BTreeSet::<String>::deserialize(deserializer).map(Vec::from_iter)
     }
 }
@@ -39,7 +50,9 @@ pub mod number {
         given.unwrap_or_default().serialize(serializer)
     }
 
-    pub fn deserialize<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<u16>, D::Error> {
+    pub fn deserialize<'de, D: Deserializer<'de>>(
+        deserializer: D,
+    ) -> Result<Option<u16>, D::Error> {
         u16::deserialize(deserializer).map(|number| (number > 0).then_some(number))
     }
 }

@@ -30,7 +30,10 @@ impl<T> Parsed<T> {
     where
         T: 'p,
     {
-        texts.into_iter().filter_map(|text| Some((field, text.value.as_ref().err()?.clone()))).collect()
+        texts
+            .into_iter()
+            .filter_map(|text| Some((field, text.value.as_ref().err()?.clone())))
+            .collect()
     }
 }
 
@@ -38,7 +41,10 @@ impl<T> Parsed<T> {
 impl<T: FromStr<Err = String>> Parsed<T> {
     /// Keeps a text, even an invalid one.
     pub fn new(text: String) -> Self {
-        Self { value: text.parse(), text }
+        Self {
+            value: text.parse(),
+            text,
+        }
     }
 }
 
@@ -46,7 +52,10 @@ impl<T: FromStr<Err = String>> FromStr for Parsed<T> {
     type Err = String;
 
     fn from_str(text: &str) -> Result<Self, String> {
-        Ok(Self { text: text.to_owned(), value: Ok(text.parse()?) })
+        Ok(Self {
+            text: text.to_owned(),
+            value: Ok(text.parse()?),
+        })
     }
 }
 

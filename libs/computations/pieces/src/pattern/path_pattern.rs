@@ -20,14 +20,17 @@ impl PathPattern {
     /// folder, as in `.gitignore`. Returns `None` if it is empty, or its braces stand for too many words.
     pub fn parse(text: &[u8], is_anywhere: bool) -> Option<Self> {
         let split = |word: Vec<u8>| {
-            let names = word.split(|byte| *byte == b'/').filter(|part| !matches!(*part, b"" | b"."));
+            let names = word
+                .split(|byte| *byte == b'/')
+                .filter(|part| !matches!(*part, b"" | b"."));
             let has_folder = word.strip_suffix(b"/").unwrap_or(&word).contains(&b'/');
             let first = if word.starts_with(b"/") {
                 Some(&b"/"[..])
             } else {
                 (is_anywhere && !has_folder).then_some(&b"**"[..])
             };
-            let mut parts: Vec<Vec<u8>> = first.into_iter().chain(names).map(<[u8]>::to_vec).collect();
+            let mut parts: Vec<Vec<u8>> =
+                first.into_iter().chain(names).map(<[u8]>::to_vec).collect();
             parts.dedup_by(|later, first| later == first && first == b"**");
             parts
         };
@@ -45,11 +48,21 @@ impl PathPattern {
             match parts.split_first() {
                 None => true,
                 Some((part, rest)) if part == b"**" => {
-                    matches(rest, names.clone()) || (names.next().is_some() && matches(parts, names))
+                    matches(rest, names.clone())
+                        || (names.next().is_some() && matches(parts, names))
                 }
                 Some((part, rest)) => {
-                    let is_match = |name: &[u8]| if name == b"/" { part == b"/" } else { matches_part(part, name) };
-                    names.next().is_some_and(|name| is_match(name.as_encoded_bytes())) && matches(rest, names)
+                    let is_match = |name: &[u8]| {
+                        if name == b"/" {
+                            part == b"/"
+                        } else {
+                            matches_part(part, name)
+                        }
+                    };
+                    names
+                        .next()
+                        .is_some_and(|name| is_match(name.as_encoded_bytes()))
+                        && matches(rest, names)
                 }
             }
         }
@@ -63,15 +76,26 @@ impl PathPattern {
 
     /// Returns true if it can match only below the working folder.
     fn is_below(&self) -> bool {
-        self.words.iter().all(|parts| !parts.is_empty() && !parts.iter().any(|part| part == b"/" || part == b".."))
+        self.words.iter().all(|parts| {
+            !parts.is_empty() && !parts.iter().any(|part| part == b"/" || part == b"..")
+        })
     }
 
     /// Returns the paths at or below which all matches are, and how deep a match begins at most.
     pub fn list_roots(&self) -> impl Iterator<Item = (PathBuf, usize)> {
         self.words.iter().map(|parts| {
             let fixed = parts.iter().take_while(|part| !has_wildcard(part));
-            let root: PathBuf = fixed.map(|part| RawText(remove_escapes(part)).as_path().to_owned()).collect();
-            (root, if parts.iter().any(|part| part == b"**") { usize::MAX } else { parts.len() })
+            let root: PathBuf = fixed
+                .map(|part| RawText(remove_escapes(part)).as_path().to_owned())
+                .collect();
+            (
+                root,
+                if parts.iter().any(|part| part == b"**") {
+                    usize::MAX
+                } else {
+                    parts.len()
+                },
+            )
         })
     }
 }
@@ -84,10 +108,14 @@ impl std::str::FromStr for CollectPattern {
     type Err = String;
 
     fn from_str(text: &str) -> Result<Self, String> {
-        let pattern = PathPattern::parse(text.as_bytes(), false).filter(|_| text.len() <= MAX_PATTERN_BYTES);
+        let pattern =
+            PathPattern::parse(text.as_bytes(), false).filter(|_| text.len() <= MAX_PATTERN_BYTES);
         let expected = "expected a folder or a pattern below the working folder, of at most 1,000 bytes, such as results or \
                         'plots/*.png'";
-        pattern.filter(PathPattern::is_below).map(Self).ok_or_else(|| expected.to_owned())
+        pattern
+            .filter(PathPattern::is_below)
+            .map(Self)
+            .ok_or_else(|| expected.to_owned())
     }
 }
 

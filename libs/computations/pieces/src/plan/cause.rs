@@ -67,7 +67,10 @@ pub struct Cause {
 impl Cause {
     /// Returns a reason that concerns no path.
     pub fn without_path(kind: CauseKind) -> Self {
-        Self { kind, path: RawText::default() }
+        Self {
+            kind,
+            path: RawText::default(),
+        }
     }
 
     /// Returns true if the piece wrote the path.
@@ -77,7 +80,11 @@ impl Cause {
 
     /// Returns the reason as a clause. With `is_example`, the same has happened to further paths.
     pub fn describe(&self, is_example: bool) -> String {
-        let noun = if self.is_about_output() { "output" } else { "file" };
+        let noun = if self.is_about_output() {
+            "output"
+        } else {
+            "file"
+        };
         let (subject, has, is) = match (is_example, self.is_about_output()) {
             (true, _) => (format!("{noun}s such as {}", self.path), "have", "are"),
             (false, true) => (format!("the output {}", self.path), "has", "is"),
@@ -85,25 +92,42 @@ impl Cause {
         };
         match self.kind {
             CauseKind::Changed | CauseKind::OutputChanged => format!("{subject} {has} changed"),
-            CauseKind::Touched => format!("{subject} {has} a new modification time, and {is} too large to compare"),
+            CauseKind::Touched => {
+                format!("{subject} {has} a new modification time, and {is} too large to compare")
+            }
             CauseKind::Format1 => format!("{subject} {has} another size or timestamp"),
             CauseKind::Appeared => format!("{subject} {is} new"),
             CauseKind::Gone | CauseKind::OutputGone => format!("{subject} {is} gone"),
             CauseKind::ChangedMeanwhile => format!("{subject} changed during the last attempt"),
-            CauseKind::NewEntry => format!("{subject} {is} new in a folder that was listed; --ignore leaves files out"),
+            CauseKind::NewEntry => {
+                format!("{subject} {is} new in a folder that was listed; --ignore leaves files out")
+            }
             CauseKind::Executable => format!("{subject} {is} executable now"),
-            CauseKind::Unobserved => "the Marea that has started this one must see which files are used".to_owned(),
-            CauseKind::OtherProgram => format!("PATH now leads to another `{}`, or to none", self.path),
+            CauseKind::Unobserved => {
+                "the Marea that has started this one must see which files are used".to_owned()
+            }
+            CauseKind::OtherProgram => {
+                format!("PATH now leads to another `{}`, or to none", self.path)
+            }
             CauseKind::Tainted => format!("{subject} could not be trusted in the last attempt"),
             CauseKind::Settings => "the command or its settings have changed".to_owned(),
-            CauseKind::OtherLibrary => format!("LD_LIBRARY_PATH now leads to another {}, or to none", self.path),
-            CauseKind::Function if self.path.0.is_empty() => "other shell functions are exported".to_owned(),
+            CauseKind::OtherLibrary => format!(
+                "LD_LIBRARY_PATH now leads to another {}, or to none",
+                self.path
+            ),
+            CauseKind::Function if self.path.0.is_empty() => {
+                "other shell functions are exported".to_owned()
+            }
             CauseKind::Function => format!("the shell function `{}` has changed", self.path),
             CauseKind::Variable => format!("the variable {} has changed", self.path),
             CauseKind::Unrecorded => "the list of the files that were used is lost".to_owned(),
-            CauseKind::PipeError => "a program in a pipe has failed, and --pipefail is given".to_owned(),
+            CauseKind::PipeError => {
+                "a program in a pipe has failed, and --pipefail is given".to_owned()
+            }
             CauseKind::InputChanged => "the input has changed".to_owned(),
-            CauseKind::BatchChanged => "a neighbor in the same batch is new, has changed or is gone".to_owned(),
+            CauseKind::BatchChanged => {
+                "a neighbor in the same batch is new, has changed or is gone".to_owned()
+            }
             CauseKind::ExitCode => "--ok-exit does not name the last exit code".to_owned(),
             CauseKind::Failed => "the last attempt failed".to_owned(),
             CauseKind::New => "no earlier start has finished them".to_owned(),

@@ -36,7 +36,12 @@ pub struct Edition {
 impl Edition {
     /// Says what differs from the basis; `None` if its results count.
     pub fn explain_change(&self, basis: &Basis) -> Option<String> {
-        basis.format1.as_ref().filter(|_| self.is_format1).unwrap_or(&basis.signature).explain_change(&self.signature)
+        basis
+            .format1
+            .as_ref()
+            .filter(|_| self.is_format1)
+            .unwrap_or(&basis.signature)
+            .explain_change(&self.signature)
     }
 }
 
@@ -59,14 +64,25 @@ pub struct History {
 impl History {
     /// Returns the history of a run of format 1.
     pub fn from_format1(signature: Signature, start: Start) -> Self {
-        let edition =
-            Edition { signature, is_format1: true, used: start, completed: Some(start), ..Edition::default() };
-        Self { editions: vec![edition], ..Self::default() }
+        let edition = Edition {
+            signature,
+            is_format1: true,
+            used: start,
+            completed: Some(start),
+            ..Edition::default()
+        };
+        Self {
+            editions: vec![edition],
+            ..Self::default()
+        }
     }
 
     /// Returns the signature of the edition that still has format 1.
     pub fn find_format1(&self) -> Option<&Signature> {
-        self.editions.iter().find(|edition| edition.is_format1).map(|edition| &edition.signature)
+        self.editions
+            .iter()
+            .find(|edition| edition.is_format1)
+            .map(|edition| &edition.signature)
     }
 
     /// Returns true if the records of an edition are still needed.
@@ -86,7 +102,9 @@ impl History {
 
     /// Returns true if an edition has taken a path that its command names for a log.
     pub fn has_log(&self, id: EditionId, path: &RawText) -> bool {
-        self.editions.iter().any(|edition| edition.id == id && edition.logs.contains(path))
+        self.editions
+            .iter()
+            .any(|edition| edition.id == id && edition.logs.contains(path))
     }
 
     /// Returns true if a word of the command names outputs.
@@ -105,23 +123,44 @@ impl History {
     }
 
     /// Returns the latest edition with results that differs from the basis. Those with its command come first.
-    pub fn find_nearest(&self, with_results: &HashSet<EditionId>, basis: &Basis) -> Option<&Edition> {
-        let others = self.editions.iter().filter(|other| with_results.contains(&other.id));
+    pub fn find_nearest(
+        &self,
+        with_results: &HashSet<EditionId>,
+        basis: &Basis,
+    ) -> Option<&Edition> {
+        let others = self
+            .editions
+            .iter()
+            .filter(|other| with_results.contains(&other.id));
         let others = others.filter(|other| other.explain_change(basis).is_some());
-        others.max_by_key(|other| (other.signature.has_same_part(&basis.signature, Signature::COMMAND), other.used))
+        others.max_by_key(|other| {
+            (
+                other
+                    .signature
+                    .has_same_part(&basis.signature, Signature::COMMAND),
+                other.used,
+            )
+        })
     }
 
     /// Returns true if an observed result may count although it belongs to another edition than this start.
     pub fn may_adopt(&self, record: &Record, settings: Option<u64>) -> bool {
-        let has_settings = |edition: &Edition| edition.id == record.edition && edition.settings == settings;
+        let has_settings =
+            |edition: &Edition| edition.id == record.edition && edition.settings == settings;
         let is_current = record.start >= self.repeated && !self.is_discredited(record.start);
-        record.is_fully_observed() && is_current && settings.is_some() && self.editions.iter().any(has_settings)
+        record.is_fully_observed()
+            && is_current
+            && settings.is_some()
+            && self.editions.iter().any(has_settings)
     }
 
     /// Notes a start with `--again`, and forgets the logs of its edition, which may have been wrong guesses.
     pub fn begin_again(&mut self, id: EditionId, start: Start) {
         self.repeated = start;
-        self.editions.iter_mut().filter(|edition| edition.id == id).for_each(|edition| edition.logs.clear());
+        self.editions
+            .iter_mut()
+            .filter(|edition| edition.id == id)
+            .for_each(|edition| edition.logs.clear());
     }
 
     /// Gives the chosen edition, or a new one, the signature of a start, and returns its number.
@@ -132,15 +171,24 @@ impl History {
         basis: &Basis,
         start: Start,
     ) -> EditionId {
-        let has_command = |edition: &Edition| edition.signature.has_same_part(&basis.signature, Signature::COMMAND);
-        let related =
-            self.find_latest(with_results, |edition| chosen.map_or(has_command(edition), |id| id == edition.id));
-        let Edition { logs, completed, .. } = related.cloned().unwrap_or_default();
+        let has_command = |edition: &Edition| {
+            edition
+                .signature
+                .has_same_part(&basis.signature, Signature::COMMAND)
+        };
+        let related = self.find_latest(with_results, |edition| {
+            chosen.map_or(has_command(edition), |id| id == edition.id)
+        });
+        let Edition {
+            logs, completed, ..
+        } = related.cloned().unwrap_or_default();
         self.last_id += EditionId::from(chosen.is_none());
         let id = chosen.unwrap_or(self.last_id);
-        self.editions.retain(|edition| edition.id != id && with_results.contains(&edition.id));
+        self.editions
+            .retain(|edition| edition.id != id && with_results.contains(&edition.id));
         if self.editions.len() >= MAX_EDITIONS {
-            self.editions.sort_unstable_by_key(|edition| (edition.completed.is_some(), edition.used));
+            self.editions
+                .sort_unstable_by_key(|edition| (edition.completed.is_some(), edition.used));
             self.editions.remove(0);
         }
         let completed = chosen.and(completed);
@@ -159,25 +207,44 @@ impl History {
     /// Notes that everything has succeeded in a start. Of the other editions, only two stay: the one that was completed
     /// last, and the one that was used last.
     pub fn complete(&mut self, id: EditionId, start: Start) {
-        let Some(at) = self.editions.iter().position(|edition| edition.id == id) else { return };
-        let own = Edition { completed: Some(start), ..self.editions.remove(at) };
-        self.editions.retain(|edition| edition.signature != own.signature);
-        let completed = self.editions.iter().filter_map(|edition| edition.completed).max();
+        let Some(at) = self.editions.iter().position(|edition| edition.id == id) else {
+            return;
+        };
+        let own = Edition {
+            completed: Some(start),
+            ..self.editions.remove(at)
+        };
+        self.editions
+            .retain(|edition| edition.signature != own.signature);
+        let completed = self
+            .editions
+            .iter()
+            .filter_map(|edition| edition.completed)
+            .max();
         let used = self.editions.iter().map(|edition| edition.used).max();
-        self.editions.retain(|other| Some(other.used) == used || (completed.is_some() && other.completed == completed));
+        self.editions.retain(|other| {
+            Some(other.used) == used || (completed.is_some() && other.completed == completed)
+        });
         self.editions.push(own);
     }
 
     /// Returns what an edition has learned about the files that pieces write.
     pub fn open_writers(&self, id: EditionId) -> Writers {
-        let logs = self.editions.iter().find(|edition| edition.id == id).map(|edition| edition.logs.clone());
+        let logs = self
+            .editions
+            .iter()
+            .find(|edition| edition.id == id)
+            .map(|edition| edition.logs.clone());
         Writers::new(self.written_words.clone(), logs.unwrap_or_default())
     }
 
     /// Keeps what a start has learned about outputs and logs. Returns true if that is anything new.
     pub fn learn(&mut self, id: EditionId, writers: &Writers) -> bool {
-        let Some(edition) = self.editions.iter_mut().find(|edition| edition.id == id) else { return false };
-        let is_new = edition.logs.len() < writers.logs.len() || self.written_words.len() < writers.written_words.len();
+        let Some(edition) = self.editions.iter_mut().find(|edition| edition.id == id) else {
+            return false;
+        };
+        let is_new = edition.logs.len() < writers.logs.len()
+            || self.written_words.len() < writers.written_words.len();
         if is_new {
             edition.logs.clone_from(&writers.logs);
             self.written_words.clone_from(&writers.written_words);

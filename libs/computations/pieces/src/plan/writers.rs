@@ -20,7 +20,10 @@ struct Rounds {
 impl Rounds {
     fn add(&mut self, record: &Record) {
         if record.began >= self.end {
-            *self = Self { count: self.count + 1, end: record.ended };
+            *self = Self {
+                count: self.count + 1,
+                end: record.ended,
+            };
         }
     }
 }
@@ -38,7 +41,8 @@ impl WordActivity {
     /// Returns true if the writes are too regular to be a person's.
     fn is_regular(&self) -> bool {
         let is_always = self.rounds.count >= 2 && self.writes == self.pieces;
-        self.writes >= 3 && (is_always || (self.rounds.count >= 3 && 2 * self.writes >= self.pieces))
+        self.writes >= 3
+            && (is_always || (self.rounds.count >= 3 && 2 * self.writes >= self.pieces))
     }
 }
 
@@ -72,7 +76,11 @@ pub struct Writers {
 
 impl Writers {
     pub(super) fn new(written_words: BTreeSet<u32>, logs: BTreeSet<RawText>) -> Self {
-        Self { written_words, logs, ..Self::default() }
+        Self {
+            written_words,
+            logs,
+            ..Self::default()
+        }
     }
 
     /// Returns true for a path that many pieces write. Reuse ignores it.
@@ -87,7 +95,11 @@ impl Writers {
 
     /// Notes the writes that an earlier start has seen.
     pub fn remember(&mut self, record: &Record) {
-        for seen in record.seen.iter().filter(|seen| seen.change != Change::None) {
+        for seen in record
+            .seen
+            .iter()
+            .filter(|seen| seen.change != Change::None)
+        {
             self.add_writer(&seen.path, record).earlier = seen.change;
         }
     }
@@ -95,7 +107,10 @@ impl Writers {
     fn add_writer(&mut self, path: &RawText, record: &Record) -> &mut PathActivity {
         let piece = record.id.to_number();
         let activity = self.paths.entry(xxh3_64(&path.0));
-        let activity = activity.or_insert_with(|| PathActivity { first_piece: piece, ..PathActivity::default() });
+        let activity = activity.or_insert_with(|| PathActivity {
+            first_piece: piece,
+            ..PathActivity::default()
+        });
         activity.has_many_pieces |= activity.first_piece != piece;
         activity
     }
@@ -111,8 +126,12 @@ impl Writers {
     ) -> Vec<SeenPath> {
         let is_output = |seen: &&SeenPath| matches!(seen.usage, Usage::Write | Usage::Append);
         let explain = |seen: SeenPath| {
-            let is_expected = find_seen(earlier, &seen.path).is_some_and(|old| old.change != Change::None)
-                || before.iter().filter(is_output).any(|output| output.path.as_path().starts_with(seen.path.as_path()));
+            let is_expected = find_seen(earlier, &seen.path)
+                .is_some_and(|old| old.change != Change::None)
+                || before
+                    .iter()
+                    .filter(is_output)
+                    .any(|output| output.path.as_path().starts_with(seen.path.as_path()));
             let before = find_seen(before, &seen.path).and_then(|before| before.state);
             let change = match seen.usage {
                 Usage::Unfollowed => return None,
@@ -133,8 +152,10 @@ impl Writers {
         before: Option<Fingerprint>,
         is_expected: bool,
     ) -> Change {
-        let differs = before.map(|state| state.identify()) != seen.state.map(|state| state.identify());
-        let is_touched = before.map(Fingerprint::identify_write) != seen.state.map(Fingerprint::identify_write);
+        let differs =
+            before.map(|state| state.identify()) != seen.state.map(|state| state.identify());
+        let is_touched =
+            before.map(Fingerprint::identify_write) != seen.state.map(Fingerprint::identify_write);
         let word = self.words.entry(seen.word).or_default();
         word.pieces += 1;
         if is_touched && seen.usage != Usage::Input {
@@ -143,10 +164,16 @@ impl Writers {
             let is_created = before.is_none();
             let is_regular = word.is_regular();
             if seen.usage == Usage::Read && (is_regular || (is_created && !seen.is_shared)) {
-                let is_guess = self.written_words.insert(seen.word) && !is_created && !seen.is_shared;
-                self.guessed = self.guessed.take().or_else(|| is_guess.then(|| seen.path.clone()));
+                let is_guess =
+                    self.written_words.insert(seen.word) && !is_created && !seen.is_shared;
+                self.guessed = self
+                    .guessed
+                    .take()
+                    .or_else(|| is_guess.then(|| seen.path.clone()));
             }
-            let has_grown = before.zip(seen.state).is_some_and(|(before, after)| after.bytes > before.bytes);
+            let has_grown = before
+                .zip(seen.state)
+                .is_some_and(|(before, after)| after.bytes > before.bytes);
             self.look_for_log(record, seen, is_created, has_grown);
             if is_created || seen.usage != Usage::Read || self.is_written(seen) || is_expected {
                 return Change::Written;
@@ -155,20 +182,41 @@ impl Writers {
         if differs {
             self.unexplained.insert(seen.word, seen.clone());
         }
-        if differs { Change::Unexplained } else { Change::None }
+        if differs {
+            Change::Unexplained
+        } else {
+            Change::None
+        }
     }
 
-    fn look_for_log(&mut self, record: &Record, seen: &SeenPath, is_created: bool, has_grown: bool) {
+    fn look_for_log(
+        &mut self,
+        record: &Record,
+        seen: &SeenPath,
+        is_created: bool,
+        has_grown: bool,
+    ) {
         let is_written = self.is_written(seen);
         let path = self.add_writer(&seen.path, record);
         path.was_created |= is_created;
         path.rounds.add(record);
-        path.content = seen.state.map(Fingerprint::identify).filter(|_| seen.usage.has_content());
-        let is_repeated = path.rounds.count >= 2 && (path.was_created || seen.usage == Usage::Write);
-        let is_continued = path.earlier == Change::Written || (path.earlier == Change::Unexplained && has_grown);
-        if path.has_many_pieces && (is_written || is_repeated || is_continued || !seen.usage.has_content()) {
-            let is_guess = seen.usage == Usage::Read && !path.was_created && path.earlier != Change::Written;
-            self.guessed = self.guessed.take().or_else(|| is_guess.then(|| seen.path.clone()));
+        path.content = seen
+            .state
+            .map(Fingerprint::identify)
+            .filter(|_| seen.usage.has_content());
+        let is_repeated =
+            path.rounds.count >= 2 && (path.was_created || seen.usage == Usage::Write);
+        let is_continued =
+            path.earlier == Change::Written || (path.earlier == Change::Unexplained && has_grown);
+        if path.has_many_pieces
+            && (is_written || is_repeated || is_continued || !seen.usage.has_content())
+        {
+            let is_guess =
+                seen.usage == Usage::Read && !path.was_created && path.earlier != Change::Written;
+            self.guessed = self
+                .guessed
+                .take()
+                .or_else(|| is_guess.then(|| seen.path.clone()));
             self.logs.insert(seen.path.clone());
         }
     }
@@ -181,8 +229,12 @@ impl Writers {
     /// Finds an input of a reused piece that another piece has changed during this start.
     pub fn find_replaced_input<'r>(&self, reused: &'r Record) -> Option<&'r RawText> {
         let is_replaced = |seen: &&SeenPath| {
-            let content = self.paths.get(&xxh3_64(&seen.path.0)).and_then(|path| path.content);
-            let is_input = seen.change == Change::None && seen.usage.has_content() && !self.is_log(seen);
+            let content = self
+                .paths
+                .get(&xxh3_64(&seen.path.0))
+                .and_then(|path| path.content);
+            let is_input =
+                seen.change == Change::None && seen.usage.has_content() && !self.is_log(seen);
             is_input && content.is_some() && content != seen.state.map(Fingerprint::identify)
         };
         reused.seen.iter().find(is_replaced).map(|seen| &seen.path)
@@ -190,7 +242,10 @@ impl Writers {
 
     /// Returns remarks about the changes during this start.
     pub fn list_notes(&self) -> Vec<String> {
-        let unexplained = self.unexplained.values().find(|seen| !self.is_log(seen) && !self.is_written(seen));
+        let unexplained = self
+            .unexplained
+            .values()
+            .find(|seen| !self.is_log(seen) && !self.is_written(seen));
         let unexplained = unexplained.map(|seen| {
             let advice = if seen.usage == Usage::Input { "; write results to {out}" } else { "" };
             format!(

@@ -7,7 +7,8 @@ use std::{
 
 use super::{BUFFER_BYTES, COPY, PieceState, RunData};
 use crate::{
-    Error, Extent, IoContext as _, MAX_BATCH_PIECES, PieceTail, RawText, Record, Result, Step, StreamTail,
+    Error, Extent, IoContext as _, MAX_BATCH_PIECES, PieceTail, RawText, Record, Result, Step,
+    StreamTail,
     format::{format_bytes, format_count, format_seconds},
     live::TAIL_BYTES,
     open_whole,
@@ -39,15 +40,24 @@ pub fn find_piece(data: &dyn RunData, wanted: &str) -> Result<LoggedStep> {
     let mut by_index = None;
     let mut first_of_batch = None;
     // An index needs no search of all pieces. The first of its batch is at most this far before it.
-    let first = index.filter(|_| wanted.starts_with('#')).map_or(0, |index| index.saturating_sub(MAX_BATCH_PIECES));
+    let first = index
+        .filter(|_| wanted.starts_with('#'))
+        .map_or(0, |index| index.saturating_sub(MAX_BATCH_PIECES));
     for state in data.read_pieces_from(first) {
         let state = state?;
         let piece = &state.listed.piece;
         let path = state.listed.piece.value().as_path();
         let follows = state.record.as_ref().is_some_and(Record::follows_in_batch);
-        let select = || first_of_batch.clone().filter(|_| follows).unwrap_or_else(|| state.clone());
+        let select = || {
+            first_of_batch
+                .clone()
+                .filter(|_| follows)
+                .unwrap_or_else(|| state.clone())
+        };
         if path == Path::new(wanted.strip_prefix("./").unwrap_or(wanted))
-            || [piece.label(), piece.label().replace(", ", ",")].iter().any(|label| label == wanted)
+            || [piece.label(), piece.label().replace(", ", ",")]
+                .iter()
+                .any(|label| label == wanted)
             || (wanted.starts_with('#') && index == Some(state.listed.index))
         {
             return Ok(LoggedStep::Piece(select()));
@@ -60,26 +70,57 @@ pub fn find_piece(data: &dyn RunData, wanted: &str) -> Result<LoggedStep> {
             first_of_batch = Some(state);
         }
     }
-    let joined = data.joined().filter(|_| wanted.trim_start_matches('-') == "join").cloned().map(LoggedStep::Join);
-    by_name.or(by_index).map(LoggedStep::Piece).or(joined).ok_or_else(|| {
-        let hint = "expected its value, such as the path of a file, or its index from 0, such as #3";
-        Error::invalid(format!("the run has no piece `{}`", RawText::from(wanted)), hint)
-    })
+    let joined = data
+        .joined()
+        .filter(|_| wanted.trim_start_matches('-') == "join")
+        .cloned()
+        .map(LoggedStep::Join);
+    by_name
+        .or(by_index)
+        .map(LoggedStep::Piece)
+        .or(joined)
+        .ok_or_else(|| {
+            let hint =
+                "expected its value, such as the path of a file, or its index from 0, such as #3";
+            Error::invalid(
+                format!("the run has no piece `{}`", RawText::from(wanted)),
+                hint,
+            )
+        })
 }
 
 /// Returns the end of the log of a step: from its record, or else from its live output.
 pub fn read_tail(data: &dyn RunData, step: &LoggedStep) -> Result<PieceTail> {
-    let index = if let LoggedStep::Piece(state) = step { state.listed.index } else { 0 };
+    let index = if let LoggedStep::Piece(state) = step {
+        state.listed.index
+    } else {
+        0
+    };
     let Some(record) = step.record() else {
-        let own = data.read_tails(Some(index))?.into_iter().find(|tail| tail.covers(index));
-        return Ok(own.unwrap_or(PieceTail { index, ..PieceTail::default() }));
+        let own = data
+            .read_tails(Some(index))?
+            .into_iter()
+            .find(|tail| tail.covers(index));
+        return Ok(own.unwrap_or(PieceTail {
+            index,
+            ..PieceTail::default()
+        }));
     };
     let read_end = |extent: Extent| {
         let offset = extent.bytes.saturating_sub(TAIL_BYTES as u64);
         let mut text = vec![];
-        let end = Extent { offset: extent.offset + offset, bytes: extent.bytes - offset, ..extent };
-        open_whole(data, end).and_then(|mut reader| reader.read_to_end(&mut text)).during(COPY)?;
-        Ok::<_, Error>(StreamTail { offset, text: RawText(text) })
+        let end = Extent {
+            offset: extent.offset + offset,
+            bytes: extent.bytes - offset,
+            ..extent
+        };
+        open_whole(data, end)
+            .and_then(|mut reader| reader.read_to_end(&mut text))
+            .during(COPY)?;
+        Ok::<_, Error>(StreamTail {
+            offset,
+            text: RawText(text),
+        })
     };
     Ok(PieceTail {
         index,
@@ -92,10 +133,18 @@ pub fn read_tail(data: &dyn RunData, step: &LoggedStep) -> Result<PieceTail> {
 }
 
 /// Writes how a piece ended, its standard error, and the end of its standard output.
-pub fn write_piece_log(data: &dyn RunData, step: &LoggedStep, output: &mut dyn Write) -> Result<()> {
+pub fn write_piece_log(
+    data: &dyn RunData,
+    step: &LoggedStep,
+    output: &mut dyn Write,
+) -> Result<()> {
     writeln!(output, "{}", describe_piece(step)).during(COPY)?;
     let tail = read_tail(data, step)?;
-    match step.record().map(Record::stderr).filter(|extent| extent.bytes > 0) {
+    match step
+        .record()
+        .map(Record::stderr)
+        .filter(|extent| extent.bytes > 0)
+    {
         Some(extent) => {
             writeln!(output, "--- standard error").during(COPY)?;
             write_lines(data, extent, output)?;
@@ -106,8 +155,15 @@ pub fn write_piece_log(data: &dyn RunData, step: &LoggedStep, output: &mut dyn W
 }
 
 fn write_tail(title: &str, tail: &StreamTail, output: &mut dyn Write) -> Result<()> {
-    let Some(last) = tail.text.0.last() else { return Ok(()) };
-    writeln!(output, "--- {}{title}", if tail.offset > 0 { "end of " } else { "" }).during(COPY)?;
+    let Some(last) = tail.text.0.last() else {
+        return Ok(());
+    };
+    writeln!(
+        output,
+        "--- {}{title}",
+        if tail.offset > 0 { "end of " } else { "" }
+    )
+    .during(COPY)?;
     output
         .write_all(&tail.text.0)
         .and_then(|()| output.write_all(if *last == b'\n' { b"" } else { b"\n" }))
@@ -121,10 +177,16 @@ pub fn write_run_log(data: &dyn RunData, output: &mut dyn Write) -> Result<()> {
     let pieces = data.read_pieces().map(|state| state.map(LoggedStep::Piece));
     for state in pieces.chain(data.joined().cloned().map(LoggedStep::Join).map(Ok)) {
         let state = state?;
-        if let Some(record) = state.record().filter(|record| !record.is_success() || record.stderr_bytes > 0) {
+        if let Some(record) = state
+            .record()
+            .filter(|record| !record.is_success() || record.stderr_bytes > 0)
+        {
             writeln!(output, "--- {}", describe_piece(&state)).during(COPY)?;
             write_lines(data, record.stderr(), &mut output)?;
-        } else if let LoggedStep::Piece(PieceState { listed, record: None }) = &state
+        } else if let LoggedStep::Piece(PieceState {
+            listed,
+            record: None,
+        }) = &state
             && let Some(tail) = tails.iter().find(|tail| tail.index == listed.index)
         {
             write_tail(&describe_piece(&state), &tail.stderr, &mut output)?;
@@ -138,7 +200,9 @@ fn write_lines(data: &dyn RunData, extent: Extent, output: &mut dyn Write) -> Re
     let mut last = vec![];
     let before_last = extent.bytes.saturating_sub(1);
     let mut reader = open_whole(data, extent).during(COPY)?;
-    io::copy(&mut (&mut reader).take(before_last), output).and_then(|_| reader.read_to_end(&mut last)).during(COPY)?;
+    io::copy(&mut (&mut reader).take(before_last), output)
+        .and_then(|_| reader.read_to_end(&mut last))
+        .during(COPY)?;
     last.extend(last.first().filter(|byte| **byte != b'\n').map(|_| b'\n'));
     output.write_all(&last).during(COPY)
 }
@@ -148,12 +212,24 @@ fn describe_piece(step: &LoggedStep) -> String {
         LoggedStep::Join(_) => Step::Join.to_string(),
         LoggedStep::Piece(PieceState { listed, record }) => {
             let batch = record.as_ref().and_then(|record| record.batch);
-            let more = batch.map(|batch| format!(" and {} more in its batch", batch.size - 1)).unwrap_or_default();
-            format!("{} ({}){more}", Step::Piece(listed.index), listed.piece.label())
+            let more = batch
+                .map(|batch| format!(" and {} more in its batch", batch.size - 1))
+                .unwrap_or_default();
+            format!(
+                "{} ({}){more}",
+                Step::Piece(listed.index),
+                listed.piece.label()
+            )
         }
     };
-    let Some(record) = step.record() else { return format!("{name}: not finished") };
+    let Some(record) = step.record() else {
+        return format!("{name}: not finished");
+    };
     let time = format_seconds(record.micros as f64 / 1e6);
     let memory = format_bytes(record.memory_kib << 10);
-    format!("{name}: {}; {time}, at most {memory}, {}", record.ending, format_count(record.attempts, "attempt"))
+    format!(
+        "{name}: {}; {time}, at most {memory}, {}",
+        record.ending,
+        format_count(record.attempts, "attempt")
+    )
 }

@@ -15,10 +15,20 @@ use serde_json::json;
 pub use self::fields::parse_texts;
 use self::fields::{Cell, parse_object};
 use super::{BUFFER_BYTES, COPY, PieceState, RunData};
-use crate::{Ending, Error, Extent, IoContext as _, Piece, RawText, Record, Result, format::format_bytes, open_whole};
+use crate::{
+    Ending, Error, Extent, IoContext as _, Piece, RawText, Record, Result, format::format_bytes,
+    open_whole,
+};
 
 /// Columns after the values of a piece.
-const OWN_COLUMNS: [&str; 6] = ["state", "exit_code", "seconds", "memory_bytes", "error", "output"];
+const OWN_COLUMNS: [&str; 6] = [
+    "state",
+    "exit_code",
+    "seconds",
+    "memory_bytes",
+    "error",
+    "output",
+];
 /// Maximum number of columns from outputs. An output that has further fields stays text.
 const MAX_FIELDS: usize = 1_000;
 /// Longest output in a table.
@@ -90,18 +100,36 @@ struct TableReader<'r> {
 impl<'r> TableReader<'r> {
     fn new(data: &'r dyn RunData, max_output_bytes: u64) -> Result<Self> {
         let values: Vec<String> = match data.kind() {
-            Some(kind) => {
-                kind.has_value().then_some("value").into_iter().chain(kind.list_columns()).map(str::to_owned).collect()
-            }
+            Some(kind) => kind
+                .has_value()
+                .then_some("value")
+                .into_iter()
+                .chain(kind.list_columns())
+                .map(str::to_owned)
+                .collect(),
             None => {
-                let count = data.read_pieces().next().transpose()?.map_or(1, |first| first.listed.piece.0.len());
+                let count = data
+                    .read_pieces()
+                    .next()
+                    .transpose()?
+                    .map_or(1, |first| first.listed.piece.0.len());
                 (1..=count)
-                    .map(|number| if number == 1 { "value".to_owned() } else { format!("value_{number}") })
+                    .map(|number| {
+                        if number == 1 {
+                            "value".to_owned()
+                        } else {
+                            format!("value_{number}")
+                        }
+                    })
                     .collect()
             }
         };
         // Programs rely on Marea's own names, so a user's column of such a name gets a prefix.
-        let mut taken: HashSet<String> = OWN_COLUMNS.into_iter().chain(["index"]).map(str::to_owned).collect();
+        let mut taken: HashSet<String> = OWN_COLUMNS
+            .into_iter()
+            .chain(["index"])
+            .map(str::to_owned)
+            .collect();
         let mut columns = vec!["index".to_owned()];
         for mut name in values.clone() {
             while !taken.insert(name.clone()) {
@@ -110,18 +138,28 @@ impl<'r> TableReader<'r> {
             columns.push(name);
         }
         columns.extend(OWN_COLUMNS.map(str::to_owned));
-        Ok(Self { data, columns, values: values.len(), fields: HashMap::new(), max_output_bytes })
+        Ok(Self {
+            data,
+            columns,
+            values: values.len(),
+            fields: HashMap::new(),
+            max_output_bytes,
+        })
     }
 
     /// Visits each row with the columns that are known so far. It has a cell for each.
-    fn visit_rows(&mut self, mut visit: impl FnMut(&[String], Vec<Cell>) -> Result<()>) -> Result<()> {
+    fn visit_rows(
+        &mut self,
+        mut visit: impl FnMut(&[String], Vec<Cell>) -> Result<()>,
+    ) -> Result<()> {
         let data = self.data;
         let mut pieces = data.read_pieces().peekable();
         while let Some(state) = pieces.next() {
             let PieceState { listed, record } = state?;
             let mut batch = vec![listed.piece];
             let follows = |next: &Result<PieceState>| {
-                next.as_ref().is_ok_and(|next| next.record.as_ref().is_some_and(Record::follows_in_batch))
+                next.as_ref()
+                    .is_ok_and(|next| next.record.as_ref().is_some_and(Record::follows_in_batch))
             };
             while let Some(next) = pieces.next_if(follows) {
                 batch.push(next?.listed.piece);
@@ -132,13 +170,24 @@ impl<'r> TableReader<'r> {
         Ok(())
     }
 
-    fn read_row(&mut self, index: u32, batch: &[Piece], record: Option<&Record>) -> Result<Vec<Cell>> {
-        let decode =
-            |piece: &Piece, at: usize| piece.0.get(at).map(|value| String::from_utf8_lossy(&value.0).into_owned());
+    fn read_row(
+        &mut self,
+        index: u32,
+        batch: &[Piece],
+        record: Option<&Record>,
+    ) -> Result<Vec<Cell>> {
+        let decode = |piece: &Piece, at: usize| {
+            piece
+                .0
+                .get(at)
+                .map(|value| String::from_utf8_lossy(&value.0).into_owned())
+        };
         let mut row = vec![Cell::Json(index.to_string())];
         row.extend((0..self.values).map(|at| match batch {
             [piece] => decode(piece, at).map_or(Cell::Empty, Cell::Text),
-            _ => Cell::Json(json!(batch.iter().map(|piece| decode(piece, at)).collect::<Vec<_>>()).to_string()),
+            _ => Cell::Json(
+                json!(batch.iter().map(|piece| decode(piece, at)).collect::<Vec<_>>()).to_string(),
+            ),
         }));
         match record {
             None => row.push(Cell::Text("unfinished".to_owned())),
@@ -166,9 +215,15 @@ impl<'r> TableReader<'r> {
 
     /// Reads at most `limit` bytes of an output, after skipping some.
     fn read_output(&self, stdout: Extent, skipped: u64, limit: u64) -> Result<Vec<u8>> {
-        let place = Extent { offset: stdout.offset + skipped, bytes: (stdout.bytes - skipped).min(limit), ..stdout };
+        let place = Extent {
+            offset: stdout.offset + skipped,
+            bytes: (stdout.bytes - skipped).min(limit),
+            ..stdout
+        };
         let mut output = vec![];
-        open_whole(self.data, place).and_then(|mut reader| reader.read_to_end(&mut output)).during(COPY)?;
+        open_whole(self.data, place)
+            .and_then(|mut reader| reader.read_to_end(&mut output))
+            .during(COPY)?;
         Ok(output)
     }
 
@@ -176,33 +231,50 @@ impl<'r> TableReader<'r> {
         let stdout = record.stdout;
         let mut output = self.read_output(stdout, 0, MAX_SORTED_OUTPUT_BYTES)?;
         if output.starts_with(PICKLE_MARK) {
-            row.push(Cell::Text(format!("a pickle of {}", format_bytes(stdout.bytes))));
+            row.push(Cell::Text(format!(
+                "a pickle of {}",
+                format_bytes(stdout.bytes)
+            )));
             return Ok(());
         } else if stdout.bytes > MAX_OUTPUT_BYTES && self.max_output_bytes == MAX_OUTPUT_BYTES {
-            let message =
-                format!("the output of piece #{index} exceeds {}, the limit of a cell", format_bytes(MAX_OUTPUT_BYTES));
+            let message = format!(
+                "the output of piece #{index} exceeds {}, the limit of a cell",
+                format_bytes(MAX_OUTPUT_BYTES)
+            );
             return Err(Error::invalid(message, "get the result without --table"));
         }
         let read = output.len() as u64;
         output.extend(self.read_output(stdout, read, self.max_output_bytes - read)?);
         let text = String::from_utf8_lossy(&output);
-        let count_new =
-            |fields: &[(String, Cell)]| fields.iter().filter(|(name, _)| !self.fields.contains_key(name)).count();
-        let parse =
-            |text: &str| parse_object(text).filter(|fields| self.fields.len() + count_new(fields) <= MAX_FIELDS);
+        let count_new = |fields: &[(String, Cell)]| {
+            fields
+                .iter()
+                .filter(|(name, _)| !self.fields.contains_key(name))
+                .count()
+        };
+        let parse = |text: &str| {
+            parse_object(text).filter(|fields| self.fields.len() + count_new(fields) <= MAX_FIELDS)
+        };
         let fields = match parse(&text) {
             Some(fields) => fields,
             None => {
-                let line = text.strip_suffix('\n').map_or(&*text, |line| line.strip_suffix('\r').unwrap_or(line));
+                let line = text
+                    .strip_suffix('\n')
+                    .map_or(&*text, |line| line.strip_suffix('\r').unwrap_or(line));
                 row.push(Cell::Text(line.to_owned()));
                 let end = match stdout.bytes.saturating_sub(self.max_output_bytes) {
                     0 => text,
                     skipped => {
-                        String::from_utf8_lossy(&self.read_output(stdout, skipped, u64::MAX)?).into_owned().into()
+                        String::from_utf8_lossy(&self.read_output(stdout, skipped, u64::MAX)?)
+                            .into_owned()
+                            .into()
                     }
                 };
                 // A progress bar ends its states with a carriage return.
-                end.trim_end().rsplit_once(['\n', '\r']).and_then(|(_, last)| parse(last)).unwrap_or_default()
+                end.trim_end()
+                    .rsplit_once(['\n', '\r'])
+                    .and_then(|(_, last)| parse(last))
+                    .unwrap_or_default()
             }
         };
         for (name, cell) in fields {
@@ -232,14 +304,27 @@ pub fn write_table(data: &dyn RunData, format: TableFormat, output: &mut dyn Wri
     // Finds all columns first.
     reader.visit_rows(|_, _| Ok(()))?;
     if format == TableFormat::Csv {
-        let names: Vec<_> = reader.columns.iter().map(|name| escape_formula(name)).collect();
+        let names: Vec<_> = reader
+            .columns
+            .iter()
+            .map(|name| escape_formula(name))
+            .collect();
         writeln!(output, "{}", csv_line(names.iter().map(AsRef::as_ref))).during(COPY)?;
     }
     reader.visit_rows(|columns, row| {
         let line = match format {
-            TableFormat::Csv => csv_line(row.iter().map(Cell::to_csv).collect::<Vec<_>>().iter().map(AsRef::as_ref)),
+            TableFormat::Csv => csv_line(
+                row.iter()
+                    .map(Cell::to_csv)
+                    .collect::<Vec<_>>()
+                    .iter()
+                    .map(AsRef::as_ref),
+            ),
             TableFormat::Jsonl => {
-                let fields = columns.iter().zip(&row).map(|(name, cell)| format!("{}:{}", json!(name), cell.to_json()));
+                let fields = columns
+                    .iter()
+                    .zip(&row)
+                    .map(|(name, cell)| format!("{}:{}", json!(name), cell.to_json()));
                 format!("{{{}}}", fields.collect::<Vec<_>>().join(","))
             }
         };
@@ -255,20 +340,26 @@ pub fn read_sorted_table(data: &dyn RunData, order: &TableOrder) -> Result<Sorte
         (Some(a), Some(b)) => a.total_cmp(&b),
         (Some(_), None) => Ordering::Less,
         (None, Some(_)) => Ordering::Greater,
-        _ if a.text().is_empty() || b.text().is_empty() => a.text().is_empty().cmp(&b.text().is_empty()),
+        _ if a.text().is_empty() || b.text().is_empty() => {
+            a.text().is_empty().cmp(&b.text().is_empty())
+        }
         _ if order.descending => b.text().cmp(a.text()),
         _ => a.text().cmp(b.text()),
     };
     let shorten = |cell: &Cell| {
         let text = RawText(cell.text().replace(['\n', '\t'], " ").into_bytes()).to_string();
-        text.char_indices().nth(MAX_SORTED_CHARACTERS).map_or(text.clone(), |(end, _)| format!("{}…", &text[..end]))
+        text.char_indices()
+            .nth(MAX_SORTED_CHARACTERS)
+            .map_or(text.clone(), |(end, _)| format!("{}…", &text[..end]))
     };
     let mut reader = TableReader::new(data, MAX_SORTED_OUTPUT_BYTES)?;
     let mut rows: Vec<(Cell, Vec<String>)> = vec![];
     let mut total = 0;
     reader.visit_rows(|columns, row| {
         total += 1;
-        let column = columns.iter().position(|name| name == order.sort.as_deref().unwrap_or("index"));
+        let column = columns
+            .iter()
+            .position(|name| name == order.sort.as_deref().unwrap_or("index"));
         let key = column.map_or(Cell::Empty, |at| row[at].clone());
         let at = rows.partition_point(|(other, _)| compare(other, &key) != Ordering::Greater);
         if at < MAX_SORTED_ROWS {
@@ -279,11 +370,18 @@ pub fn read_sorted_table(data: &dyn RunData, order: &TableOrder) -> Result<Sorte
     })?;
     let columns = reader.columns;
     if let Some(name) = order.sort.as_ref().filter(|name| !columns.contains(name)) {
-        return Err(Error::invalid(format!("the table has no column `{}`", RawText::from(name.as_str())), ""));
+        return Err(Error::invalid(
+            format!("the table has no column `{}`", RawText::from(name.as_str())),
+            "",
+        ));
     }
     let fill = |(_, mut row): (Cell, Vec<String>)| {
         row.resize(columns.len(), String::new());
         row
     };
-    Ok(SortedTable { rows: rows.into_iter().map(fill).collect(), columns, total })
+    Ok(SortedTable {
+        rows: rows.into_iter().map(fill).collect(),
+        columns,
+        total,
+    })
 }

@@ -21,9 +21,19 @@ impl Spellings {
     /// Returns another name for a file in `folder` if it would replace an earlier one.
     pub fn avoid_twin(&mut self, path: &RawText, folder: &OwnedFd) -> io::Result<Option<OsString>> {
         // Such disks also ignore whether an accent is a character of its own.
-        let fold = |text: &str| text.nfd().flat_map(char::to_lowercase).collect::<String>().into_bytes();
-        let folded = std::str::from_utf8(&path.0).map_or_else(|_| path.0.to_ascii_lowercase(), fold);
-        let count = *self.counts.entry(xxh3_64(&folded)).and_modify(|count| *count += 1).or_insert(1);
+        let fold = |text: &str| {
+            text.nfd()
+                .flat_map(char::to_lowercase)
+                .collect::<String>()
+                .into_bytes()
+        };
+        let folded =
+            std::str::from_utf8(&path.0).map_or_else(|_| path.0.to_ascii_lowercase(), fold);
+        let count = *self
+            .counts
+            .entry(xxh3_64(&folded))
+            .and_modify(|count| *count += 1)
+            .or_insert(1);
         if count > 1 && self.ignores_case.is_none() {
             self.ignores_case = Some(ignores_case(folder)?);
         }
@@ -32,7 +42,10 @@ impl Spellings {
         }
         let mut name = OsString::from(path.as_path().file_stem().unwrap_or_default());
         name.push(format!(".case-{count}"));
-        path.as_path().extension().into_iter().for_each(|extension| name.extend([".".as_ref(), extension]));
+        path.as_path()
+            .extension()
+            .into_iter()
+            .for_each(|extension| name.extend([".".as_ref(), extension]));
         Ok(Some(name))
     }
 }

@@ -19,14 +19,22 @@ impl BucketAddress {
     /// Returns true if a path on the command line is meant as an address, even with a wrong scheme.
     pub fn is_meant(path: &std::path::Path) -> bool {
         let text = path.to_string_lossy();
-        let is_scheme = |scheme: &str| !scheme.is_empty() && scheme.chars().all(|c| c.is_ascii_alphanumeric());
-        text.starts_with("s3:/") || text.split_once("://").is_some_and(|(scheme, _)| is_scheme(scheme))
+        let is_scheme =
+            |scheme: &str| !scheme.is_empty() && scheme.chars().all(|c| c.is_ascii_alphanumeric());
+        text.starts_with("s3:/")
+            || text
+                .split_once("://")
+                .is_some_and(|(scheme, _)| is_scheme(scheme))
     }
 
     /// Returns the prefix as a folder: empty, or with a slash at its end.
     pub fn to_folder(&self) -> String {
         let folder = self.prefix.trim_end_matches('/');
-        if folder.is_empty() { String::new() } else { format!("{folder}/") }
+        if folder.is_empty() {
+            String::new()
+        } else {
+            format!("{folder}/")
+        }
     }
 
     /// Returns the beginnings of keys to list, until one of them gives objects: a folder comes before an object of
@@ -55,13 +63,28 @@ impl FromStr for BucketAddress {
         let (bucket, prefix) = rest.split_once('/').unwrap_or((rest, ""));
         let is_name = bucket.starts_with(|c: char| c.is_ascii_alphanumeric())
             && bucket.len() <= 255
-            && bucket.chars().all(|c| c.is_ascii_alphanumeric() || "-._".contains(c));
+            && bucket
+                .chars()
+                .all(|c| c.is_ascii_alphanumeric() || "-._".contains(c));
         let folder = prefix.strip_suffix('/').unwrap_or(prefix);
-        let has_odd_part = !prefix.is_empty() && folder.split('/').any(|part| matches!(part, "" | "." | ".."));
-        if !is_name || has_odd_part || prefix.len() > MAX_KEY_BYTES || prefix.contains(char::is_control) {
-            return Err("expected an address such as s3://bucket/folder, without `..` or an empty part".to_owned());
+        let has_odd_part = !prefix.is_empty()
+            && folder
+                .split('/')
+                .any(|part| matches!(part, "" | "." | ".."));
+        if !is_name
+            || has_odd_part
+            || prefix.len() > MAX_KEY_BYTES
+            || prefix.contains(char::is_control)
+        {
+            return Err(
+                "expected an address such as s3://bucket/folder, without `..` or an empty part"
+                    .to_owned(),
+            );
         }
-        Ok(Self { bucket: bucket.to_owned(), prefix: prefix.to_owned() })
+        Ok(Self {
+            bucket: bucket.to_owned(),
+            prefix: prefix.to_owned(),
+        })
     }
 }
 

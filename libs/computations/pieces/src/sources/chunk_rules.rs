@@ -25,10 +25,19 @@ impl ChunkRules {
     /// Checks the numbers. The error has the name of the option, without its dashes.
     pub fn check(self) -> Result<(), (&'static str, String)> {
         if !(1..=MAX_CHUNK_BYTES).contains(&self.bytes) {
-            return Err(("chunk_size", format!("expected 1 byte to {}", format_bytes(MAX_CHUNK_BYTES))));
+            return Err((
+                "chunk_size",
+                format!("expected 1 byte to {}", format_bytes(MAX_CHUNK_BYTES)),
+            ));
         }
-        if self.group_lines.is_some_and(|lines| !(1..=MAX_GROUP_LINES).contains(&lines)) {
-            return Err(("chunk_group", format!("expected 1 to {} lines", format_number(MAX_GROUP_LINES))));
+        if self
+            .group_lines
+            .is_some_and(|lines| !(1..=MAX_GROUP_LINES).contains(&lines))
+        {
+            return Err((
+                "chunk_group",
+                format!("expected 1 to {} lines", format_number(MAX_GROUP_LINES)),
+            ));
         }
         Ok(())
     }

@@ -5,7 +5,9 @@ use std::{io, time::Duration};
 use serde::Deserialize;
 
 use super::{Stored, take_positional};
-use crate::{Ending, Extent, ListedPiece, OutputFile, Piece, PieceId, RawText, Record, results::PieceState};
+use crate::{
+    Ending, Extent, ListedPiece, OutputFile, Piece, PieceId, RawText, Record, results::PieceState,
+};
 
 #[derive(Deserialize)]
 enum OldEnding {
@@ -50,7 +52,16 @@ struct OldPiece {
 
 impl From<OldRecord> for Record {
     fn from(old: OldRecord) -> Self {
-        let to_file = |OldFile { path, bytes, executable }| OutputFile { path, bytes, executable, mode: None };
+        let to_file = |OldFile {
+                           path,
+                           bytes,
+                           executable,
+                       }| OutputFile {
+            path,
+            bytes,
+            executable,
+            mode: None,
+        };
         Self {
             id: PieceId(old.id),
             stamp: old.stamp,
@@ -66,7 +77,11 @@ impl From<OldRecord> for Record {
             micros: old.micros,
             cpu_micros: old.cpu_micros,
             memory_kib: old.memory_kib,
-            stdout: Extent { bundle: old.stdout_bundle, offset: old.stdout_offset, bytes: old.stdout_bytes },
+            stdout: Extent {
+                bundle: old.stdout_bundle,
+                offset: old.stdout_offset,
+                bytes: old.stdout_bytes,
+            },
             files: old.files.into_iter().map(to_file).collect(),
             stderr_bytes: old.stderr_bytes,
             last_lines: old.last_lines,
@@ -85,7 +100,15 @@ impl Stored for Record {
 impl Stored for ListedPiece {
     fn take_format1(bytes: &[u8]) -> io::Result<(Self, &[u8])> {
         let (OldPiece { index, id, values }, rest) = take_positional(bytes)?;
-        Ok((Self { index, id: PieceId(id), piece: Piece(values), input: None }, rest))
+        Ok((
+            Self {
+                index,
+                id: PieceId(id),
+                piece: Piece(values),
+                input: None,
+            },
+            rest,
+        ))
     }
 }
 
@@ -93,7 +116,13 @@ impl Stored for PieceState {
     fn take_format1(bytes: &[u8]) -> io::Result<(Self, &[u8])> {
         let (listed, rest) = ListedPiece::take_format1(bytes)?;
         let (record, rest) = take_positional::<Option<OldRecord>>(rest)?;
-        Ok((Self { listed, record: record.map(Record::from) }, rest))
+        Ok((
+            Self {
+                listed,
+                record: record.map(Record::from),
+            },
+            rest,
+        ))
     }
 }
 

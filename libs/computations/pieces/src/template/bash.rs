@@ -52,8 +52,18 @@ const VARIABLES: [&str; 11] = [
     "EPOCHREALTIME",
 ];
 /// Commands that take names of variables, whose indexes are arithmetic.
-const NAME_TAKERS: [&str; 10] =
-    ["declare", "typeset", "local", "export", "readonly", "read", "unset", "mapfile", "readarray", "let"];
+const NAME_TAKERS: [&str; 10] = [
+    "declare",
+    "typeset",
+    "local",
+    "export",
+    "readonly",
+    "read",
+    "unset",
+    "mapfile",
+    "readarray",
+    "let",
+];
 /// Variables whose new values bash reads as arithmetic.
 const NUMERIC_VARIABLES: [&str; 5] = ["RANDOM", "SRANDOM", "SECONDS", "OPTIND", "HISTCMD"];
 /// Operators of `[[ … ]]` whose operands are arithmetic.
@@ -64,16 +74,29 @@ const CODE_MARKS: [&str; 6] = ["$(", "`", "${", "$[", "<(", ">("];
 /// Completes what the reader has found: the need for bash, and the placeholders that must be whole numbers.
 pub(super) fn inspect_commands(text: &mut ShellText) {
     let statements = std::mem::take(&mut text.statements);
-    let variable = text.variables.iter().find(|name| name.starts_with("BASH") || VARIABLES.contains(&name.as_str()));
-    let syntax = variable.map(|name| format!("${name}")).or_else(|| list_commands(&statements).find_map(find_syntax));
+    let variable = text
+        .variables
+        .iter()
+        .find(|name| name.starts_with("BASH") || VARIABLES.contains(&name.as_str()));
+    let syntax = variable
+        .map(|name| format!("${name}"))
+        .or_else(|| list_commands(&statements).find_map(find_syntax));
     syntax.iter().for_each(|syntax| text.require_bash(syntax));
     list_commands(&statements).for_each(|command| note_arithmetic(command, text));
-    for word in list_commands(&statements).flat_map(|command| command.assignments.iter().chain(&command.words)) {
-        if let Some((name, _)) = word.split_assignment().filter(|(name, _)| NUMERIC_VARIABLES.contains(&&**name)) {
+    for word in list_commands(&statements)
+        .flat_map(|command| command.assignments.iter().chain(&command.words))
+    {
+        if let Some((name, _)) = word
+            .split_assignment()
+            .filter(|(name, _)| NUMERIC_VARIABLES.contains(&&**name))
+        {
             text.arithmetic.get_or_insert_default().insert(name);
         }
         let names = text.arithmetic.as_ref();
-        if word.split_assignment().is_some_and(|(name, _)| names.is_some_and(|names| names.contains(&name))) {
+        if word
+            .split_assignment()
+            .is_some_and(|(name, _)| names.is_some_and(|names| names.contains(&name)))
+        {
             require_numbers(word, &mut text.slots);
         }
     }
@@ -83,26 +106,49 @@ pub(super) fn inspect_commands(text: &mut ShellText) {
 /// Notes arithmetic in the text of `bash -c`, which gets values as its arguments.
 pub(super) fn inspect_inner_shells(text: &mut ShellText) {
     let has_arithmetic = |command: &SimpleCommand| {
-        let mut inner = ShellText::parse_plain(&command.words[find_shell_code(&command.words)?].text()).ok()?;
+        let mut inner =
+            ShellText::parse_plain(&command.words[find_shell_code(&command.words)?].text()).ok()?;
         inspect_commands(&mut inner);
         inner.arithmetic
     };
-    if list_commands(&text.statements).find_map(has_arithmetic).is_some() {
+    if list_commands(&text.statements)
+        .find_map(has_arithmetic)
+        .is_some()
+    {
         text.arithmetic.get_or_insert_default();
     }
 }
 
 fn find_syntax(command: &SimpleCommand) -> Option<String> {
     let targets = command.redirections.iter().map(|(_, word)| word);
-    let in_word = command.words.iter().chain(targets).find_map(find_syntax_in_word);
+    let in_word = command
+        .words
+        .iter()
+        .chain(targets)
+        .find_map(find_syntax_in_word);
     let (program, arguments) = command.words.split_first()?;
     let name = String::from_utf8_lossy(&program.source);
     let has = |texts: &[&str]| arguments.iter().any(|word| word.is_one_of(texts));
-    let options = arguments.iter().map(Word::text).take_while(|text| text.starts_with(b"-"));
-    let letters = OPTIONS.iter().find(|(known, _)| *known == name).map_or("", |(_, letters)| letters);
-    let letter = options.filter(|text| text.len() < 6).flatten().find(|letter| letters.as_bytes().contains(letter));
-    let has_in_format = |part| arguments.first().is_some_and(|format| contains(&format.text(), part));
-    let is_appending = name.split_once("+=").is_some_and(|(name, _)| measure_name(name.as_bytes()) == name.len());
+    let options = arguments
+        .iter()
+        .map(Word::text)
+        .take_while(|text| text.starts_with(b"-"));
+    let letters = OPTIONS
+        .iter()
+        .find(|(known, _)| *known == name)
+        .map_or("", |(_, letters)| letters);
+    let letter = options
+        .filter(|text| text.len() < 6)
+        .flatten()
+        .find(|letter| letters.as_bytes().contains(letter));
+    let has_in_format = |part| {
+        arguments
+            .first()
+            .is_some_and(|format| contains(&format.text(), part))
+    };
+    let is_appending = name
+        .split_once("+=")
+        .is_some_and(|(name, _)| measure_name(name.as_bytes()) == name.len());
     let syntax = match &*name {
         name if BUILTINS.contains(&name) => Some(name),
         "[" | "test" if has(&["=="]) => Some("=="),
@@ -110,15 +156,26 @@ fn find_syntax(command: &SimpleCommand) -> Option<String> {
         "set" if has(&["pipefail"]) => Some("pipefail"),
         "trap" if has(&["ERR", "SIGINT", "SIGTERM"]) => Some("trap with such a name"),
         "printf" if has_in_format("%q") => Some("printf %q"),
-        "printf" if has_in_format("\\x") || has_in_format("\\u") => Some("printf with such an escape"),
+        "printf" if has_in_format("\\x") || has_in_format("\\u") => {
+            Some("printf with such an escape")
+        }
         _ if is_appending => Some("+="),
         _ => None,
     };
-    syntax.map(str::to_owned).or(letter.map(|letter| format!("{name} -{}", char::from(letter)))).or(in_word)
+    syntax
+        .map(str::to_owned)
+        .or(letter.map(|letter| format!("{name} -{}", char::from(letter))))
+        .or(in_word)
 }
 
 fn find_syntax_in_word(word: &Word) -> Option<String> {
-    let unquoted = |atom: &Atom| if let Atom::Unquoted(byte) = atom { *byte } else { b'x' };
+    let unquoted = |atom: &Atom| {
+        if let Atom::Unquoted(byte) = atom {
+            *byte
+        } else {
+            b'x'
+        }
+    };
     let text: Vec<u8> = word.atoms.iter().map(unquoted).collect();
     let is_of_bash = expand_braces(&text, 2).is_none_or(|words| words != [text.clone()])
         || contains(&text, "[^")
@@ -127,12 +184,16 @@ fn find_syntax_in_word(word: &Word) -> Option<String> {
 }
 
 fn note_arithmetic(command: &SimpleCommand, text: &mut ShellText) {
-    let Some((program, arguments)) = command.words.split_first() else { return };
+    let Some((program, arguments)) = command.words.split_first() else {
+        return;
+    };
     let has_option = |option| arguments.iter().any(|word| word.is_one_of(&[option]));
     let is_plain = |word: &Word| {
-        let is_name = measure_name(&word.source) == word.source.len() && !word.is_one_of(&NUMERIC_VARIABLES);
+        let is_name =
+            measure_name(&word.source) == word.source.len() && !word.is_one_of(&NUMERIC_VARIABLES);
         is_name
-            || (word.is_one_of(&["-r"]) || word.split_assignment().is_some()) && program.is_one_of(&["read", "export"])
+            || (word.is_one_of(&["-r"]) || word.split_assignment().is_some())
+                && program.is_one_of(&["read", "export"])
     };
     let takes_names = program.is_one_of(&NAME_TAKERS) && !arguments.iter().all(is_plain);
     if takes_names || (program.is_one_of(&["printf", "test", "[", "[["]) && has_option("-v")) {
@@ -142,13 +203,17 @@ fn note_arithmetic(command: &SimpleCommand, text: &mut ShellText) {
     if program.is_one_of(&["let"]) || (program.is_one_of(&NAME_TAKERS) && has_option("-i")) {
         operands.extend(arguments);
     } else if program.is_one_of(&["[["]) {
-        let comparisons = arguments.windows(3).filter(|words| words[1].is_one_of(&COMPARISONS));
+        let comparisons = arguments
+            .windows(3)
+            .filter(|words| words[1].is_one_of(&COMPARISONS));
         operands.extend(comparisons.flat_map(|words| [&words[0], &words[2]]));
     }
     for operand in operands {
         require_numbers(operand, &mut text.slots);
         let source = String::from_utf8_lossy(&operand.source);
-        let names = source.split(|c: char| !c.is_ascii_alphanumeric() && c != '_').map(str::to_owned);
+        let names = source
+            .split(|c: char| !c.is_ascii_alphanumeric() && c != '_')
+            .map(str::to_owned);
         text.arithmetic.get_or_insert_default().extend(names);
     }
 }
@@ -164,7 +229,10 @@ fn require_numbers(word: &Word, slots: &mut [Slot]) {
 /// Fails if a text with placeholders expands variables as prompts, which runs the code in them.
 pub(super) fn refuse_prompt_expansion(text: &[u8], has_values: bool) -> Result<()> {
     if has_values && contains(text, "@P}") {
-        return Err(Error::invalid("`${NAME@P}` could turn values into shell code", "leave out `@P`"));
+        return Err(Error::invalid(
+            "`${NAME@P}` could turn values into shell code",
+            "leave out `@P`",
+        ));
     }
     Ok(())
 }
@@ -173,12 +241,19 @@ pub(super) fn refuse_prompt_expansion(text: &[u8], has_values: bool) -> Result<(
 pub(super) fn refuse_code_in_values(piece: &Piece) -> Result<(), String> {
     let is_unfinished = |value: &&crate::RawText| piece.0.len() > 1 && value.0.ends_with(b"$");
     let has_mark = |value: &&crate::RawText| CODE_MARKS.iter().any(|mark| contains(&value.0, mark));
-    match piece.0.iter().find(|value| has_mark(value) || is_unfinished(value)) {
-        Some(value) => Err(format!("the shell's arithmetic could run `{value}` as code; compute in a program instead")),
+    match piece
+        .0
+        .iter()
+        .find(|value| has_mark(value) || is_unfinished(value))
+    {
+        Some(value) => Err(format!(
+            "the shell's arithmetic could run `{value}` as code; compute in a program instead"
+        )),
         None => Ok(()),
     }
 }
 
 fn contains(text: &[u8], part: &str) -> bool {
-    text.windows(part.len()).any(|window| window == part.as_bytes())
+    text.windows(part.len())
+        .any(|window| window == part.as_bytes())
 }

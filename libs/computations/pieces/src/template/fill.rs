@@ -24,53 +24,97 @@ type SlotValues = Vec<RawText>;
 impl Template {
     /// Returns the command of one or more pieces. The error says why they cannot run.
     pub fn fill(&self, pieces: &[ListedPiece], folders: Folders<'_>) -> Result<Invocation, String> {
-        let values: Vec<SlotValues> = pieces.iter().map(|listed| self.fill_slots(listed, folders)).collect();
+        let values: Vec<SlotValues> = pieces
+            .iter()
+            .map(|listed| self.fill_slots(listed, folders))
+            .collect();
         let mut invocation = Invocation::default();
         for (listed, values) in pieces.iter().zip(&values) {
-            invocation.folders.extend(self.out_paths.list_folders(values)?);
-            if self.parsed.arithmetic.is_some() && self.parsed.slots.iter().any(|slot| slot.placeholder.is_of_piece()) {
+            invocation
+                .folders
+                .extend(self.out_paths.list_folders(values)?);
+            if self.parsed.arithmetic.is_some()
+                && self
+                    .parsed
+                    .slots
+                    .iter()
+                    .any(|slot| slot.placeholder.is_of_piece())
+            {
                 bash::refuse_code_in_values(&listed.piece)?;
             }
         }
         let words = match self.is_shell {
             true => {
                 let text = self.fill_text(&values, |slot, number, position, value| {
-                    let suffix = if position == 0 { String::new() } else { format!("_{position}") };
+                    let suffix = if position == 0 {
+                        String::new()
+                    } else {
+                        format!("_{position}")
+                    };
                     let name = format!("{VARIABLE_PREFIX}{number}{suffix}");
                     let reference = slot.refer_to(&name, value)?;
-                    invocation.variables.push((name, OsString::from_vec(value.0.clone())));
+                    invocation
+                        .variables
+                        .push((name, OsString::from_vec(value.0.clone())));
                     Ok(reference.into_bytes())
                 })?;
-                self.list_shell_words().iter().map(|word| RawText::from(*word)).chain([text]).collect()
+                self.list_shell_words()
+                    .iter()
+                    .map(|word| RawText::from(*word))
+                    .chain([text])
+                    .collect()
             }
             false => self.fill_words(&values),
         };
-        invocation.words = words.into_iter().map(|word| OsString::from_vec(word.0)).collect();
+        invocation.words = words
+            .into_iter()
+            .map(|word| OsString::from_vec(word.0))
+            .collect();
         Ok(invocation)
     }
 
     /// Returns the command of one or more pieces as a person would type it. The folders of Marea stay placeholders.
     pub fn show(&self, pieces: &[ListedPiece]) -> String {
-        let folders = Folders { out: Path::new("{out}"), results: Path::new("{results}") };
+        let folders = Folders {
+            out: Path::new("{out}"),
+            results: Path::new("{results}"),
+        };
         let show_slot = |slot: &Slot, listed| match slot.placeholder {
             Placeholder::Inputs => "{}".into(),
             _ => self.fill_slot(*slot, listed, folders),
         };
-        let values = pieces.iter().map(|listed| self.parsed.slots.iter().map(|slot| show_slot(slot, listed)).collect());
+        let values = pieces.iter().map(|listed| {
+            self.parsed
+                .slots
+                .iter()
+                .map(|slot| show_slot(slot, listed))
+                .collect()
+        });
         let values: Vec<SlotValues> = values.collect();
         if !self.is_shell {
             return CommandLine::Words(self.fill_words(&values)).to_string();
         }
         let text = self.fill_text(&values, |slot, _, _, value| {
-            Ok(if slot.placeholder.is_of_piece() { slot.insert_value(value).into_bytes() } else { value.0.clone() })
+            Ok(if slot.placeholder.is_of_piece() {
+                slot.insert_value(value).into_bytes()
+            } else {
+                value.0.clone()
+            })
         });
         text.unwrap_or_default().to_string()
     }
 
     /// Returns the files below `{out}` that the command of a piece names, as in `{out}/a.png`.
     pub fn list_out_files(&self, listed: &ListedPiece) -> Vec<RawText> {
-        let folders = Folders { out: Path::new("{out}"), results: Path::new("") };
-        if self.out_paths.has_files() { self.out_paths.list_files(&self.fill_slots(listed, folders)) } else { vec![] }
+        let folders = Folders {
+            out: Path::new("{out}"),
+            results: Path::new(""),
+        };
+        if self.out_paths.has_files() {
+            self.out_paths.list_files(&self.fill_slots(listed, folders))
+        } else {
+            vec![]
+        }
     }
 
     /// Returns the number of bytes that a piece adds to the command of a batch.
@@ -84,14 +128,26 @@ impl Template {
                     true => placeholder.select_value(listed.index, &listed.piece).len(),
                     false => FOLDER_BYTES,
                 };
-                value + if self.is_shell { VARIABLE_BYTES } else { ARGUMENT_BYTES }
+                value
+                    + if self.is_shell {
+                        VARIABLE_BYTES
+                    } else {
+                        ARGUMENT_BYTES
+                    }
             }
         };
-        self.words.iter().filter(|tokens| self.varies(tokens)).flatten().map(measure_token).sum()
+        self.words
+            .iter()
+            .filter(|tokens| self.varies(tokens))
+            .flatten()
+            .map(measure_token)
+            .sum()
     }
 
     fn varies(&self, tokens: &[Token]) -> bool {
-        tokens.iter().any(|token| matches!(token, Token::Slot(at) if self.parsed.slots[*at].placeholder.varies()))
+        tokens.iter().any(
+            |token| matches!(token, Token::Slot(at) if self.parsed.slots[*at].placeholder.varies()),
+        )
     }
 
     /// Returns the program and its arguments. A word with a placeholder of the piece is repeated for each piece.
@@ -101,7 +157,10 @@ impl Template {
             if matches!(&tokens[..], [Token::Slot(number)] if self.shell_names.contains(number)) {
                 words.push("_".into());
             }
-            for values in values.iter().take(if self.varies(tokens) { usize::MAX } else { 1 }) {
+            for values in values
+                .iter()
+                .take(if self.varies(tokens) { usize::MAX } else { 1 })
+            {
                 let parts = tokens.iter().flat_map(|token| match token {
                     Token::Text(text) => text,
                     Token::Slot(number) => &values[*number].0,
@@ -131,8 +190,14 @@ impl Template {
             if self.shell_names.contains(&number) {
                 text.extend(["_", slot.separator()].concat().bytes());
             }
-            for (position, values) in
-                values.iter().enumerate().take(if slot.placeholder.varies() { usize::MAX } else { 1 })
+            for (position, values) in values
+                .iter()
+                .enumerate()
+                .take(if slot.placeholder.varies() {
+                    usize::MAX
+                } else {
+                    1
+                })
             {
                 text.extend(if position > 0 { slot.separator() } else { "" }.bytes());
                 text.extend(insert(slot, number, position, &values[number])?);
@@ -142,7 +207,11 @@ impl Template {
     }
 
     fn fill_slots(&self, listed: &ListedPiece, folders: Folders<'_>) -> SlotValues {
-        self.parsed.slots.iter().map(|slot| self.fill_slot(*slot, listed, folders)).collect()
+        self.parsed
+            .slots
+            .iter()
+            .map(|slot| self.fill_slot(*slot, listed, folders))
+            .collect()
     }
 
     fn fill_slot(&self, slot: Slot, listed: &ListedPiece, folders: Folders<'_>) -> RawText {
@@ -154,8 +223,15 @@ impl Template {
         };
         // Other values may be meant as options, or be negative numbers.
         let position = slot.placeholder.source_position();
-        let exists = || slot.placeholder.select_source(&listed.piece).as_path().symlink_metadata().is_ok();
-        let is_path = || self.kind.is_file(position) || (self.kind.may_be_path(position) && exists());
+        let exists = || {
+            slot.placeholder
+                .select_source(&listed.piece)
+                .as_path()
+                .symlink_metadata()
+                .is_ok()
+        };
+        let is_path =
+            || self.kind.is_file(position) || (self.kind.may_be_path(position) && exists());
         if slot.is_below_out {
             RawText(out_paths::remove_parent_steps(&value))
         } else if slot.begins_word && value.starts_with(b"-") && is_path() {

@@ -9,7 +9,9 @@ use std::{
 
 pub use self::arguments::Language;
 pub use self::arguments::NameKind;
-use self::arguments::{Role, assign_roles, insert_document, may_be_text, split_at_blanks, split_fragments};
+use self::arguments::{
+    Role, assign_roles, insert_document, may_be_text, split_at_blanks, split_fragments,
+};
 use super::{
     shell::{SCRIPT_FOLDER, ShellText},
     word::{Atom, Redirection, SimpleCommand, Statement, Word, to_atoms, to_literal},
@@ -25,8 +27,19 @@ pub const WORKER_VARIABLE: &str = "MAREA_WORKER";
 /// Variable with the GPUs that a process may use.
 pub const GPU_VARIABLE: &str = "CUDA_VISIBLE_DEVICES";
 /// Variables that say where and when a command runs, not what it computes.
-pub const INCIDENTAL_VARIABLES: [&str; 11] =
-    ["HOME", "PWD", "OLDPWD", "PATH", "TMPDIR", "HOSTNAME", "PPID", "SHLVL", "_", WORKER_VARIABLE, GPU_VARIABLE];
+pub const INCIDENTAL_VARIABLES: [&str; 11] = [
+    "HOME",
+    "PWD",
+    "OLDPWD",
+    "PATH",
+    "TMPDIR",
+    "HOSTNAME",
+    "PPID",
+    "SHLVL",
+    "_",
+    WORKER_VARIABLE,
+    GPU_VARIABLE,
+];
 
 /// Stands for the working folder of the run at the beginning of a path. No path contains this byte.
 const RUN_FOLDER: u8 = 0;
@@ -57,7 +70,11 @@ pub struct Name {
 impl Name {
     /// Returns true if it is the same for all pieces.
     pub fn is_shared(&self) -> bool {
-        !self.atoms.iter().chain(&self.folder).any(|atom| matches!(atom, Atom::Slot(_)))
+        !self
+            .atoms
+            .iter()
+            .chain(&self.folder)
+            .any(|atom| matches!(atom, Atom::Slot(_)))
     }
 
     /// Returns its text. `values` has that of each placeholder.
@@ -74,7 +91,11 @@ impl Name {
     pub fn fill_path(&self, values: &[Vec<u8>]) -> PathBuf {
         let text = self.fill_text(values);
         let path = remove_dots(&self.fill_folder(values).join(text.as_path()));
-        if path.as_os_str().is_empty() && !text.0.is_empty() { PathBuf::from(".") } else { path }
+        if path.as_os_str().is_empty() && !text.0.is_empty() {
+            PathBuf::from(".")
+        } else {
+            path
+        }
     }
 
     /// Returns it as a pattern, if the shell expands it.
@@ -84,13 +105,21 @@ impl Name {
             return None;
         }
         let folder = RawText(fill_atoms(&self.folder, values, true));
-        Some(folder.as_path().join(RawText(fill_atoms(&self.atoms, values, true)).as_path()).as_path().into())
+        Some(
+            folder
+                .as_path()
+                .join(RawText(fill_atoms(&self.atoms, values, true)).as_path())
+                .as_path()
+                .into(),
+        )
     }
 }
 
 /// Removes `./` and double slashes, so that a file has one spelling.
 pub fn remove_dots(path: &Path) -> PathBuf {
-    path.components().filter(|part| *part != Component::CurDir).collect()
+    path.components()
+        .filter(|part| *part != Component::CurDir)
+        .collect()
 }
 
 fn fill_atoms(atoms: &[Atom], values: &[Vec<u8>], is_pattern: bool) -> Vec<u8> {
@@ -139,17 +168,40 @@ impl Names {
     }
 
     /// Lists what a script for a shell names. It is in the folder `home`, and runs in `folder`.
-    pub fn of_script(code: &[u8], home: &Path, folder: &Path, environment: Environment<'_>) -> crate::Result<Self> {
+    pub fn of_script(
+        code: &[u8],
+        home: &Path,
+        folder: &Path,
+        environment: Environment<'_>,
+    ) -> crate::Result<Self> {
         let to_folder = |path: &Path| to_atoms(path.as_os_str().as_encoded_bytes());
-        let mut scope = Scope { folder: to_folder(folder), ..Scope::default() };
-        scope.variables.insert(SCRIPT_FOLDER.to_owned(), to_folder(home));
-        Ok(Self::collect_in(&ShellText::parse_plain(code)?, environment, scope))
+        let mut scope = Scope {
+            folder: to_folder(folder),
+            ..Scope::default()
+        };
+        scope
+            .variables
+            .insert(SCRIPT_FOLDER.to_owned(), to_folder(home));
+        Ok(Self::collect_in(
+            &ShellText::parse_plain(code)?,
+            environment,
+            scope,
+        ))
     }
 
     fn collect_in(text: &ShellText, environment: Environment<'_>, scope: Scope) -> Self {
         let is_folder = |number: &usize| !text.slots[*number].placeholder.is_of_piece();
-        let own_folders = (0..text.slots.len()).filter(is_folder).map(Atom::Slot).collect();
-        let mut collector = Collector { names: Self::default(), environment, scope, own_folders, nesting: 0 };
+        let own_folders = (0..text.slots.len())
+            .filter(is_folder)
+            .map(Atom::Slot)
+            .collect();
+        let mut collector = Collector {
+            names: Self::default(),
+            environment,
+            scope,
+            own_folders,
+            nesting: 0,
+        };
         collector.add_text(text);
         collector.names
     }
@@ -180,8 +232,14 @@ struct Collector<'e> {
 
 impl Collector<'_> {
     fn add_text(&mut self, text: &ShellText) {
-        for name in text.variables.iter().filter(|name| !INCIDENTAL_VARIABLES.contains(&name.as_str())) {
-            self.names.variables.extend((self.environment)(name).map(|value| (name.clone(), value)));
+        for name in text
+            .variables
+            .iter()
+            .filter(|name| !INCIDENTAL_VARIABLES.contains(&name.as_str()))
+        {
+            self.names
+                .variables
+                .extend((self.environment)(name).map(|value| (name.clone(), value)));
         }
         let mut outer = vec![];
         for statement in &text.statements {
@@ -212,7 +270,14 @@ impl Collector<'_> {
     /// Replaces the variables by their values.
     fn expand(&self, atoms: &[Atom]) -> Vec<Atom> {
         let expand = |atom: &Atom| {
-            let Atom::Variable { name, default, is_split } = atom else { return vec![atom.clone()] };
+            let Atom::Variable {
+                name,
+                default,
+                is_split,
+            } = atom
+            else {
+                return vec![atom.clone()];
+            };
             let requote = |atom: Atom| match atom.byte() {
                 Some(byte) if *is_split && b" \t\n*?[]".contains(&byte) => Atom::Unquoted(byte),
                 Some(byte) if byte.is_ascii_whitespace() => Atom::Byte(byte),
@@ -245,14 +310,28 @@ impl Collector<'_> {
                 Redirection::Write => Usage::Write,
                 Redirection::Append => Usage::Append,
             };
-            self.add_name(word, &self.expand(&word.atoms), NameKind::Data(usage), false);
+            self.add_name(
+                word,
+                &self.expand(&word.atoms),
+                NameKind::Data(usage),
+                false,
+            );
             if usage == Usage::Read && word.slots.is_empty() {
                 self.add_name(word, &self.expand(&word.atoms), NameKind::Importer, true);
             }
         }
-        let words: Vec<Word> =
-            command.words.iter().map(|word| Word { atoms: self.expand(&word.atoms), ..word.clone() }).collect();
-        if words.split_first().is_none_or(|(program, arguments)| self.change_scope(program, arguments)) {
+        let words: Vec<Word> = command
+            .words
+            .iter()
+            .map(|word| Word {
+                atoms: self.expand(&word.atoms),
+                ..word.clone()
+            })
+            .collect();
+        if words
+            .split_first()
+            .is_none_or(|(program, arguments)| self.change_scope(program, arguments))
+        {
             return;
         }
         let mut words: Vec<Word> = words.iter().flat_map(split_at_blanks).collect();
@@ -273,7 +352,8 @@ impl Collector<'_> {
                 Role::Name(kind) => self.add_name(word, &word.atoms, kind, false),
                 Role::Argument { also } => {
                     self.add_data(word, Usage::Read, may_be_text(&words, at));
-                    also.iter().for_each(|kind| self.add_name(word, &word.atoms, *kind, true));
+                    also.iter()
+                        .for_each(|kind| self.add_name(word, &word.atoms, *kind, true));
                 }
             }
         }
@@ -291,10 +371,19 @@ impl Collector<'_> {
                 self.add_data(word, Usage::Read, true);
             }
         } else if program.is_one_of(&["read"]) {
-            self.scope.variables.extend(arguments.iter().map(|word| (name_of(word), vec![Atom::Unknown])));
+            self.scope.variables.extend(
+                arguments
+                    .iter()
+                    .map(|word| (name_of(word), vec![Atom::Unknown])),
+            );
         } else if let (true, [name, _, list @ ..]) = (program.is_one_of(&["for"]), arguments) {
-            list.iter().for_each(|word| self.add_data(word, Usage::Read, true));
-            let value = if let [only] = list { only.atoms.clone() } else { vec![Atom::Unknown] };
+            list.iter()
+                .for_each(|word| self.add_data(word, Usage::Read, true));
+            let value = if let [only] = list {
+                only.atoms.clone()
+            } else {
+                vec![Atom::Unknown]
+            };
             self.scope.variables.insert(name_of(name), value);
         } else {
             return false;
@@ -314,12 +403,17 @@ impl Collector<'_> {
         if let Some(word) = argument.filter(|_| to_literal(&target).is_none()) {
             self.add_name(word, &target, NameKind::Data(Usage::Read), false);
         }
-        self.scope.pushed.extend(program.is_one_of(&["pushd"]).then(|| here.clone()));
+        self.scope
+            .pushed
+            .extend(program.is_one_of(&["pushd"]).then(|| here.clone()));
         self.scope.variables.insert("OLDPWD".to_owned(), here);
-        if is_rooted(&target) || self.scope.folder.is_empty() || self.scope.folder.len() > MAX_ATOMS {
+        if is_rooted(&target) || self.scope.folder.is_empty() || self.scope.folder.len() > MAX_ATOMS
+        {
             self.scope.folder = target;
         } else {
-            self.scope.folder.extend([Atom::Byte(b'/')].into_iter().chain(target));
+            self.scope
+                .folder
+                .extend([Atom::Byte(b'/')].into_iter().chain(target));
         }
     }
 
@@ -330,7 +424,10 @@ impl Collector<'_> {
             return self.add_name(&words[0], &[Atom::Unknown], NameKind::Program, false);
         };
         let outer = self.scope.clone();
-        let parameters = words[1..].iter().enumerate().map(|(number, word)| (number.to_string(), word.atoms.clone()));
+        let parameters = words[1..]
+            .iter()
+            .enumerate()
+            .map(|(number, word)| (number.to_string(), word.atoms.clone()));
         self.scope.variables.extend(parameters);
         self.nesting += 1;
         self.add_text(&text);
@@ -364,19 +461,33 @@ impl Collector<'_> {
     fn add_name(&mut self, word: &Word, atoms: &[Atom], kind: NameKind, may_be_text: bool) {
         let has_folder = atoms.iter().any(|atom| atom.byte() == Some(b'/'));
         let is_searched = kind == NameKind::Program && !has_folder;
-        let folder = if is_rooted(atoms) || is_searched { &[][..] } else { &self.scope.folder };
+        let folder = if is_rooted(atoms) || is_searched {
+            &[][..]
+        } else {
+            &self.scope.folder
+        };
         let all = || folder.iter().chain(atoms);
         let is_inline = matches!(kind, NameKind::Inline(_));
-        if atoms.is_empty() || (!is_inline && (atoms.len() > MAX_ATOMS || all().any(|a| self.own_folders.contains(a))))
+        if atoms.is_empty()
+            || (!is_inline
+                && (atoms.len() > MAX_ATOMS || all().any(|a| self.own_folders.contains(a))))
         {
             return;
         }
         if !is_inline && all().any(|atom| *atom == Atom::Unknown) {
             let source = RawText(word.source.clone());
-            self.names.unknown.extend((!may_be_text).then_some(UnknownName { source, kind }));
+            self.names
+                .unknown
+                .extend((!may_be_text).then_some(UnknownName { source, kind }));
             return;
         }
-        let read_list = |name| fill_atoms(&without_slots(self.look_up(name).unwrap_or_default()), &[], false);
+        let read_list = |name| {
+            fill_atoms(
+                &without_slots(self.look_up(name).unwrap_or_default()),
+                &[],
+                false,
+            )
+        };
         let is_code = !matches!(kind, NameKind::Data(_));
         self.names.known.push(Name {
             kind,
@@ -384,8 +495,16 @@ impl Collector<'_> {
             is_whole: true,
             may_be_text,
             program_path: if is_code { read_list("PATH") } else { vec![] },
-            module_path: if is_code { read_list("PYTHONPATH") } else { vec![] },
-            atoms: if is_inline { without_slots(atoms.to_vec()) } else { atoms.to_vec() },
+            module_path: if is_code {
+                read_list("PYTHONPATH")
+            } else {
+                vec![]
+            },
+            atoms: if is_inline {
+                without_slots(atoms.to_vec())
+            } else {
+                atoms.to_vec()
+            },
             folder: folder.to_vec(),
         });
     }

@@ -30,19 +30,33 @@ impl OutPaths {
         let mut variables: HashMap<String, Vec<Atom>> = HashMap::new();
         for command in list_commands(&text.statements) {
             let targets = command.redirections.iter().map(|(_, word)| word);
-            for word in command.assignments.iter().chain(&command.words).chain(targets) {
+            for word in command
+                .assignments
+                .iter()
+                .chain(&command.words)
+                .chain(targets)
+            {
                 let atoms = insert_variables(&word.atoms, &variables);
-                let is_out =
-                    |atom: &Atom| matches!(atom, Atom::Slot(at) if text.slots[*at].placeholder == Placeholder::Out);
-                let begins = (1..atoms.len()).filter(|at| is_out(&atoms[at - 1]) && atoms[*at].byte() == Some(b'/'));
+                let is_out = |atom: &Atom| matches!(atom, Atom::Slot(at) if text.slots[*at].placeholder == Placeholder::Out);
+                let begins = (1..atoms.len())
+                    .filter(|at| is_out(&atoms[at - 1]) && atoms[*at].byte() == Some(b'/'));
                 for rest in begins.map(|at| &atoms[at - 1..]).collect::<Vec<_>>() {
                     let path = cut_path(rest);
-                    let is_target = command.redirections.iter().any(|(_, target)| std::ptr::eq(target, word));
-                    if path == rest && !command.begins_with(&["mkdir", "cd"]) && is_file(path, is_target, &text.slots) {
+                    let is_target = command
+                        .redirections
+                        .iter()
+                        .any(|(_, target)| std::ptr::eq(target, word));
+                    if path == rest
+                        && !command.begins_with(&["mkdir", "cd"])
+                        && is_file(path, is_target, &text.slots)
+                    {
                         files.push(path.to_vec());
                     }
                     // A placeholder that a variable brings here may be used elsewhere, too.
-                    let own = word.slots.clone().filter(|number| path[1..].contains(&Atom::Slot(*number)));
+                    let own = word
+                        .slots
+                        .clone()
+                        .filter(|number| path[1..].contains(&Atom::Slot(*number)));
                     own.for_each(|number| text.slots[number].is_below_out = true);
                     paths.push(path.to_vec());
                 }
@@ -51,11 +65,18 @@ impl OutPaths {
                 }
             }
         }
-        let is_folder = |number: &usize| text.slots[*number].placeholder == Placeholder::Parallel(PathPart::Folder);
-        if list_commands(&text.statements).any(|command| command.begins_with(&["rm", "mv", "find"])) {
+        let is_folder = |number: &usize| {
+            text.slots[*number].placeholder == Placeholder::Parallel(PathPart::Folder)
+        };
+        if list_commands(&text.statements).any(|command| command.begins_with(&["rm", "mv", "find"]))
+        {
             files.clear();
         }
-        Self { paths, folder_slots: (0..text.slots.len()).filter(is_folder).collect(), files }
+        Self {
+            paths,
+            folder_slots: (0..text.slots.len()).filter(is_folder).collect(),
+            files,
+        }
     }
 
     /// Returns true if the command names files below `{out}`.
@@ -69,7 +90,10 @@ impl OutPaths {
             Atom::Slot(number) => values[*number].0.clone(),
             other => other.byte().into_iter().collect(),
         };
-        self.files.iter().map(|atoms| RawText(atoms.iter().flat_map(fill).collect())).collect()
+        self.files
+            .iter()
+            .map(|atoms| RawText(atoms.iter().flat_map(fill).collect()))
+            .collect()
     }
 
     /// Returns the folders that the values name below `{out}`. Fails if a value leads out of it.
@@ -83,18 +107,37 @@ impl OutPaths {
                 let Atom::Slot(number) = atom else { continue };
                 let value = &values[*number].0;
                 let is_folder = self.folder_slots.contains(number);
-                let end = if is_folder { Some(value.len()) } else { value.iter().rposition(|byte| *byte == b'/') };
-                folder_end = end.filter(|_| at > 0).map(|end| path.len() + end).or(folder_end);
+                let end = if is_folder {
+                    Some(value.len())
+                } else {
+                    value.iter().rposition(|byte| *byte == b'/')
+                };
+                folder_end = end
+                    .filter(|_| at > 0)
+                    .map(|end| path.len() + end)
+                    .or(folder_end);
                 path.extend(value);
             }
-            let written: Vec<u8> = atoms.iter().map(|atom| atom.byte().unwrap_or(b'x')).collect();
-            let Some(Atom::Slot(out)) = atoms.first() else { continue };
+            let written: Vec<u8> = atoms
+                .iter()
+                .map(|atom| atom.byte().unwrap_or(b'x'))
+                .collect();
+            let Some(Atom::Slot(out)) = atoms.first() else {
+                continue;
+            };
             let below = &path[values[*out].0.len()..];
             if count_parent_steps(below) > count_parent_steps(&written) {
                 let path = RawText(below.to_vec());
-                return Err(format!("{{out}}{path} would be outside of {{out}}; write the placeholder right there"));
+                return Err(format!(
+                    "{{out}}{path} would be outside of {{out}}; write the placeholder right there"
+                ));
             }
-            folders.extend(folder_end.map(|end| RawText(path[..end].to_vec()).as_path().components().collect()));
+            folders.extend(folder_end.map(|end| {
+                RawText(path[..end].to_vec())
+                    .as_path()
+                    .components()
+                    .collect()
+            }));
         }
         Ok(folders)
     }
@@ -102,12 +145,20 @@ impl OutPaths {
 
 /// Returns true for a path that names one file: the target of a redirection, or a name with an extension.
 fn is_file(path: &[Atom], is_target: bool, slots: &[Slot]) -> bool {
-    let name = path.rsplit(|atom| atom.byte() == Some(b'/')).next().unwrap_or_default();
+    let name = path
+        .rsplit(|atom| atom.byte() == Some(b'/'))
+        .next()
+        .unwrap_or_default();
     let has_extension = |atom: &Atom| match atom {
-        Atom::Slot(at) => matches!(slots[*at].placeholder, Placeholder::Name | Placeholder::Parallel(PathPart::Base)),
+        Atom::Slot(at) => matches!(
+            slots[*at].placeholder,
+            Placeholder::Name | Placeholder::Parallel(PathPart::Base)
+        ),
         other => other.byte() == Some(b'.') && name.len() > 1,
     };
-    let is_pattern = path.iter().any(|atom| atom.byte().is_some_and(|byte| b"*?[%".contains(&byte)));
+    let is_pattern = path
+        .iter()
+        .any(|atom| atom.byte().is_some_and(|byte| b"*?[%".contains(&byte)));
     !is_pattern && (is_target || name.iter().any(has_extension))
 }
 
@@ -115,26 +166,38 @@ fn insert_variables(atoms: &[Atom], variables: &HashMap<String, Vec<Atom>>) -> V
     /// Longest value that is inserted. Variables that repeat each other would otherwise grow without limit.
     const MAX_ATOMS: usize = 4_096;
     let insert = |atom: &Atom| match atom {
-        Atom::Variable { name, .. } => {
-            variables.get(name).filter(|value| value.len() <= MAX_ATOMS).cloned().unwrap_or(vec![Atom::Unknown])
-        }
+        Atom::Variable { name, .. } => variables
+            .get(name)
+            .filter(|value| value.len() <= MAX_ATOMS)
+            .cloned()
+            .unwrap_or(vec![Atom::Unknown]),
         other => vec![other.clone()],
     };
     atoms.iter().flat_map(insert).collect()
 }
 
 fn cut_path(atoms: &[Atom]) -> &[Atom] {
-    let is_end = |atom: &Atom| *atom == Atom::Unknown || atom.byte().is_some_and(|byte| PATH_ENDS.contains(&byte));
+    let is_end = |atom: &Atom| {
+        *atom == Atom::Unknown || atom.byte().is_some_and(|byte| PATH_ENDS.contains(&byte))
+    };
     &atoms[..atoms.iter().position(is_end).unwrap_or(atoms.len())]
 }
 
 fn count_parent_steps(path: &[u8]) -> usize {
-    path.split(|byte| *byte == b'/').filter(|part| *part == b"..").count()
+    path.split(|byte| *byte == b'/')
+        .filter(|part| *part == b"..")
+        .count()
 }
 
 /// Returns a value without the steps `..`: `../photos/a.png` becomes `photos/a.png`.
 pub(super) fn remove_parent_steps(value: &[u8]) -> Vec<u8> {
-    let parts: Vec<&[u8]> =
-        crate::object::restore_key(value).split(|byte| *byte == b'/').filter(|part| *part != b"..").collect();
-    if parts.is_empty() { b".".to_vec() } else { parts.join(&b'/') }
+    let parts: Vec<&[u8]> = crate::object::restore_key(value)
+        .split(|byte| *byte == b'/')
+        .filter(|part| *part != b"..")
+        .collect();
+    if parts.is_empty() {
+        b".".to_vec()
+    } else {
+        parts.join(&b'/')
+    }
 }

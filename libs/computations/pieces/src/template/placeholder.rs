@@ -45,8 +45,14 @@ pub(super) enum PathPart {
 
 impl PathPart {
     fn select(self, value: &[u8]) -> &[u8] {
-        let base = value.iter().rposition(|byte| *byte == b'/').map_or(0, |slash| slash + 1);
-        let end = value[base..].iter().rposition(|byte| *byte == b'.').map_or(value.len(), |dot| base + dot);
+        let base = value
+            .iter()
+            .rposition(|byte| *byte == b'/')
+            .map_or(0, |slash| slash + 1);
+        let end = value[base..]
+            .iter()
+            .rposition(|byte| *byte == b'.')
+            .map_or(value.len(), |dot| base + dot);
         match self {
             Self::WithoutExtension => &value[..end],
             Self::Base => &value[base..],
@@ -58,8 +64,15 @@ impl PathPart {
 
 /// Returns what `dirname` prints.
 fn select_folder(path: &[u8]) -> &[u8] {
-    let trim_slashes = |end: usize| path[..end].iter().rposition(|byte| *byte != b'/').map_or(0, |last| last + 1);
-    let name = path[..trim_slashes(path.len())].iter().rposition(|byte| *byte == b'/');
+    let trim_slashes = |end: usize| {
+        path[..end]
+            .iter()
+            .rposition(|byte| *byte != b'/')
+            .map_or(0, |last| last + 1)
+    };
+    let name = path[..trim_slashes(path.len())]
+        .iter()
+        .rposition(|byte| *byte == b'/');
     match name.map_or(0, trim_slashes) {
         0 if path.starts_with(b"/") => b"/",
         0 => b".",
@@ -85,13 +98,17 @@ impl Placeholder {
 
     /// Returns the value of a piece that it is made from.
     pub fn select_source(self, piece: &Piece) -> &RawText {
-        piece.0.get(self.source_position()).unwrap_or(Piece::NONE.value())
+        piece
+            .0
+            .get(self.source_position())
+            .unwrap_or(Piece::NONE.value())
     }
 
     /// Returns its text for a piece. That of a folder is empty.
     pub fn select_value(self, index: u32, piece: &Piece) -> Vec<u8> {
         let source = self.select_source(piece);
-        let or_whole = |part: Option<&OsStr>| part.map_or(&source.0[..], OsStr::as_encoded_bytes).to_vec();
+        let or_whole =
+            |part: Option<&OsStr>| part.map_or(&source.0[..], OsStr::as_encoded_bytes).to_vec();
         match self {
             Self::Out | Self::Results | Self::Inputs => vec![],
             Self::Index => index.to_string().into_bytes(),
@@ -118,14 +135,22 @@ pub(super) struct Slot {
 
 impl Slot {
     pub fn new(placeholder: Placeholder, begins_word: bool, quoting: Quoting) -> Self {
-        Self { placeholder, begins_word, quoting, is_number: quoting == Quoting::Arithmetic, is_below_out: false }
+        Self {
+            placeholder,
+            begins_word,
+            quoting,
+            is_number: quoting == Quoting::Arithmetic,
+            is_below_out: false,
+        }
     }
 
     /// Returns the text for a shell that expands to exactly the value of a variable.
     pub fn refer_to(self, name: &str, value: &RawText) -> Result<String, String> {
         let digits = value.0.strip_prefix(b"-").unwrap_or(&value.0);
         if self.is_number && (digits.is_empty() || !digits.iter().all(u8::is_ascii_digit)) {
-            return Err(format!("`{value}` is not a whole number, which the shell's arithmetic needs"));
+            return Err(format!(
+                "`{value}` is not a whole number, which the shell's arithmetic needs"
+            ));
         }
         Ok(match self.quoting {
             Quoting::None => format!("\"${{{name}}}\""),
@@ -177,17 +202,26 @@ pub(super) enum Braces<'t> {
 impl Vocabulary<'_> {
     /// Returns the placeholders that are appended to a command that has these.
     pub fn list_appended(&self, slots: &[Slot]) -> Vec<Placeholder> {
-        let Self::Pieces(kind) = self else { return vec![] };
-        let mut used = slots.iter().map(|slot| slot.placeholder).filter(|placeholder| placeholder.varies());
+        let Self::Pieces(kind) = self else {
+            return vec![];
+        };
+        let mut used = slots
+            .iter()
+            .map(|slot| slot.placeholder)
+            .filter(|placeholder| placeholder.varies());
         match (kind.without_grid(), used.clone().next()) {
             (PieceKind::Chunks, _) => vec![],
             (PieceKind::Earlier { has_only_files, .. }, _) => {
-                let is_missing = *has_only_files && !used.any(|placeholder| placeholder == Placeholder::Inputs);
-                is_missing.then_some(Placeholder::Inputs).into_iter().collect()
+                let is_missing =
+                    *has_only_files && !used.any(|placeholder| placeholder == Placeholder::Inputs);
+                is_missing
+                    .then_some(Placeholder::Inputs)
+                    .into_iter()
+                    .collect()
             }
-            (_, None) => {
-                (0..kind.list_columns().len() + usize::from(kind.has_value())).map(Placeholder::Column).collect()
-            }
+            (_, None) => (0..kind.list_columns().len() + usize::from(kind.has_value()))
+                .map(Placeholder::Column)
+                .collect(),
             // The values of a grid do not replace that of the other source.
             _ if kind.has_value() && used.all(|placeholder| placeholder.source_position() > 0) => {
                 vec![Placeholder::Value]
@@ -197,48 +231,75 @@ impl Vocabulary<'_> {
     }
 
     /// Returns the meaning and the length of the braces at a position; `None` if the byte there is text.
-    pub fn read_braces<'t>(&self, text: &'t [u8], at: usize) -> Result<Option<(Braces<'t>, usize)>> {
+    pub fn read_braces<'t>(
+        &self,
+        text: &'t [u8],
+        at: usize,
+    ) -> Result<Option<(Braces<'t>, usize)>> {
         let rest = &text[at..];
         // `{{.}}` belongs to a template of Go.
         let is_of_parallel = |name: &str| matches!(name, "." | "/" | "//" | "/.");
-        let is_doubled = |name: &str| text[..at].ends_with(b"{") && rest.get(name.len() + 2) == Some(&b'}');
+        let is_doubled =
+            |name: &str| text[..at].ends_with(b"{") && rest.get(name.len() + 2) == Some(&b'}');
         if read_name(rest).is_some_and(|name| is_of_parallel(name) && is_doubled(name)) {
             return Ok(None);
         }
-        if let Some(name) = rest.strip_prefix(b"{").and_then(read_name).filter(|name| !is_of_parallel(name))
+        if let Some(name) = rest
+            .strip_prefix(b"{")
+            .and_then(read_name)
+            .filter(|name| !is_of_parallel(name))
             && rest.get(name.len() + 3) == Some(&b'}')
             && !matches!(self.find(name), Ok(None))
         {
-            return Ok(Some((Braces::Escaped(&rest[1..name.len() + 3]), name.len() + 4)));
+            return Ok(Some((
+                Braces::Escaped(&rest[1..name.len() + 3]),
+                name.len() + 4,
+            )));
         }
         // `${name}` is a variable of a shell, or of a template.
-        let Some(name) = read_name(rest).filter(|name| name.is_empty() || !text[..at].ends_with(b"$")) else {
+        let Some(name) =
+            read_name(rest).filter(|name| name.is_empty() || !text[..at].ends_with(b"$"))
+        else {
             return Ok(None);
         };
-        Ok(self.find(name)?.map(|placeholder| (Braces::Placeholder(placeholder), name.len() + 2)))
+        Ok(self
+            .find(name)?
+            .map(|placeholder| (Braces::Placeholder(placeholder), name.len() + 2)))
     }
 
     fn find(&self, name: &str) -> Result<Option<Placeholder>> {
-        let known = OF_PIECES.into_iter().find(|(known, _)| *known == name).map(|(_, placeholder)| placeholder);
+        let known = OF_PIECES
+            .into_iter()
+            .find(|(known, _)| *known == name)
+            .map(|(_, placeholder)| placeholder);
         match self {
             Self::Split => Ok(None),
             Self::Join if name == "results" => Ok(Some(Placeholder::Results)),
             Self::Join | Self::Listed => Ok(known.filter(|known| *known == Placeholder::Out)),
             Self::Pieces(kind) => match (kind.without_grid(), known) {
-                (PieceKind::Earlier { .. }, Some(Placeholder::Value)) => Ok(Some(Placeholder::Inputs)),
+                (PieceKind::Earlier { .. }, Some(Placeholder::Value)) => {
+                    Ok(Some(Placeholder::Inputs))
+                }
                 (_, Some(Placeholder::Name | Placeholder::Stem | Placeholder::Parallel(_)))
                     if kind.follows_batches() =>
                 {
-                    let message = format!("{{{name}}} has no single value, because the earlier run has batches");
+                    let message = format!(
+                        "{{{name}}} has no single value, because the earlier run has batches"
+                    );
                     Err(Error::invalid(
                         message,
                         "the folder {} has the files of a whole batch; for names of your own, use {index}",
                     ))
                 }
                 (PieceKind::Rows(none), _) if none.is_empty() && kind.list_columns().is_empty() => {
-                    Ok(known.filter(|known| matches!(known, Placeholder::Index | Placeholder::Out)))
+                    Ok(
+                        known
+                            .filter(|known| matches!(known, Placeholder::Index | Placeholder::Out)),
+                    )
                 }
-                (PieceKind::Chunks, Some(known)) if !matches!(known, Placeholder::Index | Placeholder::Out) => {
+                (PieceKind::Chunks, Some(known))
+                    if !matches!(known, Placeholder::Index | Placeholder::Out) =>
+                {
                     Ok(find_column(kind, name, None).ok().flatten())
                 }
                 _ if kind.list_columns().is_empty() => Ok(known),
@@ -249,43 +310,70 @@ impl Vocabulary<'_> {
 }
 
 /// Finds a placeholder of a table. A column comes before `known`, the placeholder of that name that all pieces have.
-fn find_column(kind: &PieceKind, name: &str, known: Option<Placeholder>) -> Result<Option<Placeholder>> {
+fn find_column(
+    kind: &PieceKind,
+    name: &str,
+    known: Option<Placeholder>,
+) -> Result<Option<Placeholder>> {
     let columns = kind.list_columns();
     let wanted = normalize_name(name);
     let is_padded = name.trim() != name;
-    if let Some(at) = columns.iter().position(|column| !is_padded && normalize_name(column) == wanted) {
-        return Ok(Some(Placeholder::Column(at + usize::from(kind.has_value()))));
+    if let Some(at) = columns
+        .iter()
+        .position(|column| !is_padded && normalize_name(column) == wanted)
+    {
+        return Ok(Some(Placeholder::Column(
+            at + usize::from(kind.has_value()),
+        )));
     }
-    let list = || columns.iter().map(|column| format!("{{{}}}", RawText::from(*column))).collect::<Vec<_>>().join(", ");
+    let list = || {
+        columns
+            .iter()
+            .map(|column| format!("{{{}}}", RawText::from(*column)))
+            .collect::<Vec<_>>()
+            .join(", ")
+    };
     let shown = RawText::from(name);
     match known {
-        Some(Placeholder::Value | Placeholder::Name | Placeholder::Stem | Placeholder::Parallel(_))
-            if columns.len() > 1 && !kind.has_value() =>
-        {
+        Some(
+            Placeholder::Value | Placeholder::Name | Placeholder::Stem | Placeholder::Parallel(_),
+        ) if columns.len() > 1 && !kind.has_value() => {
             let message = format!("{{{shown}}} does not say which column of the table it means");
-            return Err(Error::invalid(message, format!("use {}; for the text itself, write {{{{{shown}}}}}", list())));
+            return Err(Error::invalid(
+                message,
+                format!("use {}; for the text itself, write {{{{{shown}}}}}", list()),
+            ));
         }
         Some(_) => return Ok(known),
         None => {}
     }
     let nearest = find_nearest(name, columns.iter().copied());
     let is_plain = |c: char| c.is_alphanumeric() || "_-".contains(c);
-    let is_word = name.starts_with(|c: char| c.is_alphabetic() || c == '_') && name.chars().all(is_plain);
+    let is_word =
+        name.starts_with(|c: char| c.is_alphabetic() || c == '_') && name.chars().all(is_plain);
     let is_word = is_word || (nearest.is_some() && name.chars().all(|c| is_plain(c) || c == '.'));
     // `{print $1}` and `{1,3}` are no misspelled columns.
     if !is_word && nearest.is_none_or(|nearest| nearest.chars().all(is_plain)) {
         return Ok(None);
     }
-    let guess = nearest.map(|nearest| format!("; did you mean {{{}}}?", RawText::from(nearest))).unwrap_or_default();
+    let guess = nearest
+        .map(|nearest| format!("; did you mean {{{}}}?", RawText::from(nearest)))
+        .unwrap_or_default();
     Err(Error::invalid(
         format!("the table has no column `{shown}`{guess}"),
-        format!("its columns are {}; for the text {{{shown}}} itself, write {{{{{shown}}}}}", list()),
+        format!(
+            "its columns are {}; for the text {{{shown}}} itself, write {{{{{shown}}}}}",
+            list()
+        ),
     ))
 }
 
 /// Returns the text between the braces at the beginning.
 fn read_name(text: &[u8]) -> Option<&str> {
     let inner = text.strip_prefix(b"{")?;
-    let end = inner.iter().position(|byte| b"{}".contains(byte)).filter(|end| inner[*end] == b'}')?;
+    let end = inner
+        .iter()
+        .position(|byte| b"{}".contains(byte))
+        .filter(|end| inner[*end] == b'}')?;
     std::str::from_utf8(&inner[..end]).ok()
 }

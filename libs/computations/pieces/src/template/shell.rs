@@ -17,8 +17,10 @@ use crate::{Error, RawText, Result};
 /// Maximum depth of parentheses and expansions. The reader needs stack for each level.
 const MAX_DEPTH: usize = 50;
 /// Words that may come before the program of a command, or end a compound one.
-const KEYWORDS: [&str; 14] =
-    ["if", "then", "else", "elif", "do", "while", "until", "!", "{", "}", "fi", "done", "esac", "time"];
+const KEYWORDS: [&str; 14] = [
+    "if", "then", "else", "elif", "do", "while", "until", "!", "{", "}", "fi", "done", "esac",
+    "time",
+];
 /// Redirections, each before those that it begins with, and whether only bash knows it. `None` names no file.
 const REDIRECTIONS: [(&str, Option<Redirection>, bool); 10] = [
     ("&>>", Some(Redirection::Append), true),
@@ -67,7 +69,14 @@ impl ShellText {
     }
 
     pub(super) fn parse(text: &[u8], vocabulary: Vocabulary<'_>) -> Result<Self> {
-        let mut reader = ShellReader { text, at: 0, depth: 0, vocabulary, here_ends: vec![], found: Self::default() };
+        let mut reader = ShellReader {
+            text,
+            at: 0,
+            depth: 0,
+            vocabulary,
+            here_ends: vec![],
+            found: Self::default(),
+        };
         reader.read_commands(None)?;
         Ok(reader.found)
     }
@@ -106,7 +115,10 @@ impl<'t> ShellReader<'t> {
     /// Calls a function one level deeper.
     fn descend<T>(&mut self, read: impl FnOnce(&mut Self) -> Result<T>) -> Result<T> {
         if self.depth == MAX_DEPTH {
-            return Err(Error::invalid(format!("the command is nested more than {MAX_DEPTH} levels deep"), ""));
+            return Err(Error::invalid(
+                format!("the command is nested more than {MAX_DEPTH} levels deep"),
+                "",
+            ));
         }
         self.depth += 1;
         let result = read(self);
@@ -140,7 +152,11 @@ impl<'t> ShellReader<'t> {
                 }
                 [b'#', ..] => {
                     self.end_command(&mut command);
-                    self.at += self.rest().iter().take_while(|byte| **byte != b'\n').count();
+                    self.at += self
+                        .rest()
+                        .iter()
+                        .take_while(|byte| **byte != b'\n')
+                        .count();
                 }
                 [b'<' | b'>', b'(', ..] => self.add_word(&mut command, end, &mut open_cases)?,
                 [b'<' | b'>', ..] | [b'&', b'>', ..] => self.read_redirection(&mut command, end)?,
@@ -152,14 +168,20 @@ impl<'t> ShellReader<'t> {
                 _ => self.add_word(&mut command, end, &mut open_cases)?,
             }
         }
-        self.found.is_open_ended = end.is_none() && !command.words.is_empty() && self.here_ends.is_empty();
+        self.found.is_open_ended =
+            end.is_none() && !command.words.is_empty() && self.here_ends.is_empty();
         self.end_command(&mut command);
         Ok(())
     }
 
     fn end_command(&mut self, command: &mut SimpleCommand) {
-        if !(command.words.is_empty() && command.assignments.is_empty() && command.redirections.is_empty()) {
-            self.found.statements.push(Statement::Command(std::mem::take(command)));
+        if !(command.words.is_empty()
+            && command.assignments.is_empty()
+            && command.redirections.is_empty())
+        {
+            self.found
+                .statements
+                .push(Statement::Command(std::mem::take(command)));
         }
     }
 
@@ -184,15 +206,24 @@ impl<'t> ShellReader<'t> {
         self.read_subshell(b')')
     }
 
-    fn add_word(&mut self, command: &mut SimpleCommand, end: Option<u8>, open_cases: &mut u32) -> Result<()> {
+    fn add_word(
+        &mut self,
+        command: &mut SimpleCommand,
+        end: Option<u8>,
+        open_cases: &mut u32,
+    ) -> Result<()> {
         let is_first = command.words.is_empty();
         let word = self.read_word(is_first, end)?;
-        let is_keyword = |keywords: &[&str]| is_first && keywords.iter().any(|text| text.as_bytes() == word.source);
-        *open_cases = (*open_cases + u32::from(is_keyword(&["case"]))).saturating_sub(is_keyword(&["esac"]).into());
+        let is_keyword = |keywords: &[&str]| {
+            is_first && keywords.iter().any(|text| text.as_bytes() == word.source)
+        };
+        *open_cases = (*open_cases + u32::from(is_keyword(&["case"])))
+            .saturating_sub(is_keyword(&["esac"]).into());
         if is_keyword(&["time"]) && !self.rest().trim_ascii_start().starts_with(b"-") {
             self.found.require_bash("time");
         }
-        let is_descriptor = word.source.iter().all(u8::is_ascii_digit) && matches!(self.rest(), [b'<' | b'>', ..]);
+        let is_descriptor =
+            word.source.iter().all(u8::is_ascii_digit) && matches!(self.rest(), [b'<' | b'>', ..]);
         if is_keyword(&["[["]) {
             command.words.push(word);
             self.read_condition(command)?;
@@ -207,7 +238,9 @@ impl<'t> ShellReader<'t> {
     /// Reads the rest of `[[ … ]]`, in which operators end no command.
     fn read_condition(&mut self, command: &mut SimpleCommand) -> Result<()> {
         self.found.require_bash("[[");
-        while !self.rest().is_empty() && command.words.last().is_none_or(|word| word.source != b"]]") {
+        while !self.rest().is_empty()
+            && command.words.last().is_none_or(|word| word.source != b"]]")
+        {
             if b" \t\n<>()&|;".contains(&self.rest()[0]) {
                 self.at += 1;
             } else {
@@ -225,11 +258,17 @@ impl<'t> ShellReader<'t> {
             command.document = Some(vec![]);
             return Ok(());
         }
-        let found = REDIRECTIONS.into_iter().find(|(operator, ..)| self.skip(operator));
+        let found = REDIRECTIONS
+            .into_iter()
+            .find(|(operator, ..)| self.skip(operator));
         let (operator, mut redirection, is_of_bash) = found.expect("the caller has seen one");
         self.skip_blanks();
         let word = self.read_word(false, end)?;
-        let is_descriptor = |word: &Word| word.text().iter().all(|byte| byte.is_ascii_digit() || *byte == b'-');
+        let is_descriptor = |word: &Word| {
+            word.text()
+                .iter()
+                .all(|byte| byte.is_ascii_digit() || *byte == b'-')
+        };
         if operator == ">&" && !is_descriptor(&word) {
             redirection = Some(Redirection::Write);
             self.found.require_bash(operator);
@@ -237,7 +276,9 @@ impl<'t> ShellReader<'t> {
         if is_of_bash {
             self.found.require_bash(operator);
         }
-        command.redirections.extend(redirection.map(|redirection| (redirection, word)));
+        command
+            .redirections
+            .extend(redirection.map(|redirection| (redirection, word)));
         Ok(())
     }
 
@@ -253,18 +294,29 @@ impl<'t> ShellReader<'t> {
                 }
                 if self.found.slots.len() > slots {
                     let hint = "set a variable in the first line, as in `file={}`, and use $file";
-                    return Err(Error::invalid("a placeholder cannot be used in a here-document", hint));
+                    return Err(Error::invalid(
+                        "a placeholder cannot be used in a here-document",
+                        hint,
+                    ));
                 }
                 if line.trim_ascii() == last_line.text() {
                     break;
                 }
                 document.extend(line);
             }
-            let waiting = self.found.statements.iter_mut().find_map(|statement| match statement {
-                Statement::Command(command) => command.document.as_mut().filter(|text| text.is_empty()),
-                Statement::Enter | Statement::Leave => None,
-            });
-            waiting.into_iter().for_each(|text| text.clone_from(&document));
+            let waiting = self
+                .found
+                .statements
+                .iter_mut()
+                .find_map(|statement| match statement {
+                    Statement::Command(command) => {
+                        command.document.as_mut().filter(|text| text.is_empty())
+                    }
+                    Statement::Enter | Statement::Leave => None,
+                });
+            waiting
+                .into_iter()
+                .for_each(|text| text.clone_from(&document));
         }
         Ok(())
     }
@@ -272,7 +324,12 @@ impl<'t> ShellReader<'t> {
     /// Reads one byte, placeholder or expansion of a here-document.
     fn read_here_text(&mut self, is_expanded: bool) -> Result<()> {
         let mut atoms: Vec<Atom> = vec![];
-        if is_expanded && matches!(self.rest(), [b'$' | b'`', ..] | [b'\\', b'$' | b'`' | b'\\', ..]) {
+        if is_expanded
+            && matches!(
+                self.rest(),
+                [b'$' | b'`', ..] | [b'\\', b'$' | b'`' | b'\\', ..]
+            )
+        {
             self.read_part(Quoting::Double, false, &mut atoms)?;
         } else if !self.read_braces(Quoting::None, false, &mut atoms)? {
             self.at += 1;
@@ -281,6 +338,12 @@ impl<'t> ShellReader<'t> {
     }
 
     fn refuse_open_quote(&self) -> Error {
-        Error::invalid(format!("a quotation mark is not closed in `{}`", RawText(self.text.to_vec())), "")
+        Error::invalid(
+            format!(
+                "a quotation mark is not closed in `{}`",
+                RawText(self.text.to_vec())
+            ),
+            "",
+        )
     }
 }

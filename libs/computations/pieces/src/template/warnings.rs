@@ -13,14 +13,22 @@ const OPERATORS: [&str; 7] = ["|", "&&", "||", ">", ">>", "<", "2>&1"];
 const NAMES: [&str; 4] = ["name", "stem", "index", "out"];
 /// Names that people guess for a placeholder, each with its advice.
 const GUESSES: [(&[&str], &str); 2] = [
-    (&["{output}", "{outdir}", "{out_dir}", "{OUT}"], "the folder for the files of a piece is {out}"),
-    (&["{input}", "{in}", "{file}", "{filename}", "{path}"], "the value of the piece is {}, and its file name {name}"),
+    (
+        &["{output}", "{outdir}", "{out_dir}", "{OUT}"],
+        "the folder for the files of a piece is {out}",
+    ),
+    (
+        &["{input}", "{in}", "{file}", "{filename}", "{path}"],
+        "the value of the piece is {}, and its file name {name}",
+    ),
 ];
 
 impl Template {
     /// Returns the warnings about the command of the pieces.
     pub fn find_warnings(&self) -> Vec<String> {
-        let words: Vec<&Word> = list_commands(&self.parsed.statements).flat_map(|command| &command.words).collect();
+        let words: Vec<&Word> = list_commands(&self.parsed.statements)
+            .flat_map(|command| &command.words)
+            .collect();
         let operator = words.iter().find(|word| !self.is_shell && word.is_one_of(&OPERATORS)).map(|word| {
             let operator = RawText(word.text());
             format!(
@@ -31,19 +39,27 @@ impl Template {
             Atom::Slot(number) => self.parsed.slots[*number].placeholder == Placeholder::Value,
             _ => false,
         };
-        let is_only_value = matches!(&words[..], [word] if matches!(&word.atoms[..], [atom] if is_value(atom)));
+        let is_only_value =
+            matches!(&words[..], [word] if matches!(&word.atoms[..], [atom] if is_value(atom)));
         let listed = (is_only_value && self.kind == PieceKind::Lines).then(|| {
             "each line is taken as the name of one program; if each line is a whole command, use --commands instead of \
              a command"
                 .to_owned()
         });
-        let foreign = words.iter().find_map(|word| self.find_foreign_placeholder(word));
+        let foreign = words
+            .iter()
+            .find_map(|word| self.find_foreign_placeholder(word));
         let guessed = words.iter().find_map(|word| find_guessed_placeholder(word));
         let variable = words.iter().find_map(|word| find_replaced_variable(word));
-        let reads_arguments =
-            |text: &[u8]| [b"\"$1", b"\"$@"].iter().any(|mark| memchr::memmem::find(text, *mark).is_some());
-        let is_swallowed =
-            !self.names_inner_shell() && self.list_swallowed_values().any(|(_, text)| reads_arguments(&text));
+        let reads_arguments = |text: &[u8]| {
+            [b"\"$1", b"\"$@"]
+                .iter()
+                .any(|mark| memchr::memmem::find(text, *mark).is_some())
+        };
+        let is_swallowed = !self.names_inner_shell()
+            && self
+                .list_swallowed_values()
+                .any(|(_, text)| reads_arguments(&text));
         let swallowed = is_swallowed.then(|| {
             "`sh -c TEXT` takes the value of the piece for $0, and not for $1; write `_ {}` after the text".to_owned()
         });
@@ -54,7 +70,12 @@ impl Template {
         let unread = (self.names_inner_shell() && self.list_swallowed_values().any(reads_only_first)).then(|| {
             "the text of `sh -c` reads only $1, which is the first piece of a batch; all are in \"$@\"".to_owned()
         });
-        [operator, listed, foreign, guessed, variable, swallowed, unread].into_iter().flatten().collect()
+        [
+            operator, listed, foreign, guessed, variable, swallowed, unread,
+        ]
+        .into_iter()
+        .flatten()
+        .collect()
     }
 
     /// Returns the warning about a loop over the pieces of a batch that continues after a failure.
@@ -64,11 +85,12 @@ impl Template {
         };
         let has_loop = self.is_shell && list_commands(&self.parsed.statements).any(is_loop);
         let stops = |command: &SimpleCommand| {
-            let is_strict = |word: &Word| word.source.starts_with(b"-") && word.source.contains(&b'e');
+            let is_strict =
+                |word: &Word| word.source.starts_with(b"-") && word.source.contains(&b'e');
             match &command.words[..] {
-                [first, options @ ..] if first.is_one_of(&["set"]) => {
-                    options.iter().any(|word| is_strict(word) || word.is_one_of(&["errexit"]))
-                }
+                [first, options @ ..] if first.is_one_of(&["set"]) => options
+                    .iter()
+                    .any(|word| is_strict(word) || word.is_one_of(&["errexit"])),
                 words => words.iter().any(|word| word.is_one_of(&["exit"])),
             }
         };
@@ -81,7 +103,9 @@ impl Template {
 
     /// Finds an argument that is a placeholder of GNU parallel, and text here.
     fn find_foreign_placeholder(&self, word: &Word) -> Option<String> {
-        let text = String::from_utf8(word.text()).ok().filter(|_| word.slots.is_empty())?;
+        let text = String::from_utf8(word.text())
+            .ok()
+            .filter(|_| word.slots.is_empty())?;
         let inner = text.strip_prefix('{')?.strip_suffix('}')?;
         let number = inner.trim_end_matches(['.', '/']);
         let is_column = !number.is_empty() && number.bytes().all(|byte| byte.is_ascii_digit());
@@ -94,7 +118,9 @@ impl Template {
             }
             _ => "the value of the piece is {}; for several values, use --rows and the names of its columns".to_owned(),
         };
-        Some(format!("{text} is no placeholder, and is passed as text; {advice}"))
+        Some(format!(
+            "{text} is no placeholder, and is passed as text; {advice}"
+        ))
     }
 }
 
@@ -103,20 +129,36 @@ fn find_replaced_variable(word: &Word) -> Option<String> {
     let source = String::from_utf8_lossy(&word.source);
     let text = String::from_utf8_lossy(&word.text()).into_owned();
     let is_code = text.contains(['(', ';']) && !word.slots.is_empty();
-    let has_format = ["f\"", "f'", ".format("].iter().any(|mark| text.contains(mark));
-    let is_variable = |name: &str| text.split(|c: char| !c.is_alphanumeric() && c != '_').any(|part| part == name);
-    let is_replaced = |name: &str| {
-        source.matches(&format!("{{{name}}}")).count() > source.matches(&format!("{{{{{name}}}}}")).count()
+    let has_format = ["f\"", "f'", ".format("]
+        .iter()
+        .any(|mark| text.contains(mark));
+    let is_variable = |name: &str| {
+        text.split(|c: char| !c.is_alphanumeric() && c != '_')
+            .any(|part| part == name)
     };
-    let name = NAMES.into_iter().find(|name| is_code && has_format && is_variable(name) && is_replaced(name))?;
-    Some(format!("Marea replaces {{{name}}} in the code; for the variable of that name, write {{{{{name}}}}}"))
+    let is_replaced = |name: &str| {
+        source.matches(&format!("{{{name}}}")).count()
+            > source.matches(&format!("{{{{{name}}}}}")).count()
+    };
+    let name = NAMES
+        .into_iter()
+        .find(|name| is_code && has_format && is_variable(name) && is_replaced(name))?;
+    Some(format!(
+        "Marea replaces {{{name}}} in the code; for the variable of that name, write {{{{{name}}}}}"
+    ))
 }
 
 /// Finds an argument that begins with a guessed placeholder, such as `{output}/a.txt`.
 fn find_guessed_placeholder(word: &Word) -> Option<String> {
-    let text = memchr::memmem::find(&word.source, b"{{").is_none().then(|| word.text())?;
+    let text = memchr::memmem::find(&word.source, b"{{")
+        .is_none()
+        .then(|| word.text())?;
     GUESSES.iter().find_map(|(guesses, advice)| {
-        let guess = guesses.iter().find(|guess| text.starts_with(guess.as_bytes()))?;
-        Some(format!("{guess} is no placeholder, and is passed as text; {advice}"))
+        let guess = guesses
+            .iter()
+            .find(|guess| text.starts_with(guess.as_bytes()))?;
+        Some(format!(
+            "{guess} is no placeholder, and is passed as text; {advice}"
+        ))
     })
 }

@@ -24,14 +24,22 @@ pub(crate) enum Atom {
     /// The placeholder with this number.
     Slot(usize),
     /// A variable of the shell, and the text that replaces it if it is empty. Outside of quotes, its value is split.
-    Variable { name: String, default: Vec<u8>, is_split: bool },
+    Variable {
+        name: String,
+        default: Vec<u8>,
+        is_split: bool,
+    },
     /// An expansion whose result only the running shell knows.
     Unknown,
 }
 
 impl Atom {
     pub fn variable(name: &str) -> Self {
-        Self::Variable { name: name.to_owned(), default: vec![], is_split: false }
+        Self::Variable {
+            name: name.to_owned(),
+            default: vec![],
+            is_split: false,
+        }
     }
 
     pub fn byte(&self) -> Option<u8> {
@@ -76,14 +84,19 @@ impl Word {
     /// Returns the text after the last slash.
     pub fn file_name(&self) -> String {
         let text = self.text();
-        String::from_utf8_lossy(text.rsplit(|byte| *byte == b'/').next().unwrap_or_default()).into_owned()
+        String::from_utf8_lossy(text.rsplit(|byte| *byte == b'/').next().unwrap_or_default())
+            .into_owned()
     }
 
     /// Returns name and value if the word has the form `NAME=VALUE`.
     pub fn split_assignment(&self) -> Option<(String, &[Atom])> {
-        let end = self.atoms.iter().position(|atom| atom.byte() == Some(b'='))?;
+        let end = self
+            .atoms
+            .iter()
+            .position(|atom| atom.byte() == Some(b'='))?;
         let name = String::from_utf8(to_literal(&self.atoms[..end])?).ok()?;
-        (!name.is_empty() && measure_name(name.as_bytes()) == name.len()).then(|| (name, &self.atoms[end + 1..]))
+        (!name.is_empty() && measure_name(name.as_bytes()) == name.len())
+            .then(|| (name, &self.atoms[end + 1..]))
     }
 }
 
@@ -92,7 +105,9 @@ pub(crate) fn measure_name(text: &[u8]) -> usize {
     if text.first().is_some_and(u8::is_ascii_digit) {
         return 0;
     }
-    text.iter().take_while(|byte| byte.is_ascii_alphanumeric() || **byte == b'_').count()
+    text.iter()
+        .take_while(|byte| byte.is_ascii_alphanumeric() || **byte == b'_')
+        .count()
 }
 
 /// What a redirection does with its file.
@@ -139,7 +154,9 @@ pub(crate) fn list_commands(statements: &[Statement]) -> impl Iterator<Item = &S
 }
 
 /// Programs that run the text after `-c` as shell code.
-const SHELLS: [&str; 10] = ["sh", "bash", "dash", "ash", "zsh", "ksh", "mksh", "fish", "csh", "tcsh"];
+const SHELLS: [&str; 10] = [
+    "sh", "bash", "dash", "ash", "zsh", "ksh", "mksh", "fish", "csh", "tcsh",
+];
 
 /// Returns true for the name of a shell.
 pub(crate) fn is_shell_name(name: &str) -> bool {
@@ -148,7 +165,10 @@ pub(crate) fn is_shell_name(name: &str) -> bool {
 
 /// Returns the position of the text that a shell among the words runs because of its option `-c`.
 pub(crate) fn find_shell_code(words: &[Word]) -> Option<usize> {
-    let mut shells = words.iter().enumerate().filter(|(_, word)| is_shell_name(&word.file_name()));
+    let mut shells = words
+        .iter()
+        .enumerate()
+        .filter(|(_, word)| is_shell_name(&word.file_name()));
     shells.find_map(|(shell, _)| {
         let mut rest = words.iter().enumerate().skip(shell + 1);
         let mut has_code = false;

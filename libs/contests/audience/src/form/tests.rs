@@ -4,7 +4,14 @@ use contests::templates::{Template, TemplateAnswers};
 use super::*;
 
 fn create_contest(template: Template, choices: Vec<String>) -> Definition {
-    TemplateAnswers { template, title: "<b>?".into(), choices, ..Default::default() }.to_definition("c").unwrap()
+    TemplateAnswers {
+        template,
+        title: "<b>?".into(),
+        choices,
+        ..Default::default()
+    }
+    .to_definition("c")
+    .unwrap()
 }
 
 fn render(definition: &Definition) -> String {
@@ -15,18 +22,36 @@ fn render(definition: &Definition) -> String {
 
 #[test]
 fn a_form_with_a_hundred_choices_is_small_and_preselects_nothing() {
-    let page = render(&create_contest(Template::Stars, (0..100).map(|n| format!("<i>Candidate number {n}")).collect()));
+    let page = render(&create_contest(
+        Template::Stars,
+        (0..100)
+            .map(|n| format!("<i>Candidate number {n}"))
+            .collect(),
+    ));
     assert!(page.len() < 20_000, "{} bytes", page.len());
-    assert!(!page.contains(" checked") && !page.contains("<script") && !page.contains("<i>") && !page.contains("<b>?"));
+    assert!(
+        !page.contains(" checked")
+            && !page.contains("<script")
+            && !page.contains("<i>")
+            && !page.contains("<b>?")
+    );
 }
 
 #[test]
 fn ticked_boxes_and_a_decimal_comma_become_a_ballot() {
     let choices = vec!["Mon".to_owned(), "Tue".to_owned()];
     let answers = Answers::parse(b"choice=Tue&choice=Mon");
-    let ballot = answers.to_ballot(&create_contest(Template::SeveralChoices, choices.clone()), "1", "v").unwrap();
+    let ballot = answers
+        .to_ballot(
+            &create_contest(Template::SeveralChoices, choices.clone()),
+            "1",
+            "v",
+        )
+        .unwrap();
     assert_eq!(ballot.values, [FieldValue::Text("Mon;Tue".into())]);
     let answers = Answers::parse(b"choice=Tue&score=7%2C5");
-    let ballot = answers.to_ballot(&create_contest(Template::Judges, choices), "1", "v").unwrap();
+    let ballot = answers
+        .to_ballot(&create_contest(Template::Judges, choices), "1", "v")
+        .unwrap();
     assert_eq!(ballot.values[1], FieldValue::Integer(75));
 }

@@ -45,11 +45,22 @@ impl Board {
     /// the order of the file.
     pub(super) fn new(definition: &Definition, standings: &Standings, texts: &Texts) -> Self {
         let tally = &definition.tallies[definition.board];
-        let shown_from = if standings.hidden { standings.reveal.and_then(|reveal| reveal.shown_from) } else { Some(1) };
+        let shown_from = if standings.hidden {
+            standings.reveal.and_then(|reveal| reveal.shown_from)
+        } else {
+            Some(1)
+        };
         let Some((ranking, shown_from)) = standings.tallies.get(&tally.name).zip(shown_from) else {
-            let name = |choice: &str| Row { label: Some(choice.to_owned()), ..Row::default() };
+            let name = |choice: &str| Row {
+                label: Some(choice.to_owned()),
+                ..Row::default()
+            };
             return Self {
-                rows: definition.list_choices(tally).into_iter().map(name).collect(),
+                rows: definition
+                    .list_choices(tally)
+                    .into_iter()
+                    .map(name)
+                    .collect(),
                 omitted: 0,
                 notes: vec![],
                 warnings: vec![],
@@ -59,7 +70,9 @@ impl Board {
         let scale = BarScale::fit(shown, tally.order);
         let whole = count_whole(definition, standings, ranking);
         let format = |value: &Option<RowValue>| {
-            value.as_ref().map_or("–".into(), |value| texts.localize(&value.format()).replace('-', "−"))
+            value.as_ref().map_or("–".into(), |value| {
+                texts.localize(&value.format()).replace('-', "−")
+            })
         };
         let to_row = |row: &RankingRow| {
             if row.place.is_some_and(|place| place < shown_from) {
@@ -69,13 +82,27 @@ impl Board {
             let detail = match (&ranking.kind, row.count_scores()) {
                 _ if !tally.then.is_empty() => definition.caption_values(tally),
                 (RankingKind::Average { .. }, 1) => texts.one_score.clone(),
-                (RankingKind::Average { .. }, count) => texts.score_count.replace("{count}", &count.to_string()),
-                (RankingKind::Count, _) if whole > 0.0 => format!("{:.0}\u{a0}%", (100.0 * value / whole).round()),
-                (RankingKind::Count | RankingKind::Sum(_) | RankingKind::Best(_), _) => String::new(),
+                (RankingKind::Average { .. }, count) => {
+                    texts.score_count.replace("{count}", &count.to_string())
+                }
+                (RankingKind::Count, _) if whole > 0.0 => {
+                    format!("{:.0}\u{a0}%", (100.0 * value / whole).round())
+                }
+                (RankingKind::Count | RankingKind::Sum(_) | RankingKind::Best(_), _) => {
+                    String::new()
+                }
             };
-            let parts: Vec<&str> = row.key.iter().map(|part| if part.is_empty() { "–" } else { part }).collect();
+            let parts: Vec<&str> = row
+                .key
+                .iter()
+                .map(|part| if part.is_empty() { "–" } else { part })
+                .collect();
             Row {
-                label: Some(if parts.is_empty() { tally.caption() } else { parts.join(" · ") }),
+                label: Some(if parts.is_empty() {
+                    tally.caption()
+                } else {
+                    parts.join(" · ")
+                }),
                 place: row.place.filter(|_| standings.totals.counted > 0),
                 value: format(&row.value),
                 detail,
@@ -84,7 +111,10 @@ impl Board {
                     .map(Tally::caption)
                     .zip(row.then.iter().map(format))
                     .collect(),
-                bar: scale.locate_bar(row).filter(|_| standings.totals.counted > 0).unwrap_or_default(),
+                bar: scale
+                    .locate_bar(row)
+                    .filter(|_| standings.totals.counted > 0)
+                    .unwrap_or_default(),
                 is_negative: value < 0.0 && tally.order.is_descending(),
                 color: definition.choose_row_color(tally, &row.key),
             }
@@ -92,7 +122,9 @@ impl Board {
         let notes = [
             tally.title.clone().filter(|_| tally.then.is_empty()),
             (!tally.order.is_descending()).then(|| texts.lowest_wins.clone()),
-            tally.min_ballots.map(|count| texts.min_scores.replace("{count}", &count.to_string())),
+            tally
+                .min_ballots
+                .map(|count| texts.min_scores.replace("{count}", &count.to_string())),
         ];
         Self {
             rows: shown.iter().map(to_row).collect(),
@@ -108,9 +140,17 @@ fn list_warnings(ranking: &Ranking, texts: &Texts) -> Vec<String> {
     let gaps = ranking.gaps;
     let mut warnings = Vec::new();
     if let Some(Progress { done, total }) = gaps.catching_up {
-        warnings.push(texts.catching_up.replace("{done}", &done.to_string()).replace("{total}", &total.to_string()));
+        warnings.push(
+            texts
+                .catching_up
+                .replace("{done}", &done.to_string())
+                .replace("{total}", &total.to_string()),
+        );
     }
-    for (text, count) in [(&texts.left_out, gaps.left_out), (&texts.other_limit, gaps.other_limit)] {
+    for (text, count) in [
+        (&texts.left_out, gaps.left_out),
+        (&texts.other_limit, gaps.other_limit),
+    ] {
         if count > 0 {
             warnings.push(text.replace("{count}", &count.to_string()));
         }
@@ -125,10 +165,22 @@ fn list_warnings(ranking: &Ranking, texts: &Texts) -> Vec<String> {
 /// returns all ballots, or 0 if the tally does not count all.
 fn count_whole(definition: &Definition, standings: &Standings, ranking: &Ranking) -> f64 {
     let tally = &definition.tallies[definition.board];
-    if definition.list_key_fields(tally).iter().any(|field| field.max_choices.is_some())
+    if definition
+        .list_key_fields(tally)
+        .iter()
+        .any(|field| field.max_choices.is_some())
         || ranking.rows.len() < ranking.size
     {
-        return if tally.conditions.is_empty() { standings.totals.counted as f64 } else { 0.0 };
+        return if tally.conditions.is_empty() {
+            standings.totals.counted as f64
+        } else {
+            0.0
+        };
     }
-    ranking.rows.iter().filter_map(|row| Some(row.value.as_ref()?.units)).chain(ranking.others).sum::<i64>() as f64
+    ranking
+        .rows
+        .iter()
+        .filter_map(|row| Some(row.value.as_ref()?.units))
+        .chain(ranking.others)
+        .sum::<i64>() as f64
 }

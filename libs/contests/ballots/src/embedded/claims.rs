@@ -16,13 +16,21 @@ const MAX_DELETED_VOTERS: usize = 1_000;
 const DELETE_OPERATION: &str = "expire_places";
 
 /// Stores when the places of a period may be deleted. Must be called before places of the period are claimed.
-pub(super) fn register_period(tx: &Transaction<'_>, contest: i64, limit: VoterLimit) -> rusqlite::Result<()> {
-    let Some(expires) = limit.places_expire else { return Ok(()) };
+pub(super) fn register_period(
+    tx: &Transaction<'_>,
+    contest: i64,
+    limit: VoterLimit,
+) -> rusqlite::Result<()> {
+    let Some(expires) = limit.places_expire else {
+        return Ok(());
+    };
     // If the contest changes the length of its periods, two periods can have the same number.
     let sql = "INSERT INTO claim_period (contest, period, expires) VALUES (?1, ?2, ?3)
                ON CONFLICT (contest, period) DO UPDATE SET expires = excluded.expires
                WHERE excluded.expires > expires";
-    tx.prepare_cached(sql)?.execute(params![contest, limit.period, expires]).map(drop)
+    tx.prepare_cached(sql)?
+        .execute(params![contest, limit.period, expires])
+        .map(drop)
 }
 
 /// Registers the periods of places that earlier versions claimed. Those versions did not store when a period ends. So
@@ -32,7 +40,11 @@ pub(super) fn register_earlier_periods(tx: &Transaction<'_>) -> rusqlite::Result
     // Period 0 never ends.
     let sql = "INSERT INTO claim_period (contest, period, expires)
                SELECT DISTINCT contest, period, ?1 + ?1 / period + ?2 FROM claim WHERE period > 0";
-    tx.execute(sql, params![Timestamp::now().as_millisecond(), KEPT_AFTER_PERIOD_MS]).map(drop)
+    tx.execute(
+        sql,
+        params![Timestamp::now().as_millisecond(), KEPT_AFTER_PERIOD_MS],
+    )
+    .map(drop)
 }
 
 /// Claims the voter's next place; returns `false` if none is left.
@@ -42,12 +54,16 @@ pub(super) fn claim_place(
     limit: Option<VoterLimit>,
     voter: Option<&VoterName>,
 ) -> rusqlite::Result<bool> {
-    let (Some(limit), Some(voter)) = (limit, voter) else { return Ok(true) };
+    let (Some(limit), Some(voter)) = (limit, voter) else {
+        return Ok(true);
+    };
     let select = "SELECT count(*), coalesce(max(place) + 1, 0) FROM claim
                   WHERE contest = ?1 AND voter = ?2 AND period = ?3";
     let mut select = tx.prepare_cached(select)?;
     let mut count_places = |name: &str| -> rusqlite::Result<(i64, i64)> {
-        select.query_row(params![contest, name, limit.period], |row| Ok((row.get(0)?, row.get(1)?)))
+        select.query_row(params![contest, name, limit.period], |row| {
+            Ok((row.get(0)?, row.get(1)?))
+        })
     };
     // Not always equal to `taken`, because a ballot with an unusual spelling may find more places than later ones do.
     let (mut taken, next) = count_places(&voter.name)?;
@@ -71,11 +87,16 @@ struct VoterPeriod {
 
 /// Deletes the places of a contest's expired periods. No index lists places by period, so finding them takes long in a
 /// large contest. Other writers wait only for the deletions.
-pub(super) async fn delete_expired_places(store: &EmbeddedBallots, contest: &str) -> Result<(), Error> {
+pub(super) async fn delete_expired_places(
+    store: &EmbeddedBallots,
+    contest: &str,
+) -> Result<(), Error> {
     let name = contest.to_owned();
     let now = Timestamp::now().as_millisecond();
     let find = move |db: &Connection| find_contest_with_expired_periods(db, &name, now);
-    let Some(contest) = store.scan(DELETE_OPERATION, find).await? else { return Ok(()) };
+    let Some(contest) = store.scan(DELETE_OPERATION, find).await? else {
+        return Ok(());
+    };
     let mut last = VoterPeriod::default();
     loop {
         let after = last;
@@ -83,16 +104,30 @@ pub(super) async fn delete_expired_places(store: &EmbeddedBallots, contest: &str
         let expired = store.scan(DELETE_OPERATION, list).await?;
         let Some(newest) = expired.last() else { break };
         last = newest.clone();
-        store.write(DELETE_OPERATION, move |tx| delete_places(tx, contest, &expired)).await?;
+        store
+            .write(DELETE_OPERATION, move |tx| {
+                delete_places(tx, contest, &expired)
+            })
+            .await?;
     }
     // Last, so that the next call continues after an interruption.
     let delete = "DELETE FROM claim_period WHERE contest = ?1 AND expires <= ?2";
-    store.write(DELETE_OPERATION, move |tx| tx.execute(delete, [contest, now]).map(drop)).await
+    store
+        .write(DELETE_OPERATION, move |tx| {
+            tx.execute(delete, [contest, now]).map(drop)
+        })
+        .await
 }
 
 /// Returns the number of a contest, if the database has it and one of its periods has expired.
-fn find_contest_with_expired_periods(db: &Connection, contest: &str, now: i64) -> rusqlite::Result<Option<i64>> {
-    let Some(contest) = find_contest(db, contest)? else { return Ok(None) };
+fn find_contest_with_expired_periods(
+    db: &Connection,
+    contest: &str,
+    now: i64,
+) -> rusqlite::Result<Option<i64>> {
+    let Some(contest) = find_contest(db, contest)? else {
+        return Ok(None);
+    };
     let sql = "SELECT 1 FROM claim_period WHERE contest = ?1 AND expires <= ?2";
     let has_expired = db.prepare_cached(sql)?.exists([contest, now])?;
     Ok(has_expired.then_some(contest))
@@ -108,14 +143,34 @@ fn list_expired_places(
     let sql = "SELECT DISTINCT voter, period FROM claim WHERE contest = ?1 AND (voter, period) > (?2, ?3)
                  AND period IN (SELECT period FROM claim_period WHERE contest = ?1 AND expires <= ?4)
                ORDER BY voter, period LIMIT ?5";
-    let parameters = params![contest, after.voter, after.period, now, to_limit(MAX_DELETED_VOTERS)];
+    let parameters = params![
+        contest,
+        after.voter,
+        after.period,
+        now,
+        to_limit(MAX_DELETED_VOTERS)
+    ];
     let mut select = db.prepare_cached(sql)?;
-    let rows = select.query_map(parameters, |row| Ok(VoterPeriod { voter: row.get(0)?, period: row.get(1)? }))?;
+    let rows = select.query_map(parameters, |row| {
+        Ok(VoterPeriod {
+            voter: row.get(0)?,
+            period: row.get(1)?,
+        })
+    })?;
     rows.collect()
 }
 
-fn delete_places(tx: &Transaction<'_>, contest: i64, expired: &[VoterPeriod]) -> rusqlite::Result<()> {
+fn delete_places(
+    tx: &Transaction<'_>,
+    contest: i64,
+    expired: &[VoterPeriod],
+) -> rusqlite::Result<()> {
     ::embedded::note_erasure(tx)?;
-    let mut delete = tx.prepare_cached("DELETE FROM claim WHERE contest = ?1 AND voter = ?2 AND period = ?3")?;
-    expired.iter().try_for_each(|of| delete.execute(params![contest, of.voter, of.period]).map(drop))
+    let mut delete =
+        tx.prepare_cached("DELETE FROM claim WHERE contest = ?1 AND voter = ?2 AND period = ?3")?;
+    expired.iter().try_for_each(|of| {
+        delete
+            .execute(params![contest, of.voter, of.period])
+            .map(drop)
+    })
 }

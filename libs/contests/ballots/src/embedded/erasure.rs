@@ -18,11 +18,17 @@ const DELETE_PARTS: [&str; 4] = [
     "DELETE FROM entry WHERE number IN (SELECT number FROM entry WHERE contest = ?1 LIMIT 500)",
 ];
 
-pub(super) async fn delete_round(store: &EmbeddedBallots, contest: &str, time: Duration) -> Result<bool, Error> {
+pub(super) async fn delete_round(
+    store: &EmbeddedBallots,
+    contest: &str,
+    time: Duration,
+) -> Result<bool, Error> {
     let began = Instant::now();
     loop {
         let contest = contest.to_owned();
-        let is_deleted = store.write(OPERATION, move |tx| delete_part(tx, &contest)).await?;
+        let is_deleted = store
+            .write(OPERATION, move |tx| delete_part(tx, &contest))
+            .await?;
         if is_deleted || began.elapsed() >= time {
             return Ok(is_deleted);
         }
@@ -31,7 +37,9 @@ pub(super) async fn delete_round(store: &EmbeddedBallots, contest: &str, time: D
 
 /// Returns true if nothing is left. The round's number is freed last, because another round may get it.
 fn delete_part(tx: &Transaction<'_>, contest: &str) -> rusqlite::Result<bool> {
-    let Some(contest) = find_contest(tx, contest)? else { return Ok(true) };
+    let Some(contest) = find_contest(tx, contest)? else {
+        return Ok(true);
+    };
     ::embedded::note_erasure(tx)?;
     for statement in DELETE_PARTS {
         if tx.prepare_cached(statement)?.execute([contest])? > 0 {
@@ -39,29 +47,45 @@ fn delete_part(tx: &Transaction<'_>, contest: &str) -> rusqlite::Result<bool> {
         }
     }
     for table in ["claim_period", "tally_key", "contest_slot"] {
-        tx.execute(&format!("DELETE FROM {table} WHERE contest = ?1"), [contest])?;
+        tx.execute(
+            &format!("DELETE FROM {table} WHERE contest = ?1"),
+            [contest],
+        )?;
     }
     tx.execute("DELETE FROM contest WHERE number = ?1", [contest])?;
     Ok(true)
 }
 
-pub(super) async fn forget_voter(store: &EmbeddedBallots, contest: &str, voter: &Forgetting) -> Result<u64, Error> {
+pub(super) async fn forget_voter(
+    store: &EmbeddedBallots,
+    contest: &str,
+    voter: &Forgetting,
+) -> Result<u64, Error> {
     let name = contest.to_owned();
     let wanted = voter.clone();
     let mut forgotten = 0;
-    for number in store.scan(OPERATION, move |db| find_batches(db, &name, &wanted)).await? {
+    for number in store
+        .scan(OPERATION, move |db| find_batches(db, &name, &wanted))
+        .await?
+    {
         let voter = voter.clone();
-        forgotten += store.write(OPERATION, move |tx| rewrite_batch(tx, number, &voter)).await?;
+        forgotten += store
+            .write(OPERATION, move |tx| rewrite_batch(tx, number, &voter))
+            .await?;
     }
     let name = contest.to_owned();
     let voter = voter.clone();
-    store.write(OPERATION, move |tx| delete_places(tx, &name, &voter)).await?;
+    store
+        .write(OPERATION, move |tx| delete_places(tx, &name, &voter))
+        .await?;
     Ok(forgotten)
 }
 
 /// Returns the numbers of the logged batches that name the voter.
 fn find_batches(db: &Connection, contest: &str, voter: &Forgetting) -> rusqlite::Result<Vec<i64>> {
-    let Some(contest) = find_contest(db, contest)? else { return Ok(vec![]) };
+    let Some(contest) = find_contest(db, contest)? else {
+        return Ok(vec![]);
+    };
     let mut select = db.prepare_cached("SELECT number, body FROM log WHERE contest = ?1")?;
     let mut rows = select.query([contest])?;
     let mut numbers = Vec::new();
@@ -75,34 +99,63 @@ fn find_batches(db: &Connection, contest: &str, voter: &Forgetting) -> rusqlite:
 
 /// Returns the keys of the ballots that name the voter.
 fn list_keys(batch: &Batch<'_>, voter: &Forgetting) -> Vec<Vec<u8>> {
-    let own = batch.ballots.iter().filter(|one| voter.concerns(batch, one.tenant, one.voter, batch.values(one)));
-    own.map(|ballot| key::encode_key(ballot.tenant, &ballot.id)).collect()
+    let own = batch
+        .ballots
+        .iter()
+        .filter(|one| voter.concerns(batch, one.tenant, one.voter, batch.values(one)));
+    own.map(|ballot| key::encode_key(ballot.tenant, &ballot.id))
+        .collect()
 }
 
 /// Returns the number of changed rows of the log, which has no duplicates.
 fn rewrite_batch(tx: &Transaction<'_>, number: i64, voter: &Forgetting) -> rusqlite::Result<u64> {
     let mut select = tx.prepare_cached("SELECT contest, body FROM log WHERE number = ?1")?;
-    let row = select.query_row([number], |row| Ok((row.get::<_, i64>(0)?, row.get::<_, Vec<u8>>(1)?))).optional()?;
-    let Some((contest, body)) = row else { return Ok(0) };
+    let row = select
+        .query_row([number], |row| {
+            Ok((row.get::<_, i64>(0)?, row.get::<_, Vec<u8>>(1)?))
+        })
+        .optional()?;
+    let Some((contest, body)) = row else {
+        return Ok(0);
+    };
     let batch = decode_batch(&body)?;
-    tx.execute("UPDATE log SET body = ?2 WHERE number = ?1", params![number, voter.rewrite_batch(&batch)])?;
+    tx.execute(
+        "UPDATE log SET body = ?2 WHERE number = ?1",
+        params![number, voter.rewrite_batch(&batch)],
+    )?;
     ::embedded::note_erasure(tx)?;
     // The digest would confirm a guess of the name.
-    let sql = "UPDATE ballot SET digest = 0 WHERE contest = ?1 AND key = ?2 AND log = ?3 AND digest != 0";
+    let sql =
+        "UPDATE ballot SET digest = 0 WHERE contest = ?1 AND key = ?2 AND log = ?3 AND digest != 0";
     let mut clear_digest = tx.prepare_cached(sql)?;
-    list_keys(&batch, voter).iter().map(|key| Ok(clear_digest.execute(params![contest, key, number])? as u64)).sum()
+    list_keys(&batch, voter)
+        .iter()
+        .map(|key| Ok(clear_digest.execute(params![contest, key, number])? as u64))
+        .sum()
 }
 
 fn delete_places(tx: &Transaction<'_>, contest: &str, voter: &Forgetting) -> rusqlite::Result<()> {
-    let Some(contest) = find_contest(tx, contest)? else { return Ok(()) };
+    let Some(contest) = find_contest(tx, contest)? else {
+        return Ok(());
+    };
     ::embedded::note_erasure(tx)?;
     let mut delete = tx.prepare_cached("DELETE FROM claim WHERE contest = ?1 AND voter = ?2")?;
-    voter.pseudonyms.keys().try_for_each(|name| delete.execute(params![contest, name]).map(drop))
+    voter
+        .pseudonyms
+        .keys()
+        .try_for_each(|name| delete.execute(params![contest, name]).map(drop))
 }
 
-pub(super) async fn replace_increments(store: &EmbeddedBallots, entry: &LedgerEntry) -> Result<(), Error> {
+pub(super) async fn replace_increments(
+    store: &EmbeddedBallots,
+    entry: &LedgerEntry,
+) -> Result<(), Error> {
     let batch = entry.batch;
     let body = serde_json::to_vec(entry).expect("an entry has string keys only");
     let sql = "UPDATE entry SET body = ?2 WHERE batch = ?1";
-    store.write(OPERATION, move |tx| tx.execute(sql, params![batch.as_bytes(), body]).map(drop)).await
+    store
+        .write(OPERATION, move |tx| {
+            tx.execute(sql, params![batch.as_bytes(), body]).map(drop)
+        })
+        .await
 }

@@ -64,7 +64,9 @@ impl PreparedBatch {
             if dead.next_if_eq(&&position).is_some() {
                 return PreparedBallot::Dead;
             }
-            let voter = limit.and_then(|_| ballot.find_limited_voter()).map(VoterName::new);
+            let voter = limit
+                .and_then(|_| ballot.find_limited_voter())
+                .map(VoterName::new);
             PreparedBallot::Cast(CastBallot {
                 key: key::encode_key(ballot.tenant, &ballot.id),
                 digest: key::hash_content(incoming.batch, ballot),
@@ -77,25 +79,37 @@ impl PreparedBatch {
             time: header.time.as_millisecond(),
             body: incoming.body.clone(),
             limit,
-            ballots: incoming.batch.ballots.iter().enumerate().map(prepare).collect(),
+            ballots: incoming
+                .batch
+                .ballots
+                .iter()
+                .enumerate()
+                .map(prepare)
+                .collect(),
         }
     }
 }
 
 /// Logs a batch and returns the verdicts in order.
-pub(super) fn log_batch(tx: &Transaction<'_>, batch: PreparedBatch) -> rusqlite::Result<Vec<BallotVerdict>> {
+pub(super) fn log_batch(
+    tx: &Transaction<'_>,
+    batch: PreparedBatch,
+) -> rusqlite::Result<Vec<BallotVerdict>> {
     if batch.ballots.is_empty() {
         return Ok(vec![]);
     }
     let contest = find_or_add_contest(tx, &batch.contest)?;
     let select = "SELECT verdicts FROM log WHERE batch = ?1";
-    let stored: Option<Vec<u8>> =
-        tx.prepare_cached(select)?.query_row([batch.batch.as_bytes()], |row| row.get(0)).optional()?;
+    let stored: Option<Vec<u8>> = tx
+        .prepare_cached(select)?
+        .query_row([batch.batch.as_bytes()], |row| row.get(0))
+        .optional()?;
     if let Some(verdicts) = stored {
         return Ok(verdicts.into_iter().map(verdict_from_code).collect());
     }
-    let number: i64 =
-        tx.prepare_cached("SELECT coalesce(max(number), 0) + 1 FROM log")?.query_row([], |row| row.get(0))?;
+    let number: i64 = tx
+        .prepare_cached("SELECT coalesce(max(number), 0) + 1 FROM log")?
+        .query_row([], |row| row.get(0))?;
     if let Some(limit) = batch.limit {
         register_period(tx, contest, limit)?;
     }
@@ -141,7 +155,9 @@ fn decide_verdicts(
         verdicts.push(match first_digest {
             Some(first) if first == ballot.digest => BallotVerdict::Duplicate,
             Some(_) => BallotVerdict::Conflicting,
-            None if claim_place(tx, contest, batch.limit, ballot.voter.as_ref())? => BallotVerdict::Counted,
+            None if claim_place(tx, contest, batch.limit, ballot.voter.as_ref())? => {
+                BallotVerdict::Counted
+            }
             None => BallotVerdict::OverLimit,
         });
     }
@@ -155,7 +171,11 @@ fn insert_ballots<'a>(
     log: i64,
     batch: &'a PreparedBatch,
 ) -> rusqlite::Result<Option<DuplicateSearch<'a>>> {
-    let cast: Vec<&CastBallot> = batch.ballots.iter().filter_map(PreparedBallot::cast).collect();
+    let cast: Vec<&CastBallot> = batch
+        .ballots
+        .iter()
+        .filter_map(PreparedBallot::cast)
+        .collect();
     let mut inserted = 0;
     let (groups, rest) = cast.as_chunks::<ROWS_PER_INSERT>();
     let mut insert = tx.prepare_cached(&INSERT_GROUP)?;
@@ -169,12 +189,23 @@ fn insert_ballots<'a>(
     if inserted == cast.len() {
         return Ok(None);
     }
-    let select = tx.prepare_cached("SELECT log, digest FROM ballot WHERE contest = ?1 AND key = ?2")?;
-    Ok(Some(DuplicateSearch { select, contest, log, seen: HashSet::new() }))
+    let select =
+        tx.prepare_cached("SELECT log, digest FROM ballot WHERE contest = ?1 AND key = ?2")?;
+    Ok(Some(DuplicateSearch {
+        select,
+        contest,
+        log,
+        seen: HashSet::new(),
+    }))
 }
 
 /// Runs an insert of as many rows as there are ballots. Returns how many keys were new.
-fn insert_rows(insert: &mut Statement<'_>, contest: i64, log: i64, rows: &[&CastBallot]) -> rusqlite::Result<usize> {
+fn insert_rows(
+    insert: &mut Statement<'_>,
+    contest: i64,
+    log: i64,
+    rows: &[&CastBallot],
+) -> rusqlite::Result<usize> {
     insert.raw_bind_parameter(1, contest)?;
     insert.raw_bind_parameter(2, log)?;
     for (row, ballot) in rows.iter().enumerate() {
@@ -186,8 +217,13 @@ fn insert_rows(insert: &mut Statement<'_>, contest: i64, log: i64, rows: &[&Cast
 
 /// Returns a statement that inserts this many ballots and skips those whose key exists.
 fn build_insert(rows: usize) -> String {
-    let rows: Vec<_> = (0..rows).map(|row| format!("(?1, ?{}, ?2, ?{})", 3 + 2 * row, 4 + 2 * row)).collect();
-    format!("INSERT OR IGNORE INTO ballot (contest, key, log, digest) VALUES {}", rows.join(", "))
+    let rows: Vec<_> = (0..rows)
+        .map(|row| format!("(?1, ?{}, ?2, ?{})", 3 + 2 * row, 4 + 2 * row))
+        .collect();
+    format!(
+        "INSERT OR IGNORE INTO ballot (contest, key, log, digest) VALUES {}",
+        rows.join(", ")
+    )
 }
 
 /// Finds ballots of a batch whose key was used before.
@@ -204,8 +240,11 @@ impl<'a> DuplicateSearch<'a> {
     /// Returns the digest of the first ballot with the same key, unless that is this ballot. Must be called for each
     /// ballot of the batch, in order.
     fn find_first(&mut self, ballot: &'a CastBallot) -> rusqlite::Result<Option<i64>> {
-        let (log, digest): (i64, i64) =
-            self.select.query_row(params![self.contest, ballot.key], |row| Ok((row.get(0)?, row.get(1)?)))?;
+        let (log, digest): (i64, i64) = self
+            .select
+            .query_row(params![self.contest, ballot.key], |row| {
+                Ok((row.get(0)?, row.get(1)?))
+            })?;
         let is_first = self.seen.insert(&ballot.key) && log == self.log;
         Ok((!is_first).then_some(digest))
     }

@@ -23,20 +23,29 @@ pub(super) struct EntryRow {
 impl EntryRow {
     pub(super) fn new(entry: &LedgerEntry) -> Self {
         let body = serde_json::to_vec(entry).expect("an entry has string keys only");
-        Self { entry: entry.clone(), body, added: Timestamp::now().as_millisecond() }
+        Self {
+            entry: entry.clone(),
+            body,
+            added: Timestamp::now().as_millisecond(),
+        }
     }
 }
 
 pub(super) fn write_entry(tx: &Transaction<'_>, row: EntryRow) -> rusqlite::Result<StoredEntry> {
     let select = "SELECT body, mark FROM entry WHERE batch = ?1";
-    let stored = tx.prepare_cached(select)?.query_row([row.entry.batch.as_bytes()], read_stored_entry).optional()?;
+    let stored = tx
+        .prepare_cached(select)?
+        .query_row([row.entry.batch.as_bytes()], read_stored_entry)
+        .optional()?;
     if let Some(stored) = stored {
         return Ok(stored);
     }
     let EntryRow { entry, body, added } = row;
     let contest = find_or_add_contest(tx, &entry.contest)?;
-    tx.prepare_cached("INSERT INTO contest_slot (contest, slot) VALUES (?1, ?2) ON CONFLICT DO NOTHING")?
-        .execute(params![contest, entry.slot])?;
+    tx.prepare_cached(
+        "INSERT INTO contest_slot (contest, slot) VALUES (?1, ?2) ON CONFLICT DO NOTHING",
+    )?
+    .execute(params![contest, entry.slot])?;
     tx.prepare_cached(
         "INSERT INTO entry (batch, contest, slot, producer, place, cumulative, confirmed, last, time, ballots,
            counted, duplicate, conflicting, over_limit, dead, added, body)
@@ -61,7 +70,11 @@ pub(super) fn write_entry(tx: &Transaction<'_>, row: EntryRow) -> rusqlite::Resu
         added,
         body,
     ])?;
-    Ok(StoredEntry { entry, durable_generation: 0, is_new: true })
+    Ok(StoredEntry {
+        entry,
+        durable_generation: 0,
+        is_new: true,
+    })
 }
 
 /// Converts to SQLite's signed integers. Numbers from 2^63 on, which no valid producer reaches, are capped.
@@ -71,7 +84,8 @@ fn to_i64(number: u64) -> i64 {
 
 /// Reads a count or sum, which is never negative.
 pub(super) fn read_count(row: &rusqlite::Row<'_>, column: usize) -> rusqlite::Result<u64> {
-    row.get(column).map(|found: i64| u64::try_from(found).unwrap_or(0))
+    row.get(column)
+        .map(|found: i64| u64::try_from(found).unwrap_or(0))
 }
 
 /// Converts a row limit for SQLite.
@@ -80,12 +94,17 @@ pub(super) fn to_limit(limit: usize) -> i64 {
 }
 
 fn decode_entry(body: &[u8]) -> rusqlite::Result<LedgerEntry> {
-    serde_json::from_slice(body).map_err(|e| rusqlite::Error::FromSqlConversionFailure(0, Type::Blob, Box::new(e)))
+    serde_json::from_slice(body)
+        .map_err(|e| rusqlite::Error::FromSqlConversionFailure(0, Type::Blob, Box::new(e)))
 }
 
 fn read_stored_entry(row: &rusqlite::Row<'_>) -> rusqlite::Result<StoredEntry> {
     let entry = decode_entry(row.get_ref(0)?.as_blob()?)?;
-    Ok(StoredEntry { entry, durable_generation: row.get(1)?, is_new: false })
+    Ok(StoredEntry {
+        entry,
+        durable_generation: row.get(1)?,
+        is_new: false,
+    })
 }
 
 /// Reads rows until the page is full. The first column must be an entry's body.
@@ -114,15 +133,30 @@ pub(super) fn list_entries(
     after: Option<Uuid>,
     limit: usize,
 ) -> rusqlite::Result<Vec<StoredEntry>> {
-    let Some(contest) = find_contest(db, contest)? else { return Ok(vec![]) };
-    let sql = "SELECT body, mark FROM entry WHERE contest = ?1 AND batch > ?2 ORDER BY batch LIMIT ?3";
-    read_page(db.prepare_cached(sql)?.query(params![contest, lower_bound(after), to_limit(limit)])?, read_stored_entry)
+    let Some(contest) = find_contest(db, contest)? else {
+        return Ok(vec![]);
+    };
+    let sql =
+        "SELECT body, mark FROM entry WHERE contest = ?1 AND batch > ?2 ORDER BY batch LIMIT ?3";
+    read_page(
+        db.prepare_cached(sql)?
+            .query(params![contest, lower_bound(after), to_limit(limit)])?,
+        read_stored_entry,
+    )
 }
 
-pub(super) fn find_entry(db: &Connection, contest: &str, batch: Uuid) -> rusqlite::Result<Option<StoredEntry>> {
-    let Some(contest) = find_contest(db, contest)? else { return Ok(None) };
+pub(super) fn find_entry(
+    db: &Connection,
+    contest: &str,
+    batch: Uuid,
+) -> rusqlite::Result<Option<StoredEntry>> {
+    let Some(contest) = find_contest(db, contest)? else {
+        return Ok(None);
+    };
     let sql = "SELECT body, mark FROM entry WHERE batch = ?1 AND contest = ?2";
-    db.prepare_cached(sql)?.query_row(params![batch.as_bytes(), contest], read_stored_entry).optional()
+    db.prepare_cached(sql)?
+        .query_row(params![batch.as_bytes(), contest], read_stored_entry)
+        .optional()
 }
 
 pub(super) fn list_entries_by_durable_generation(
@@ -133,11 +167,22 @@ pub(super) fn list_entries_by_durable_generation(
     after: Option<Uuid>,
     limit: usize,
 ) -> rusqlite::Result<Vec<LedgerEntry>> {
-    let Some(contest) = find_contest(db, contest)? else { return Ok(vec![]) };
-    let sql = "SELECT body FROM entry WHERE contest = ?1 AND mark = ?2 AND batch > ?3 AND added < ?4
+    let Some(contest) = find_contest(db, contest)? else {
+        return Ok(vec![]);
+    };
+    let sql =
+        "SELECT body FROM entry WHERE contest = ?1 AND mark = ?2 AND batch > ?3 AND added < ?4
                ORDER BY batch LIMIT ?5";
-    let parameters = params![contest, generation, lower_bound(after), before.as_millisecond(), to_limit(limit)];
-    read_page(db.prepare_cached(sql)?.query(parameters)?, |row| decode_entry(row.get_ref(0)?.as_blob()?))
+    let parameters = params![
+        contest,
+        generation,
+        lower_bound(after),
+        before.as_millisecond(),
+        to_limit(limit)
+    ];
+    read_page(db.prepare_cached(sql)?.query(parameters)?, |row| {
+        decode_entry(row.get_ref(0)?.as_blob()?)
+    })
 }
 
 pub(super) fn mark_durable(
@@ -149,7 +194,11 @@ pub(super) fn mark_durable(
     let contest = find_or_add_contest(tx, contest)?;
     let sql = "UPDATE entry SET mark = ?1 WHERE batch = ?2 AND contest = ?3 AND mark < ?1";
     let mut update = tx.prepare_cached(sql)?;
-    batches.iter().try_for_each(|batch| update.execute(params![generation, batch.as_bytes(), contest]).map(drop))
+    batches.iter().try_for_each(|batch| {
+        update
+            .execute(params![generation, batch.as_bytes(), contest])
+            .map(drop)
+    })
 }
 
 pub(super) fn count_durable_entries(
@@ -157,37 +206,55 @@ pub(super) fn count_durable_entries(
     contest: &str,
     generation: u32,
 ) -> rusqlite::Result<BTreeMap<u16, u64>> {
-    let Some(contest) = find_contest(db, contest)? else { return Ok(BTreeMap::new()) };
+    let Some(contest) = find_contest(db, contest)? else {
+        return Ok(BTreeMap::new());
+    };
     let sql =
         "SELECT slot, (SELECT count(*) FROM entry e WHERE e.contest = s.contest AND e.slot = s.slot AND mark >= ?2)
                FROM contest_slot s WHERE contest = ?1";
     db.prepare_cached(sql)?
-        .query_map(params![contest, generation], |row| Ok((row.get(0)?, read_count(row, 1)?)))?
+        .query_map(params![contest, generation], |row| {
+            Ok((row.get(0)?, read_count(row, 1)?))
+        })?
         .collect()
 }
 
 pub(super) fn list_contests(db: &Connection) -> rusqlite::Result<Vec<LedgerContest>> {
-    let mut slots = db.prepare_cached("SELECT slot FROM contest_slot WHERE contest = ?1 ORDER BY slot")?;
+    let mut slots =
+        db.prepare_cached("SELECT slot FROM contest_slot WHERE contest = ?1 ORDER BY slot")?;
     let mut known = Vec::new();
-    let mut all = db.prepare_cached("SELECT number, name, generation FROM contest ORDER BY name")?;
+    let mut all =
+        db.prepare_cached("SELECT number, name, generation FROM contest ORDER BY name")?;
     let mut rows = all.query([])?;
     while let Some(row) = rows.next()? {
         let number: i64 = row.get(0)?;
-        let slots = slots.query_map([number], |row| row.get(0))?.collect::<rusqlite::Result<_>>()?;
-        known.push(LedgerContest { name: row.get(1)?, generation: row.get(2)?, slots });
+        let slots = slots
+            .query_map([number], |row| row.get(0))?
+            .collect::<rusqlite::Result<_>>()?;
+        known.push(LedgerContest {
+            name: row.get(1)?,
+            generation: row.get(2)?,
+            slots,
+        });
     }
     // A contest with logged ballots but no entry yet is not listed.
     known.retain(|contest| !contest.slots.is_empty());
     Ok(known)
 }
 
-pub(super) fn start_generation(tx: &Transaction<'_>, contest: &str, from: u32) -> rusqlite::Result<bool> {
+pub(super) fn start_generation(
+    tx: &Transaction<'_>,
+    contest: &str,
+    from: u32,
+) -> rusqlite::Result<bool> {
     let sql = "UPDATE contest SET generation = generation + 1 WHERE name = ?1 AND generation = ?2";
     Ok(tx.prepare_cached(sql)?.execute(params![contest, from])? == 1)
 }
 
 pub(super) fn sum_ledger(db: &Connection, contest: &str) -> rusqlite::Result<LedgerSums> {
-    let Some(contest) = find_contest(db, contest)? else { return Ok(LedgerSums::default()) };
+    let Some(contest) = find_contest(db, contest)? else {
+        return Ok(LedgerSums::default());
+    };
     let totals = "SELECT count(*), coalesce(sum(counted), 0), coalesce(sum(duplicate), 0),
                     coalesce(sum(conflicting), 0), coalesce(sum(over_limit), 0), coalesce(sum(dead), 0)
                   FROM entry WHERE contest = ?1";
@@ -206,41 +273,72 @@ pub(super) fn sum_ledger(db: &Connection, contest: &str) -> rusqlite::Result<Led
     let newest = "SELECT producer, last, ballots, max(place) FROM entry WHERE contest = ?1 GROUP BY producer";
     let newest: Vec<(Uuid, bool, u64)> = db
         .prepare_cached(newest)?
-        .query_map([contest], |row| Ok((read_uuid(row, 0)?, row.get(1)?, read_count(row, 2)?)))?
+        .query_map([contest], |row| {
+            Ok((read_uuid(row, 0)?, row.get(1)?, read_count(row, 2)?))
+        })?
         .collect::<rusqlite::Result<_>>()?;
     let producers = newest.into_iter().map(|(producer, last, ballots)| {
-        sum_producer(db, contest, producer).map(|found| ProducerSummary { last, beat: ballots == 0, ..found })
+        sum_producer(db, contest, producer).map(|found| ProducerSummary {
+            last,
+            beat: ballots == 0,
+            ..found
+        })
     });
-    Ok(LedgerSums { totals, producers: producers.collect::<rusqlite::Result<_>>()? })
+    Ok(LedgerSums {
+        totals,
+        producers: producers.collect::<rusqlite::Result<_>>()?,
+    })
 }
 
-fn sum_producer(db: &Connection, contest: i64, producer: Uuid) -> rusqlite::Result<ProducerSummary> {
-    let sql = "SELECT count(*), max(place), max(confirmed), max(cumulative), sum(ballots), max(time)
+fn sum_producer(
+    db: &Connection,
+    contest: i64,
+    producer: Uuid,
+) -> rusqlite::Result<ProducerSummary> {
+    let sql =
+        "SELECT count(*), max(place), max(confirmed), max(cumulative), sum(ballots), max(time)
                FROM entry WHERE contest = ?1 AND producer = ?2";
-    let found = db.prepare_cached(sql)?.query_row(params![contest, producer.as_bytes()], |row| {
-        Ok(ProducerSummary {
-            producer,
-            entries: read_count(row, 0)?,
-            highest: read_count(row, 1)?,
-            confirmed: read_count(row, 2)?,
-            entries_confirmed: 0,
-            cumulative: read_count(row, 3)?,
-            ballots: read_count(row, 4)?,
-            last: false,
-            beat: false,
-            newest: to_timestamp(row.get(5)?),
-        })
-    })?;
+    let found =
+        db.prepare_cached(sql)?
+            .query_row(params![contest, producer.as_bytes()], |row| {
+                Ok(ProducerSummary {
+                    producer,
+                    entries: read_count(row, 0)?,
+                    highest: read_count(row, 1)?,
+                    confirmed: read_count(row, 2)?,
+                    entries_confirmed: 0,
+                    cumulative: read_count(row, 3)?,
+                    ballots: read_count(row, 4)?,
+                    last: false,
+                    beat: false,
+                    newest: to_timestamp(row.get(5)?),
+                })
+            })?;
     let sql = "SELECT count(*) FROM entry WHERE contest = ?1 AND producer = ?2 AND place <= ?3";
     let parameters = params![contest, producer.as_bytes(), to_i64(found.confirmed)];
-    let entries_confirmed = db.prepare_cached(sql)?.query_row(parameters, |row| read_count(row, 0))?;
-    Ok(ProducerSummary { entries_confirmed, ..found })
+    let entries_confirmed = db
+        .prepare_cached(sql)?
+        .query_row(parameters, |row| read_count(row, 0))?;
+    Ok(ProducerSummary {
+        entries_confirmed,
+        ..found
+    })
 }
 
-pub(super) fn sum_ballots_up_to(db: &Connection, contest: &str, producer: Uuid, number: u64) -> rusqlite::Result<u64> {
-    let Some(contest) = find_contest(db, contest)? else { return Ok(0) };
+pub(super) fn sum_ballots_up_to(
+    db: &Connection,
+    contest: &str,
+    producer: Uuid,
+    number: u64,
+) -> rusqlite::Result<u64> {
+    let Some(contest) = find_contest(db, contest)? else {
+        return Ok(0);
+    };
     let sql = "SELECT coalesce(sum(ballots), 0) FROM entry WHERE contest = ?1 AND producer = ?2 AND place <= ?3";
-    db.prepare_cached(sql)?.query_row(params![contest, producer.as_bytes(), to_i64(number)], |row| read_count(row, 0))
+    db.prepare_cached(sql)?.query_row(
+        params![contest, producer.as_bytes(), to_i64(number)],
+        |row| read_count(row, 0),
+    )
 }
 
 /// Converts milliseconds since 1970.
@@ -251,5 +349,6 @@ pub(super) fn to_timestamp(milliseconds: i64) -> Timestamp {
 /// Reads a UUID column.
 fn read_uuid(row: &rusqlite::Row<'_>, column: usize) -> rusqlite::Result<Uuid> {
     let bytes = row.get_ref(column)?.as_blob()?;
-    Uuid::from_slice(bytes).map_err(|e| rusqlite::Error::FromSqlConversionFailure(column, Type::Blob, Box::new(e)))
+    Uuid::from_slice(bytes)
+        .map_err(|e| rusqlite::Error::FromSqlConversionFailure(column, Type::Blob, Box::new(e)))
 }

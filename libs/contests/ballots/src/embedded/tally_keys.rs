@@ -6,8 +6,11 @@ use super::{find_contest, find_or_add_contest, ledger::to_limit};
 use crate::KeyDigest;
 
 pub(super) fn has_keys(db: &Connection, contest: &str, tally: &str) -> rusqlite::Result<bool> {
-    let Some(contest) = find_contest(db, contest)? else { return Ok(false) };
-    db.prepare_cached("SELECT 1 FROM tally_key WHERE contest = ?1 AND tally = ?2")?.exists(params![contest, tally])
+    let Some(contest) = find_contest(db, contest)? else {
+        return Ok(false);
+    };
+    db.prepare_cached("SELECT 1 FROM tally_key WHERE contest = ?1 AND tally = ?2")?
+        .exists(params![contest, tally])
 }
 
 pub(super) fn register_keys(
@@ -27,6 +30,8 @@ pub(super) fn register_keys(
     }
     let select = "SELECT key FROM tally_key WHERE contest = ?1 AND tally = ?2 AND place >= ?3 ORDER BY place";
     let mut select = tx.prepare_cached(select)?;
-    let rows = select.query_map(params![contest, tally, to_limit(from)], |row| row.get(0).map(KeyDigest))?;
+    let rows = select.query_map(params![contest, tally, to_limit(from)], |row| {
+        row.get(0).map(KeyDigest)
+    })?;
     rows.collect()
 }

@@ -63,8 +63,11 @@ impl Claim {
     }
 
     fn place_document(&self, place: usize) -> Document {
-        let Self { voter_key, ballot, .. } = self;
-        let mut row = doc! { "_id": format!("{voter_key}/{place}"), "voter": voter_key, "ballot": ballot };
+        let Self {
+            voter_key, ballot, ..
+        } = self;
+        let mut row =
+            doc! { "_id": format!("{voter_key}/{place}"), "voter": voter_key, "ballot": ballot };
         if let Some(expire) = self.limit.places_expire {
             row.insert("ends", DateTime::from_millis(expire));
         }
@@ -83,21 +86,38 @@ pub(super) fn claim_places(
         let mut over_limit: Vec<Claim> = Vec::new();
         while !pending.is_empty() {
             let taken = find_taken_places(store, &pending).await?;
-            let ClaimRound { attempts, deferred, rejected } = choose_places(&taken, pending);
+            let ClaimRound {
+                attempts,
+                deferred,
+                rejected,
+            } = choose_places(&taken, pending);
             over_limit.extend(rejected);
-            let rows: Vec<Document> =
-                attempts.iter().map(|attempt| attempt.claim.place_document(attempt.place)).collect();
+            let rows: Vec<Document> = attempts
+                .iter()
+                .map(|attempt| attempt.claim.place_document(attempt.place))
+                .collect();
             let refused = insert_new(&store.collections().claims, rows.iter().collect()).await?;
             // Another process was faster, perhaps with the same ballots.
             pending = deferred;
-            pending.extend(refused.into_iter().map(|index| attempts[index].claim.clone()));
+            pending.extend(
+                refused
+                    .into_iter()
+                    .map(|index| attempts[index].claim.clone()),
+            );
             // Restores the order of each voter's ballots.
             pending.sort_by_key(|claim| claim.position);
         }
-        let ids: Vec<Bson> = over_limit.iter().map(|claim| Bson::from(claim.row_id.as_str())).collect();
+        let ids: Vec<Bson> = over_limit
+            .iter()
+            .map(|claim| Bson::from(claim.row_id.as_str()))
+            .collect();
         for chunk in ids.chunks(MAX_COMMAND_DOCUMENTS) {
             let update = doc! { "$set": { "over_limit": true } };
-            store.collections().ballots.update_many(doc! { "_id": { "$in": chunk } }, update).await?;
+            store
+                .collections()
+                .ballots
+                .update_many(doc! { "_id": { "$in": chunk } }, update)
+                .await?;
         }
         Ok(over_limit.into_iter().map(|claim| claim.position).collect())
     })
@@ -107,7 +127,10 @@ pub(super) fn claim_places(
 type Places = BTreeMap<usize, String>;
 
 /// Finds the taken places by voter.
-async fn find_taken_places(store: &Store, pending: &[Claim]) -> Result<HashMap<String, Places>, Error> {
+async fn find_taken_places(
+    store: &Store,
+    pending: &[Claim],
+) -> Result<HashMap<String, Places>, Error> {
     // Maps each spelling to the normalized name.
     let mut voters: BTreeMap<String, String> = BTreeMap::new();
     for claim in pending {
@@ -117,18 +140,39 @@ async fn find_taken_places(store: &Store, pending: &[Claim]) -> Result<HashMap<S
     }
     let mut taken: HashMap<String, Places> = HashMap::new();
     let mut under_other_spellings = Vec::new();
-    for chunk in voters.keys().collect::<Vec<_>>().chunks(MAX_COMMAND_DOCUMENTS) {
-        let mut rows = store.collections().claims.find(doc! { "voter": { "$in": chunk } }).await?;
+    for chunk in voters
+        .keys()
+        .collect::<Vec<_>>()
+        .chunks(MAX_COMMAND_DOCUMENTS)
+    {
+        let mut rows = store
+            .collections()
+            .claims
+            .find(doc! { "voter": { "$in": chunk } })
+            .await?;
         while let Some(row) = rows.try_next().await? {
             let text = |field| row.get_str(field).map_err(|_| invalid_field(field));
-            let place = text("_id")?.rsplit('/').next().and_then(|place| place.parse().ok());
+            let place = text("_id")?
+                .rsplit('/')
+                .next()
+                .and_then(|place| place.parse().ok());
             let place: usize = place.ok_or_else(|| invalid_field("_id"))?;
             let spelling = text("voter")?;
             let ballot = text("ballot")?;
-            let ballot = ballot.strip_suffix(NORMALIZED_SUFFIX).unwrap_or(ballot).to_owned();
+            let ballot = ballot
+                .strip_suffix(NORMALIZED_SUFFIX)
+                .unwrap_or(ballot)
+                .to_owned();
             match voters.get(spelling) {
-                Some(voter) if voter != spelling => under_other_spellings.push((voter, place, ballot)),
-                _ => drop(taken.entry(spelling.to_owned()).or_default().insert(place, ballot)),
+                Some(voter) if voter != spelling => {
+                    under_other_spellings.push((voter, place, ballot))
+                }
+                _ => drop(
+                    taken
+                        .entry(spelling.to_owned())
+                        .or_default()
+                        .insert(place, ballot),
+                ),
             }
         }
     }
@@ -145,7 +189,9 @@ fn add_place(places: &mut Places, place: usize, ballot: String) {
     if places.values().any(|known| *known == ballot) {
         return;
     }
-    let free = iter::once(place).chain(0..).find(|place| !places.contains_key(place));
+    let free = iter::once(place)
+        .chain(0..)
+        .find(|place| !places.contains_key(place));
     places.extend(free.map(|free| (free, ballot)));
 }
 

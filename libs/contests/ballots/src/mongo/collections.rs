@@ -32,7 +32,10 @@ pub(super) struct Collections {
 
 impl Collections {
     pub(super) fn open(options: &ClientOptions) -> mongodb::error::Result<Self> {
-        let name = options.default_database.as_deref().unwrap_or(DEFAULT_DATABASE);
+        let name = options
+            .default_database
+            .as_deref()
+            .unwrap_or(DEFAULT_DATABASE);
         let database = Client::with_options(options.clone())?.database(name);
         let collection = |name| database.collection::<Document>(name);
         Ok(Self {
@@ -59,10 +62,26 @@ impl Store {
     }
 
     /// Opens a new client if this error of `used` says that it refuses the primary.
-    pub(super) async fn reconnect_if_stale(&self, used: &Collections, error: &Error) -> Result<(), Error> {
-        if error.0.contains(STALE_PRIMARY) && used.successor.set(Box::new(Collections::open(&self.options)?)).is_ok() {
-            tracing::warn!("MongoDB's primary is older than the last one, as after a restore; connecting again");
-            used.database.client().clone().shutdown().immediate(true).await;
+    pub(super) async fn reconnect_if_stale(
+        &self,
+        used: &Collections,
+        error: &Error,
+    ) -> Result<(), Error> {
+        if error.0.contains(STALE_PRIMARY)
+            && used
+                .successor
+                .set(Box::new(Collections::open(&self.options)?))
+                .is_ok()
+        {
+            tracing::warn!(
+                "MongoDB's primary is older than the last one, as after a restore; connecting again"
+            );
+            used.database
+                .client()
+                .clone()
+                .shutdown()
+                .immediate(true)
+                .await;
         }
         Ok(())
     }

@@ -22,14 +22,21 @@ impl MongoBallots {
     /// indexes. Ignores the URL's read preference and its read and write concerns, because ballots are counted exactly
     /// only with the values set here.
     pub async fn connect(url: &str) -> Result<Self, ConnectError> {
-        let mut options = ClientOptions::parse(url).await.map_err(|error| ConnectError::from_parser(&error))?;
+        let mut options = ClientOptions::parse(url)
+            .await
+            .map_err(|error| ConnectError::from_parser(&error))?;
         options.app_name = Some("marea".to_owned());
         options.server_selection_timeout = Some(SELECTION_TIMEOUT);
         options.connect_timeout = Some(CONNECT_TIMEOUT);
-        let journaled = WriteConcern::builder().w(mongodb::options::Acknowledgment::Majority).journal(true).build();
+        let journaled = WriteConcern::builder()
+            .w(mongodb::options::Acknowledgment::Majority)
+            .journal(true)
+            .build();
         options.write_concern = Some(journaled);
         options.read_concern = Some(ReadConcern::majority());
-        options.selection_criteria = Some(SelectionCriteria::ReadPreference(mongodb::options::ReadPreference::Primary));
+        options.selection_criteria = Some(SelectionCriteria::ReadPreference(
+            mongodb::options::ReadPreference::Primary,
+        ));
         // Zero means no limit.
         options.max_pool_size = match options.max_pool_size {
             Some(0) => Some(0),
@@ -38,7 +45,9 @@ impl MongoBallots {
         let store = Store::open(options).map_err(|_| ConnectError::Url)?;
         // First, because some indexes cannot be created in a wrongly sharded collection.
         sharding::check_sharding(&store.collections().database).await?;
-        indexes::create_indexes(&store).await.map_err(ConnectError::from_driver)?;
+        indexes::create_indexes(&store)
+            .await
+            .map_err(ConnectError::from_driver)?;
         Ok(Self(Arc::new(store)))
     }
 }

@@ -33,23 +33,32 @@ impl ConnectError {
     /// Classifies an error in reading the URL, which for `mongodb+srv` includes asking a name server.
     pub(super) fn from_parser(error: &Error) -> Self {
         match &*error.kind {
-            ErrorKind::DnsResolve { message, .. } => {
-                Self::Unreachable(format!("cannot look up the SRV and TXT records of the address: {message}"))
-            }
+            ErrorKind::DnsResolve { message, .. } => Self::Unreachable(format!(
+                "cannot look up the SRV and TXT records of the address: {message}"
+            )),
             // The driver's other messages may contain the URL.
             _ => Self::Url,
         }
     }
 
     pub(super) fn from_driver(error: Error) -> Self {
-        let is_final = Self::server_code(&error).is_some_and(|code| PERMANENT_ERRORS.contains(&code))
+        let is_final = Self::server_code(&error)
+            .is_some_and(|code| PERMANENT_ERRORS.contains(&code))
             || matches!(*error.kind, ErrorKind::Authentication { .. });
         let reason = error.kind.to_string();
-        if is_final { Self::Refused(reason) } else { Self::Unreachable(reason) }
+        if is_final {
+            Self::Refused(reason)
+        } else {
+            Self::Unreachable(reason)
+        }
     }
 
     /// Returns the error code of the server.
     pub(super) fn server_code(error: &Error) -> Option<i32> {
-        if let ErrorKind::Command(answer) = error.kind.as_ref() { Some(answer.code) } else { None }
+        if let ErrorKind::Command(answer) = error.kind.as_ref() {
+            Some(answer.code)
+        } else {
+            None
+        }
     }
 }

@@ -10,7 +10,9 @@ use mongodb::{
 };
 use sha2::{Digest as _, Sha256};
 
-use super::{LONG_TIMEOUT, Store, apply_timeout, fields::encode_increments, invalid_field, to_binary};
+use super::{
+    LONG_TIMEOUT, Store, apply_timeout, fields::encode_increments, invalid_field, to_binary,
+};
 use crate::Error;
 
 /// Documents per delete command. MongoDB continues a command after its client has ended, so each must be short.
@@ -26,7 +28,10 @@ fn marker(contest: &str) -> Document {
 }
 
 pub(super) async fn is_deleted(store: &Store, contest: &str) -> Result<bool, Error> {
-    Ok(marker_collection(store).find_one(marker(contest)).await?.is_some())
+    Ok(marker_collection(store)
+        .find_one(marker(contest))
+        .await?
+        .is_some())
 }
 
 /// Matches the texts that begin with the name of a round and a slash, after which `0` sorts.
@@ -41,7 +46,10 @@ pub(super) fn delete_round<'a>(
 ) -> BoxFuture<'a, Result<bool, Error>> {
     Box::pin(async move {
         let began = Instant::now();
-        marker_collection(store).replace_one(marker(contest), marker(contest)).upsert(true).await?;
+        marker_collection(store)
+            .replace_one(marker(contest), marker(contest))
+            .upsert(true)
+            .await?;
 
         let all = store.collections();
         let by_field = doc! { "contest": contest };
@@ -69,7 +77,10 @@ pub(super) fn delete_round<'a>(
 /// Returns false if nothing was left.
 async fn delete_chunk(collection: &Collection<Document>, filter: Document) -> Result<bool, Error> {
     let find = collection.find(filter).projection(doc! { "_id": 1 });
-    let mut rows = find.limit(CHUNK_DOCUMENTS.into()).batch_size(CHUNK_DOCUMENTS).await?;
+    let mut rows = find
+        .limit(CHUNK_DOCUMENTS.into())
+        .batch_size(CHUNK_DOCUMENTS)
+        .await?;
     let mut ids = Vec::new();
     while let Some(mut row) = rows.try_next().await? {
         ids.push(row.remove("_id").ok_or_else(|| invalid_field("_id"))?);
@@ -78,7 +89,9 @@ async fn delete_chunk(collection: &Collection<Document>, filter: Document) -> Re
         return Ok(false);
     }
 
-    collection.delete_many(doc! { "_id": { "$in": ids } }).await?;
+    collection
+        .delete_many(doc! { "_id": { "$in": ids } })
+        .await?;
     Ok(true)
 }
 
@@ -92,12 +105,22 @@ pub(super) fn forget_voter<'a>(
         let names: Vec<&String> = voter.pseudonyms.keys().collect();
         let mut wanted = vec![doc! { "voter": { "$in": names } }];
         // Only this side can compare texts in all their spellings.
-        wanted.extend(voter.searched_fields.iter().map(|name| doc! { format!("fields.{name}"): { "$exists": true } }));
-        let mut rows = ballots.find(doc! { "contest": contest, "$or": wanted }).await?;
+        wanted.extend(
+            voter
+                .searched_fields
+                .iter()
+                .map(|name| doc! { format!("fields.{name}"): { "$exists": true } }),
+        );
+        let mut rows = ballots
+            .find(doc! { "contest": contest, "$or": wanted })
+            .await?;
         let mut forgotten = 0;
         while let Some(row) = rows.try_next().await? {
             if let Some(change) = describe_change(&row, voter)? {
-                forgotten += ballots.update_one(doc! { "_id": row.get("_id") }, change).await?.modified_count;
+                forgotten += ballots
+                    .update_one(doc! { "_id": row.get("_id") }, change)
+                    .await?
+                    .modified_count;
             }
         }
         // The voter of a place is the round, the period and the name.
@@ -107,7 +130,9 @@ pub(super) fn forget_voter<'a>(
         ] }, -1] };
         let names: Vec<&String> = voter.pseudonyms.keys().collect();
         let is_own = doc! { "$in": [name, { "$literal": names }] };
-        claims.delete_many(doc! { "voter": match_prefix(contest), "$expr": is_own }).await?;
+        claims
+            .delete_many(doc! { "voter": match_prefix(contest), "$expr": is_own })
+            .await?;
         Ok(forgotten)
     })
 }
@@ -115,9 +140,18 @@ pub(super) fn forget_voter<'a>(
 /// Returns the update of a ballot's document; `None` if it is not the voter's.
 fn describe_change(row: &Document, voter: &Forgetting) -> Result<Option<Document>, Error> {
     let tenant = row.get_str("caller").map_err(|_| invalid_field("caller"))?;
-    let pseudonym = row.get_str("voter").ok().and_then(|name| voter.find_pseudonym(tenant, name));
-    let fields = row.get_document("fields").map_err(|_| invalid_field("fields"))?;
-    let is_named = fields.iter().any(|(name, value)| value.as_str().is_some_and(|text| voter.is_named_by(name, text)));
+    let pseudonym = row
+        .get_str("voter")
+        .ok()
+        .and_then(|name| voter.find_pseudonym(tenant, name));
+    let fields = row
+        .get_document("fields")
+        .map_err(|_| invalid_field("fields"))?;
+    let is_named = fields.iter().any(|(name, value)| {
+        value
+            .as_str()
+            .is_some_and(|text| voter.is_named_by(name, text))
+    });
     if pseudonym.is_none() && !is_named {
         return Ok(None);
     }
@@ -141,6 +175,10 @@ fn describe_change(row: &Document, voter: &Forgetting) -> Result<Option<Document
 
 pub(super) async fn replace_increments(store: &Store, entry: &LedgerEntry) -> Result<(), Error> {
     let change = doc! { "$set": { "increments": encode_increments(&entry.increments) } };
-    store.collections().ledger.update_one(doc! { "_id": to_binary(entry.batch) }, change).await?;
+    store
+        .collections()
+        .ledger
+        .update_one(doc! { "_id": to_binary(entry.batch) }, change)
+        .await?;
     Ok(())
 }

@@ -23,15 +23,32 @@ fn describe_error(error: &mongodb::error::Error) -> String {
         ErrorKind::InsertMany(failed) => {
             let errors = failed.write_errors.as_deref().unwrap_or_default();
             let codes: BTreeSet<i32> = errors.iter().map(|error| error.code).collect();
-            let concern = failed.write_concern_error.as_ref().map(|error| format!(", {}", error.code_name));
-            format!("{} inserts failed with codes {codes:?}{}", errors.len(), concern.unwrap_or_default())
+            let concern = failed
+                .write_concern_error
+                .as_ref()
+                .map(|error| format!(", {}", error.code_name));
+            format!(
+                "{} inserts failed with codes {codes:?}{}",
+                errors.len(),
+                concern.unwrap_or_default()
+            )
         }
-        ErrorKind::Write(WriteFailure::WriteError(error)) => format!("a write failed with code {}", error.code),
+        ErrorKind::Write(WriteFailure::WriteError(error)) => {
+            format!("a write failed with code {}", error.code)
+        }
         ErrorKind::Write(WriteFailure::WriteConcernError(error)) => {
-            format!("a write was not confirmed by a majority: {}", error.code_name)
+            format!(
+                "a write was not confirmed by a majority: {}",
+                error.code_name
+            )
         }
-        ErrorKind::Command(answer) => format!("a command failed with {} ({})", answer.code_name, answer.code),
-        ErrorKind::Authentication { message, .. } => format!("MongoDB refused the login: {message}"),
+        ErrorKind::Command(answer) => format!(
+            "a command failed with {} ({})",
+            answer.code_name, answer.code
+        ),
+        ErrorKind::Authentication { message, .. } => {
+            format!("MongoDB refused the login: {message}")
+        }
         other => other.to_string(),
     }
 }
@@ -49,7 +66,9 @@ pub(super) fn find_refusal(error: &mongodb::error::Error) -> Option<String> {
 impl Store {
     pub(super) fn log_outage(&self, operation: &str, error: Option<&Error>) {
         match error {
-            None if self.down.swap(false, Ordering::Relaxed) => tracing::info!("MongoDB answers again"),
+            None if self.down.swap(false, Ordering::Relaxed) => {
+                tracing::info!("MongoDB answers again")
+            }
             Some(error) if !self.down.swap(true, Ordering::Relaxed) => {
                 tracing::warn!(%error, operation, "MongoDB does not answer; retrying");
             }

@@ -37,16 +37,38 @@ pub(super) async fn create_indexes(store: &Store) -> Result<()> {
     create_unique_index(&store.collections().claims, "ballot").await?;
     create_unique_index(&store.collections().keys, "key").await?;
     // MongoDB deletes rows when `ends` passes. Rows without it are not in this index.
-    let expiry = IndexOptions::builder().expire_after(Duration::ZERO).sparse(true).build();
-    let ends = IndexModel::builder().keys(doc! { "ends": 1 }).options(expiry).build();
+    let expiry = IndexOptions::builder()
+        .expire_after(Duration::ZERO)
+        .sparse(true)
+        .build();
+    let ends = IndexModel::builder()
+        .keys(doc! { "ends": 1 })
+        .options(expiry)
+        .build();
     store
         .collections()
         .ballots
-        .create_indexes([plain_index(doc! { "contest": 1, "time": -1, "_id": -1 }), ends.clone()])
+        .create_indexes([
+            plain_index(doc! { "contest": 1, "time": -1, "_id": -1 }),
+            ends.clone(),
+        ])
         .await?;
-    store.collections().claims.create_indexes([plain_index(doc! { "voter": 1 }), ends]).await?;
-    store.collections().producers.create_index(plain_index(doc! { "contest": 1 })).await?;
-    store.collections().ledger.create_indexes(list_ledger_indexes()).await.map(drop)
+    store
+        .collections()
+        .claims
+        .create_indexes([plain_index(doc! { "voter": 1 }), ends])
+        .await?;
+    store
+        .collections()
+        .producers
+        .create_index(plain_index(doc! { "contest": 1 }))
+        .await?;
+    store
+        .collections()
+        .ledger
+        .create_indexes(list_ledger_indexes())
+        .await
+        .map(drop)
 }
 
 /// Returns true if the ledger has at least as many indexes as it needs, besides that of `_id`.
@@ -59,17 +81,25 @@ pub(super) async fn has_ledger_indexes(store: &Store) -> Result<bool> {
 
 /// Creates a unique index. While it was missing, two processes may have stored the same thing; one row of each stays.
 async fn create_unique_index(collection: &Collection<Document>, field: &str) -> Result<()> {
-    let index = IndexModel::builder().keys(doc! { field: 1 }).options(IndexOptions::builder().unique(true).build());
+    let index = IndexModel::builder()
+        .keys(doc! { field: 1 })
+        .options(IndexOptions::builder().unique(true).build());
     let index = index.build();
     match collection.create_index(index.clone()).await {
         Err(error) if ConnectError::server_code(&error) == Some(DUPLICATE_KEY) => {}
         created => return created.map(drop),
     }
-    let group = doc! { "_id": format!("${field}"), "kept": { "$min": "$_id" }, "rows": { "$sum": 1 } };
-    let steps = [doc! { "$group": group }, doc! { "$match": { "rows": { "$gt": 1 } } }];
+    let group =
+        doc! { "_id": format!("${field}"), "kept": { "$min": "$_id" }, "rows": { "$sum": 1 } };
+    let steps = [
+        doc! { "$group": group },
+        doc! { "$match": { "rows": { "$gt": 1 } } },
+    ];
     let mut repeated = collection.aggregate(steps).await?;
     while let Some(row) = repeated.try_next().await? {
-        collection.delete_many(doc! { field: row.get("_id"), "_id": { "$ne": row.get("kept") } }).await?;
+        collection
+            .delete_many(doc! { field: row.get("_id"), "_id": { "$ne": row.get("kept") } })
+            .await?;
     }
     collection.create_index(index).await.map(drop)
 }

@@ -34,28 +34,46 @@ struct PreparedBallot {
 }
 
 pub(super) fn prepare_batches(batches: &[IncomingBatch<'_>]) -> Result<PreparedBatches, Error> {
-    let mut prepared = PreparedBatches { ballots: Vec::new(), verdicts: Vec::new() };
+    let mut prepared = PreparedBatches {
+        ballots: Vec::new(),
+        verdicts: Vec::new(),
+    };
     for (number, incoming) in batches.iter().enumerate() {
         let mut verdicts = vec![BallotVerdict::Counted; incoming.batch.ballots.len()];
         let limit = VoterLimit::for_batch(incoming.definition, incoming.batch.header.time);
         let mut dead = incoming.dead.iter().peekable();
         let header = &incoming.batch.header;
-        let names: Result<Vec<&CStr>, _> = header.fields.iter().map(|field| field.name.as_str().try_into()).collect();
+        let names: Result<Vec<&CStr>, _> = header
+            .fields
+            .iter()
+            .map(|field| field.name.as_str().try_into())
+            .collect();
         // A batch whose names BSON cannot hold is no error if all of its ballots are dead.
         for (position, ballot) in incoming.batch.ballots.iter().enumerate() {
             if dead.next_if_eq(&&position).is_some() {
                 verdicts[position] = BallotVerdict::Dead;
                 continue;
             }
-            let names = names.as_ref().map_err(|e| Error(format!("a ballot cannot be encoded as BSON: {e}")))?;
+            let names = names
+                .as_ref()
+                .map_err(|e| Error(format!("a ballot cannot be encoded as BSON: {e}")))?;
             let own_id = ballot.id.to_string();
             // Neither contests nor tenants have a slash in their names.
             let id = [&header.contest, "/", ballot.tenant, "/", &own_id].concat();
             let row = ballot_document(incoming, names, position, &id, &own_id);
-            let position = BallotPosition { batch: number, ballot: position };
+            let position = BallotPosition {
+                batch: number,
+                ballot: position,
+            };
             let limited = limit.zip(ballot.find_limited_voter());
-            let claim = limited.map(|(limit, voter)| Claim::new(header, position, limit, voter, &id));
-            prepared.ballots.push(PreparedBallot { position, id, row, claim });
+            let claim =
+                limited.map(|(limit, voter)| Claim::new(header, position, limit, voter, &id));
+            prepared.ballots.push(PreparedBallot {
+                position,
+                id,
+                row,
+                claim,
+            });
         }
         prepared.verdicts.push(verdicts);
     }
@@ -88,13 +106,20 @@ fn ballot_document(
     row.append(cstr!("id"), own_id);
     row.append(cstr!("time"), to_date(header.time));
     row.append(cstr!("batch"), to_binary(header.batch).as_raw_binary());
-    row.append(cstr!("position"), i64::try_from(position).unwrap_or(i64::MAX));
+    row.append(
+        cstr!("position"),
+        i64::try_from(position).unwrap_or(i64::MAX),
+    );
     row.append(cstr!("digest"), key::hash_content(batch, ballot));
     row.append(cstr!("fields"), &*fields);
     if let Some(voter) = ballot.voter {
         row.append(cstr!("voter"), voter);
     }
-    if let Some(ends) = incoming.definition.retention.and_then(|kept| header.time.checked_add(kept).ok()) {
+    if let Some(ends) = incoming
+        .definition
+        .retention
+        .and_then(|kept| header.time.checked_add(kept).ok())
+    {
         row.append(cstr!("ends"), to_date(ends));
     }
     row
@@ -105,10 +130,17 @@ pub(super) fn insert_ballots(
     prepared: PreparedBatches,
 ) -> BoxFuture<'_, Result<Vec<Vec<BallotVerdict>>, Error>> {
     Box::pin(async move {
-        let PreparedBatches { ballots, mut verdicts } = prepared;
+        let PreparedBatches {
+            ballots,
+            mut verdicts,
+        } = prepared;
         let rows = ballots.iter().map(|ballot| &ballot.row).collect();
         let refused = insert_new(&store.collections().ballots.clone_with_type(), rows).await?;
-        let stored = find_stored_ballots(store, refused.iter().map(|index| &ballots[*index]).collect()).await?;
+        let stored = find_stored_ballots(
+            store,
+            refused.iter().map(|index| &ballots[*index]).collect(),
+        )
+        .await?;
         // True for each ballot that is the first with its id, even if an earlier attempt stored it: that attempt may
         // have failed before the ballot got one of its voter's places.
         let mut is_first = vec![true; ballots.len()];
@@ -122,8 +154,11 @@ pub(super) fn insert_ballots(
                 continue;
             }
             is_first[index] = false;
-            verdicts[ballot.position.batch][ballot.position.ballot] =
-                if has_same("digest") { BallotVerdict::Duplicate } else { BallotVerdict::Conflicting };
+            verdicts[ballot.position.batch][ballot.position.ballot] = if has_same("digest") {
+                BallotVerdict::Duplicate
+            } else {
+                BallotVerdict::Conflicting
+            };
         }
         let mut pending: Vec<Claim> = Vec::new();
         for (ballot, is_first) in ballots.into_iter().zip(is_first) {
@@ -139,15 +174,31 @@ pub(super) fn insert_ballots(
 }
 
 /// Finds stored ballots by `_id`.
-async fn find_stored_ballots(store: &Store, ballots: Vec<&PreparedBallot>) -> Result<HashMap<String, Document>, Error> {
-    let ids: Vec<Bson> = ballots.iter().map(|ballot| ballot.id.as_str().into()).collect();
+async fn find_stored_ballots(
+    store: &Store,
+    ballots: Vec<&PreparedBallot>,
+) -> Result<HashMap<String, Document>, Error> {
+    let ids: Vec<Bson> = ballots
+        .iter()
+        .map(|ballot| ballot.id.as_str().into())
+        .collect();
     let mut found = HashMap::with_capacity(ids.len());
     for chunk in ids.chunks(MAX_COMMAND_DOCUMENTS) {
         let wanted = doc! { "_id": { "$in": chunk } };
         let shown = doc! { "batch": 1, "position": 1, "digest": 1 };
-        let mut rows = store.collections().ballots.find(wanted).projection(shown).await?;
+        let mut rows = store
+            .collections()
+            .ballots
+            .find(wanted)
+            .projection(shown)
+            .await?;
         while let Some(row) = rows.try_next().await? {
-            found.insert(row.get_str("_id").map_err(|_| invalid_field("_id"))?.to_owned(), row);
+            found.insert(
+                row.get_str("_id")
+                    .map_err(|_| invalid_field("_id"))?
+                    .to_owned(),
+                row,
+            );
         }
     }
     Ok(found)

@@ -58,7 +58,11 @@ fn decode_increments(increments: &str) -> Option<Vec<Increment>> {
     let pairs: Vec<(String, i64)> = serde_json::from_str(increments).ok()?;
     let increment = |(counter, amount): (String, i64)| {
         let (tally, key) = counter.split_once(KEY_SEPARATOR)?;
-        Some(Increment { tally: tally.to_owned(), key: key.to_owned(), amount })
+        Some(Increment {
+            tally: tally.to_owned(),
+            key: key.to_owned(),
+            amount,
+        })
     };
     pairs.into_iter().map(increment).collect()
 }
@@ -68,7 +72,9 @@ pub(super) fn read_entry(row: &Document) -> Result<LedgerEntry, Error> {
     Ok(LedgerEntry {
         batch: read_uuid(row, "_id")?,
         contest: text("contest")?.to_owned(),
-        revision: text("revision")?.parse().map_err(|_| invalid_field("revision"))?,
+        revision: text("revision")?
+            .parse()
+            .map_err(|_| invalid_field("revision"))?,
         slot: u16::try_from(read_number(row, "slot")?).map_err(|_| invalid_field("slot"))?,
         producer: read_uuid(row, "producer")?,
         number: read_number(row, "number")?,
@@ -82,13 +88,19 @@ pub(super) fn read_entry(row: &Document) -> Result<LedgerEntry, Error> {
         conflicting: read_number(row, "conflicting")?,
         over_limit: read_number(row, "over_limit")?,
         dead: read_number(row, "dead")?,
-        increments: decode_increments(text("increments")?).ok_or_else(|| invalid_field("increments"))?,
+        increments: decode_increments(text("increments")?)
+            .ok_or_else(|| invalid_field("increments"))?,
     })
 }
 
 pub(super) fn read_stored_entry(row: &Document, is_new: bool) -> Result<StoredEntry, Error> {
-    let durable_generation = u32::try_from(read_number(row, "mark")?).map_err(|_| invalid_field("mark"))?;
-    Ok(StoredEntry { entry: read_entry(row)?, durable_generation, is_new })
+    let durable_generation =
+        u32::try_from(read_number(row, "mark")?).map_err(|_| invalid_field("mark"))?;
+    Ok(StoredEntry {
+        entry: read_entry(row)?,
+        durable_generation,
+        is_new,
+    })
 }
 
 pub(super) fn write_entries<'a>(
@@ -102,7 +114,11 @@ pub(super) fn write_entries<'a>(
         let rows: Vec<Document> = entries.iter().map(entry_document).collect();
         let refused = insert_new(&store.collections().ledger, rows.iter().collect()).await?;
         let is_new = |at: usize| refused.binary_search(&at).is_err();
-        let is_witness = |at: usize| witness.as_ref().is_some_and(|(_, batch)| *batch == entries[at].batch);
+        let is_witness = |at: usize| {
+            witness
+                .as_ref()
+                .is_some_and(|(_, batch)| *batch == entries[at].batch)
+        };
         let has_written_witness = (0..entries.len()).any(|at| is_witness(at) && is_new(at));
         if has_written_witness {
             store.note_missing_witness(&memory).await?;
@@ -114,23 +130,46 @@ pub(super) fn write_entries<'a>(
             return Err(Error("the database was replaced during a write".into()));
         }
         *memory.written_at.lock() = Some(Instant::now());
-        let newest = entries.iter().enumerate().rfind(|(at, _)| witness.is_none() || is_new(*at));
-        remember_sources(&memory, entries, newest.map(|(_, entry)| (entry.contest.clone(), entry.batch)));
-        let ids: Vec<Bson> = refused.iter().map(|at| to_binary(entries[*at].batch).into()).collect();
+        let newest = entries
+            .iter()
+            .enumerate()
+            .rfind(|(at, _)| witness.is_none() || is_new(*at));
+        remember_sources(
+            &memory,
+            entries,
+            newest.map(|(_, entry)| (entry.contest.clone(), entry.batch)),
+        );
+        let ids: Vec<Bson> = refused
+            .iter()
+            .map(|at| to_binary(entries[*at].batch).into())
+            .collect();
         let mut stored = HashMap::new();
         for chunk in ids.chunks(MAX_COMMAND_DOCUMENTS) {
-            let mut found = store.collections().ledger.find(doc! { "_id": { "$in": chunk } }).await?;
+            let mut found = store
+                .collections()
+                .ledger
+                .find(doc! { "_id": { "$in": chunk } })
+                .await?;
             while let Some(row) = found.try_next().await? {
                 let earlier = read_stored_entry(&row, false)?;
                 stored.insert(earlier.entry.batch, earlier);
             }
         }
         let missing = || Error("an entry disappeared during the insert".into());
-        let to_stored = |(index, entry): (usize, &LedgerEntry)| match refused.binary_search(&index) {
-            Err(_) => Ok(StoredEntry { entry: entry.clone(), durable_generation: 0, is_new: true }),
+        let to_stored = |(index, entry): (usize, &LedgerEntry)| match refused.binary_search(&index)
+        {
+            Err(_) => Ok(StoredEntry {
+                entry: entry.clone(),
+                durable_generation: 0,
+                is_new: true,
+            }),
             Ok(_) => stored.get(&entry.batch).cloned().ok_or_else(missing),
         };
-        entries.iter().enumerate().map(to_stored).collect::<Result<_, Error>>()
+        entries
+            .iter()
+            .enumerate()
+            .map(to_stored)
+            .collect::<Result<_, Error>>()
     })
 }
 
@@ -145,7 +184,10 @@ pub(super) async fn register_sources(
     let mut unknown: BTreeMap<&str, Vec<u16>> = BTreeMap::new();
     {
         let known = memory.slots.lock();
-        for entry in entries.iter().filter(|e| !known.contains(&(e.contest.clone(), e.slot))) {
+        for entry in entries
+            .iter()
+            .filter(|e| !known.contains(&(e.contest.clone(), e.slot)))
+        {
             unknown.entry(&entry.contest).or_default().push(entry.slot);
         }
     }
@@ -153,31 +195,59 @@ pub(super) async fn register_sources(
         let each: Vec<i64> = slots.iter().copied().map(i64::from).collect();
         let new = doc! { "generation": 1_i64, "swept": to_date(Timestamp::UNIX_EPOCH) };
         let change = doc! { "$setOnInsert": new, "$addToSet": { "slots": { "$each": each } } };
-        store.collections().contests.update_one(doc! { "_id": contest }, change).upsert(true).await?;
+        store
+            .collections()
+            .contests
+            .update_one(doc! { "_id": contest }, change)
+            .upsert(true)
+            .await?;
     }
     Ok(())
 }
 
 /// Remembers the registrations of written entries, with a new witness if there is one.
-fn remember_sources(memory: &DatabaseMemory, entries: &[LedgerEntry], witness: Option<(String, Uuid)>) {
+fn remember_sources(
+    memory: &DatabaseMemory,
+    entries: &[LedgerEntry],
+    witness: Option<(String, Uuid)>,
+) {
     if witness.is_some() {
         *memory.last_written.lock() = witness;
     }
-    memory.slots.lock().extend(entries.iter().map(|entry| (entry.contest.clone(), entry.slot)));
-    memory.producers.lock().extend(entries.iter().map(|entry| (entry.contest.clone(), entry.producer)));
+    memory.slots.lock().extend(
+        entries
+            .iter()
+            .map(|entry| (entry.contest.clone(), entry.slot)),
+    );
+    memory.producers.lock().extend(
+        entries
+            .iter()
+            .map(|entry| (entry.contest.clone(), entry.producer)),
+    );
 }
 
-async fn register_producers(store: &Store, memory: &DatabaseMemory, entries: &[LedgerEntry]) -> Result<(), Error> {
+async fn register_producers(
+    store: &Store,
+    memory: &DatabaseMemory,
+    entries: &[LedgerEntry],
+) -> Result<(), Error> {
     let unknown: BTreeSet<(&str, Uuid)> = {
         let known = memory.producers.lock();
         let key = |entry: &LedgerEntry| (entry.contest.clone(), entry.producer);
         let unknown = entries.iter().filter(|entry| !known.contains(&key(entry)));
-        unknown.map(|entry| (entry.contest.as_str(), entry.producer)).collect()
+        unknown
+            .map(|entry| (entry.contest.as_str(), entry.producer))
+            .collect()
     };
     for (contest, producer) in unknown {
         let new = doc! { "$setOnInsert": { "contest": contest, "producer": to_binary(producer) } };
         let id = doc! { "_id": format!("{contest}/{producer}") };
-        store.collections().producers.update_one(id, new).upsert(true).await?;
+        store
+            .collections()
+            .producers
+            .update_one(id, new)
+            .upsert(true)
+            .await?;
     }
     Ok(())
 }
@@ -193,14 +263,30 @@ async fn read_all<T>(
     Ok(found)
 }
 
-pub(super) fn find_entries<'a>(store: &'a Store, contest: &str, after: Option<Uuid>) -> Find<'a, Document> {
+pub(super) fn find_entries<'a>(
+    store: &'a Store,
+    contest: &str,
+    after: Option<Uuid>,
+) -> Find<'a, Document> {
     let mut wanted = doc! { "contest": contest };
     wanted.extend(after.map(|id| ("_id".to_owned(), doc! { "$gt": to_binary(id) }.into())));
-    store.collections().ledger.find(wanted).sort(doc! { "contest": 1, "_id": 1 })
+    store
+        .collections()
+        .ledger
+        .find(wanted)
+        .sort(doc! { "contest": 1, "_id": 1 })
 }
 
-pub(super) async fn find_entry(store: &Store, contest: &str, batch: Uuid) -> Result<Option<StoredEntry>, Error> {
-    let row = store.collections().ledger.find_one(doc! { "_id": to_binary(batch), "contest": contest }).await?;
+pub(super) async fn find_entry(
+    store: &Store,
+    contest: &str,
+    batch: Uuid,
+) -> Result<Option<StoredEntry>, Error> {
+    let row = store
+        .collections()
+        .ledger
+        .find_one(doc! { "_id": to_binary(batch), "contest": contest })
+        .await?;
     row.map(|row| read_stored_entry(&row, false)).transpose()
 }
 
@@ -221,23 +307,41 @@ fn to_ids(batches: &[Uuid]) -> Vec<Bson> {
     batches.iter().map(|id| to_binary(*id).into()).collect()
 }
 
-pub(super) async fn mark_durable(store: &Store, contest: &str, generation: u32, batches: &[Uuid]) -> Result<(), Error> {
+pub(super) async fn mark_durable(
+    store: &Store,
+    contest: &str,
+    generation: u32,
+    batches: &[Uuid],
+) -> Result<(), Error> {
     let generation = i64::from(generation);
     for chunk in to_ids(batches).chunks(MAX_MARKED_ENTRIES) {
-        let wanted = doc! { "_id": { "$in": chunk }, "contest": contest, "mark": { "$lt": generation } };
+        let wanted =
+            doc! { "_id": { "$in": chunk }, "contest": contest, "mark": { "$lt": generation } };
         let change = doc! { "$set": { "mark": generation } };
-        store.collections().ledger.update_many(wanted, change).await?;
+        store
+            .collections()
+            .ledger
+            .update_many(wanted, change)
+            .await?;
     }
     Ok(())
 }
 
-pub(super) async fn claim_sweep(store: &Store, contest: &str, every: Duration) -> Result<bool, Error> {
+pub(super) async fn claim_sweep(
+    store: &Store,
+    contest: &str,
+    every: Duration,
+) -> Result<bool, Error> {
     let now = Timestamp::now();
     // `swept` contains the end of the last claim. A claim ends before the next sweep is due. Otherwise, a claim that
     // was made slightly late would prevent that sweep.
     let until = now + every.mul_f64(0.8);
     let wanted = doc! { "_id": contest, "swept": { "$not": { "$gte": to_date(now) } } };
-    let taken = store.collections().contests.update_one(wanted, doc! { "$set": { "swept": to_date(until) } }).await?;
+    let taken = store
+        .collections()
+        .contests
+        .update_one(wanted, doc! { "$set": { "swept": to_date(until) } })
+        .await?;
     Ok(taken.matched_count == 1)
 }
 
@@ -247,7 +351,11 @@ pub(super) async fn count_durable_entries(
     generation: u32,
 ) -> Result<BTreeMap<u16, u64>, Error> {
     let mut slots: BTreeMap<u16, u64> = BTreeMap::new();
-    if let Some(known) = list_contests(store).await?.into_iter().find(|known| known.name == contest) {
+    if let Some(known) = list_contests(store)
+        .await?
+        .into_iter()
+        .find(|known| known.name == contest)
+    {
         slots.extend(known.slots.into_iter().map(|slot| (slot, 0)));
     }
     let steps = [
@@ -264,7 +372,12 @@ pub(super) async fn count_durable_entries(
 }
 
 pub(super) async fn list_contests(store: &Store) -> Result<Vec<LedgerContest>, Error> {
-    let rows = store.collections().contests.find(doc! {}).sort(doc! { "_id": 1 }).await?;
+    let rows = store
+        .collections()
+        .contests
+        .find(doc! {})
+        .sort(doc! { "_id": 1 })
+        .await?;
     read_all(rows, |row| {
         let read_slot = |slot: &Bson| match slot {
             Bson::Int64(slot) => u16::try_from(*slot).ok(),
@@ -274,14 +387,32 @@ pub(super) async fn list_contests(store: &Store) -> Result<Vec<LedgerContest>, E
         let slots = row.get_array("slots").map_err(|_| invalid_field("slots"))?;
         let mut slots: Vec<u16> = slots.iter().filter_map(read_slot).collect();
         slots.sort_unstable();
-        let generation = u32::try_from(read_number(row, "generation")?).map_err(|_| invalid_field("generation"))?;
-        Ok(LedgerContest { name: row.get_str("_id").map_err(|_| invalid_field("_id"))?.to_owned(), generation, slots })
+        let generation = u32::try_from(read_number(row, "generation")?)
+            .map_err(|_| invalid_field("generation"))?;
+        Ok(LedgerContest {
+            name: row
+                .get_str("_id")
+                .map_err(|_| invalid_field("_id"))?
+                .to_owned(),
+            generation,
+            slots,
+        })
     })
     .await
 }
 
-pub(super) async fn start_generation(store: &Store, contest: &str, from: u32) -> Result<bool, Error> {
+pub(super) async fn start_generation(
+    store: &Store,
+    contest: &str,
+    from: u32,
+) -> Result<bool, Error> {
     let wanted = doc! { "_id": contest, "generation": i64::from(from) };
     let change = doc! { "$set": { "generation": i64::from(from) + 1 } };
-    Ok(store.collections().contests.update_one(wanted, change).await?.matched_count == 1)
+    Ok(store
+        .collections()
+        .contests
+        .update_one(wanted, change)
+        .await?
+        .matched_count
+        == 1)
 }

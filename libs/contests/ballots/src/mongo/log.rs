@@ -8,7 +8,9 @@ use mongodb::bson::{Bson, DateTime, Document, RawBsonRef, RawDocument, doc};
 use sha2::{Digest, Sha256};
 use uuid::Uuid;
 
-use super::{MAX_COMMAND_DOCUMENTS, OPERATION_TIMEOUT, Store, fields, invalid_field, to_binary, to_date};
+use super::{
+    MAX_COMMAND_DOCUMENTS, OPERATION_TIMEOUT, Store, fields, invalid_field, to_binary, to_date,
+};
 use crate::{BallotCounts, Error, LogPage, LogQuery, LoggedBallot};
 
 /// Time that the server has to delete expired ballots through its index on `ends`, in milliseconds. It usually takes a
@@ -69,7 +71,12 @@ pub(super) fn read_counted<'a>(
             "contest": contest, "time": { "$in": times }, "batch": { "$in": batches }, "over_limit": { "$exists": false },
         };
         let shown = doc! { "_id": 0, "id": 1, "caller": 1, "time": 1, "batch": 1, "fields": 1 };
-        let mut rows = store.collections().ballots.find(wanted).projection(shown).await?;
+        let mut rows = store
+            .collections()
+            .ballots
+            .find(wanted)
+            .projection(shown)
+            .await?;
 
         let mut counted = Vec::new();
         while rows.advance().await? {
@@ -97,7 +104,8 @@ fn read_raw_row(row: &RawDocument) -> Option<LoggedBallot> {
         id: row.get_str("id").ok()?.to_owned(),
         tenant: row.get_str("caller").ok()?.to_owned(),
         voter: None,
-        time: Timestamp::from_millisecond(row.get_datetime("time").ok()?.timestamp_millis()).ok()?,
+        time: Timestamp::from_millisecond(row.get_datetime("time").ok()?.timestamp_millis())
+            .ok()?,
         batch: Uuid::from_slice(row.get_binary("batch").ok()?.bytes).ok()?,
         counted: true,
         values,
@@ -117,7 +125,11 @@ async fn list_row_ids(store: &Store, contest: &str, id: &str) -> Result<Vec<Stri
             .ballots
             .find_one(doc! { "_id": { "$gte": &from, "$lt": &end } })
             .sort(doc! { "_id": 1 });
-        let Some(row) = next.projection(doc! { "caller": 1 }).max_time(OPERATION_TIMEOUT).await? else {
+        let Some(row) = next
+            .projection(doc! { "caller": 1 })
+            .max_time(OPERATION_TIMEOUT)
+            .await?
+        else {
             return Ok(keys);
         };
         let tenant = row.get_str("caller").map_err(|_| invalid_field("caller"))?;
@@ -126,7 +138,12 @@ async fn list_row_ids(store: &Store, contest: &str, id: &str) -> Result<Vec<Stri
     }
 }
 
-fn build_filter(contest: &str, query: &LogQuery, keys: Option<Vec<String>>, after: Option<Document>) -> Document {
+fn build_filter(
+    contest: &str,
+    query: &LogQuery,
+    keys: Option<Vec<String>>,
+    after: Option<Document>,
+) -> Document {
     let mut all = vec![doc! { "contest": contest }];
     for (name, value) in &query.fields {
         let value = match value {
@@ -136,9 +153,22 @@ fn build_filter(contest: &str, query: &LogQuery, keys: Option<Vec<String>>, afte
         all.push(doc! { format!("fields.{name}"): value });
     }
     all.extend(keys.map(|keys| doc! { "_id": { "$in": keys } }));
-    all.extend(query.voter.as_ref().map(|voter| doc! { "voter": match_spellings(voter) }));
-    all.extend(query.since.map(|since| doc! { "time": { "$gte": to_date(since) } }));
-    all.extend(query.until.map(|until| doc! { "time": { "$lt": to_date(until) } }));
+    all.extend(
+        query
+            .voter
+            .as_ref()
+            .map(|voter| doc! { "voter": match_spellings(voter) }),
+    );
+    all.extend(
+        query
+            .since
+            .map(|since| doc! { "time": { "$gte": to_date(since) } }),
+    );
+    all.extend(
+        query
+            .until
+            .map(|until| doc! { "time": { "$lt": to_date(until) } }),
+    );
     all.extend(query.counted.map(|counted| match counted {
         true => doc! { "over_limit": { "$exists": false } },
         false => doc! { "over_limit": true },
@@ -171,18 +201,31 @@ fn hash_row_id(id: &str) -> [u8; 8] {
 impl LogPosition {
     /// Returns the position after which a query reads; `None` for the newest rows.
     pub(super) fn from_query(query: &LogQuery) -> Result<Option<Self>, Error> {
-        let Some(cursor) = &query.cursor else { return Ok(None) };
-        Self::from_cursor(cursor).map(Some).ok_or_else(Error::invalid_cursor)
+        let Some(cursor) = &query.cursor else {
+            return Ok(None);
+        };
+        Self::from_cursor(cursor)
+            .map(Some)
+            .ok_or_else(Error::invalid_cursor)
     }
 
     fn from_document(row: &Document) -> Result<Self, Error> {
         let text = |field| row.get_str(field).map_err(|_| invalid_field(field));
         let time = fields::read_time(row, "time")?;
-        Ok(Self { time, id: text("id")?.to_owned(), digest: hash_row_id(text("_id")?) })
+        Ok(Self {
+            time,
+            id: text("id")?.to_owned(),
+            digest: hash_row_id(text("_id")?),
+        })
     }
 
     fn to_cursor(&self) -> String {
-        let bytes = [&self.time.as_millisecond().to_be_bytes()[..], &self.digest, self.id.as_bytes()].concat();
+        let bytes = [
+            &self.time.as_millisecond().to_be_bytes()[..],
+            &self.digest,
+            self.id.as_bytes(),
+        ]
+        .concat();
         BASE64_URL_SAFE_NO_PAD.encode(bytes)
     }
 
@@ -192,12 +235,20 @@ impl LogPosition {
         let (digest, id) = rest.split_first_chunk()?;
         let id = String::from_utf8(id.to_vec()).ok()?;
         let time = Timestamp::from_millisecond(i64::from_be_bytes(*milliseconds)).ok()?;
-        Some(Self { time, id, digest: *digest })
+        Some(Self {
+            time,
+            id,
+            digest: *digest,
+        })
     }
 }
 
 /// Builds the filter for rows after a position. If its row was deleted meanwhile, continues with earlier times.
-async fn filter_after(store: &Store, contest: &str, position: &LogPosition) -> Result<Document, Error> {
+async fn filter_after(
+    store: &Store,
+    contest: &str,
+    position: &LogPosition,
+) -> Result<Document, Error> {
     let time = to_date(position.time);
     let same = doc! { "contest": contest, "time": time, "id": { "$eq": &position.id } };
     let mut found = store.collections().ballots.find(same).await?;
@@ -213,8 +264,15 @@ async fn filter_after(store: &Store, contest: &str, position: &LogPosition) -> R
 }
 
 pub(super) fn read_row(document: &Document) -> Result<LoggedBallot, Error> {
-    let text = |field| document.get_str(field).map(str::to_owned).map_err(|_| invalid_field(field));
-    let fields = document.get_document("fields").map_err(|_| invalid_field("fields"))?;
+    let text = |field| {
+        document
+            .get_str(field)
+            .map(str::to_owned)
+            .map_err(|_| invalid_field(field))
+    };
+    let fields = document
+        .get_document("fields")
+        .map_err(|_| invalid_field("fields"))?;
     let values = fields.iter().filter_map(|(name, value)| {
         let value = match value {
             Bson::String(text) => FieldValue::Text(text.clone().into()),
@@ -236,18 +294,38 @@ pub(super) fn read_row(document: &Document) -> Result<LoggedBallot, Error> {
 }
 
 pub(super) async fn count_ballots(store: &Store, contest: &str) -> Result<BallotCounts, Error> {
-    let over_limit =
-        store.collections().ballots.count_documents(doc! { "contest": contest, "over_limit": true }).await?;
-    let all = store.collections().ballots.count_documents(doc! { "contest": contest }).await?;
-    Ok(BallotCounts { counted: all.saturating_sub(over_limit), over_limit })
+    let over_limit = store
+        .collections()
+        .ballots
+        .count_documents(doc! { "contest": contest, "over_limit": true })
+        .await?;
+    let all = store
+        .collections()
+        .ballots
+        .count_documents(doc! { "contest": contest })
+        .await?;
+    Ok(BallotCounts {
+        counted: all.saturating_sub(over_limit),
+        over_limit,
+    })
 }
 
 /// Deletes ballots that the server does not delete on its own: those cast before the contest got its retention.
-pub(super) async fn delete_expired(store: &Store, contest: &str, before: Timestamp) -> Result<u64, Error> {
+pub(super) async fn delete_expired(
+    store: &Store,
+    contest: &str,
+    before: Timestamp,
+) -> Result<u64, Error> {
     let before = DateTime::from_millis(before.as_millisecond().saturating_sub(SERVER_DELETION_MS));
     let expired = doc! { "contest": contest, "time": { "$lt": before } };
     let limit = i64::try_from(MAX_COMMAND_DOCUMENTS).unwrap_or(i64::MAX);
-    let mut rows = store.collections().ballots.find(expired).projection(doc! { "_id": 1 }).limit(limit).await?;
+    let mut rows = store
+        .collections()
+        .ballots
+        .find(expired)
+        .projection(doc! { "_id": 1 })
+        .limit(limit)
+        .await?;
     let mut ids: Vec<Bson> = Vec::new();
     while let Some(row) = rows.try_next().await? {
         ids.extend(row.get("_id").cloned());
@@ -256,7 +334,10 @@ pub(super) async fn delete_expired(store: &Store, contest: &str, before: Timesta
         return Ok(0);
     }
     // With the time, because a new ballot may use the id of one that was deleted meanwhile.
-    let deleted =
-        store.collections().ballots.delete_many(doc! { "_id": { "$in": ids }, "time": { "$lt": before } }).await?;
+    let deleted = store
+        .collections()
+        .ballots
+        .delete_many(doc! { "_id": { "$in": ids }, "time": { "$lt": before } })
+        .await?;
     Ok(deleted.deleted_count)
 }

@@ -50,8 +50,11 @@ impl Store {
         memory: &DatabaseMemory,
         witness: Option<&(String, Uuid)>,
     ) -> Result<bool, Error> {
-        let Some((contest, batch)) = witness else { return Ok(true) };
-        self.check_witness(memory, contest, doc! { "_id": to_binary(*batch) }, None).await
+        let Some((contest, batch)) = witness else {
+            return Ok(true);
+        };
+        self.check_witness(memory, contest, doc! { "_id": to_binary(*batch) }, None)
+            .await
     }
 
     /// Returns true if an entry of a round matches, or the round is deleted. Otherwise, begins a new memory and creates the indexes.
@@ -62,7 +65,11 @@ impl Store {
         witness: Document,
         order: Option<Document>,
     ) -> Result<bool, Error> {
-        let mut find = self.collections().ledger.find_one(witness).projection(doc! { "_id": 1 });
+        let mut find = self
+            .collections()
+            .ledger
+            .find_one(witness)
+            .projection(doc! { "_id": 1 });
         if let Some(order) = order {
             find = find.sort(order);
         }
@@ -89,7 +96,10 @@ impl Store {
     fn forget_memory(&self, void: &DatabaseMemory, sign: &str) {
         let mut memory = self.memory.lock();
         if memory.replacements == void.replacements {
-            *memory = Arc::new(DatabaseMemory { replacements: void.replacements + 1, ..DatabaseMemory::default() });
+            *memory = Arc::new(DatabaseMemory {
+                replacements: void.replacements + 1,
+                ..DatabaseMemory::default()
+            });
             self.lacks_indexes.store(true, Ordering::Relaxed);
             tracing::error!(
                 sign,
@@ -111,13 +121,19 @@ pub(super) async fn check_for_replacement(store: &Store) -> Result<(), Error> {
     store.restore_indexes().await?;
     let memory = store.memory();
     let last_written = memory.last_written.lock().clone();
-    let is_writing = memory.written_at.lock().is_some_and(|at| at.elapsed() < WRITE_INTERVAL);
+    let is_writing = memory
+        .written_at
+        .lock()
+        .is_some_and(|at| at.elapsed() < WRITE_INTERVAL);
     if !is_writing && !store.check_batch(&memory, last_written.as_ref()).await? {
         return Ok(());
     }
 
     // A process that has written nothing has no witness.
-    let is_recent = memory.indexes_checked_at.lock().is_some_and(|at| at.elapsed() < INDEX_CHECK_INTERVAL);
+    let is_recent = memory
+        .indexes_checked_at
+        .lock()
+        .is_some_and(|at| at.elapsed() < INDEX_CHECK_INTERVAL);
     if last_written.is_some() && is_recent {
         return Ok(());
     }

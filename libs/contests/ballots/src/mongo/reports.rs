@@ -20,8 +20,14 @@ use crate::{Error, InFlightReport};
 
 fn report_collection(store: &Store) -> Collection<Document> {
     let one_node = WriteConcern::builder().w(Acknowledgment::Nodes(1)).build();
-    let options = CollectionOptions::builder().write_concern(one_node).read_concern(ReadConcern::local()).build();
-    store.collections().database.collection_with_options("hands", options)
+    let options = CollectionOptions::builder()
+        .write_concern(one_node)
+        .read_concern(ReadConcern::local())
+        .build();
+    store
+        .collections()
+        .database
+        .collection_with_options("hands", options)
 }
 
 fn process_id(process: Uuid) -> Document {
@@ -37,8 +43,15 @@ pub(super) async fn publish_report(store: &Store, report: &InFlightReport) -> Re
         "markers": encode_numbers(&report.markers),
         "subscriptions": to_i64(report.subscriptions),
     };
-    document.extend(report.stale_gates.map(|read| ("stale_gates".to_owned(), to_date(read).into())));
-    report_collection(store).replace_one(process_id(report.process), document).upsert(true).await?;
+    document.extend(
+        report
+            .stale_gates
+            .map(|read| ("stale_gates".to_owned(), to_date(read).into())),
+    );
+    report_collection(store)
+        .replace_one(process_id(report.process), document)
+        .upsert(true)
+        .await?;
     Ok(())
 }
 
@@ -46,7 +59,11 @@ pub(super) async fn list_reports(store: &Store) -> Result<Vec<InFlightReport>, E
     // A stored report without these fields was left by a process that ended before the upgrade.
     let is_complete = doc! { "busy_since": { "$exists": true }, "markers": { "$exists": true }, "subscriptions": { "$exists": true } };
     let found = report_collection(store).find(is_complete).await?;
-    found.map_err(Error::from).and_then(async |row| read_report(&row)).try_collect().await
+    found
+        .map_err(Error::from)
+        .and_then(async |row| read_report(&row))
+        .try_collect()
+        .await
 }
 
 fn read_report(row: &Document) -> Result<InFlightReport, Error> {
@@ -58,25 +75,39 @@ fn read_report(row: &Document) -> Result<InFlightReport, Error> {
         busy_since: decode_numbers(row, "busy_since")?,
         markers: decode_numbers(row, "markers")?,
         subscriptions: fields::read_number(row, "subscriptions")?,
-        stale_gates: row.contains_key("stale_gates").then(|| fields::read_time(row, "stale_gates")).transpose()?,
+        stale_gates: row
+            .contains_key("stale_gates")
+            .then(|| fields::read_time(row, "stale_gates"))
+            .transpose()?,
     })
 }
 
 fn encode_numbers(numbers: &BTreeMap<String, u64>) -> Document {
-    numbers.iter().map(|(name, number)| (name.clone(), Bson::from(to_i64(*number)))).collect()
+    numbers
+        .iter()
+        .map(|(name, number)| (name.clone(), Bson::from(to_i64(*number))))
+        .collect()
 }
 
 fn decode_numbers(row: &Document, field: &str) -> Result<BTreeMap<String, u64>, Error> {
     let numbers = row.get_document(field).map_err(|_| invalid_field(field))?;
-    numbers.keys().map(|name| Ok((name.clone(), fields::read_number(numbers, name)?))).collect()
+    numbers
+        .keys()
+        .map(|name| Ok((name.clone(), fields::read_number(numbers, name)?)))
+        .collect()
 }
 
 /// Sends a write that changes nothing.
 pub(super) async fn try_write(store: &Store) -> mongodb::error::Result<()> {
-    report_collection(store).update_one(process_id(Uuid::nil()), doc! { "$set": { "turn": 0_i64 } }).await.map(drop)
+    report_collection(store)
+        .update_one(process_id(Uuid::nil()), doc! { "$set": { "turn": 0_i64 } })
+        .await
+        .map(drop)
 }
 
 pub(super) async fn withdraw_report(store: &Store, process: Uuid) -> Result<(), Error> {
-    report_collection(store).delete_one(process_id(process)).await?;
+    report_collection(store)
+        .delete_one(process_id(process))
+        .await?;
     Ok(())
 }

@@ -20,23 +20,38 @@ const UNAUTHORIZED: i32 = 13;
 
 /// Checks the collections of a sharded cluster; other deployments pass.
 pub(super) async fn check_sharding(database: &Database) -> Result<(), ConnectError> {
-    let hello = database.run_command(doc! { "hello": 1 }).await.map_err(ConnectError::from_driver)?;
+    let hello = database
+        .run_command(doc! { "hello": 1 })
+        .await
+        .map_err(ConnectError::from_driver)?;
     if hello.get_str("msg").ok() != Some("isdbgrid") {
         return Ok(());
     }
-    let names = SHARDABLE.iter().chain(&UNSHARDABLE).map(|name| format!("{}.{name}", database.name()));
-    let config = database.client().database("config").collection::<Document>("collections");
+    let names = SHARDABLE
+        .iter()
+        .chain(&UNSHARDABLE)
+        .map(|name| format!("{}.{name}", database.name()));
+    let config = database
+        .client()
+        .database("config")
+        .collection::<Document>("collections");
     let found = async {
         let wanted = doc! { "_id": { "$in": names.collect::<Vec<_>>() } };
-        config.find(wanted).await?.try_collect::<Vec<Document>>().await
+        config
+            .find(wanted)
+            .await?
+            .try_collect::<Vec<Document>>()
+            .await
     };
-    let found = found.await.map_err(|error| match ConnectError::server_code(&error) {
-        Some(UNAUTHORIZED) => ConnectError::Sharding(format!(
-            "this user may not read which shard keys the collections have; grant it the role \
+    let found = found
+        .await
+        .map_err(|error| match ConnectError::server_code(&error) {
+            Some(UNAUTHORIZED) => ConnectError::Sharding(format!(
+                "this user may not read which shard keys the collections have; grant it the role \
              {{ role: \"read\", db: \"config\" }} ({error})"
-        )),
-        _ => ConnectError::from_driver(error),
-    })?;
+            )),
+            _ => ConnectError::from_driver(error),
+        })?;
     check_collections(database.name(), &found).map_err(ConnectError::Sharding)
 }
 
@@ -49,7 +64,10 @@ fn check_collections(database: &str, collections: &[Document]) -> Result<(), Str
             continue;
         }
         let namespace = collection.get_str("_id").unwrap_or_default();
-        let name = namespace.strip_prefix(database).and_then(|rest| rest.strip_prefix('.')).unwrap_or(namespace);
+        let name = namespace
+            .strip_prefix(database)
+            .and_then(|rest| rest.strip_prefix('.'))
+            .unwrap_or(namespace);
         let key = collection.get_document("key").cloned().unwrap_or_default();
         if UNSHARDABLE.contains(&name) {
             return Err(format!(

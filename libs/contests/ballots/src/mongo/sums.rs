@@ -29,11 +29,21 @@ struct ContestSums {
 
 impl CachedSums {
     fn get(&self, contest: &str, producer: Uuid) -> ProducerSums {
-        self.0.lock().get(contest).and_then(|sums| sums.by_producer.get(&producer)).cloned().unwrap_or_default()
+        self.0
+            .lock()
+            .get(contest)
+            .and_then(|sums| sums.by_producer.get(&producer))
+            .cloned()
+            .unwrap_or_default()
     }
 
     fn store(&self, contest: &str, producer: Uuid, sums: &ProducerSums) {
-        self.0.lock().entry(contest.to_owned()).or_default().by_producer.insert(producer, sums.clone());
+        self.0
+            .lock()
+            .entry(contest.to_owned())
+            .or_default()
+            .by_producer
+            .insert(producer, sums.clone());
     }
 
     pub(super) fn forget(&self, contest: &str) {
@@ -46,8 +56,13 @@ impl CachedSums {
 
     fn advance_witness(&self, contest: &str) {
         let mut all = self.0.lock();
-        let Some(sums) = all.get_mut(contest) else { return };
-        let summed = sums.by_producer.iter().filter(|(_, sums)| sums.totals.batches > 0);
+        let Some(sums) = all.get_mut(contest) else {
+            return;
+        };
+        let summed = sums
+            .by_producer
+            .iter()
+            .filter(|(_, sums)| sums.totals.batches > 0);
         sums.witness = summed.map(|(producer, sums)| (sums.added, *producer)).max();
     }
 }
@@ -72,7 +87,11 @@ struct ProducerSums {
 impl ProducerSums {
     /// Adds the sums of entries with higher batch numbers.
     fn add_later(&self, later: &Self) -> Self {
-        let latest = if later.highest > self.highest { later } else { self };
+        let latest = if later.highest > self.highest {
+            later
+        } else {
+            self
+        };
         let mut totals = self.totals;
         totals.merge(&later.totals);
         Self {
@@ -129,7 +148,10 @@ pub(super) async fn sum_ledger(store: &Store, contest: &str) -> Result<LedgerSum
         let sums = sum_producers(store, &memory.sums, contest).await?;
         if let Some((added, producer)) = witness {
             let entry = doc! { "contest": contest, "producer": to_binary(producer), "added": to_date(added) };
-            if !store.check_witness(&memory, contest, entry, Some(order_newest_first())).await? {
+            if !store
+                .check_witness(&memory, contest, entry, Some(order_newest_first()))
+                .await?
+            {
                 continue;
             }
         }
@@ -138,28 +160,54 @@ pub(super) async fn sum_ledger(store: &Store, contest: &str) -> Result<LedgerSum
     }
 }
 
-pub(super) async fn sum_ballots_up_to(store: &Store, contest: &str, producer: Uuid, number: u64) -> Result<u64, Error> {
-    let cached = Some(store.memory().sums.get(contest, producer)).filter(|sums| sums.highest <= number);
+pub(super) async fn sum_ballots_up_to(
+    store: &Store,
+    contest: &str,
+    producer: Uuid,
+    number: u64,
+) -> Result<u64, Error> {
+    let cached =
+        Some(store.memory().sums.get(contest, producer)).filter(|sums| sums.highest <= number);
     let cached = cached.unwrap_or_default();
-    Ok(cached.ballots + sum_range(store, contest, producer, cached.highest, Some(number)).await?.ballots)
+    Ok(cached.ballots
+        + sum_range(store, contest, producer, cached.highest, Some(number))
+            .await?
+            .ballots)
 }
 
 fn order_newest_first() -> Document {
     doc! { "contest": 1, "producer": 1, "number": -1 }
 }
 
-async fn sum_producers(store: &Store, cache: &CachedSums, contest: &str) -> Result<LedgerSums, Error> {
-    let rows = store.collections().producers.find(doc! { "contest": contest }).await?;
-    let producers: Vec<Uuid> = rows.map(|row| fields::read_uuid(&row?, "producer")).try_collect().await?;
-    let summaries = producers.into_iter().map(|producer| sum_producer(store, cache, contest, producer));
-    let found: Vec<Option<SummedProducer>> =
-        stream::iter(summaries).buffered(MAX_CONCURRENT_COMMANDS).try_collect().await?;
+async fn sum_producers(
+    store: &Store,
+    cache: &CachedSums,
+    contest: &str,
+) -> Result<LedgerSums, Error> {
+    let rows = store
+        .collections()
+        .producers
+        .find(doc! { "contest": contest })
+        .await?;
+    let producers: Vec<Uuid> = rows
+        .map(|row| fields::read_uuid(&row?, "producer"))
+        .try_collect()
+        .await?;
+    let summaries = producers
+        .into_iter()
+        .map(|producer| sum_producer(store, cache, contest, producer));
+    let found: Vec<Option<SummedProducer>> = stream::iter(summaries)
+        .buffered(MAX_CONCURRENT_COMMANDS)
+        .try_collect()
+        .await?;
     let mut snapshot = LedgerSums::default();
     for SummedProducer { summary, totals } in found.into_iter().flatten() {
         snapshot.producers.push(summary);
         snapshot.totals.merge(&totals);
     }
-    snapshot.producers.sort_unstable_by_key(|summary| summary.producer);
+    snapshot
+        .producers
+        .sort_unstable_by_key(|summary| summary.producer);
     Ok(snapshot)
 }
 
@@ -173,9 +221,23 @@ async fn sum_producer(
     if producer == SUPPLEMENT_PRODUCER {
         // Supplements have no ballots, so the index knows all that matters.
         let supplements = doc! { "contest": contest, "producer": to_binary(producer) };
-        let entries = store.collections().ledger.count_documents(supplements).await?;
-        let summary = ProducerSummary { producer, entries, ..ProducerSummary::default() };
-        return Ok(Some(SummedProducer { summary, totals: Totals { batches: entries, ..Totals::default() } }));
+        let entries = store
+            .collections()
+            .ledger
+            .count_documents(supplements)
+            .await?;
+        let summary = ProducerSummary {
+            producer,
+            entries,
+            ..ProducerSummary::default()
+        };
+        return Ok(Some(SummedProducer {
+            summary,
+            totals: Totals {
+                batches: entries,
+                ..Totals::default()
+            },
+        }));
     }
 
     let all = sum_all_entries(store, cache, contest, producer).await?;
@@ -194,7 +256,10 @@ async fn sum_producer(
         beat: all.beat,
         newest: all.newest,
     };
-    Ok(Some(SummedProducer { summary, totals: all.totals }))
+    Ok(Some(SummedProducer {
+        summary,
+        totals: all.totals,
+    }))
 }
 
 /// Sums up all entries of a producer, starting from the cached sums.

@@ -13,12 +13,20 @@ fn key_id(contest: &str, tally: &str, number: usize) -> String {
 
 /// Returns the value of the field `key`, which is unique: it contains the tally and the digest of the tally's key.
 fn unique_key(contest: &str, tally: &str, digest: KeyDigest) -> Document {
-    let bytes = Binary { subtype: BinarySubtype::Generic, bytes: digest.0.to_vec() };
+    let bytes = Binary {
+        subtype: BinarySubtype::Generic,
+        bytes: digest.0.to_vec(),
+    };
     doc! { "tally": format!("{contest}/{tally}"), "digest": bytes }
 }
 
 pub(super) async fn has_keys(store: &Store, contest: &str, tally: &str) -> Result<bool, Error> {
-    Ok(store.collections().keys.find_one(doc! { "_id": key_id(contest, tally, 0) }).await?.is_some())
+    Ok(store
+        .collections()
+        .keys
+        .find_one(doc! { "_id": key_id(contest, tally, 0) })
+        .await?
+        .is_some())
 }
 
 pub(super) fn register_keys<'a>(
@@ -38,7 +46,13 @@ pub(super) fn register_keys<'a>(
         let rows: Vec<Document> = (from..).zip(keys).map(row).collect();
         for chunk in rows.chunks(MAX_COMMAND_DOCUMENTS) {
             // Ordered: inserting stops at the first refused number and leaves no gap.
-            if let Err(error) = store.collections().keys.insert_many(chunk).ordered(true).await {
+            if let Err(error) = store
+                .collections()
+                .keys
+                .insert_many(chunk)
+                .ordered(true)
+                .await
+            {
                 find_duplicates(error)?;
                 return list_keys_from(store, contest, tally, from).await;
             }
@@ -49,15 +63,36 @@ pub(super) fn register_keys<'a>(
 }
 
 /// Returns the registered keys from the number `from` on.
-async fn list_keys_from(store: &Store, contest: &str, tally: &str, from: usize) -> Result<Vec<KeyDigest>, Error> {
+async fn list_keys_from(
+    store: &Store,
+    contest: &str,
+    tally: &str,
+    from: usize,
+) -> Result<Vec<KeyDigest>, Error> {
     // `:` sorts directly after the digits.
     let all = doc! { "$gte": key_id(contest, tally, from), "$lt": format!("{contest}/{tally}/:") };
-    let mut rows = store.collections().keys.find(doc! { "_id": all }).sort(doc! { "_id": 1 }).await?;
+    let mut rows = store
+        .collections()
+        .keys
+        .find(doc! { "_id": all })
+        .sort(doc! { "_id": 1 })
+        .await?;
     let mut keys = Vec::new();
     while let Some(row) = rows.try_next().await? {
-        let digest = row.get_document("key").ok().and_then(|key| key.get("digest"));
-        let Some(Bson::Binary(digest)) = digest else { return Err(invalid_field("key")) };
-        keys.push(KeyDigest(digest.bytes.as_slice().try_into().map_err(|_| invalid_field("key"))?));
+        let digest = row
+            .get_document("key")
+            .ok()
+            .and_then(|key| key.get("digest"));
+        let Some(Bson::Binary(digest)) = digest else {
+            return Err(invalid_field("key"));
+        };
+        keys.push(KeyDigest(
+            digest
+                .bytes
+                .as_slice()
+                .try_into()
+                .map_err(|_| invalid_field("key"))?,
+        ));
     }
     Ok(keys)
 }

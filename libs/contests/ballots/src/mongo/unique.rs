@@ -19,7 +19,11 @@ pub(super) async fn insert_new<T: Serialize + Send + Sync>(
         if commands.len() == MAX_CONCURRENT_COMMANDS {
             refused.extend(commands.next().await.transpose()?.into_iter().flatten());
         }
-        commands.push_back(insert_chunk(collection, number * MAX_COMMAND_DOCUMENTS, chunk));
+        commands.push_back(insert_chunk(
+            collection,
+            number * MAX_COMMAND_DOCUMENTS,
+            chunk,
+        ));
     }
     while let Some(duplicates) = commands.try_next().await? {
         refused.extend(duplicates);
@@ -32,15 +36,26 @@ async fn insert_chunk<T: Serialize + Send + Sync>(
     first: usize,
     rows: &[&T],
 ) -> Result<Vec<usize>, Error> {
-    let Err(error) = collection.insert_many(rows.iter().copied()).ordered(false).await else { return Ok(vec![]) };
-    let mut duplicates: Vec<usize> = find_duplicates(error)?.into_iter().map(|index| first + index).collect();
+    let Err(error) = collection
+        .insert_many(rows.iter().copied())
+        .ordered(false)
+        .await
+    else {
+        return Ok(vec![]);
+    };
+    let mut duplicates: Vec<usize> = find_duplicates(error)?
+        .into_iter()
+        .map(|index| first + index)
+        .collect();
     duplicates.sort_unstable();
     Ok(duplicates)
 }
 
 /// Returns the positions of duplicate keys, or the error if there was any other.
 pub(super) fn find_duplicates(error: mongodb::error::Error) -> Result<Vec<usize>, Error> {
-    let ErrorKind::InsertMany(failed) = error.kind.as_ref() else { return Err(error.into()) };
+    let ErrorKind::InsertMany(failed) = error.kind.as_ref() else {
+        return Err(error.into());
+    };
     let errors = failed.write_errors.as_deref().unwrap_or_default();
     // Without a majority, the write may be lost.
     if failed.write_concern_error.is_some() || errors.iter().any(|e| e.code != DUPLICATE_KEY) {

@@ -49,7 +49,12 @@ impl TestBatch {
             time: Timestamp::from_millisecond(1_790_000_000_000).expect("a time"),
             fields: definition.field_headers(),
         };
-        Self { definition: definition.clone(), header, dead: vec![], segments: vec![] }
+        Self {
+            definition: definition.clone(),
+            header,
+            dead: vec![],
+            segments: vec![],
+        }
     }
 
     /// Adds a ballot with an id chosen by the client.
@@ -66,8 +71,15 @@ impl TestBatch {
         name: &str,
         voter: Option<&str>,
     ) -> Self {
-        let values = vec![FieldValue::Text(name.to_owned().into()), FieldValue::Integer(3)];
-        let ballot = Ballot { id: id.map(Into::into), voter: voter.map(Into::into), values };
+        let values = vec![
+            FieldValue::Text(name.to_owned().into()),
+            FieldValue::Integer(3),
+        ];
+        let ballot = Ballot {
+            id: id.map(Into::into),
+            voter: voter.map(Into::into),
+            values,
+        };
         append_single_ballot(&mut self.segments, tenant, request, &ballot);
         self.header.ballots += 1;
         self.header.cumulative += 1;
@@ -98,14 +110,23 @@ impl TestBatch {
 
 pub async fn insert(log: &dyn BallotLog, batches: &[&TestBatch]) -> Vec<Vec<BallotVerdict>> {
     let bodies: Vec<Bytes> = batches.iter().map(|batch| batch.body()).collect();
-    let decoded: Vec<Batch<'_>> = bodies.iter().map(|body| Batch::decode(body).expect("a batch")).collect();
-    let incoming = batches.iter().zip(&decoded).zip(&bodies).map(|((source, batch), body)| IncomingBatch {
-        batch,
-        body: body.clone(),
-        dead: &source.dead,
-        definition: &source.definition,
-    });
+    let decoded: Vec<Batch<'_>> = bodies
+        .iter()
+        .map(|body| Batch::decode(body).expect("a batch"))
+        .collect();
+    let incoming = batches
+        .iter()
+        .zip(&decoded)
+        .zip(&bodies)
+        .map(|((source, batch), body)| IncomingBatch {
+            batch,
+            body: body.clone(),
+            dead: &source.dead,
+            definition: &source.definition,
+        });
     let incoming: Vec<IncomingBatch<'_>> = incoming.collect();
     // Retries as tally does, because a busy server may time out. Repeating is safe.
-    until("an answer", LONG, || log.log_batches(&incoming)).await.expect("an answer")
+    until("an answer", LONG, || log.log_batches(&incoming))
+        .await
+        .expect("an answer")
 }

@@ -19,15 +19,31 @@ const DAY_MS: i64 = 86_400_000;
 pub async fn ids_of_expired_ballots_can_be_used_again(log: Arc<dyn BallotLog>) {
     let contest = contest("");
     let (old, new) = (
-        TestBatch::new(&contest).ballot("a", "x", None).built_at(1_000),
+        TestBatch::new(&contest)
+            .ballot("a", "x", None)
+            .built_at(1_000),
         TestBatch::new(&contest).ballot("b", "x", None),
     );
     old.insert(&*log).await;
     new.insert(&*log).await;
-    assert_eq!(log.delete_expired("c", new.header.time).await.expect("an answer"), 1);
-    assert_eq!(log.delete_expired("c", new.header.time).await.expect("an answer"), 0);
     assert_eq!(
-        TestBatch::new(&contest).ballot("a", "x", None).ballot("b", "x", None).insert(&*log).await,
+        log.delete_expired("c", new.header.time)
+            .await
+            .expect("an answer"),
+        1
+    );
+    assert_eq!(
+        log.delete_expired("c", new.header.time)
+            .await
+            .expect("an answer"),
+        0
+    );
+    assert_eq!(
+        TestBatch::new(&contest)
+            .ballot("a", "x", None)
+            .ballot("b", "x", None)
+            .insert(&*log)
+            .await,
         [Counted, Duplicate]
     );
 }
@@ -35,40 +51,68 @@ pub async fn ids_of_expired_ballots_can_be_used_again(log: Arc<dyn BallotLog>) {
 /// Contract of every store. A MongoDB server must delete expired rows for this, which shared servers do not.
 async fn places_are_deleted_a_month_after_their_period(log: &dyn BallotLog) {
     let contest = contest("voters: {max_ballots: 1, every: 24h}\n");
-    let (expired, recent) = (Timestamp::now().as_millisecond() - 40 * DAY_MS, Timestamp::now().as_millisecond());
-    let ballot = |time| TestBatch::new(&contest).ballot(&Uuid::now_v7().to_string(), "x", Some("v")).built_at(time);
+    let (expired, recent) = (
+        Timestamp::now().as_millisecond() - 40 * DAY_MS,
+        Timestamp::now().as_millisecond(),
+    );
+    let ballot = |time| {
+        TestBatch::new(&contest)
+            .ballot(&Uuid::now_v7().to_string(), "x", Some("v"))
+            .built_at(time)
+    };
     assert_eq!(ballot(expired).insert(log).await, [Counted]);
     assert_eq!(ballot(recent).insert(log).await, [Counted]);
     let has_free_place = async || {
-        log.delete_expired_places(&contest.name).await.map_err(|e| e.to_string())?;
+        log.delete_expired_places(&contest.name)
+            .await
+            .map_err(|e| e.to_string())?;
         let verdicts = ballot(expired).insert(log).await;
-        if verdicts == [Counted] { Ok(()) } else { Err(format!("{verdicts:?}")) }
+        if verdicts == [Counted] {
+            Ok(())
+        } else {
+            Err(format!("{verdicts:?}"))
+        }
     };
-    until("the place is deleted", LONG, has_free_place).await.expect("the place is deleted");
+    until("the place is deleted", LONG, has_free_place)
+        .await
+        .expect("the place is deleted");
     assert_eq!(ballot(recent).insert(log).await, [OverLimit]);
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_embedded_log_deletes_expired_places() {
-    let log = EmbeddedBallots::open(Database::open_temporary().expect("a database")).await.expect("tables");
+    let log = EmbeddedBallots::open(Database::open_temporary().expect("a database"))
+        .await
+        .expect("tables");
     places_are_deleted_a_month_after_their_period(&log).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn many_expired_places_are_deleted_and_others_stay() {
     let database = Database::open_temporary().expect("a database");
-    let log = EmbeddedBallots::open(database.clone()).await.expect("tables");
-    let (limited, unlimited) = ("voters: {max_ballots: 2, every: 24h}\n", "voters: {max_ballots: 2}\n");
+    let log = EmbeddedBallots::open(database.clone())
+        .await
+        .expect("tables");
+    let (limited, unlimited) = (
+        "voters: {max_ballots: 2, every: 24h}\n",
+        "voters: {max_ballots: 2}\n",
+    );
     for voters in [limited, unlimited] {
         let batch = (0..4_400).fold(TestBatch::new(&contest(voters)), |batch, n| {
-            batch.ballot(&format!("{}-{n}", voters.len()), "x", Some(&format!("v{}", n % 2_200)))
+            batch.ballot(
+                &format!("{}-{n}", voters.len()),
+                "x",
+                Some(&format!("v{}", n % 2_200)),
+            )
         });
         batch.built_at(DAY_MS).insert(&log).await;
     }
     log.delete_expired_places("c").await.expect("an answer");
     let count = |table: &str| {
         let sql = format!("SELECT count(*) FROM {table}");
-        database.read(|db| db.query_row(&sql, [], |row| row.get::<_, i64>(0))).expect("a number")
+        database
+            .read(|db| db.query_row(&sql, [], |row| row.get::<_, i64>(0)))
+            .expect("a number")
     };
     assert_eq!((count("claim"), count("claim_period")), (4_400, 0));
 }
@@ -77,27 +121,55 @@ async fn many_expired_places_are_deleted_and_others_stay() {
 #[tokio::test(flavor = "multi_thread")]
 async fn places_claimed_before_an_upgrade_expire_after_their_period() {
     let database = Database::open_temporary().expect("a database");
-    let log = EmbeddedBallots::open(database.clone()).await.expect("tables");
+    let log = EmbeddedBallots::open(database.clone())
+        .await
+        .expect("tables");
     let now = Timestamp::now().as_millisecond();
     let contest = contest("voters: {max_ballots: 1, every: 24h}\n");
-    TestBatch::new(&contest).ballot("a", "x", Some("v")).built_at(now).insert(&log).await;
-    database.write(|tx| tx.execute_batch("DROP TABLE claim_period")).await.expect("dropped");
-    EmbeddedBallots::open(database.clone()).await.expect("tables");
-    let expires = database.read(|db| db.query_row("SELECT expires FROM claim_period", [], |row| row.get::<_, i64>(0)));
+    TestBatch::new(&contest)
+        .ballot("a", "x", Some("v"))
+        .built_at(now)
+        .insert(&log)
+        .await;
+    database
+        .write(|tx| tx.execute_batch("DROP TABLE claim_period"))
+        .await
+        .expect("dropped");
+    EmbeddedBallots::open(database.clone())
+        .await
+        .expect("tables");
+    let expires = database.read(|db| {
+        db.query_row("SELECT expires FROM claim_period", [], |row| {
+            row.get::<_, i64>(0)
+        })
+    });
     let expires = expires.expect("a period");
     let month_after_end = (now / DAY_MS + 31) * DAY_MS;
-    assert!((month_after_end..month_after_end + 2 * DAY_MS).contains(&expires), "{expires}, {month_after_end}");
+    assert!(
+        (month_after_end..month_after_end + 2 * DAY_MS).contains(&expires),
+        "{expires}, {month_after_end}"
+    );
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn expired_batches_with_only_duplicates_are_deleted() {
-    let log = EmbeddedBallots::open(Database::open_temporary().expect("a database")).await.expect("tables");
+    let log = EmbeddedBallots::open(Database::open_temporary().expect("a database"))
+        .await
+        .expect("tables");
     let contest = contest("");
     for _ in 0..20 {
-        TestBatch::new(&contest).ballot("a", "x", None).built_at(1_000).insert(&log).await;
+        TestBatch::new(&contest)
+            .ballot("a", "x", None)
+            .built_at(1_000)
+            .insert(&log)
+            .await;
     }
     let mut deleted = 0;
-    while let count @ 1.. = log.delete_expired("c", Timestamp::now()).await.expect("an answer") {
+    while let count @ 1.. = log
+        .delete_expired("c", Timestamp::now())
+        .await
+        .expect("an answer")
+    {
         deleted += count;
     }
     assert_eq!(deleted, 20);
@@ -107,20 +179,38 @@ async fn expired_batches_with_only_duplicates_are_deleted() {
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "servers"]
 async fn the_server_deletes_expired_ballots_and_places() {
-    let Some(server) = Mongo::start().await else { return };
+    let Some(server) = Mongo::start().await else {
+        return;
+    };
     let url = server.url("expired");
-    let log = MongoBallots::connect(&url).await.expect("the server answers");
-    let kept = TestBatch::new(&contest("")).ballot("b", "x", None).built_at(1_000);
-    let expired = TestBatch::new(&contest("retention: 1d\n")).ballot("a", "x", None).built_at(1_000);
-    assert_eq!(insert(&log, &[&kept, &expired]).await, [[Counted], [Counted]]);
-    let raw = Client::with_uri_str(&url).await.expect("the server answers");
+    let log = MongoBallots::connect(&url)
+        .await
+        .expect("the server answers");
+    let kept = TestBatch::new(&contest(""))
+        .ballot("b", "x", None)
+        .built_at(1_000);
+    let expired = TestBatch::new(&contest("retention: 1d\n"))
+        .ballot("a", "x", None)
+        .built_at(1_000);
+    assert_eq!(
+        insert(&log, &[&kept, &expired]).await,
+        [[Counted], [Counted]]
+    );
+    let raw = Client::with_uri_str(&url)
+        .await
+        .expect("the server answers");
     let often = doc! { "setParameter": 1, "ttlMonitorEnabled": true, "ttlMonitorSleepSecs": 1 };
-    raw.database("admin").run_command(often).await.expect("an answer");
+    raw.database("admin")
+        .run_command(often)
+        .await
+        .expect("an answer");
     let only_one_is_left = async || match log.count_ballots("c").await {
         Ok(rows) if rows.counted == 1 => Ok(()),
         other => Err(format!("{other:?}")),
     };
-    until("the ballot is deleted", LONG, only_one_is_left).await.expect("the ballot is deleted");
+    until("the ballot is deleted", LONG, only_one_is_left)
+        .await
+        .expect("the ballot is deleted");
     assert_eq!(kept.insert(&log).await, [Counted]);
     places_are_deleted_a_month_after_their_period(&log).await;
 }

@@ -28,13 +28,20 @@ async fn log_batches(
     let mut entries = Vec::new();
     while !over.load(Ordering::Relaxed) {
         let number = entries.len();
-        let (voter, ids) = (format!("voter-{number}"), [format!("{number}-a"), format!("{number}-b")]);
-        let batch = ids.iter().fold(TestBatch::new(contest), |batch, id| batch.ballot(id, "x", Some(&voter)));
+        let (voter, ids) = (
+            format!("voter-{number}"),
+            [format!("{number}-a"), format!("{number}-b")],
+        );
+        let batch = ids.iter().fold(TestBatch::new(contest), |batch, id| {
+            batch.ballot(id, "x", Some(&voter))
+        });
         let batch = batch.ballot("first", "x", Some("first"));
         let verdicts = batch.insert(log).await;
         assert_eq!(verdicts, [Counted, OverLimit, Duplicate], "batch {number}");
         let entry = [batch.entry(&verdicts)];
-        let stored = until("an answer", LONG, || log.write_entries(&entry)).await.expect("an answer");
+        let stored = until("an answer", LONG, || log.write_entries(&entry))
+            .await
+            .expect("an answer");
         assert_eq!(stored[0].entry, entry[0]);
         entries.extend(entry);
         logged.fetch_add(1, Ordering::Relaxed);
@@ -45,15 +52,29 @@ async fn log_batches(
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "servers"]
 async fn ballots_count_once_while_primaries_are_killed_and_paused() {
-    let Some(servers) = MongoReplicaSet::start(3).await else { return };
-    let log = MongoBallots::connect(&servers.url("failover")).await.expect("the servers answer");
+    let Some(servers) = MongoReplicaSet::start(3).await else {
+        return;
+    };
+    let log = MongoBallots::connect(&servers.url("failover"))
+        .await
+        .expect("the servers answer");
     let contest = contest("voters: {max_ballots: 1}\n");
-    assert_eq!(TestBatch::new(&contest).ballot("first", "x", Some("first")).insert(&log).await, [Counted]);
+    assert_eq!(
+        TestBatch::new(&contest)
+            .ballot("first", "x", Some("first"))
+            .insert(&log)
+            .await,
+        [Counted]
+    );
     let (logged, over) = (AtomicU64::new(0), AtomicBool::new(false));
     let await_batch = async || {
         let before = logged.load(Ordering::Relaxed);
         let batch = until("another batch", LONG, async || {
-            if logged.load(Ordering::Relaxed) > before { Ok(()) } else { Err("none was logged") }
+            if logged.load(Ordering::Relaxed) > before {
+                Ok(())
+            } else {
+                Err("none was logged")
+            }
         });
         batch.await.expect("the new primary accepts ballots");
     };
@@ -70,8 +91,15 @@ async fn ballots_count_once_while_primaries_are_killed_and_paused() {
     };
     let (entries, ()) = tokio::join!(log_batches(&log, &contest, &logged, &over), faults);
     let rows = log.count_ballots("c").await.expect("an answer");
-    assert_eq!((rows.counted, rows.over_limit), (entries.len() as u64 + 1, entries.len() as u64));
-    let stored: Vec<_> =
-        log.stream_entries("c", None).map_ok(|stored| stored.entry).try_collect().await.expect("an answer");
+    assert_eq!(
+        (rows.counted, rows.over_limit),
+        (entries.len() as u64 + 1, entries.len() as u64)
+    );
+    let stored: Vec<_> = log
+        .stream_entries("c", None)
+        .map_ok(|stored| stored.entry)
+        .try_collect()
+        .await
+        .expect("an answer");
     assert_eq!(stored, entries);
 }

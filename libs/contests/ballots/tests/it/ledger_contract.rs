@@ -16,7 +16,9 @@ use crate::batches::{TestBatch, contest};
 type Store = Arc<dyn BallotLog>;
 
 fn entry(number: u64) -> LedgerEntry {
-    let mut batch = TestBatch::new(&contest("")).ballot("a", "x", None).ballot("b", "y", None);
+    let mut batch = TestBatch::new(&contest(""))
+        .ballot("a", "x", None)
+        .ballot("b", "y", None);
     batch.header.number = number;
     batch.header.cumulative = 2 * number;
     batch.entry(&[Counted, Duplicate])
@@ -32,10 +34,24 @@ fn in_one_minute() -> Timestamp {
 
 pub async fn the_first_entry_of_a_batch_is_final(log: Store) {
     let first = entry(1);
-    let stored = log.write_entries(&[first.clone(), entry(2)]).await.expect("an answer");
-    assert!(stored.iter().all(|stored| stored.is_new && stored.durable_generation == 0));
-    let later = LedgerEntry { counted: 9, increments: vec![], ..first.clone() };
-    let stored = log.write_entries(&[entry(3), later]).await.expect("an answer");
+    let stored = log
+        .write_entries(&[first.clone(), entry(2)])
+        .await
+        .expect("an answer");
+    assert!(
+        stored
+            .iter()
+            .all(|stored| stored.is_new && stored.durable_generation == 0)
+    );
+    let later = LedgerEntry {
+        counted: 9,
+        increments: vec![],
+        ..first.clone()
+    };
+    let stored = log
+        .write_entries(&[entry(3), later])
+        .await
+        .expect("an answer");
     assert_eq!((stored[0].is_new, stored[1].is_new), (true, false));
     assert_eq!(stored[1].entry, first);
 }
@@ -45,32 +61,74 @@ pub async fn entries_are_sorted_by_batch(log: Store) {
     let mut reversed = entries.clone();
     reversed.reverse();
     write_entries(&log, &reversed).await;
-    let page: Vec<StoredEntry> = log.stream_entries("c", None).take(3).try_collect().await.expect("an answer");
-    let rest: Vec<StoredEntry> =
-        log.stream_entries("c", Some(page[2].entry.batch)).try_collect().await.expect("an answer");
-    let all: Vec<LedgerEntry> = page.into_iter().chain(rest).map(|stored| stored.entry).collect();
+    let page: Vec<StoredEntry> = log
+        .stream_entries("c", None)
+        .take(3)
+        .try_collect()
+        .await
+        .expect("an answer");
+    let rest: Vec<StoredEntry> = log
+        .stream_entries("c", Some(page[2].entry.batch))
+        .try_collect()
+        .await
+        .expect("an answer");
+    let all: Vec<LedgerEntry> = page
+        .into_iter()
+        .chain(rest)
+        .map(|stored| stored.entry)
+        .collect();
     assert_eq!(all, entries);
     assert!(log.stream_entries("other", None).next().await.is_none());
-    let one = log.find_entry("c", entries[1].batch).await.expect("an answer");
+    let one = log
+        .find_entry("c", entries[1].batch)
+        .await
+        .expect("an answer");
     assert_eq!(one.map(|stored| stored.entry).as_ref(), Some(&entries[1]));
-    assert!(log.find_entry("other", entries[1].batch).await.expect("an answer").is_none());
+    assert!(
+        log.find_entry("other", entries[1].batch)
+            .await
+            .expect("an answer")
+            .is_none()
+    );
 }
 
 pub async fn a_deletion_that_runs_out_of_time_is_continued(log: Store) {
-    TestBatch::new(&contest("")).ballot("a", "x", None).insert(&*log).await;
+    TestBatch::new(&contest(""))
+        .ballot("a", "x", None)
+        .insert(&*log)
+        .await;
     write_entries(&log, &[entry(1)]).await;
 
-    assert!(!log.delete_round("c", Duration::ZERO).await.expect("an answer"));
-    assert_eq!(log.list_contests().await.expect("an answer").len(), 1, "the rest can be found");
+    assert!(
+        !log.delete_round("c", Duration::ZERO)
+            .await
+            .expect("an answer")
+    );
+    assert_eq!(
+        log.list_contests().await.expect("an answer").len(),
+        1,
+        "the rest can be found"
+    );
 
-    assert!(log.delete_round("c", Duration::MAX).await.expect("an answer"));
+    assert!(
+        log.delete_round("c", Duration::MAX)
+            .await
+            .expect("an answer")
+    );
     assert!(log.list_contests().await.expect("an answer").is_empty());
     assert!(log.stream_entries("c", None).next().await.is_none());
 }
 
-async fn list_entries_by_durable_generation(log: &Store, generation: u32, before: Timestamp) -> Vec<LedgerEntry> {
-    let mut found: Vec<LedgerEntry> =
-        log.stream_entries_by_durable_generation("c", generation, before).try_collect().await.expect("an answer");
+async fn list_entries_by_durable_generation(
+    log: &Store,
+    generation: u32,
+    before: Timestamp,
+) -> Vec<LedgerEntry> {
+    let mut found: Vec<LedgerEntry> = log
+        .stream_entries_by_durable_generation("c", generation, before)
+        .try_collect()
+        .await
+        .expect("an answer");
     found.sort_by_key(|entry| entry.batch);
     found
 }
@@ -79,23 +137,44 @@ async fn list_entries_by_durable_generation(log: &Store, generation: u32, before
 pub async fn many_entries_are_read_completely(log: Store) {
     let entries: Vec<LedgerEntry> = (1..=603).map(entry).collect();
     write_entries(&log, &entries).await;
-    let all: Vec<StoredEntry> = log.stream_entries("c", None).try_collect().await.expect("an answer");
+    let all: Vec<StoredEntry> = log
+        .stream_entries("c", None)
+        .try_collect()
+        .await
+        .expect("an answer");
     assert!(all.iter().map(|stored| &stored.entry).eq(&entries));
-    assert_eq!(list_entries_by_durable_generation(&log, 0, in_one_minute()).await, entries);
+    assert_eq!(
+        list_entries_by_durable_generation(&log, 0, in_one_minute()).await,
+        entries
+    );
 }
 
 pub async fn durable_generations_only_increase(log: Store) {
     let entries: Vec<LedgerEntry> = (1..=4).map(entry).collect();
     let ids: Vec<Uuid> = entries.iter().map(|entry| entry.batch).collect();
     write_entries(&log, &entries).await;
-    log.mark_durable("c", 2, &ids[..2]).await.expect("an answer");
-    log.mark_durable("c", 1, &ids[..3]).await.expect("an answer");
+    log.mark_durable("c", 2, &ids[..2])
+        .await
+        .expect("an answer");
+    log.mark_durable("c", 1, &ids[..3])
+        .await
+        .expect("an answer");
     for (generation, expected) in [(0, &entries[3..]), (1, &entries[2..3]), (2, &entries[..2])] {
-        assert_eq!(list_entries_by_durable_generation(&log, generation, in_one_minute()).await, expected);
+        assert_eq!(
+            list_entries_by_durable_generation(&log, generation, in_one_minute()).await,
+            expected
+        );
     }
     let long_ago = Timestamp::now() - SignedDuration::from_secs(60);
-    assert!(list_entries_by_durable_generation(&log, 0, long_ago).await.is_empty());
-    assert_eq!(log.write_entries(&entries[..1]).await.expect("an answer")[0].durable_generation, 2);
+    assert!(
+        list_entries_by_durable_generation(&log, 0, long_ago)
+            .await
+            .is_empty()
+    );
+    assert_eq!(
+        log.write_entries(&entries[..1]).await.expect("an answer")[0].durable_generation,
+        2
+    );
 }
 
 pub async fn contests_and_slots_are_listed(log: Store) {
@@ -104,8 +183,17 @@ pub async fn contests_and_slots_are_listed(log: Store) {
     two.slot = 9;
     write_entries(&log, &[one.clone(), two]).await;
     let known = log.list_contests().await.expect("an answer");
-    assert_eq!((known[0].name.as_str(), known[0].generation, known[0].slots.as_slice()), ("c", 1, &[3, 9][..]));
-    log.mark_durable("c", 1, &[one.batch]).await.expect("an answer");
+    assert_eq!(
+        (
+            known[0].name.as_str(),
+            known[0].generation,
+            known[0].slots.as_slice()
+        ),
+        ("c", 1, &[3, 9][..])
+    );
+    log.mark_durable("c", 1, &[one.batch])
+        .await
+        .expect("an answer");
     let slots = log.count_durable_entries("c", 1).await.expect("an answer");
     assert_eq!(slots.into_iter().collect::<Vec<_>>(), [(3, 1), (9, 0)]);
 }
@@ -115,37 +203,96 @@ pub async fn a_generation_advances_once(log: Store) {
     assert!(!log.start_generation("c", 2).await.expect("an answer"));
     assert!(log.start_generation("c", 1).await.expect("an answer"));
     assert!(!log.start_generation("c", 1).await.expect("an answer"));
-    assert_eq!(log.list_contests().await.expect("an answer")[0].generation, 2);
+    assert_eq!(
+        log.list_contests().await.expect("an answer")[0].generation,
+        2
+    );
 }
 
 pub async fn ledger_sums_match_the_entries(log: Store) {
-    assert_eq!(log.sum_ledger("c").await.expect("an answer").totals.batches, 0);
-    let five = |batch: TestBatch| (0..5).fold(batch, |batch, n| batch.ballot(&n.to_string(), "x", None));
+    assert_eq!(
+        log.sum_ledger("c").await.expect("an answer").totals.batches,
+        0
+    );
+    let five =
+        |batch: TestBatch| (0..5).fold(batch, |batch, n| batch.ballot(&n.to_string(), "x", None));
     let mut one = five(TestBatch::new(&contest("")));
     one.header.confirmed = 0;
     let mut two = TestBatch::new(&contest(""));
-    (two.header.number, two.header.cumulative, two.header.confirmed) = (2, 5, 1);
+    (
+        two.header.number,
+        two.header.cumulative,
+        two.header.confirmed,
+    ) = (2, 5, 1);
     let one = one.entry(&[Counted, Duplicate, Conflicting, OverLimit, Dead]);
     write_entries(&log, &[one.clone(), two.entry(&[])]).await;
     let sums = log.sum_ledger("c").await.expect("an answer");
     let totals = sums.totals;
-    assert_eq!((totals.batches, totals.counted, totals.duplicate, totals.conflicting), (2, 1, 2, 1));
-    assert_eq!((totals.over_limit, totals.dead, totals.received()), (1, 1, 4));
-    let [producer] = sums.producers.as_slice() else { panic!("{sums:?}") };
-    assert_eq!((producer.entries, producer.highest, producer.confirmed, producer.entries_confirmed), (2, 2, 1, 1));
-    assert_eq!((producer.cumulative, producer.ballots, producer.beat, producer.last), (5, 5, true, false));
+    assert_eq!(
+        (
+            totals.batches,
+            totals.counted,
+            totals.duplicate,
+            totals.conflicting
+        ),
+        (2, 1, 2, 1)
+    );
+    assert_eq!(
+        (totals.over_limit, totals.dead, totals.received()),
+        (1, 1, 4)
+    );
+    let [producer] = sums.producers.as_slice() else {
+        panic!("{sums:?}")
+    };
+    assert_eq!(
+        (
+            producer.entries,
+            producer.highest,
+            producer.confirmed,
+            producer.entries_confirmed
+        ),
+        (2, 2, 1, 1)
+    );
+    assert_eq!(
+        (
+            producer.cumulative,
+            producer.ballots,
+            producer.beat,
+            producer.last
+        ),
+        (5, 5, true, false)
+    );
     assert_eq!(producer.newest, one.time);
 }
 
 pub async fn ledger_sums_show_gaps(log: Store) {
     let mut last = entry(4);
     (last.last, last.confirmed) = (true, 3);
-    let other = LedgerEntry { producer: Uuid::from_u128(8), ..entry(1) };
+    let other = LedgerEntry {
+        producer: Uuid::from_u128(8),
+        ..entry(1)
+    };
     write_entries(&log, &[last, entry(1), other, entry(3)]).await;
     let sums = log.sum_ledger("c").await.expect("an answer");
     let producer = &sums.producers[0];
-    assert_eq!((producer.entries, producer.highest, producer.confirmed, producer.entries_confirmed), (3, 4, 3, 2));
-    assert_eq!((producer.last, producer.beat, producer.cumulative, producer.ballots), (true, false, 8, 6));
+    assert_eq!(
+        (
+            producer.entries,
+            producer.highest,
+            producer.confirmed,
+            producer.entries_confirmed
+        ),
+        (3, 4, 3, 2)
+    );
+    assert_eq!(
+        (
+            producer.last,
+            producer.beat,
+            producer.cumulative,
+            producer.ballots
+        ),
+        (true, false, 8, 6)
+    );
     assert_eq!(sums.producers.len(), 2);
 }
 
@@ -153,11 +300,24 @@ pub async fn ledger_sums_show_gaps(log: Store) {
 pub async fn ledger_sums_include_later_entries(log: Store) {
     let figures = async || {
         let sums = log.sum_ledger("c").await.expect("an answer");
-        let of =
-            |p: &contests::audit::ProducerSummary| (p.entries, p.highest, p.entries_confirmed, p.cumulative, p.last);
-        (sums.totals.counted, sums.producers.iter().map(of).collect::<Vec<_>>())
+        let of = |p: &contests::audit::ProducerSummary| {
+            (
+                p.entries,
+                p.highest,
+                p.entries_confirmed,
+                p.cumulative,
+                p.last,
+            )
+        };
+        (
+            sums.totals.counted,
+            sums.producers.iter().map(of).collect::<Vec<_>>(),
+        )
     };
-    let confirming = |number: u64, confirmed: u64| LedgerEntry { confirmed, ..entry(number) };
+    let confirming = |number: u64, confirmed: u64| LedgerEntry {
+        confirmed,
+        ..entry(number)
+    };
     write_entries(&log, &[entry(1), entry(2)]).await;
     assert_eq!(figures().await, (2, vec![(2, 2, 0, 4, false)]));
     write_entries(&log, &[confirming(5, 4)]).await;
@@ -166,10 +326,26 @@ pub async fn ledger_sums_include_later_entries(log: Store) {
     assert_eq!(figures().await, (4, vec![(4, 5, 3, 10, false)]));
     write_entries(&log, &[confirming(4, 2)]).await;
     assert_eq!(figures().await, (5, vec![(5, 5, 4, 10, false)]));
-    let last = LedgerEntry { last: true, ..confirming(6, 5) };
-    write_entries(&log, &[LedgerEntry { producer: Uuid::from_u128(u128::MAX - 1), ..entry(1) }, last]).await;
+    let last = LedgerEntry {
+        last: true,
+        ..confirming(6, 5)
+    };
+    write_entries(
+        &log,
+        &[
+            LedgerEntry {
+                producer: Uuid::from_u128(u128::MAX - 1),
+                ..entry(1)
+            },
+            last,
+        ],
+    )
+    .await;
     for _ in 0..2 {
-        assert_eq!(figures().await, (7, vec![(6, 6, 5, 12, true), (1, 1, 0, 2, false)]));
+        assert_eq!(
+            figures().await,
+            (7, vec![(6, 6, 5, 12, true), (1, 1, 0, 2, false)])
+        );
     }
 }
 
@@ -177,7 +353,10 @@ pub async fn ledger_sums_include_later_entries(log: Store) {
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "servers"]
 async fn process_reports_are_kept_until_they_are_withdrawn() {
-    let Some(store) = crate::store::Store::open(crate::store::Kind::Mongo, "process-reports").await else { return };
+    let Some(store) = crate::store::Store::open(crate::store::Kind::Mongo, "process-reports").await
+    else {
+        return;
+    };
     let log = &store.log;
     let busy_since = |last| [("c".to_owned(), last)].into_iter().collect();
     let one = InFlightReport {
@@ -188,15 +367,27 @@ async fn process_reports_are_kept_until_they_are_withdrawn() {
         ..InFlightReport::default()
     };
     log.publish_report(&one).await.expect("an answer");
-    assert_eq!(log.list_reports().await.expect("an answer"), std::slice::from_ref(&one));
-    let two = InFlightReport { process: Uuid::from_u128(2), ..one.clone() };
-    let one = InFlightReport { times_caught_up: 5, ..one };
+    assert_eq!(
+        log.list_reports().await.expect("an answer"),
+        std::slice::from_ref(&one)
+    );
+    let two = InFlightReport {
+        process: Uuid::from_u128(2),
+        ..one.clone()
+    };
+    let one = InFlightReport {
+        times_caught_up: 5,
+        ..one
+    };
     log.publish_report(&one).await.expect("an answer");
     log.publish_report(&two).await.expect("an answer");
     let mut all = log.list_reports().await.expect("an answer");
     all.sort_by_key(|report| report.process);
     assert_eq!(all, [one.clone(), two.clone()]);
     log.withdraw_report(one.process).await.expect("an answer");
-    assert_eq!(log.list_reports().await.expect("an answer"), std::slice::from_ref(&two));
+    assert_eq!(
+        log.list_reports().await.expect("an answer"),
+        std::slice::from_ref(&two)
+    );
     assert!(!two.was_busy("c", 8) && two.was_busy("c", 7) && !two.was_busy("d", 0));
 }

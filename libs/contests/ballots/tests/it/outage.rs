@@ -26,9 +26,14 @@ async fn an_embedded_log_survives_a_restart() {
     let batch = TestBatch::new(&contest("")).ballot("a", "x", None);
     for restarted in [false, true] {
         let database = Database::open(folder.path()).expect("the database opens");
-        let log = EmbeddedBallots::open(database).await.expect("the tables are created");
+        let log = EmbeddedBallots::open(database)
+            .await
+            .expect("the tables are created");
         assert_eq!(batch.insert(&log).await, [Counted]);
-        let stored = log.write_entries(&[batch.entry(&[Counted])]).await.expect("an answer");
+        let stored = log
+            .write_entries(&[batch.entry(&[Counted])])
+            .await
+            .expect("an answer");
         assert_eq!(stored[0].is_new, !restarted);
     }
 }
@@ -36,11 +41,19 @@ async fn an_embedded_log_survives_a_restart() {
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "servers"]
 async fn only_one_process_sweeps_at_a_time() {
-    let Some(server) = Mongo::shared().await else { return };
-    let open = async || MongoBallots::connect(&server.url("turns")).await.expect("the server answers");
+    let Some(server) = Mongo::shared().await else {
+        return;
+    };
+    let open = async || {
+        MongoBallots::connect(&server.url("turns"))
+            .await
+            .expect("the server answers")
+    };
     let (one, two) = (open().await, open().await);
     let batch = TestBatch::new(&contest("")).ballot("a", "x", None);
-    one.write_entries(&[batch.entry(&[Counted])]).await.expect("an answer");
+    one.write_entries(&[batch.entry(&[Counted])])
+        .await
+        .expect("an answer");
     let every = Duration::from_secs(600);
     assert!(one.claim_sweep("c", every).await.expect("an answer"));
     assert!(!two.claim_sweep("c", every).await.expect("an answer"));
@@ -51,37 +64,77 @@ async fn only_one_process_sweeps_at_a_time() {
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "servers"]
 async fn confirmed_ballots_survive_a_pause_and_a_kill_of_the_server() {
-    let Some(server) = Mongo::start().await else { return };
-    let log = MongoBallots::connect(&server.url("outage")).await.expect("the server answers");
+    let Some(server) = Mongo::start().await else {
+        return;
+    };
+    let log = MongoBallots::connect(&server.url("outage"))
+        .await
+        .expect("the server answers");
     let contest = contest("voters: {max_ballots: 1}\n");
-    let first = TestBatch::new(&contest).ballot("a", "x", Some("v")).ballot("b", "x", Some("w"));
+    let first = TestBatch::new(&contest)
+        .ballot("a", "x", Some("v"))
+        .ballot("b", "x", Some("w"));
     let verdicts = first.insert(&log).await;
-    log.write_entries(&[first.entry(&verdicts)]).await.expect("an answer");
+    log.write_entries(&[first.entry(&verdicts)])
+        .await
+        .expect("an answer");
     server.pause();
     assert!(log.check_ready().await.is_err());
     server.resume();
-    until("it answers again", LONG, || log.check_ready()).await.expect("it answers again");
+    until("it answers again", LONG, || log.check_ready())
+        .await
+        .expect("it answers again");
     server.kill();
     assert!(log.list_contests().await.is_err());
     server.restart().await;
-    until("it answers again", LONG, || log.check_ready()).await.expect("it answers again");
+    until("it answers again", LONG, || log.check_ready())
+        .await
+        .expect("it answers again");
     assert_eq!(first.insert(&log).await, verdicts);
-    assert!(!log.write_entries(&[first.entry(&verdicts)]).await.expect("an answer")[0].is_new);
+    assert!(
+        !log.write_entries(&[first.entry(&verdicts)])
+            .await
+            .expect("an answer")[0]
+            .is_new
+    );
 }
 
 /// A claimed place outlives the ballot's row by up to a month, and the id can be used again in that time.
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "servers"]
 async fn a_reused_id_claims_a_new_place_for_its_voter() {
-    let Some(server) = Mongo::shared().await else { return };
+    let Some(server) = Mongo::shared().await else {
+        return;
+    };
     let url = server.url("retention");
-    let log = MongoBallots::connect(&url).await.expect("the server answers");
+    let log = MongoBallots::connect(&url)
+        .await
+        .expect("the server answers");
     let contest = contest("voters: {max_ballots: 1}\nretention: 1d\n");
-    assert_eq!(TestBatch::new(&contest).ballot("a", "x", Some("v")).insert(&log).await, [Counted]);
-    let raw = Client::with_uri_str(&url).await.expect("the server answers");
-    let rows = raw.default_database().expect("the URL names one").collection::<Document>("ballots");
-    assert_eq!(rows.delete_many(doc! {}).await.expect("an answer").deleted_count, 1);
-    let again = TestBatch::new(&contest).ballot("a", "x", Some("w")).ballot("b", "x", Some("v"));
+    assert_eq!(
+        TestBatch::new(&contest)
+            .ballot("a", "x", Some("v"))
+            .insert(&log)
+            .await,
+        [Counted]
+    );
+    let raw = Client::with_uri_str(&url)
+        .await
+        .expect("the server answers");
+    let rows = raw
+        .default_database()
+        .expect("the URL names one")
+        .collection::<Document>("ballots");
+    assert_eq!(
+        rows.delete_many(doc! {})
+            .await
+            .expect("an answer")
+            .deleted_count,
+        1
+    );
+    let again = TestBatch::new(&contest)
+        .ballot("a", "x", Some("w"))
+        .ballot("b", "x", Some("v"));
     let verdicts = testkit::await_within("logging the batch", LONG, again.insert(&log)).await;
     assert_eq!(verdicts, [Counted, OverLimit]);
     assert_eq!(again.insert(&log).await, verdicts);
@@ -90,24 +143,44 @@ async fn a_reused_id_claims_a_new_place_for_its_voter() {
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "servers"]
 async fn a_wrong_password_is_reported_with_the_servers_own_error() {
-    let Some(server) = Mongo::shared().await else { return };
+    let Some(server) = Mongo::shared().await else {
+        return;
+    };
     let name = Uuid::now_v7().simple().to_string();
-    let raw = Client::with_uri_str(server.url(&name)).await.expect("the server answers");
+    let raw = Client::with_uri_str(server.url(&name))
+        .await
+        .expect("the server answers");
     let user = doc! { "createUser": "marea", "pwd": "right", "roles": ["readWrite"] };
-    raw.database(&name).run_command(user).await.expect("an answer");
+    raw.database(&name)
+        .run_command(user)
+        .await
+        .expect("an answer");
     let connect = async |password: &str| {
-        let url = server.url(&name).replace("//", &format!("//marea:{password}@"));
+        let url = server
+            .url(&name)
+            .replace("//", &format!("//marea:{password}@"));
         MongoBallots::connect(&url).await
     };
     connect("right").await.expect("the password is accepted");
     let refused = connect("wrong").await.expect_err("a wrong password");
-    assert!(matches!(&refused, ConnectError::Refused(reason) if reason.contains("Authentication failed")), "{refused}");
+    assert!(
+        matches!(&refused, ConnectError::Refused(reason) if reason.contains("Authentication failed")),
+        "{refused}"
+    );
 }
 
 #[tokio::test]
 async fn an_unreachable_server_and_an_invalid_url_are_different_errors() {
     let url = format!("mongodb://127.0.0.1:{}/x", testkit::free_port());
-    assert!(matches!(MongoBallots::connect(&url).await, Err(ConnectError::Unreachable(_))));
-    let error = MongoBallots::connect("mongo://user:s3cret@nowhere").await.expect_err("an error");
-    assert!(matches!(error, ConnectError::Url) && !error.to_string().contains("s3cret"), "{error}");
+    assert!(matches!(
+        MongoBallots::connect(&url).await,
+        Err(ConnectError::Unreachable(_))
+    ));
+    let error = MongoBallots::connect("mongo://user:s3cret@nowhere")
+        .await
+        .expect_err("an error");
+    assert!(
+        matches!(error, ConnectError::Url) && !error.to_string().contains("s3cret"),
+        "{error}"
+    );
 }

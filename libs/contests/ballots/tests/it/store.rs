@@ -24,7 +24,11 @@ impl Store {
         let log: Arc<dyn BallotLog> = match kind {
             Kind::Embedded => {
                 let database = Database::open(folder.path()).expect("the database opens");
-                Arc::new(EmbeddedBallots::open(database).await.expect("the tables are created"))
+                Arc::new(
+                    EmbeddedBallots::open(database)
+                        .await
+                        .expect("the tables are created"),
+                )
             }
             Kind::Mongo => {
                 let server = Mongo::shared().await?;
@@ -34,9 +38,16 @@ impl Store {
                     &name[..name.len().min(40)],
                     uuid::Uuid::now_v7().simple().to_string().split_off(20)
                 );
-                Arc::new(MongoBallots::connect(&server.url(&name)).await.expect("the server answers"))
+                Arc::new(
+                    MongoBallots::connect(&server.url(&name))
+                        .await
+                        .expect("the server answers"),
+                )
             }
         };
-        Some(Self { log, _folder: folder })
+        Some(Self {
+            log,
+            _folder: folder,
+        })
     }
 }

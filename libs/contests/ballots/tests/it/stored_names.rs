@@ -19,11 +19,21 @@ const DATABASE: &str = "stored-names";
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "servers"]
 async fn names_in_mongodb_keep_working() {
-    let Some(server) = Mongo::shared().await else { return };
+    let Some(server) = Mongo::shared().await else {
+        return;
+    };
     let url = server.url(DATABASE);
-    let database = Client::with_uri_str(&url).await.expect("a client").database(DATABASE);
+    let database = Client::with_uri_str(&url)
+        .await
+        .expect("a client")
+        .database(DATABASE);
     database.drop().await.expect("an answer");
-    write_every_field(&MongoBallots::connect(&url).await.expect("the server answers")).await;
+    write_every_field(
+        &MongoBallots::connect(&url)
+            .await
+            .expect("the server answers"),
+    )
+    .await;
     let mut names = BTreeSet::new();
     for collection in database.list_collection_names().await.expect("an answer") {
         collect_indexes(&database.collection(&collection), &mut names).await;
@@ -37,10 +47,16 @@ async fn names_in_mongodb_keep_working() {
 async fn write_every_field(log: &MongoBallots) {
     let contest = contest("voters: {max_ballots: 1, every: 24h}\nretention: 365d\n");
     let batch = TestBatch::new(&contest).built_at(Timestamp::now().as_millisecond());
-    let batch = batch.ballot("1", "Luna", Some("ana")).ballot("2", "Luna", Some("ana"));
+    let batch = batch
+        .ballot("1", "Luna", Some("ana"))
+        .ballot("2", "Luna", Some("ana"));
     let verdicts = batch.insert(log).await;
-    log.write_entries(&[batch.entry(&verdicts)]).await.expect("an answer");
-    log.register_keys("c", "names", 0, &[KeyDigest::of("Luna")]).await.expect("an answer");
+    log.write_entries(&[batch.entry(&verdicts)])
+        .await
+        .expect("an answer");
+    log.register_keys("c", "names", 0, &[KeyDigest::of("Luna")])
+        .await
+        .expect("an answer");
     let numbers = BTreeMap::from([("c".to_owned(), 1)]);
     let report = InFlightReport {
         process: Uuid::from_u128(1),
@@ -56,10 +72,21 @@ async fn collect_indexes(collection: &Collection<Document>, names: &mut BTreeSet
     let indexes = collection.list_indexes().await.expect("an answer");
     for index in indexes.try_collect::<Vec<_>>().await.expect("indexes") {
         let options = index.options.unwrap_or_default();
-        let unique = if options.unique == Some(true) { " unique" } else { "" };
-        let expiring = if options.expire_after.is_some() { " expiring" } else { "" };
+        let unique = if options.unique == Some(true) {
+            " unique"
+        } else {
+            ""
+        };
+        let expiring = if options.expire_after.is_some() {
+            " expiring"
+        } else {
+            ""
+        };
         let name = options.name.unwrap_or_default();
-        names.insert(format!("index {} {name}{unique}{expiring}", collection.name()));
+        names.insert(format!(
+            "index {} {name}{unique}{expiring}",
+            collection.name()
+        ));
     }
 }
 
@@ -87,5 +114,8 @@ fn collect_fields(path: &str, document: &Document, names: &mut BTreeSet<String>)
 /// Replaces the numbers of periods and places by `<n>`.
 fn mask_numbers(id: &str) -> String {
     let is_number = |part: &str| !part.is_empty() && part.bytes().all(|byte| byte.is_ascii_digit());
-    id.split('/').map(|part| if is_number(part) { "<n>" } else { part }).collect::<Vec<_>>().join("/")
+    id.split('/')
+        .map(|part| if is_number(part) { "<n>" } else { part })
+        .collect::<Vec<_>>()
+        .join("/")
 }

@@ -33,7 +33,10 @@ pub struct CastAnswer<I = Ids> {
     pub rejections: u64,
 }
 
-#[expect(clippy::trivially_copy_pass_by_ref, reason = "serde passes a reference")]
+#[expect(
+    clippy::trivially_copy_pass_by_ref,
+    reason = "serde passes a reference"
+)]
 pub(crate) fn is_zero(n: &u64) -> bool {
     *n == 0
 }
@@ -70,17 +73,27 @@ pub struct Rejected {
 impl Rejected {
     /// Returns a ballot's faults with its position.
     pub fn from_faults(position: u32, faults: Vec<BallotFault>) -> impl Iterator<Item = Self> {
-        faults.into_iter().map(move |BallotFault { field, code, message }| Self {
-            position,
-            field,
-            code: code.to_owned(),
-            message,
-        })
+        faults.into_iter().map(
+            move |BallotFault {
+                      field,
+                      code,
+                      message,
+                  }| Self {
+                position,
+                field,
+                code: code.to_owned(),
+                message,
+            },
+        )
     }
 
     /// Returns the problem without the ballot's position.
     pub fn fault(&self) -> String {
-        let field = if self.field.is_empty() { String::new() } else { format!("{}: ", self.field) };
+        let field = if self.field.is_empty() {
+            String::new()
+        } else {
+            format!("{}: ", self.field)
+        };
         format!("{field}{} [{}]", self.message, self.code)
     }
 }

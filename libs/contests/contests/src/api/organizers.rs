@@ -99,7 +99,9 @@ pub struct SharedAddress {
 impl SharedAddress {
     /// Returns the warning for an organizer during the day after a move.
     pub fn describe_move(&self, now: Timestamp) -> Option<String> {
-        let is_recent = self.moved_at.is_some_and(|at| now.duration_since(at).as_hours() < 24);
+        let is_recent = self
+            .moved_at
+            .is_some_and(|at| now.duration_since(at).as_hours() < 24);
         let earlier = self.earlier_url.as_ref().filter(|_| is_recent)?;
         Some(format!(
             "The address for phones has changed from {earlier} to {}. Screens show the new one. QR codes that were \

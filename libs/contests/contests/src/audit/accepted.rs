@@ -24,16 +24,39 @@ pub struct AcceptedCount {
 impl AcceptedCount {
     /// Returns what the ledger proves about a producer.
     pub fn from_summary(summary: &ProducerSummary) -> Self {
-        let ProducerSummary { producer, ballots, newest: time, .. } = *summary;
-        let (confirmed, ballots_up_to_confirmed) = if summary.has_gaps() { (0, 0) } else { (summary.highest, ballots) };
-        Self { producer, ballots, confirmed, ballots_up_to_confirmed, time }
+        let ProducerSummary {
+            producer,
+            ballots,
+            newest: time,
+            ..
+        } = *summary;
+        let (confirmed, ballots_up_to_confirmed) = if summary.has_gaps() {
+            (0, 0)
+        } else {
+            (summary.highest, ballots)
+        };
+        Self {
+            producer,
+            ballots,
+            confirmed,
+            ballots_up_to_confirmed,
+            time,
+        }
     }
 
     /// Returns what two counts of the same producer prove together.
     #[must_use]
     pub fn merge(self, other: Self) -> Self {
-        let further = if other.confirmed > self.confirmed { other } else { self };
-        Self { ballots: self.ballots.max(other.ballots), time: self.time.max(other.time), ..further }
+        let further = if other.confirmed > self.confirmed {
+            other
+        } else {
+            self
+        };
+        Self {
+            ballots: self.ballots.max(other.ballots),
+            time: self.time.max(other.time),
+            ..further
+        }
     }
 }
 
@@ -51,6 +74,9 @@ impl ComparedCount {
     /// Returns how many accepted ballots the ledger lacks at least, given the producer's ballots in all of its entries.
     /// Their sum alone would not do, because later batches make up for missing ones.
     pub(super) fn count_missing(&self, in_ledger: u64) -> u64 {
-        self.count.ballots_up_to_confirmed.saturating_sub(self.found).max(self.count.ballots.saturating_sub(in_ledger))
+        self.count
+            .ballots_up_to_confirmed
+            .saturating_sub(self.found)
+            .max(self.count.ballots.saturating_sub(in_ledger))
     }
 }

@@ -41,9 +41,17 @@ impl Signal {
     /// Returns the message subject that encodes the signal.
     pub fn to_subject(&self) -> String {
         match self {
-            Self::Marker { sender, queue, number } => format!("signals/marker/{sender}/{queue}/{number}"),
-            Self::StaleGates { sender, read_at } => format!("signals/stale-gates/{sender}/{read_at}"),
-            Self::UnstoredCount { sender, contest } => format!("signals/unstored-count/{sender}/{contest}"),
+            Self::Marker {
+                sender,
+                queue,
+                number,
+            } => format!("signals/marker/{sender}/{queue}/{number}"),
+            Self::StaleGates { sender, read_at } => {
+                format!("signals/stale-gates/{sender}/{read_at}")
+            }
+            Self::UnstoredCount { sender, contest } => {
+                format!("signals/unstored-count/{sender}/{contest}")
+            }
         }
     }
 
@@ -56,12 +64,16 @@ impl Signal {
                 queue: queue.to_owned(),
                 number: number.parse().ok()?,
             }),
-            ["signals", "stale-gates", sender, read_at] => {
-                Some(Self::StaleGates { sender: sender.parse().ok()?, read_at: read_at.parse().ok()? })
-            }
+            ["signals", "stale-gates", sender, read_at] => Some(Self::StaleGates {
+                sender: sender.parse().ok()?,
+                read_at: read_at.parse().ok()?,
+            }),
             ["signals", "unstored-count", sender, contest] => {
                 parse_log_name(contest)?;
-                Some(Self::UnstoredCount { sender: sender.parse().ok()?, contest: contest.to_owned() })
+                Some(Self::UnstoredCount {
+                    sender: sender.parse().ok()?,
+                    contest: contest.to_owned(),
+                })
             }
             _ => None,
         }
@@ -76,9 +88,16 @@ mod tests {
         let sender = Uuid::from_u128(1);
         let read_at = Timestamp::from_millisecond(1_700_000_000_123).expect("a time");
         [
-            Signal::Marker { sender, queue: "votes-3".to_owned(), number: 7 },
+            Signal::Marker {
+                sender,
+                queue: "votes-3".to_owned(),
+                number: 7,
+            },
             Signal::StaleGates { sender, read_at },
-            Signal::UnstoredCount { sender, contest: "songs~2".to_owned() },
+            Signal::UnstoredCount {
+                sender,
+                contest: "songs~2".to_owned(),
+            },
         ]
     }
 
@@ -87,7 +106,12 @@ mod tests {
         for signal in signals() {
             assert_eq!(Signal::from_subject(&signal.to_subject()), Some(signal));
         }
-        for other in ["contests/bands", "signals/marker/x/votes-3/7", "signals/", ""] {
+        for other in [
+            "contests/bands",
+            "signals/marker/x/votes-3/7",
+            "signals/",
+            "",
+        ] {
             assert_eq!(Signal::from_subject(other), None, "{other}");
         }
     }

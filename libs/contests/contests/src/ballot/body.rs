@@ -38,7 +38,9 @@ pub enum BodyError {
     #[error(transparent)]
     Json(#[from] JsonError),
     /// The array has too many ballots.
-    #[error("expected at most {max} ballots in one array; send more as NDJSON or in several requests")]
+    #[error(
+        "expected at most {max} ballots in one array; send more as NDJSON or in several requests"
+    )]
     TooMany {
         /// Highest number allowed.
         max: usize,
@@ -51,10 +53,19 @@ impl Definition {
     ///
     /// # Errors
     /// If `json` is not one JSON value, or the ballot does not fit the contest.
-    pub fn parse_ballot<'a>(&self, json: &'a [u8], voter: Option<&'a str>) -> Result<Ballot<'a>, BallotError> {
+    pub fn parse_ballot<'a>(
+        &self,
+        json: &'a [u8],
+        voter: Option<&'a str>,
+    ) -> Result<Ballot<'a>, BallotError> {
         let not_json = |error: serde_json::Error| BallotError::Json(JsonError::new(&error));
         let mut deserializer = serde_json::Deserializer::from_slice(json);
-        let ballot = BallotReader { definition: self, voter }.deserialize(&mut deserializer).map_err(not_json)?;
+        let ballot = BallotReader {
+            definition: self,
+            voter,
+        }
+        .deserialize(&mut deserializer)
+        .map_err(not_json)?;
         deserializer.end().map_err(not_json)?;
         ballot.map_err(BallotError::Invalid)
     }
@@ -79,7 +90,14 @@ impl Definition {
             };
         }
         let mut deserializer = serde_json::Deserializer::from_slice(json);
-        let mut array = ArrayReader { element: BallotReader { definition: self, voter }, max, has_too_many: false };
+        let mut array = ArrayReader {
+            element: BallotReader {
+                definition: self,
+                voter,
+            },
+            max,
+            has_too_many: false,
+        };
         let parsed = (&mut deserializer).deserialize_seq(&mut array);
         match parsed.and_then(|ballots| deserializer.end().map(|()| ballots)) {
             Ok(ballots) => Ok(ballots),
@@ -105,7 +123,11 @@ impl Definition {
         for &json in elements {
             ballots.push(self.parse_ballot(json, voter).map_err(|error| match error {
                 BallotError::Invalid(faults) => faults,
-                BallotError::Json(JsonError { line, column, message }) => {
+                BallotError::Json(JsonError {
+                    line,
+                    column,
+                    message,
+                }) => {
                     let message = format!("{message} (line {line}, column {column} of the ballot)");
                     vec![BallotFault::new("", "invalid_json", message)]
                 }
@@ -157,8 +179,16 @@ fn split_array(json: &[u8], max: usize) -> Option<Vec<&[u8]>> {
 impl JsonError {
     fn new(error: &serde_json::Error) -> Self {
         let text = error.to_string();
-        let message = text.split(" at line ").next().unwrap_or_default().to_owned();
-        Self { line: error.line(), column: error.column(), message }
+        let message = text
+            .split(" at line ")
+            .next()
+            .unwrap_or_default()
+            .to_owned();
+        Self {
+            line: error.line(),
+            column: error.column(),
+            message,
+        }
     }
 }
 

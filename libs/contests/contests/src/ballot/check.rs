@@ -10,9 +10,18 @@ impl Definition {
     /// Returns the index in `lanes` for a ballot whose values passed the checks.
     pub fn lane_index(&self, values: &[FieldValue<'_>]) -> usize {
         self.route_by.iter().fold(0, |lane, field| {
-            let options = self.fields.get(*field).map_or(&[][..], |f| f.field_type.values());
-            let Some(FieldValue::Text(text)) = values.get(*field) else { return lane };
-            lane * options.len() + options.iter().position(|option| option == text).unwrap_or_default()
+            let options = self
+                .fields
+                .get(*field)
+                .map_or(&[][..], |f| f.field_type.values());
+            let Some(FieldValue::Text(text)) = values.get(*field) else {
+                return lane;
+            };
+            lane * options.len()
+                + options
+                    .iter()
+                    .position(|option| option == text)
+                    .unwrap_or_default()
         })
     }
 }
@@ -21,11 +30,15 @@ pub(crate) fn find_value_fault(field: &BallotField, value: &FieldValue<'_>) -> O
     match value {
         FieldValue::Missing if field.optional => None,
         FieldValue::Missing => Some(missing_fault(&field.name)),
-        FieldValue::Text(text) if text.trim() != text => {
-            Some(BallotFault::new(&field.name, "not_trimmed", "expected a text without surrounding spaces"))
-        }
+        FieldValue::Text(text) if text.trim() != text => Some(BallotFault::new(
+            &field.name,
+            "not_trimmed",
+            "expected a text without surrounding spaces",
+        )),
         FieldValue::Text(text) if field.max_choices.is_some() => match join_choices(field, text) {
-            Ok(joined) => (joined != *text).then(|| not_a_value(field, "each choice once, in the order")),
+            Ok(joined) => {
+                (joined != *text).then(|| not_a_value(field, "each choice once, in the order"))
+            }
             Err(fault) => Some(fault),
         },
         FieldValue::Text(text) => check_text(field, text).err(),
@@ -47,14 +60,20 @@ pub(super) fn check_text(field: &BallotField, text: &str) -> Result<(), BallotFa
         return Ok(());
     }
     let mut fault = not_a_value(field, "one");
-    if text.split([CHOICE_SEPARATOR, ',']).all(|part| values.iter().any(|value| value == part.trim())) {
+    if text
+        .split([CHOICE_SEPARATOR, ','])
+        .all(|part| values.iter().any(|value| value == part.trim()))
+    {
         fault.message += "; for several choices in one ballot, the field needs `max_choices`";
     }
     Err(fault)
 }
 
 pub(super) fn not_a_value(field: &BallotField, how_many: &str) -> BallotFault {
-    let message = format!("expected {how_many} of {}", join_values(field.field_type.values()));
+    let message = format!(
+        "expected {how_many} of {}",
+        join_values(field.field_type.values())
+    );
     BallotFault::new(&field.name, "not_a_value", message)
 }
 
@@ -66,7 +85,11 @@ pub(super) fn wrong_type(field: &BallotField, found: &str) -> BallotFault {
         (FieldType::Integer { .. }, 0) => "a whole number",
         (FieldType::Integer { .. }, _) => "a number",
     };
-    BallotFault::new(&field.name, "wrong_type", format!("expected {expected}, found {found}"))
+    BallotFault::new(
+        &field.name,
+        "wrong_type",
+        format!("expected {expected}, found {found}"),
+    )
 }
 
 /// Returns the choices in a text in the order of the field, each once. Forms separate them by semicolons or commas.
@@ -75,21 +98,34 @@ pub(super) fn join_choices(field: &BallotField, text: &str) -> Result<String, Ba
     let limit = field.max_choices.unwrap_or(1);
     check_characters(&field.name, text, 2 * MAX_TEXT_LENGTH)?;
     let mut chosen = Vec::new();
-    for part in text.split(CHOICE_SEPARATOR).map(str::trim).filter(|part| !part.is_empty()) {
+    for part in text
+        .split(CHOICE_SEPARATOR)
+        .map(str::trim)
+        .filter(|part| !part.is_empty())
+    {
         let items = || split_at_commas(part);
         // An exact list wins over a single choice in another spelling.
-        let is_exact_list = field.find_choice(part).is_none() && items().all(|item| field.find_choice(item).is_some());
+        let is_exact_list = field.find_choice(part).is_none()
+            && items().all(|item| field.find_choice(item).is_some());
         match field.guess_choice(part).filter(|_| !is_exact_list) {
             Some(choice) => chosen.push(Some(choice)),
             None => chosen.extend(items().map(|item| field.guess_choice(item))),
         }
     }
-    let listed: Vec<&str> = values.iter().map(String::as_str).filter(|value| chosen.contains(&Some(value))).collect();
+    let listed: Vec<&str> = values
+        .iter()
+        .map(String::as_str)
+        .filter(|value| chosen.contains(&Some(value)))
+        .collect();
     if chosen.contains(&None) || listed.is_empty() {
         return Err(not_a_value(field, "some"));
     }
     if listed.len() > limit {
-        return Err(BallotFault::new(&field.name, "too_many_choices", format!("expected at most {limit} choices")));
+        return Err(BallotFault::new(
+            &field.name,
+            "too_many_choices",
+            format!("expected at most {limit} choices"),
+        ));
     }
     Ok(listed.join(&CHOICE_SEPARATOR.to_string()))
 }
@@ -110,20 +146,40 @@ pub fn split_at_commas(list: &str) -> impl Iterator<Item = &str> {
 
 /// Lists the first ten values, so that the message stays short.
 fn join_values(values: &[String]) -> String {
-    let shown = values.iter().take(10).map(String::as_str).collect::<Vec<_>>().join(", ");
-    if values.len() > 10 { format!("{shown}, … ({} values)", values.len()) } else { shown }
+    let shown = values
+        .iter()
+        .take(10)
+        .map(String::as_str)
+        .collect::<Vec<_>>()
+        .join(", ");
+    if values.len() > 10 {
+        format!("{shown}, … ({} values)", values.len())
+    } else {
+        shown
+    }
 }
 
 /// Checks that a trimmed text is not too long and has no control character.
 pub(super) fn check_characters(field: &str, text: &str, max: usize) -> Result<(), BallotFault> {
     // Most texts are short enough in bytes, which saves counting characters.
     if text.len() > max && text.chars().count() > max {
-        return Err(BallotFault::new(field, "too_long", format!("expected at most {max} characters")));
+        return Err(BallotFault::new(
+            field,
+            "too_long",
+            format!("expected at most {max} characters"),
+        ));
     }
-    let has_control =
-        if text.is_ascii() { text.bytes().any(|b| b.is_ascii_control()) } else { text.chars().any(char::is_control) };
+    let has_control = if text.is_ascii() {
+        text.bytes().any(|b| b.is_ascii_control())
+    } else {
+        text.chars().any(char::is_control)
+    };
     if has_control {
-        return Err(BallotFault::new(field, "control_character", "expected no control characters"));
+        return Err(BallotFault::new(
+            field,
+            "control_character",
+            "expected no control characters",
+        ));
     }
     Ok(())
 }
@@ -147,9 +203,11 @@ pub(super) fn check_integer(field: &BallotField, number: i64) -> Result<(), Ball
             );
             Err(BallotFault::new(&field.name, "out_of_range", message))
         }
-        FieldType::Integer { min, max } => {
-            Err(BallotFault::new(&field.name, "out_of_range", format!("expected a whole number from {min} to {max}")))
-        }
+        FieldType::Integer { min, max } => Err(BallotFault::new(
+            &field.name,
+            "out_of_range",
+            format!("expected a whole number from {min} to {max}"),
+        )),
         FieldType::Text { .. } => Err(wrong_type(field, "a number")),
     }
 }

@@ -24,18 +24,24 @@ pub(super) fn read_text<'a>(field: &BallotField, text: Cow<'a, str>) -> ValueRes
     let text = trim_text(text);
     match field.field_type {
         _ if text.is_empty() => Ok(FieldValue::Missing),
-        FieldType::Text { max_length, .. } => fit_text(field, text, max_length).map(FieldValue::Text),
+        FieldType::Text { max_length, .. } => {
+            fit_text(field, text, max_length).map(FieldValue::Text)
+        }
         FieldType::Integer { .. } => match field.parse_units(&text) {
             None if field.optional && decimal::is_missing_mark(&text) => Ok(FieldValue::Missing),
             None if field.is_duration => {
                 let decimals = field.decimals;
-                let message = format!("expected a time such as 24:43, 1:07:45 or 58.31; `decimals` is {decimals}");
+                let message = format!(
+                    "expected a time such as 24:43, 1:07:45 or 58.31; `decimals` is {decimals}"
+                );
                 Err(BallotFault::new(&field.name, "wrong_type", message))
             }
-            None if field.decimals == 0 && decimal::has_thousands_separators(&text) => {
-                Err(wrong_type(field, "a number that may have thousands separators"))
-            }
-            None if field.decimals == 0 && decimal::parse(&text, decimal::MAX_DECIMALS).is_some() => {
+            None if field.decimals == 0 && decimal::has_thousands_separators(&text) => Err(
+                wrong_type(field, "a number that may have thousands separators"),
+            ),
+            None if field.decimals == 0
+                && decimal::parse(&text, decimal::MAX_DECIMALS).is_some() =>
+            {
                 Err(wrong_type(field, "a number with a fraction"))
             }
             None if field.decimals == 0 => Err(wrong_type(field, "another text")),
@@ -47,9 +53,14 @@ pub(super) fn read_text<'a>(field: &BallotField, text: Cow<'a, str>) -> ValueRes
 /// Reads a whole number for any field.
 pub(super) fn read_integer(field: &BallotField, number: i64) -> ValueResult<'static> {
     match field.field_type {
-        FieldType::Integer { .. } => read_units(field, number.checked_mul(decimal::scale(field.decimals))),
+        FieldType::Integer { .. } => {
+            read_units(field, number.checked_mul(decimal::scale(field.decimals)))
+        }
         FieldType::Text { .. } => read_text(field, number.to_string().into()).or_else(|fault| {
-            i32::try_from(number).ok().and_then(|number| find_listed_number(field, number.into())).ok_or(fault)
+            i32::try_from(number)
+                .ok()
+                .and_then(|number| find_listed_number(field, number.into()))
+                .ok_or(fault)
         }),
     }
 }
@@ -70,18 +81,25 @@ pub(super) fn read_float(field: &BallotField, number: f64) -> ValueResult<'stati
         FieldType::Text { values, .. } if !values.is_empty() => {
             find_listed_number(field, number).ok_or_else(|| not_a_value(field, "one"))
         }
-        _ => Err(wrong_type(field, "a number with a fraction, or beyond 2^53")),
+        _ => Err(wrong_type(
+            field,
+            "a number with a fraction, or beyond 2^53",
+        )),
     }
 }
 
 /// Reads `true` or `false` for a field that lists it.
 pub(super) fn read_flag(field: &BallotField, flag: bool) -> ValueResult<'static> {
     let listed = field.guess_choice(if flag { "true" } else { "false" });
-    listed.map(|value| FieldValue::Text(value.to_owned().into())).ok_or_else(|| wrong_type(field, "true or false"))
+    listed
+        .map(|value| FieldValue::Text(value.to_owned().into()))
+        .ok_or_else(|| wrong_type(field, "true or false"))
 }
 
 fn find_listed_number(field: &BallotField, number: f64) -> Option<FieldValue<'static>> {
-    field.find_numeric_choice(number).map(|value| FieldValue::Text(value.to_owned().into()))
+    field
+        .find_numeric_choice(number)
+        .map(|value| FieldValue::Text(value.to_owned().into()))
 }
 
 /// Checks a number in the units of the field. `None` is a number that has no such form.
@@ -93,11 +111,19 @@ fn read_units(field: &BallotField, units: Option<i64>) -> ValueResult<'static> {
 
 /// Takes a trimmed, non-empty text, and returns it in a spelling that fits the field: as sent, as the field lists it,
 /// on one line, or normalized if only that is short enough.
-fn fit_text<'a>(field: &BallotField, text: Cow<'a, str>, max_length: usize) -> Result<Cow<'a, str>, BallotFault> {
+fn fit_text<'a>(
+    field: &BallotField,
+    text: Cow<'a, str>,
+    max_length: usize,
+) -> Result<Cow<'a, str>, BallotFault> {
     if field.max_choices.is_some() {
-        return join_choices(field, &text).or_else(|_| join_choices(field, &join_lines(text))).map(Cow::Owned);
+        return join_choices(field, &text)
+            .or_else(|_| join_choices(field, &join_lines(text)))
+            .map(Cow::Owned);
     }
-    let Err(fault) = check_text(field, &text) else { return Ok(text) };
+    let Err(fault) = check_text(field, &text) else {
+        return Ok(text);
+    };
     if text.len() > MAX_TEXT_BYTES {
         return Err(fault);
     }
@@ -105,7 +131,11 @@ fn fit_text<'a>(field: &BallotField, text: Cow<'a, str>, max_length: usize) -> R
     if let Some(listed) = field.guess_choice(&line) {
         return Ok(listed.to_owned().into());
     }
-    let fitting = if line.chars().count() > max_length { normalized(&line).into_owned() } else { line.into_owned() };
+    let fitting = if line.chars().count() > max_length {
+        normalized(&line).into_owned()
+    } else {
+        line.into_owned()
+    };
     check_text(field, &fitting).map(|()| Cow::Owned(fitting))
 }
 

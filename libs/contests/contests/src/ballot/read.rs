@@ -81,7 +81,11 @@ impl<'de: 'v, 'v> Visitor<'de> for BallotReader<'_, 'v> {
 }
 
 fn not_an_object<'v>(found: &str) -> Result<Ballot<'v>, Vec<BallotFault>> {
-    Err(vec![BallotFault::new("", "not_an_object", format!("expected a JSON object, found {found}"))])
+    Err(vec![BallotFault::new(
+        "",
+        "not_an_object",
+        format!("expected a JSON object, found {found}"),
+    )])
 }
 
 /// Ballot while it is parsed.
@@ -98,17 +102,36 @@ struct BallotDraft<'d, 'v> {
 impl<'d, 'v> BallotDraft<'d, 'v> {
     fn new(definition: &'d Definition) -> Self {
         let values = vec![FieldValue::Missing; definition.fields.len()];
-        Self { definition, ballot: Ballot { id: None, voter: None, values }, present: 0, invalid: 0, faults: vec![] }
+        Self {
+            definition,
+            ballot: Ballot {
+                id: None,
+                voter: None,
+                values,
+            },
+            present: 0,
+            invalid: 0,
+            faults: vec![],
+        }
     }
 
-    fn read_entry<'de: 'v, A: MapAccess<'de>>(&mut self, key: BallotKey, map: &mut A) -> Result<(), A::Error> {
+    fn read_entry<'de: 'v, A: MapAccess<'de>>(
+        &mut self,
+        key: BallotKey,
+        map: &mut A,
+    ) -> Result<(), A::Error> {
         match key {
             BallotKey::Field(i) => self.read_field(i, map),
             BallotKey::Id => self.read_id(map),
             BallotKey::Voter => self.read_voter(map),
             BallotKey::Unknown(name) => {
                 map.next_value::<IgnoredAny>()?;
-                let known = self.definition.fields.iter().map(|field| field.name.as_str()).chain(["id", "voter"]);
+                let known = self
+                    .definition
+                    .fields
+                    .iter()
+                    .map(|field| field.name.as_str())
+                    .chain(["id", "voter"]);
                 let suggestion = document::format_suggestion(&name, known);
                 let message = format!("`{name}` is not a field of this contest{suggestion}");
                 self.add_fault(BallotFault::new(&name, "unknown_field", message));
@@ -117,8 +140,14 @@ impl<'d, 'v> BallotDraft<'d, 'v> {
         }
     }
 
-    fn read_field<'de: 'v, A: MapAccess<'de>>(&mut self, i: usize, map: &mut A) -> Result<(), A::Error> {
-        let Some(field) = self.definition.fields.get(i) else { return Ok(()) };
+    fn read_field<'de: 'v, A: MapAccess<'de>>(
+        &mut self,
+        i: usize,
+        map: &mut A,
+    ) -> Result<(), A::Error> {
+        let Some(field) = self.definition.fields.get(i) else {
+            return Ok(());
+        };
         let scalar = map.next_value_seed(ScalarReader)?;
         self.mark_present(1 << i, &field.name);
         match check_scalar(field, scalar) {
@@ -173,7 +202,11 @@ impl<'d, 'v> BallotDraft<'d, 'v> {
 
     fn mark_present(&mut self, bit: u32, name: &str) {
         if self.present & bit != 0 {
-            self.add_fault(BallotFault::new(name, "duplicate_field", "expected the field once"));
+            self.add_fault(BallotFault::new(
+                name,
+                "duplicate_field",
+                "expected the field once",
+            ));
         }
         self.present |= bit;
     }
@@ -187,8 +220,8 @@ impl<'d, 'v> BallotDraft<'d, 'v> {
     fn finish(mut self, voter: Option<&'v str>) -> Result<Ballot<'v>, Vec<BallotFault>> {
         let definition = self.definition;
         for (i, field) in definition.fields.iter().enumerate() {
-            let is_missing =
-                matches!(self.ballot.values.get(i), Some(FieldValue::Missing)) && self.invalid & (1 << i) == 0;
+            let is_missing = matches!(self.ballot.values.get(i), Some(FieldValue::Missing))
+                && self.invalid & (1 << i) == 0;
             if is_missing && !field.optional && !field.draw {
                 self.add_fault(check::missing_fault(&field.name));
             }
@@ -199,20 +232,29 @@ impl<'d, 'v> BallotDraft<'d, 'v> {
         if definition.voters.required && self.ballot.voter.is_none() {
             self.add_fault(check::missing_fault("voter"));
         }
-        if self.faults.is_empty() { Ok(self.ballot) } else { Err(self.faults) }
+        if self.faults.is_empty() {
+            Ok(self.ballot)
+        } else {
+            Err(self.faults)
+        }
     }
 }
 
 const ID_BIT: u32 = 1 << 30;
 const VOTER_BIT: u32 = 1 << 31;
 
-fn check_scalar<'v>(field: &BallotField, found: ScalarValue<'v>) -> Result<FieldValue<'v>, BallotFault> {
+fn check_scalar<'v>(
+    field: &BallotField,
+    found: ScalarValue<'v>,
+) -> Result<FieldValue<'v>, BallotFault> {
     match found {
         ScalarValue::Null => Ok(FieldValue::Missing),
         ScalarValue::Integer(number) => input::read_integer(field, number),
         ScalarValue::Float(number) => input::read_float(field, number),
         ScalarValue::Flag(flag) => input::read_flag(field, flag),
-        ScalarValue::Texts(joined) if field.max_choices.is_some() => input::read_text(field, joined.into()),
+        ScalarValue::Texts(joined) if field.max_choices.is_some() => {
+            input::read_text(field, joined.into())
+        }
         ScalarValue::Text(text) => input::read_text(field, text),
         other => Err(check::wrong_type(field, other.describe_type())),
     }
@@ -250,6 +292,7 @@ impl Visitor<'_> for KeyReader<'_> {
             (None, _) => None,
         };
         let found = find(name).or_else(|| find(self.0.guess_name(name)?));
-        Ok(found.unwrap_or_else(|| BallotKey::Unknown(name.chars().take(MAX_REPEATED_NAME).collect())))
+        Ok(found
+            .unwrap_or_else(|| BallotKey::Unknown(name.chars().take(MAX_REPEATED_NAME).collect())))
     }
 }

@@ -24,7 +24,11 @@ pub(super) enum ScalarValue<'v> {
 impl ScalarValue<'_> {
     /// Returns the value of `id` or `voter`, for which a whole number is its digits.
     pub(super) fn into_name(self) -> Self {
-        if let Self::Integer(number) = self { Self::Text(number.to_string().into()) } else { self }
+        if let Self::Integer(number) = self {
+            Self::Text(number.to_string().into())
+        } else {
+            self
+        }
     }
 
     /// Names the type for error messages.
@@ -47,7 +51,10 @@ pub(super) struct ScalarReader;
 impl<'de> DeserializeSeed<'de> for ScalarReader {
     type Value = ScalarValue<'de>;
 
-    fn deserialize<D: Deserializer<'de>>(self, deserializer: D) -> Result<ScalarValue<'de>, D::Error> {
+    fn deserialize<D: Deserializer<'de>>(
+        self,
+        deserializer: D,
+    ) -> Result<ScalarValue<'de>, D::Error> {
         deserializer.deserialize_any(self)
     }
 }
@@ -72,7 +79,10 @@ impl<'de> Visitor<'de> for ScalarReader {
     }
 
     fn visit_u64<E>(self, number: u64) -> Result<ScalarValue<'de>, E> {
-        Ok(i64::try_from(number).map_or_else(|_| ScalarValue::Text(number.to_string().into()), ScalarValue::Integer))
+        Ok(i64::try_from(number).map_or_else(
+            |_| ScalarValue::Text(number.to_string().into()),
+            ScalarValue::Integer,
+        ))
     }
 
     fn visit_f64<E>(self, number: f64) -> Result<ScalarValue<'de>, E> {
@@ -91,9 +101,19 @@ impl<'de> Visitor<'de> for ScalarReader {
         let mut joined = Some(String::new());
         // Raw, so that the depth of nested lists has no limit.
         while let Some(element) = seq.next_element::<&RawValue>()? {
-            let digits = || element.get().parse::<i64>().ok().map(|number| number.to_string());
-            let text = serde_json::from_str::<String>(element.get()).ok().or_else(digits);
-            joined = joined.zip(text).map(|(joined, text)| joined + &text + CHOICE_SEPARATOR.encode_utf8(&mut [0; 4]));
+            let digits = || {
+                element
+                    .get()
+                    .parse::<i64>()
+                    .ok()
+                    .map(|number| number.to_string())
+            };
+            let text = serde_json::from_str::<String>(element.get())
+                .ok()
+                .or_else(digits);
+            joined = joined
+                .zip(text)
+                .map(|(joined, text)| joined + &text + CHOICE_SEPARATOR.encode_utf8(&mut [0; 4]));
         }
         Ok(joined.map_or(ScalarValue::Other("a list"), ScalarValue::Texts))
     }

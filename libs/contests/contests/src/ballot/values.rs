@@ -11,7 +11,12 @@ impl Definition {
     ///
     /// # Errors
     /// All faults of the ballot.
-    pub fn check_values<'a>(&self, id: &'a str, voter: &'a str, mut values: Vec<FieldValue<'a>>) -> BallotResult<'a> {
+    pub fn check_values<'a>(
+        &self,
+        id: &'a str,
+        voter: &'a str,
+        mut values: Vec<FieldValue<'a>>,
+    ) -> BallotResult<'a> {
         let mut faults = Vec::new();
         for (field, value) in self.fields.iter().zip(&mut values) {
             let checked = match value {

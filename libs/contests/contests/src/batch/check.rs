@@ -30,16 +30,26 @@ impl Definition {
     ///
     /// # Errors
     /// All faults of the ballot.
-    pub fn check_ballot(&self, batch: &Batch<'_>, ballot: &DecodedBallot<'_>) -> Result<(), Vec<BallotFault>> {
+    pub fn check_ballot(
+        &self,
+        batch: &Batch<'_>,
+        ballot: &DecodedBallot<'_>,
+    ) -> Result<(), Vec<BallotFault>> {
         let is_ruling = Ruling::of_tenant(ballot.tenant).is_some();
         let values = self.fields.iter().zip(batch.values(ballot));
         let values = values.filter(|(_, value)| !is_ruling || **value != FieldValue::Missing);
-        let mut faults: Vec<_> = values.filter_map(|(field, value)| find_value_fault(field, value)).collect();
+        let mut faults: Vec<_> = values
+            .filter_map(|(field, value)| find_value_fault(field, value))
+            .collect();
         match ballot.voter.map_or(Ok(None), parse_voter) {
             Err(fault) => faults.push(fault),
             Ok(None) if self.voters.required => faults.push(missing_fault("voter")),
             Ok(_) => {}
         }
-        if faults.is_empty() { Ok(()) } else { Err(faults) }
+        if faults.is_empty() {
+            Ok(())
+        } else {
+            Err(faults)
+        }
     }
 }

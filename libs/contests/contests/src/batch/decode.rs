@@ -43,25 +43,41 @@ impl<'a> Batch<'a> {
     pub fn decode_logged(body: &'a [u8]) -> Result<Self, DecodeError> {
         let mut cursor = Cursor(body);
         let header = read_header(&mut cursor)?;
-        let mut batch = Self { header, ballots: Vec::new(), values: Vec::new() };
+        let mut batch = Self {
+            header,
+            ballots: Vec::new(),
+            values: Vec::new(),
+        };
         if batch.header.ballots as usize > cursor.0.len() {
             return Err(DecodeError::Count);
         }
         // Each value takes at least one byte.
         let max_ballots = cursor.0.len() / batch.header.fields.len().max(1);
-        batch.ballots.reserve_exact(max_ballots.min(batch.header.ballots as usize));
-        batch.values.reserve_exact(batch.ballots.capacity() * batch.header.fields.len());
+        batch
+            .ballots
+            .reserve_exact(max_ballots.min(batch.header.ballots as usize));
+        batch
+            .values
+            .reserve_exact(batch.ballots.capacity() * batch.header.fields.len());
         while !cursor.0.is_empty() {
             batch.read_segment(&mut cursor)?;
         }
-        if batch.ballots.len() == batch.header.ballots as usize { Ok(batch) } else { Err(DecodeError::Count) }
+        if batch.ballots.len() == batch.header.ballots as usize {
+            Ok(batch)
+        } else {
+            Err(DecodeError::Count)
+        }
     }
 
     fn read_segment(&mut self, cursor: &mut Cursor<'a>) -> Result<(), DecodeError> {
         let flags = cursor.read_number()?;
         let tenant = cursor.read_text()?;
         if flags & SINGLE != 0 {
-            let request = if flags & OWN_ID == 0 { cursor.read_uuid()? } else { Uuid::nil() };
+            let request = if flags & OWN_ID == 0 {
+                cursor.read_uuid()?
+            } else {
+                Uuid::nil()
+            };
             return self.read_ballot(cursor, tenant, flags & !SINGLE, BallotId::Request(request));
         }
         if flags != 0 {
@@ -92,28 +108,51 @@ impl<'a> Batch<'a> {
         if self.ballots.len() == self.header.ballots as usize {
             return Err(DecodeError::Count);
         }
-        let id = if flags & OWN_ID == 0 { id } else { BallotId::Client(read_client_id(cursor)?) };
-        let voter = if flags & VOTER == 0 { None } else { Some(cursor.read_text()?) };
+        let id = if flags & OWN_ID == 0 {
+            id
+        } else {
+            BallotId::Client(read_client_id(cursor)?)
+        };
+        let voter = if flags & VOTER == 0 {
+            None
+        } else {
+            Some(cursor.read_text()?)
+        };
         let first_value = self.values.len();
         for field in &self.header.fields {
             self.values.push(read_value(cursor, field.integer)?);
         }
-        self.ballots.push(DecodedBallot { tenant, id, voter, first_value });
+        self.ballots.push(DecodedBallot {
+            tenant,
+            id,
+            voter,
+            first_value,
+        });
         Ok(())
     }
 }
 
 fn read_client_id<'a>(cursor: &mut Cursor<'a>) -> Result<&'a str, DecodeError> {
     let id = cursor.read_text()?;
-    if is_ballot_id(id) { Ok(id) } else { Err(DecodeError::Invalid("ballot id")) }
+    if is_ballot_id(id) {
+        Ok(id)
+    } else {
+        Err(DecodeError::Invalid("ballot id"))
+    }
 }
 
 fn read_value<'a>(cursor: &mut Cursor<'a>, integer: bool) -> Result<FieldValue<'a>, DecodeError> {
     if integer {
-        return Ok(cursor.read_integer()?.map_or(FieldValue::Missing, FieldValue::Integer));
+        return Ok(cursor
+            .read_integer()?
+            .map_or(FieldValue::Missing, FieldValue::Integer));
     }
     let text = cursor.read_text()?;
-    Ok(if text.is_empty() { FieldValue::Missing } else { FieldValue::Text(Cow::Borrowed(text)) })
+    Ok(if text.is_empty() {
+        FieldValue::Missing
+    } else {
+        FieldValue::Text(Cow::Borrowed(text))
+    })
 }
 
 fn read_header(cursor: &mut Cursor<'_>) -> Result<BatchHeader, DecodeError> {
@@ -129,7 +168,11 @@ fn read_header(cursor: &mut Cursor<'_>) -> Result<BatchHeader, DecodeError> {
         batch: cursor.read_uuid()?,
         producer: cursor.read_uuid()?,
         revision: read_revision(cursor)?,
-        kind: if flags & SCORES == 0 { ContestKind::Votes } else { ContestKind::Scores },
+        kind: if flags & SCORES == 0 {
+            ContestKind::Votes
+        } else {
+            ContestKind::Scores
+        },
         last: flags & LAST != 0,
         slot: cursor.read_small_number()?,
         number: cursor.read_number()?,
@@ -144,17 +187,26 @@ fn read_header(cursor: &mut Cursor<'_>) -> Result<BatchHeader, DecodeError> {
 }
 
 fn read_revision(cursor: &mut Cursor<'_>) -> Result<ContestRevision, DecodeError> {
-    let bytes = cursor.read_bytes(8)?.first_chunk().copied().ok_or(DecodeError::Short)?;
+    let bytes = cursor
+        .read_bytes(8)?
+        .first_chunk()
+        .copied()
+        .ok_or(DecodeError::Short)?;
     Ok(ContestRevision(u64::from_be_bytes(bytes)))
 }
 
 fn read_time(cursor: &mut Cursor<'_>) -> Result<Timestamp, DecodeError> {
-    Timestamp::from_millisecond(cursor.read_small_number()?).map_err(|_| DecodeError::Invalid("time"))
+    Timestamp::from_millisecond(cursor.read_small_number()?)
+        .map_err(|_| DecodeError::Invalid("time"))
 }
 
 fn read_contest(cursor: &mut Cursor<'_>) -> Result<String, DecodeError> {
     let name = cursor.read_text()?;
-    if parse_log_name(name).is_some() { Ok(name.to_owned()) } else { Err(DecodeError::Invalid("contest")) }
+    if parse_log_name(name).is_some() {
+        Ok(name.to_owned())
+    } else {
+        Err(DecodeError::Invalid("contest"))
+    }
 }
 
 fn read_words(cursor: &mut Cursor<'_>) -> Result<Vec<String>, DecodeError> {
@@ -162,7 +214,9 @@ fn read_words(cursor: &mut Cursor<'_>) -> Result<Vec<String>, DecodeError> {
     if count > MAX_FIELDS {
         return Err(DecodeError::Invalid("route"));
     }
-    (0..count).map(|_| cursor.read_text().map(str::to_owned)).collect()
+    (0..count)
+        .map(|_| cursor.read_text().map(str::to_owned))
+        .collect()
 }
 
 fn read_fields(cursor: &mut Cursor<'_>) -> Result<Vec<FieldHeader>, DecodeError> {
@@ -179,5 +233,8 @@ fn read_field(cursor: &mut Cursor<'_>) -> Result<FieldHeader, DecodeError> {
         1 => true,
         _ => return Err(DecodeError::Invalid("fields")),
     };
-    Ok(FieldHeader { name: cursor.read_text()?.to_owned(), integer })
+    Ok(FieldHeader {
+        name: cursor.read_text()?.to_owned(),
+        integer,
+    })
 }

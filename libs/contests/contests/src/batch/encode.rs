@@ -27,12 +27,22 @@ impl BatchHeader {
     /// Encodes a body from this header and the segments, which must hold `ballots` ballots.
     pub fn encode(&self, segments: &[u8]) -> Vec<u8> {
         let mut out = Vec::with_capacity(segments.len() + 512);
-        let scores = if self.kind == ContestKind::Scores { SCORES } else { 0 };
+        let scores = if self.kind == ContestKind::Scores {
+            SCORES
+        } else {
+            0
+        };
         out.extend_from_slice(&[VERSION, scores | if self.last { LAST } else { 0 }]);
         out.extend_from_slice(self.batch.as_bytes());
         out.extend_from_slice(self.producer.as_bytes());
         out.extend_from_slice(&self.revision.0.to_be_bytes());
-        for number in [self.slot.into(), self.number, self.ballots.into(), self.cumulative, self.confirmed] {
+        for number in [
+            self.slot.into(),
+            self.number,
+            self.ballots.into(),
+            self.cumulative,
+            self.confirmed,
+        ] {
             put_number(&mut out, number);
         }
         put_number(&mut out, to_milliseconds(self.time));
@@ -69,7 +79,10 @@ fn ballot_flags(ballot: &Ballot<'_>) -> u64 {
 }
 
 fn put_ballot(out: &mut Vec<u8>, ballot: &Ballot<'_>) {
-    [&ballot.id, &ballot.voter].into_iter().flatten().for_each(|text| put_text(out, text));
+    [&ballot.id, &ballot.voter]
+        .into_iter()
+        .flatten()
+        .for_each(|text| put_text(out, text));
     for value in &ballot.values {
         match value {
             FieldValue::Missing => put_number(out, 0),
@@ -142,7 +155,10 @@ impl<'a> Batch<'a> {
     /// creates the same batch. The new batch gets a producer of its own, so that the audit finds no gap in the numbers
     /// after an administrator has sent the dead letter again.
     fn extract(&self, positions: &[usize]) -> Vec<u8> {
-        let chosen: Vec<_> = positions.iter().filter_map(|p| self.ballots.get(*p)).collect();
+        let chosen: Vec<_> = positions
+            .iter()
+            .filter_map(|p| self.ballots.get(*p))
+            .collect();
         let ballots = u32::try_from(chosen.len()).expect("a body has fewer bytes than that");
         let first = positions.first().copied().unwrap_or_default();
         let batch = Uuid::new_v5(&self.header.batch, format!("dead {first}").as_bytes());
@@ -179,9 +195,15 @@ impl<'a> Batch<'a> {
         for decoded in ballots {
             let (request, id) = match decoded.id {
                 BallotId::Request(request) => (request, None),
-                BallotId::Client(_) | BallotId::Indexed(..) => (Uuid::nil(), Some(decoded.id.to_string().into())),
+                BallotId::Client(_) | BallotId::Indexed(..) => {
+                    (Uuid::nil(), Some(decoded.id.to_string().into()))
+                }
             };
-            let mut ballot = Ballot { id, voter: decoded.voter.map(Into::into), values: self.values(decoded).to_vec() };
+            let mut ballot = Ballot {
+                id,
+                voter: decoded.voter.map(Into::into),
+                values: self.values(decoded).to_vec(),
+            };
             edit(decoded.tenant, &mut ballot);
             append_single_ballot(&mut segments, decoded.tenant, request, &ballot);
         }

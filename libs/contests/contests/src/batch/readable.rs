@@ -52,7 +52,12 @@ impl<'b> Batch<'b> {
             number: header.number,
             time: header.time,
             ballots: self.ballots.len(),
-            first: self.ballots.iter().take(MAX_SHOWN_BALLOTS).map(|ballot| self.to_readable(ballot)).collect(),
+            first: self
+                .ballots
+                .iter()
+                .take(MAX_SHOWN_BALLOTS)
+                .map(|ballot| self.to_readable(ballot))
+                .collect(),
         };
         serde_json::to_string(&readable).expect("a batch has text keys only")
     }
@@ -64,7 +69,8 @@ impl<'b> Batch<'b> {
             FieldValue::Integer(number) => Some(serde_json::Value::from(*number)),
         };
         let pairs = self.header.fields.iter().zip(self.values(ballot));
-        let fields = pairs.filter_map(|(field, value)| Some((field.name.as_str(), to_json(value)?)));
+        let fields =
+            pairs.filter_map(|(field, value)| Some((field.name.as_str(), to_json(value)?)));
         ReadableBallot {
             id: ballot.id.to_string(),
             caller: ballot.tenant,

@@ -26,9 +26,13 @@ fn header(fields: Vec<FieldHeader>, ballots: u32) -> BatchHeader {
 
 fn value(integer: bool) -> BoxedStrategy<FieldValue<'static>> {
     let some = if integer {
-        any::<i64>().prop_map(|n| FieldValue::Integer(n.max(-i64::MAX))).boxed()
+        any::<i64>()
+            .prop_map(|n| FieldValue::Integer(n.max(-i64::MAX)))
+            .boxed()
     } else {
-        "[a-zA-Zé ]{1,30}".prop_map(|t| FieldValue::Text(Cow::Owned(t))).boxed()
+        "[a-zA-Zé ]{1,30}"
+            .prop_map(|t| FieldValue::Text(Cow::Owned(t)))
+            .boxed()
     };
     prop_oneof![1 => Just(FieldValue::Missing), 9 => some].boxed()
 }
@@ -37,17 +41,26 @@ fn ballot(fields: &[FieldHeader]) -> BoxedStrategy<Ballot<'static>> {
     let values = fields.iter().map(|f| value(f.integer)).collect::<Vec<_>>();
     let id = proptest::option::of("[!-~]{1,64}".prop_map(Cow::Owned));
     let voter = proptest::option::of("[a-z]{1,9}".prop_map(Cow::Owned));
-    (id, voter, values).prop_map(|(id, voter, values)| Ballot { id, voter, values }).boxed()
+    (id, voter, values)
+        .prop_map(|(id, voter, values)| Ballot { id, voter, values })
+        .boxed()
 }
 
 fn fields() -> BoxedStrategy<Vec<FieldHeader>> {
-    let head = ("[a-z]{1,8}", any::<bool>()).prop_map(|(name, integer)| FieldHeader { name, integer });
+    let head =
+        ("[a-z]{1,8}", any::<bool>()).prop_map(|(name, integer)| FieldHeader { name, integer });
     proptest::collection::vec(head, 1..6).boxed()
 }
 
 /// Generates fields, the ballots of one request (each with the number of refused ballots before it), and ballots that
 /// have a request of their own.
-fn requests() -> impl Strategy<Value = (Vec<FieldHeader>, Vec<(u32, Ballot<'static>)>, Vec<Ballot<'static>>)> {
+fn requests() -> impl Strategy<
+    Value = (
+        Vec<FieldHeader>,
+        Vec<(u32, Ballot<'static>)>,
+        Vec<Ballot<'static>>,
+    ),
+> {
     fields().prop_flat_map(|fields| {
         let many = proptest::collection::vec((0_u32..5, ballot(&fields)), 0..20);
         let single = proptest::collection::vec(ballot(&fields), 0..9);
@@ -103,7 +116,9 @@ proptest! {
 /// Encodes a batch of `bands` with three ballots.
 fn encoded_batch() -> Vec<u8> {
     let bands = samples::bands();
-    let ballot = bands.parse_ballot(br#"{"name":"A","album":"x","year":2000,"rank":5}"#, None).expect("sound");
+    let ballot = bands
+        .parse_ballot(br#"{"name":"A","album":"x","year":2000,"rank":5}"#, None)
+        .expect("sound");
     let mut segments = Vec::new();
     let mut segment = Segment::default();
     segment.push(0, &ballot);
@@ -120,7 +135,10 @@ fn a_false_number_of_ballots_is_refused_before_allocating() {
     let mut short = encoded_batch();
     short.pop();
     assert_eq!(Batch::decode(&short), Err(DecodeError::Short));
-    assert_eq!(Batch::decode(&vec![1; MAX_BYTES + 1]), Err(DecodeError::Long));
+    assert_eq!(
+        Batch::decode(&vec![1; MAX_BYTES + 1]),
+        Err(DecodeError::Long)
+    );
     assert_eq!(Batch::decode(&[9]), Err(DecodeError::Version(9)));
 }
 
@@ -133,7 +151,13 @@ fn a_beat_is_a_batch_without_ballots() {
 #[test]
 fn the_largest_header_fits_into_its_limit() {
     let name = "n".repeat(40);
-    let fields = vec![FieldHeader { name: name.clone(), integer: true }; crate::definition::MAX_FIELDS];
+    let fields = vec![
+        FieldHeader {
+            name: name.clone(),
+            integer: true
+        };
+        crate::definition::MAX_FIELDS
+    ];
     let largest = BatchHeader {
         contest: name,
         words: vec!["w".into(); 200],
@@ -149,19 +173,48 @@ fn the_largest_header_fits_into_its_limit() {
 fn extracted_ballots_form_a_new_batch_and_keep_their_ids() {
     let body = encoded_batch();
     let batch = Batch::decode(&body).expect("sound");
-    let [dead] = batch.extract_within(&[1, 2, 99], 9_999).try_into().expect("one");
+    let [dead] = batch
+        .extract_within(&[1, 2, 99], 9_999)
+        .try_into()
+        .expect("one");
     let dead = Batch::decode(&dead).expect("sound");
     assert_eq!(
-        dead.ballots.iter().map(|c| c.id.to_string()).collect::<Vec<_>>(),
-        [batch.ballots[1].id.to_string(), batch.ballots[2].id.to_string()]
+        dead.ballots
+            .iter()
+            .map(|c| c.id.to_string())
+            .collect::<Vec<_>>(),
+        [
+            batch.ballots[1].id.to_string(),
+            batch.ballots[2].id.to_string()
+        ]
     );
-    assert_eq!(batch.extract_within(&[1], 9_999), batch.extract_within(&[1], 9_999));
+    assert_eq!(
+        batch.extract_within(&[1], 9_999),
+        batch.extract_within(&[1], 9_999)
+    );
     let parts = batch.extract_within(&[0, 1, 2], 1);
-    let parts: Vec<Batch<'_>> = parts.iter().map(|part| Batch::decode(part).expect("sound")).collect();
-    let ids: Vec<String> = parts.iter().flat_map(|part| &part.ballots).map(|cast| cast.id.to_string()).collect();
-    assert_eq!(ids, batch.ballots[..3].iter().map(|cast| cast.id.to_string()).collect::<Vec<_>>());
-    let batches: std::collections::BTreeSet<_> = parts.iter().map(|part| part.header.batch).collect();
+    let parts: Vec<Batch<'_>> = parts
+        .iter()
+        .map(|part| Batch::decode(part).expect("sound"))
+        .collect();
+    let ids: Vec<String> = parts
+        .iter()
+        .flat_map(|part| &part.ballots)
+        .map(|cast| cast.id.to_string())
+        .collect();
+    assert_eq!(
+        ids,
+        batch.ballots[..3]
+            .iter()
+            .map(|cast| cast.id.to_string())
+            .collect::<Vec<_>>()
+    );
+    let batches: std::collections::BTreeSet<_> =
+        parts.iter().map(|part| part.header.batch).collect();
     assert_eq!(batches.len(), 3);
-    assert_eq!((dead.header.number, dead.header.cumulative, dead.header.last), (1, 2, true));
+    assert_eq!(
+        (dead.header.number, dead.header.cumulative, dead.header.last),
+        (1, 2, true)
+    );
     assert_ne!(dead.header.batch, batch.header.batch);
 }

@@ -46,7 +46,9 @@ impl RankingGaps {
     pub fn describe(&self) -> Vec<String> {
         let mut sentences = Vec::new();
         if let Some(Progress { done, total }) = self.catching_up {
-            sentences.push(format!("earlier ballots are still being counted: {done} of {total}"));
+            sentences.push(format!(
+                "earlier ballots are still being counted: {done} of {total}"
+            ));
         }
         if self.left_out > 0 {
             sentences.push(format!(
@@ -55,11 +57,15 @@ impl RankingGaps {
             ));
         }
         if self.other_limit > 0 {
-            let ballots = format_phrase(self.other_limit, "earlier ballot is", "earlier ballots are");
-            sentences.push(format!("{ballots} left out of the current limit per voter, and counted as before"));
+            let ballots =
+                format_phrase(self.other_limit, "earlier ballot is", "earlier ballots are");
+            sentences.push(format!(
+                "{ballots} left out of the current limit per voter, and counted as before"
+            ));
         }
         if self.has_cut_ties {
-            sentences.push("`max_keys` has cut a ranking that breaks the ties of this one".to_owned());
+            sentences
+                .push("`max_keys` has cut a ranking that breaks the ties of this one".to_owned());
         }
         sentences
     }
@@ -89,12 +95,18 @@ impl Coverage {
         let by_revision = counts.count_by_revision();
         let mut earlier = Vec::new();
         let mut other_limit = 0;
-        for revision in revisions.iter().filter(|revision| definition.counts_differently_from(revision)) {
-            let Some(&ballots) = by_revision.get(&revision.revision()) else { continue };
+        for revision in revisions
+            .iter()
+            .filter(|revision| definition.counts_differently_from(revision))
+        {
+            let Some(&ballots) = by_revision.get(&revision.revision()) else {
+                continue;
+            };
             earlier.push((*revision, ballots));
 
             // A wider limit matters only if it would have let a ballot through.
-            let has_refused = definition.has_other_limit(revision) && counts.may_have_refused(revision.revision());
+            let has_refused = definition.has_other_limit(revision)
+                && counts.may_have_refused(revision.revision());
             if has_refused || definition.has_stricter_limit(revision) {
                 other_limit += ballots;
             }
@@ -102,10 +114,21 @@ impl Coverage {
 
         let mut coverage = Self::default();
         for tally in &definition.tallies {
-            let is_cut = |other: &Tally| counts.counters.contains_key(&name_counter(&[&other.name, OTHERS_KEY]));
+            let is_cut = |other: &Tally| {
+                counts
+                    .counters
+                    .contains_key(&name_counter(&[&other.name, OTHERS_KEY]))
+            };
             let has_cut_ties = definition.list_tie_breakers(tally).any(is_cut);
             let gaps = coverage.assess_tally(definition, tally, &earlier, counts);
-            coverage.gaps.insert(tally.name.clone(), RankingGaps { other_limit, has_cut_ties, ..gaps });
+            coverage.gaps.insert(
+                tally.name.clone(),
+                RankingGaps {
+                    other_limit,
+                    has_cut_ties,
+                    ..gaps
+                },
+            );
         }
         coverage
     }
@@ -121,20 +144,40 @@ impl Coverage {
         let mut left_out = 0;
         for &(revision, ballots) in earlier {
             let read = |name: &str, addition: &Addition| {
-                let counter = name_counter(&[name, &addition.to_key(), &revision.revision().to_string()]);
-                counts.counters.get(&counter).map_or(0, |amount| amount.unsigned_abs().min(ballots))
+                let counter =
+                    name_counter(&[name, &addition.to_key(), &revision.revision().to_string()]);
+                counts
+                    .counters
+                    .get(&counter)
+                    .map_or(0, |amount| amount.unsigned_abs().min(ballots))
             };
             let Ok(additions) = definition.list_additions(tally, revision) else {
                 left_out += ballots;
                 continue;
             };
-            let Some(done) = additions.iter().map(|addition| read(COVERED, addition)).min() else { continue };
+            let Some(done) = additions
+                .iter()
+                .map(|addition| read(COVERED, addition))
+                .min()
+            else {
+                continue;
+            };
 
             progress.total += ballots;
             progress.done += done;
-            left_out += additions.iter().map(|addition| read(EXPIRED, addition)).max().unwrap_or_default();
-            for addition in additions.into_iter().filter(|addition| read(COVERED, addition) < ballots) {
-                self.missing.entry(revision.revision()).or_default().insert(addition);
+            left_out += additions
+                .iter()
+                .map(|addition| read(EXPIRED, addition))
+                .max()
+                .unwrap_or_default();
+            for addition in additions
+                .into_iter()
+                .filter(|addition| read(COVERED, addition) < ballots)
+            {
+                self.missing
+                    .entry(revision.revision())
+                    .or_default()
+                    .insert(addition);
             }
         }
 
@@ -143,7 +186,11 @@ impl Coverage {
             progress.done = progress.done.min(progress.total.saturating_sub(untraced));
         }
         let catching_up = (progress.done < progress.total).then_some(progress);
-        RankingGaps { catching_up, left_out, ..RankingGaps::default() }
+        RankingGaps {
+            catching_up,
+            left_out,
+            ..RankingGaps::default()
+        }
     }
 
     /// Returns the number of struck ballots that a late tally may still count.
@@ -151,9 +198,15 @@ impl Coverage {
         let mut found = 0;
         for (batch, ballots) in counts.group_struck() {
             for ballot in ballots {
-                if !counts.counters.contains_key(&name_counter(&[NOTED, &tally.name, &ballot])) {
+                if !counts
+                    .counters
+                    .contains_key(&name_counter(&[NOTED, &tally.name, &ballot]))
+                {
                     let additions = self.untraced.entry(batch).or_default();
-                    additions.entry(Addition::Tally(tally.name.clone())).or_default().insert(ballot);
+                    additions
+                        .entry(Addition::Tally(tally.name.clone()))
+                        .or_default()
+                        .insert(ballot);
                     found += 1;
                 }
             }
@@ -163,10 +216,18 @@ impl Coverage {
 
     /// Marks the tallies that may lack the [unsurveyed](Counts::count_unsurveyed) ballots. `revisions` are all that the
     /// contest has had.
-    pub fn await_survey(&mut self, definition: &Definition, revisions: &[&Definition], counts: &Counts) {
+    pub fn await_survey(
+        &mut self,
+        definition: &Definition,
+        revisions: &[&Definition],
+        counts: &Counts,
+    ) {
         self.awaits_survey = true;
         for tally in &definition.tallies {
-            if revisions.iter().any(|revision| revision.find_tally(&tally.name).is_none()) {
+            if revisions
+                .iter()
+                .any(|revision| revision.find_tally(&tally.name).is_none())
+            {
                 let gaps = self.gaps.entry(tally.name.clone()).or_default();
                 gaps.catching_up.get_or_insert_default().total += counts.count_unsurveyed();
             }
@@ -197,7 +258,9 @@ impl Coverage {
 impl Counts {
     /// Returns a number that rises with each supplement of a batch.
     pub fn count_supplemented(&self) -> i64 {
-        list_counters(&self.counters, COVERED).map(|(_, amount)| amount).sum()
+        list_counters(&self.counters, COVERED)
+            .map(|(_, amount)| amount)
+            .sum()
     }
 }
 

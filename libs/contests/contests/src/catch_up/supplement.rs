@@ -56,16 +56,31 @@ pub struct Supplement {
 impl Supplement {
     /// Takes one of [`Definition::list_additions`].
     pub fn new(addition: Addition, current: &Definition, earlier: &Definition) -> Self {
-        let added = current.tallies.iter().filter(|tally| addition == Addition::Tally(tally.name.clone()));
-        let tallies = added.map(|tally| Tally { then: vec![], ..tally.clone() }).collect();
-        let mut definition = Definition { tallies, board: 0, ..current.clone() };
+        let added = current
+            .tallies
+            .iter()
+            .filter(|tally| addition == Addition::Tally(tally.name.clone()));
+        let tallies = added
+            .map(|tally| Tally {
+                then: vec![],
+                ..tally.clone()
+            })
+            .collect();
+        let mut definition = Definition {
+            tallies,
+            board: 0,
+            ..current.clone()
+        };
 
         // A text has as many choices as it had when it was cast.
         for field in &mut definition.fields {
             let before = earlier.field_position(&field.name);
             field.max_choices = before.and_then(|position| earlier.fields[position].max_choices);
         }
-        Self { addition, definition }
+        Self {
+            addition,
+            definition,
+        }
     }
 
     /// Returns the definition whose limits of keys apply to the entries.
@@ -84,27 +99,54 @@ impl Supplement {
         };
 
         let covered = source.count_ballots();
-        for (name, amount) in [(COVERED, covered), (EXPIRED, covered.saturating_sub(ballots.len() as u64))] {
+        for (name, amount) in [
+            (COVERED, covered),
+            (EXPIRED, covered.saturating_sub(ballots.len() as u64)),
+        ] {
             if amount > 0 {
-                let key = format!("{}{KEY_SEPARATOR}{}", self.addition.to_key(), source.revision);
-                increments.push(Increment { tally: name.to_owned(), key, amount: amount as i64 });
+                let key = format!(
+                    "{}{KEY_SEPARATOR}{}",
+                    self.addition.to_key(),
+                    source.revision
+                );
+                increments.push(Increment {
+                    tally: name.to_owned(),
+                    key,
+                    amount: amount as i64,
+                });
             }
         }
         create_supplement(self.addition.name_entry(source.batch), source, increments)
     }
 
     /// Leaves out the ballots that have no counter, because the round was full.
-    fn list_late_values(&self, field: &str, source: &LedgerEntry, ballots: &[CountedBallot<'_>]) -> Vec<Increment> {
-        let versions = source.increments.iter().filter(|increment| increment.tally == VERSIONS);
-        let ids: HashSet<&str> = versions.filter_map(|version| version.key.split(KEY_SEPARATOR).nth(2)).collect();
+    fn list_late_values(
+        &self,
+        field: &str,
+        source: &LedgerEntry,
+        ballots: &[CountedBallot<'_>],
+    ) -> Vec<Increment> {
+        let versions = source
+            .increments
+            .iter()
+            .filter(|increment| increment.tally == VERSIONS);
+        let ids: HashSet<&str> = versions
+            .filter_map(|version| version.key.split(KEY_SEPARATOR).nth(2))
+            .collect();
         let position = self.definition.field_position(field);
 
         let mut increments = Vec::new();
         for ballot in ballots.iter().filter(|ballot| ids.contains(ballot.id)) {
-            if let Some(FieldValue::Text(text)) = position.and_then(|position| ballot.values.get(position)) {
+            if let Some(FieldValue::Text(text)) =
+                position.and_then(|position| ballot.values.get(position))
+            {
                 let tenant = ballot.tenant.replace(KEY_SEPARATOR, " ");
                 let key = [&tenant, ballot.id, field, text].join(&KEY_SEPARATOR.to_string());
-                increments.push(Increment { tally: LATE_VALUES.to_owned(), key, amount: 1 });
+                increments.push(Increment {
+                    tally: LATE_VALUES.to_owned(),
+                    key,
+                    amount: 1,
+                });
             }
         }
         increments
@@ -124,7 +166,14 @@ impl Supplement {
         }
 
         let all: Vec<_> = ballots.iter().map(|ballot| ballot.values.clone()).collect();
-        let mut counted = CountedBatch::new(&self.definition, &LedgerEntry { batch: source, ..entry.clone() }, &all);
+        let mut counted = CountedBatch::new(
+            &self.definition,
+            &LedgerEntry {
+                batch: source,
+                ..entry.clone()
+            },
+            &all,
+        );
         let mut increments = self.addition.confirm_strikes(struck);
         for ballot in ballots {
             let name = name_ballot(source, ballot.tenant, ballot.id);
@@ -144,8 +193,15 @@ impl Addition {
 
     /// Returns the counters that say that the ledger has the effects of these struck ballots.
     pub fn confirm_strikes(&self, struck: &BTreeSet<String>) -> Vec<Increment> {
-        let keys = struck.iter().map(|ballot| format!("{}{KEY_SEPARATOR}{ballot}", self.to_key()));
-        keys.map(|key| Increment { tally: NOTED.to_owned(), key, amount: 1 }).collect()
+        let keys = struck
+            .iter()
+            .map(|ballot| format!("{}{KEY_SEPARATOR}{ballot}", self.to_key()));
+        keys.map(|key| Increment {
+            tally: NOTED.to_owned(),
+            key,
+            amount: 1,
+        })
+        .collect()
     }
 }
 
@@ -160,7 +216,10 @@ impl LedgerEntry {
         if !self.is_supplement() {
             return self.batch;
         }
-        let covered = self.increments.iter().find(|increment| increment.tally == COVERED);
+        let covered = self
+            .increments
+            .iter()
+            .find(|increment| increment.tally == COVERED);
         let addition = covered.and_then(|covered| covered.key.split(KEY_SEPARATOR).next());
         addition.map_or(self.batch, |addition| flip_id(self.batch, addition))
     }
@@ -170,12 +229,19 @@ impl LedgerEntry {
     pub fn create_note(&self, increments: Vec<Increment>) -> Self {
         let mut note = create_supplement(self.batch, self, vec![]);
         note.add_rulings(increments);
-        note.batch = flip_id(self.batch, &serde_json::to_string(&note.increments).expect("texts and numbers"));
+        note.batch = flip_id(
+            self.batch,
+            &serde_json::to_string(&note.increments).expect("texts and numbers"),
+        );
         note
     }
 }
 
-fn create_supplement(id: Uuid, source: &LedgerEntry, mut increments: Vec<Increment>) -> LedgerEntry {
+fn create_supplement(
+    id: Uuid,
+    source: &LedgerEntry,
+    mut increments: Vec<Increment>,
+) -> LedgerEntry {
     increments.sort();
     LedgerEntry {
         batch: id,

@@ -22,7 +22,10 @@ const RULING_COUNTERS: [&str; 2] = [RULING_COUNT, RULINGS];
 /// Returns what an entry adds to the ballots of its revision.
 pub(crate) fn count_revision(entry: &LedgerEntry) -> Vec<Increment> {
     let mut increments = Vec::new();
-    for (name, ballots) in [(REVISIONS, entry.count_ballots()), (REFUSED, entry.over_limit)] {
+    for (name, ballots) in [
+        (REVISIONS, entry.count_ballots()),
+        (REFUSED, entry.over_limit),
+    ] {
         if ballots > 0 {
             increments.push(Increment {
                 tally: name.to_owned(),
@@ -37,8 +40,15 @@ pub(crate) fn count_revision(entry: &LedgerEntry) -> Vec<Increment> {
 impl LedgerEntry {
     /// Returns the number of ballots that count, without an organizer's entries.
     pub fn count_ballots(&self) -> u64 {
-        let rulings = self.increments.iter().filter(|increment| RULING_COUNTERS.contains(&increment.tally.as_str()));
-        self.counted.saturating_sub(rulings.map(|increment| increment.amount.unsigned_abs()).sum())
+        let rulings = self
+            .increments
+            .iter()
+            .filter(|increment| RULING_COUNTERS.contains(&increment.tally.as_str()));
+        self.counted.saturating_sub(
+            rulings
+                .map(|increment| increment.amount.unsigned_abs())
+                .sum(),
+        )
     }
 }
 
@@ -46,7 +56,10 @@ impl Counts {
     /// Returns the numbers of ballots by revision, including struck and replaced ones.
     pub fn count_by_revision(&self) -> BTreeMap<ContestRevision, u64> {
         let mut ballots = BTreeMap::new();
-        for (key, amount) in [REVISIONS, SURVEYED].into_iter().flat_map(|name| list_counters(&self.counters, name)) {
+        for (key, amount) in [REVISIONS, SURVEYED]
+            .into_iter()
+            .flat_map(|name| list_counters(&self.counters, name))
+        {
             if let Ok(revision) = key.parse() {
                 *ballots.entry(revision).or_default() += amount.unsigned_abs();
             }
@@ -56,7 +69,9 @@ impl Counts {
 
     /// Returns true if a revision may have refused a ballot for its voter's limit.
     pub(super) fn may_have_refused(&self, revision: ContestRevision) -> bool {
-        let known: i64 = list_counters(&self.counters, REFUSED).map(|(_, amount)| amount).sum();
+        let known: i64 = list_counters(&self.counters, REFUSED)
+            .map(|(_, amount)| amount)
+            .sum();
         let revision = revision.to_string();
         known.unsigned_abs() < self.totals.over_limit
             || list_counters(&self.counters, REFUSED).any(|(key, _)| key == revision)
@@ -65,7 +80,9 @@ impl Counts {
     /// Returns the number of ballots whose revision only a [`RevisionSurvey`] can tell.
     pub fn count_unsurveyed(&self) -> u64 {
         let logged = self.totals.counted + self.totals.struck + self.totals.rulings;
-        let rulings = RULING_COUNTERS.into_iter().flat_map(|name| list_counters(&self.counters, name));
+        let rulings = RULING_COUNTERS
+            .into_iter()
+            .flat_map(|name| list_counters(&self.counters, name));
         let rulings: u64 = rulings.map(|(_, amount)| amount.unsigned_abs()).sum();
         logged.saturating_sub(rulings + self.count_by_revision().values().sum::<u64>())
     }
@@ -83,12 +100,21 @@ impl RevisionSurvey {
     /// Looks at an entry, once.
     pub fn add_entry(&mut self, entry: &LedgerEntry) {
         let ballots = entry.count_ballots();
-        if ballots == 0 || entry.increments.iter().any(|increment| increment.tally == REVISIONS) {
+        if ballots == 0
+            || entry
+                .increments
+                .iter()
+                .any(|increment| increment.tally == REVISIONS)
+        {
             return;
         }
 
         *self.ballots.entry(entry.revision).or_default() += ballots;
-        self.last = Some(LedgerEntry { increments: vec![], contest: entry.contest.clone(), ..*entry });
+        self.last = Some(LedgerEntry {
+            increments: vec![],
+            contest: entry.contest.clone(),
+            ..*entry
+        });
     }
 
     /// Returns the entry with the result; `None` if no entry needed the survey.
@@ -98,6 +124,9 @@ impl RevisionSurvey {
             key: revision.to_string(),
             amount: i64::try_from(ballots).unwrap_or(i64::MAX),
         };
-        Some(self.last?.create_note(self.ballots.into_iter().map(to_increment).collect()))
+        Some(
+            self.last?
+                .create_note(self.ballots.into_iter().map(to_increment).collect()),
+        )
     }
 }

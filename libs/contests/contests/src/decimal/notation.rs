@@ -22,7 +22,9 @@ pub struct Rounded {
 /// `1 200`, but not in `1,200`.
 pub fn find_separator(text: &str) -> Option<char> {
     let digits = text.strip_prefix(['+', '-']).unwrap_or(text);
-    let separator = digits.chars().find(|character| !character.is_ascii_digit())?;
+    let separator = digits
+        .chars()
+        .find(|character| !character.is_ascii_digit())?;
     let is_decimal_mark = |character| character != separator && DECIMAL_MARKS.contains(&character);
     let (whole, fraction) = digits.split_once(is_decimal_mark).unwrap_or((digits, ""));
 
@@ -30,7 +32,9 @@ pub fn find_separator(text: &str) -> Option<char> {
     let groups: Vec<&str> = whole.split(separator).collect();
     let is_grouped = (1..=GROUP_DIGITS).contains(&groups[0].len())
         && !whole.starts_with('0')
-        && groups[1..].iter().all(|group| group.len() == GROUP_DIGITS && are_digits(group))
+        && groups[1..]
+            .iter()
+            .all(|group| group.len() == GROUP_DIGITS && are_digits(group))
         && are_digits(fraction);
 
     let is_certain = GROUP_MARKS.contains(&separator)
@@ -51,7 +55,10 @@ pub fn round(text: &str, decimals: u8) -> Option<Rounded> {
     let text = text.strip_prefix(['+', '-']).unwrap_or(text);
 
     let (number, exponent) = text.split_once(['e', 'E']).unwrap_or((text, "0"));
-    let exponent = exponent.parse::<i16>().ok().filter(|exponent| exponent.unsigned_abs() <= MAX_EXPONENT)?;
+    let exponent = exponent
+        .parse::<i16>()
+        .ok()
+        .filter(|exponent| exponent.unsigned_abs() <= MAX_EXPONENT)?;
     let (whole, fraction) = number.split_once(DECIMAL_MARKS).unwrap_or((number, ""));
     let digits = format!("{whole}{fraction}");
     if digits.is_empty() || !digits.bytes().all(|byte| byte.is_ascii_digit()) {
@@ -68,5 +75,8 @@ pub fn round(text: &str, decimals: u8) -> Option<Rounded> {
     if dropped.starts_with(['5', '6', '7', '8', '9']) {
         units = units.checked_add(1)?;
     }
-    Some(Rounded { units: sign * units, is_exact: dropped.bytes().all(|byte| byte == b'0') })
+    Some(Rounded {
+        units: sign * units,
+        is_exact: dropped.bytes().all(|byte| byte == b'0'),
+    })
 }

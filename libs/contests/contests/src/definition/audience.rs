@@ -76,7 +76,9 @@ impl Definition {
     /// the organizer has revealed.
     pub fn hides_standings(&self, state: ContestState, revealed_from: Option<u64>) -> bool {
         match self.audience.map(|audience| audience.standings) {
-            Some(_) if self.has_reveal() && state == ContestState::Closed => revealed_from != Some(1),
+            Some(_) if self.has_reveal() && state == ContestState::Closed => {
+                revealed_from != Some(1)
+            }
             None | Some(Visibility::Live) => false,
             Some(Visibility::AfterClose) => state != ContestState::Closed,
             Some(Visibility::Never) => true,
@@ -88,17 +90,29 @@ impl Definition {
         let [field] = tally.by[..] else { return vec![] };
         let field_type = &self.fields[field].field_type;
         // A condition on the same field keeps the other values out of the tally.
-        let has_condition = tally.conditions.iter().any(|condition| condition.field == field);
-        field_type.values().iter().filter(|_| !has_condition).map(String::as_str).collect()
+        let has_condition = tally
+            .conditions
+            .iter()
+            .any(|condition| condition.field == field);
+        field_type
+            .values()
+            .iter()
+            .filter(|_| !has_condition)
+            .map(String::as_str)
+            .collect()
     }
 
     /// Returns the highest number of rows on the big screen.
     pub fn count_screen_rows(&self) -> usize {
-        self.list_choices(&self.tallies[self.board]).len().max(MAX_OPEN_ROWS)
+        self.list_choices(&self.tallies[self.board])
+            .len()
+            .max(MAX_OPEN_ROWS)
     }
 
     /// Returns how many ballots without a token one client address may cast per minute. `None` is no limit.
     pub fn address_limit(&self) -> Option<u32> {
-        self.per_address.or(self.audience.map(|_| DEFAULT_PER_ADDRESS)).filter(|limit| *limit > 0)
+        self.per_address
+            .or(self.audience.map(|_| DEFAULT_PER_ADDRESS))
+            .filter(|limit| *limit > 0)
     }
 }

@@ -8,8 +8,8 @@ use serde::{Serialize, Serializer};
 use serde_json::{Number, Value};
 
 use super::{
-    Audience, BallotField, Condition, ContestKind, DEFAULT_TALLY_KEYS, Definition, ExpectedValue, FieldType, Measure,
-    OpenPeriod, Order, Tally, VoterRules,
+    Audience, BallotField, Condition, ContestKind, DEFAULT_TALLY_KEYS, Definition, ExpectedValue,
+    FieldType, Measure, OpenPeriod, Order, Tally, VoterRules,
 };
 use crate::{decimal, spelling::normalized};
 
@@ -136,7 +136,10 @@ struct VoterRulesJson<'a> {
     judges: Option<u32>,
 }
 
-#[expect(clippy::trivially_copy_pass_by_ref, reason = "serde passes a reference")]
+#[expect(
+    clippy::trivially_copy_pass_by_ref,
+    reason = "serde passes a reference"
+)]
 fn is_false(flag: &bool) -> bool {
     !flag
 }
@@ -147,16 +150,35 @@ pub(super) fn to_json(definition: &Definition) -> String {
         name: &definition.name,
         title: &definition.title,
         kind: definition.kind,
-        fields: OrderedMap(definition.fields.iter().map(|f| (f.name.as_str(), field_json(f))).collect()),
-        tallies: OrderedMap(definition.tallies.iter().map(|t| (t.name.as_str(), tally_json(definition, t))).collect()),
-        board: definition.tallies.get(definition.board).map_or("", |t| &t.name),
+        fields: OrderedMap(
+            definition
+                .fields
+                .iter()
+                .map(|f| (f.name.as_str(), field_json(f)))
+                .collect(),
+        ),
+        tallies: OrderedMap(
+            definition
+                .tallies
+                .iter()
+                .map(|t| (t.name.as_str(), tally_json(definition, t)))
+                .collect(),
+        ),
+        board: definition
+            .tallies
+            .get(definition.board)
+            .map_or("", |t| &t.name),
         routes: routes_json(definition),
         voters: voters_json(definition),
         open: open_json(definition.open),
         hidden: &definition.hidden,
         retention: definition.retention.map(duration::format),
         access: Option::into_iter(definition.tokens.then_some(("tokens", true.into())))
-            .chain(definition.per_address.map(|limit| ("per_address", limit.into())))
+            .chain(
+                definition
+                    .per_address
+                    .map(|limit| ("per_address", limit.into())),
+            )
             .collect(),
         audience: definition.audience,
     };
@@ -168,11 +190,30 @@ fn field_json(field: &BallotField) -> FieldJson<'_> {
         FieldType::Text { max_length, .. } => ("string", Some(*max_length), None, None),
         FieldType::Integer { min, max } => {
             let [min, max] = [min, max].map(|limit| Some(decimal::to_json(*limit, field.decimals)));
-            let number = if field.decimals == 0 { "integer" } else { "decimal" };
-            (if field.is_duration { "duration" } else { number }, None, min, max)
+            let number = if field.decimals == 0 {
+                "integer"
+            } else {
+                "decimal"
+            };
+            (
+                if field.is_duration {
+                    "duration"
+                } else {
+                    number
+                },
+                None,
+                min,
+                max,
+            )
         }
     };
-    let renamed = OrderedMap(field.renamed.iter().map(|(old, new)| (old.as_str(), new.as_str())).collect());
+    let renamed = OrderedMap(
+        field
+            .renamed
+            .iter()
+            .map(|(old, new)| (old.as_str(), new.as_str()))
+            .collect(),
+    );
     FieldJson {
         r#type,
         title: field.title.as_deref(),
@@ -199,12 +240,17 @@ fn field_names<'a>(definition: &'a Definition, fields: &[usize]) -> Vec<&'a str>
     fields.iter().map(|f| field_name(definition, *f)).collect()
 }
 
-fn conditions_json<'a>(definition: &'a Definition, all: &[Condition]) -> Option<BTreeMap<&'a str, Value>> {
+fn conditions_json<'a>(
+    definition: &'a Definition,
+    all: &[Condition],
+) -> Option<BTreeMap<&'a str, Value>> {
     let describe = |Condition { field, value }: &Condition| {
         let field = &definition.fields[*field];
         let value = match value {
             ExpectedValue::Text(text) => text.as_str().into(),
-            ExpectedValue::Integer(units) => Value::Number(decimal::to_json(*units, field.decimals)),
+            ExpectedValue::Integer(units) => {
+                Value::Number(decimal::to_json(*units, field.decimals))
+            }
         };
         (field.name.as_str(), value)
     };
@@ -212,9 +258,15 @@ fn conditions_json<'a>(definition: &'a Definition, all: &[Condition]) -> Option<
 }
 
 fn tally_json<'a>(definition: &'a Definition, tally: &'a Tally) -> TallyJson<'a> {
-    let measured = tally.measure.field().map(|field| field_name(definition, field));
+    let measured = tally
+        .measure
+        .field()
+        .map(|field| field_name(definition, field));
     // Times have another default.
-    let has_times = tally.measure.field().is_some_and(|field| definition.fields[field].is_duration);
+    let has_times = tally
+        .measure
+        .field()
+        .is_some_and(|field| definition.fields[field].is_duration);
     TallyJson {
         title: tally.title.as_deref(),
         by: field_names(definition, &tally.by),
@@ -225,7 +277,10 @@ fn tally_json<'a>(definition: &'a Definition, tally: &'a Tally) -> TallyJson<'a>
         best: measured.filter(|_| matches!(tally.measure, Measure::Best(_))),
         order: (has_times || !tally.order.is_descending()).then_some(tally.order),
         drop_extremes: tally.drops_extremes,
-        then: definition.list_tie_breakers(tally).map(|other| other.name.as_str()).collect(),
+        then: definition
+            .list_tie_breakers(tally)
+            .map(|other| other.name.as_str())
+            .collect(),
         min_ballots: tally.min_ballots,
     }
 }
@@ -233,7 +288,11 @@ fn tally_json<'a>(definition: &'a Definition, tally: &'a Tally) -> TallyJson<'a>
 /// Describes how a tally counts, independent of its name, its title, its limits, how it breaks ties, and the
 /// spellings and later names of its texts. The order matters only for the best value.
 pub(super) fn describe_counting(definition: &Definition, tally: &Tally) -> String {
-    let mut tally = Tally { then: vec![], min_ballots: None, ..tally.clone() };
+    let mut tally = Tally {
+        then: vec![],
+        min_ballots: None,
+        ..tally.clone()
+    };
     for Condition { field, value } in &mut tally.conditions {
         if let ExpectedValue::Text(text) = value {
             *text = definition.fields[*field].original_name(text).to_owned();
@@ -243,11 +302,19 @@ pub(super) fn describe_counting(definition: &Definition, tally: &Tally) -> Strin
     // With corrections, tallies are computed from the ballots each time.
     tally.drops_extremes &= !definition.voters.corrections;
     let used = tally.by.iter().copied().chain(tally.measure.field());
-    let decimals: Vec<u8> = used.map(|field| definition.fields[field].decimals).collect();
+    let decimals: Vec<u8> = used
+        .map(|field| definition.fields[field].decimals)
+        .collect();
     // Rows are merged when they are read, but conditions apply when a ballot is counted.
     let is_folded = |condition: &&Condition| definition.fields[condition.field].merges_spellings();
-    let folded = tally.conditions.iter().filter(is_folded).count() * usize::from(!definition.voters.corrections);
-    let counting = TallyJson { title: None, max_keys: None, order, ..tally_json(definition, &tally) };
+    let folded = tally.conditions.iter().filter(is_folded).count()
+        * usize::from(!definition.voters.corrections);
+    let counting = TallyJson {
+        title: None,
+        max_keys: None,
+        order,
+        ..tally_json(definition, &tally)
+    };
     let counting = (counting, decimals, folded);
     normalized(&serde_json::to_string(&counting).expect("a tally has text keys only")).into_owned()
 }
@@ -259,7 +326,10 @@ fn routes_json(definition: &Definition) -> Option<RoutesJson<'_>> {
         by: field_names(definition, by),
         queues: queues
             .iter()
-            .map(|q| QueueRuleJson { queue: &q.group, conditions: conditions_json(definition, &q.conditions) })
+            .map(|q| QueueRuleJson {
+                queue: &q.group,
+                conditions: conditions_json(definition, &q.conditions),
+            })
             .collect(),
     })
 }

@@ -16,7 +16,11 @@ impl BallotField {
     /// Returns the caption for the middle of a sentence. Keeps the capitals of an abbreviation.
     fn to_inner_caption(&self) -> String {
         let caption = self.caption();
-        if caption.chars().skip(1).any(char::is_uppercase) { caption } else { caption.to_lowercase() }
+        if caption.chars().skip(1).any(char::is_uppercase) {
+            caption
+        } else {
+            caption.to_lowercase()
+        }
     }
 }
 
@@ -30,14 +34,20 @@ impl Tally {
 impl Definition {
     /// Returns the caption of the field with this name. It also names `voter`.
     pub fn caption_field(&self, name: &str) -> String {
-        self.field_position(name).map_or_else(|| capitalize(name), |field| self.fields[field].caption())
+        self.field_position(name)
+            .map_or_else(|| capitalize(name), |field| self.fields[field].caption())
     }
 
     /// Returns the heading of a tally's values, such as `Votes` or `Average`.
     pub fn caption_values(&self, tally: &Tally) -> String {
         match tally.measure {
             // Beside columns without titles, a title is that of the whole table.
-            _ if self.list_tie_breakers(tally).any(|later| later.title.is_some()) => tally.caption(),
+            _ if self
+                .list_tie_breakers(tally)
+                .any(|later| later.title.is_some()) =>
+            {
+                tally.caption()
+            }
             _ if !tally.then.is_empty() => capitalize(&tally.name),
             Measure::Count => capitalize(self.kind.as_str()),
             Measure::Sum(field) => self.fields[field].caption(),
@@ -53,8 +63,12 @@ impl Definition {
         let notes = [
             (!is_explained).then(|| self.describe_counting(tally)),
             (!tally.order.is_descending()).then(|| "Lowest wins".to_owned()),
-            tally.drops_extremes.then(|| "Without the highest and the lowest score".to_owned()),
-            tally.min_ballots.map(|scores| format!("A place needs {}", format_count(scores, "score"))),
+            tally
+                .drops_extremes
+                .then(|| "Without the highest and the lowest score".to_owned()),
+            tally
+                .min_ballots
+                .map(|scores| format!("A place needs {}", format_count(scores, "score"))),
         ];
         notes.into_iter().flatten().collect::<Vec<_>>().join(" · ")
     }
@@ -69,14 +83,22 @@ impl Definition {
             Measure::Best(field) => format!("Best {}", name(field)),
         };
         for (position, field) in tally.by.iter().enumerate() {
-            phrase += &format!(" {} {}", if position == 0 { "per" } else { "and" }, name(*field));
+            phrase += &format!(
+                " {} {}",
+                if position == 0 { "per" } else { "and" },
+                name(*field)
+            );
         }
         for (position, Condition { field, value }) in tally.conditions.iter().enumerate() {
             let value = match value {
                 ExpectedValue::Text(text) => text.clone(),
                 ExpectedValue::Integer(units) => self.fields[*field].format_units(*units),
             };
-            phrase += &format!("{} the {} is {value}", if position == 0 { ", if" } else { " and" }, name(*field));
+            phrase += &format!(
+                "{} the {} is {value}",
+                if position == 0 { ", if" } else { " and" },
+                name(*field)
+            );
         }
         phrase
     }
@@ -86,5 +108,10 @@ impl Definition {
 fn capitalize(name: &str) -> String {
     let words = name.replace('_', " ");
     let mut letters = words.chars();
-    letters.next().into_iter().flat_map(char::to_uppercase).chain(letters).collect()
+    letters
+        .next()
+        .into_iter()
+        .flat_map(char::to_uppercase)
+        .chain(letters)
+        .collect()
 }

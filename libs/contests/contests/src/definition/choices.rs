@@ -12,26 +12,39 @@ impl BallotField {
         let values = self.field_type.values();
         let listed = values.iter().find(|value| *value == text);
         let listed = listed.or_else(|| values.iter().find(|value| is_same_text(value, text)));
-        listed.or_else(|| self.find_new_name(text).filter(|new| values.contains(new))).map(String::as_str)
+        listed
+            .or_else(|| self.find_new_name(text).filter(|new| values.contains(new)))
+            .map(String::as_str)
     }
 
     /// Returns how the contest's file names a text: as a listed value, or as the new name of a typed text.
     pub fn find_current_name(&self, text: &str) -> Option<&str> {
-        if self.is_typed() { self.typed.find_current_name(self, text) } else { self.find_choice(text) }
+        if self.is_typed() {
+            self.typed.find_current_name(self, text)
+        } else {
+            self.find_choice(text)
+        }
     }
 
     /// Returns the listed value that a client means: as [`Self::find_choice`], or the only one that differs in letter
     /// case or accents, or with `ignore_case` in spacing or quotes. Stored ballots must not be read by this rule,
     /// because a later value can change its answer.
     pub fn guess_choice(&self, text: &str) -> Option<&str> {
-        let lacks_only_accents =
-            |name: &str| fold_letters(name).eq(fold_letters(text)) || fold_accents(name).eq(fold_letters(text));
+        let lacks_only_accents = |name: &str| {
+            fold_letters(name).eq(fold_letters(text)) || fold_accents(name).eq(fold_letters(text))
+        };
         let has_same_letters = |name: &str| fold_accents(name).eq(fold_accents(text));
         let has_other_spacing = |name: &str| {
-            self.ignores_case && fold_typed(&straighten_quotes(name)) == fold_typed(&straighten_quotes(text))
+            self.ignores_case
+                && fold_typed(&straighten_quotes(name)) == fold_typed(&straighten_quotes(text))
         };
-        let guess = || self.find_only_choice(&[&lacks_only_accents, &has_same_letters, &has_other_spacing]);
-        if self.is_typed() { None } else { self.find_choice(text).or_else(guess) }
+        let guess =
+            || self.find_only_choice(&[&lacks_only_accents, &has_same_letters, &has_other_spacing]);
+        if self.is_typed() {
+            None
+        } else {
+            self.find_choice(text).or_else(guess)
+        }
     }
 
     /// Returns the only listed value that is this number, such as `1.50` for 1.5.
@@ -43,45 +56,69 @@ impl BallotField {
     /// several values fit that rule, or a removed one does.
     fn find_only_choice(&self, rules: &[&dyn Fn(&str) -> bool]) -> Option<&str> {
         let values = self.field_type.values();
-        let current = values.iter().chain(&self.removed).map(|value| (value, value));
+        let current = values
+            .iter()
+            .chain(&self.removed)
+            .map(|value| (value, value));
         let names = current.chain(self.renamed.iter().map(|(old, new)| (old, new)));
         for fits in rules {
-            let mut found = names.clone().filter(|(name, _)| fits(name)).map(|(_, value)| value);
+            let mut found = names
+                .clone()
+                .filter(|(name, _)| fits(name))
+                .map(|(_, value)| value);
             if let Some(first) = found.next() {
-                return (found.all(|other| other == first) && values.contains(first)).then_some(first);
+                return (found.all(|other| other == first) && values.contains(first))
+                    .then_some(first);
             }
         }
         None
     }
 
     fn find_new_name(&self, text: &str) -> Option<&String> {
-        self.renamed.iter().find(|(old, _)| is_same_text(old, text)).map(|(_, new)| new)
+        self.renamed
+            .iter()
+            .find(|(old, _)| is_same_text(old, text))
+            .map(|(_, new)| new)
     }
 
     /// Returns true if a text means a removed value, in any spelling and under any earlier name.
     pub fn is_removed(&self, text: &str) -> bool {
         if self.is_typed() {
             return self.typed.is_removed(self, text)
-                || self.find_current_name(text).is_some_and(|new| self.typed.is_removed(self, new));
+                || self
+                    .find_current_name(text)
+                    .is_some_and(|new| self.typed.is_removed(self, new));
         }
-        self.removed.iter().any(|removed| is_same_text(removed, text) || self.find_new_name(text) == Some(removed))
+        self.removed
+            .iter()
+            .any(|removed| is_same_text(removed, text) || self.find_new_name(text) == Some(removed))
     }
 
     /// Returns the first name that a value had. It stays the same when the value is renamed.
     pub fn original_name<'a>(&'a self, value: &'a str) -> &'a str {
-        self.renamed.iter().find(|(_, new)| new == value).map_or(value, |(old, _)| old)
+        self.renamed
+            .iter()
+            .find(|(_, new)| new == value)
+            .map_or(value, |(old, _)| old)
     }
 
     /// Returns false if the names of this field would split the ballots of one choice of `earlier`, or count a ballot or
     /// a voter twice. `is_per` says that voters are limited for each choice, by its first name.
     pub(super) fn keeps_names_of(&self, earlier: &Self, is_per: bool) -> bool {
         let values = earlier.field_type.values();
-        let mut kept: Vec<&str> = values.iter().filter_map(|value| self.find_choice(value)).collect();
+        let mut kept: Vec<&str> = values
+            .iter()
+            .filter_map(|value| self.find_choice(value))
+            .collect();
         kept.sort_unstable();
         let merges = kept.windows(2).any(|pair| pair[0] == pair[1]);
-        let splits = earlier.renamed.iter().any(|(old, new)| self.find_choice(old) != self.find_choice(new));
+        let splits = earlier
+            .renamed
+            .iter()
+            .any(|(old, new)| self.find_choice(old) != self.find_choice(new));
         let has_other_origin = |value: &String| {
-            self.find_choice(value).is_some_and(|now| self.original_name(now) != earlier.original_name(value))
+            self.find_choice(value)
+                .is_some_and(|now| self.original_name(now) != earlier.original_name(value))
         };
         let has_several = self.max_choices.is_some() || earlier.max_choices.is_some();
         !(splits || (has_several && merges) || (is_per && values.iter().any(has_other_origin)))
@@ -98,7 +135,11 @@ impl BallotField {
                 && let Some(value) = values.iter_mut().find(|value| !is_known && *value == old)
             {
                 value.clone_from(new);
-                for (_, current) in self.renamed.iter_mut().filter(|(_, current)| current == old) {
+                for (_, current) in self
+                    .renamed
+                    .iter_mut()
+                    .filter(|(_, current)| current == old)
+                {
                     current.clone_from(new);
                 }
                 has_old_name = true;
@@ -111,7 +152,9 @@ impl BallotField {
         // The earlier names come first, because the first one identifies a choice.
         let mut renamed = Vec::new();
         for (old, new) in &earlier.renamed {
-            let Some(current) = self.find_choice(new) else { continue };
+            let Some(current) = self.find_choice(new) else {
+                continue;
+            };
             if self.find_choice(old).is_none_or(|own| own == current) {
                 renamed.push((old.clone(), current.to_owned()));
             }
@@ -127,12 +170,22 @@ impl BallotField {
 
     /// Returns the choices in a ballot's text: the text itself, unless the field has `max_choices`.
     pub fn split_choices<'t>(&self, text: &'t str) -> impl Iterator<Item = &'t str> + use<'t> {
-        text.splitn(if self.max_choices.is_some() { usize::MAX } else { 1 }, CHOICE_SEPARATOR)
+        text.splitn(
+            if self.max_choices.is_some() {
+                usize::MAX
+            } else {
+                1
+            },
+            CHOICE_SEPARATOR,
+        )
     }
 
     /// Returns a logged text with the current name of each choice.
     pub fn rename_choices(&self, text: &str) -> String {
-        let names: Vec<&str> = self.split_choices(text).map(|one| self.find_current_name(one).unwrap_or(one)).collect();
+        let names: Vec<&str> = self
+            .split_choices(text)
+            .map(|one| self.find_current_name(one).unwrap_or(one))
+            .collect();
         names.join(&CHOICE_SEPARATOR.to_string())
     }
 }

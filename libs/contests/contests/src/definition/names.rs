@@ -15,9 +15,15 @@ pub type FieldLabel<'a> = (&'a str, Option<&'a str>);
 
 /// Returns the position of the field that `text` means: by its name, else by its title, else by either without accents
 /// and separators. Letter case is ignored. A text that fits two fields equally well means neither.
-pub fn find_label<'a>(labels: impl Iterator<Item = FieldLabel<'a>> + Clone, text: &str) -> Option<usize> {
+pub fn find_label<'a>(
+    labels: impl Iterator<Item = FieldLabel<'a>> + Clone,
+    text: &str,
+) -> Option<usize> {
     // Names are in lower case, so at most one is equal.
-    if let Some(position) = labels.clone().position(|(name, _)| name.eq_ignore_ascii_case(text)) {
+    if let Some(position) = labels
+        .clone()
+        .position(|(name, _)| name.eq_ignore_ascii_case(text))
+    {
         return Some(position);
     }
     if text.len() > MAX_NAME_BYTES {
@@ -29,7 +35,12 @@ pub fn find_label<'a>(labels: impl Iterator<Item = FieldLabel<'a>> + Clone, text
     let rules: [&dyn Fn(FieldLabel<'a>) -> bool; 3] = [
         &|(name, _)| normalize_name(name) == normalized,
         &|(_, title)| title.is_some_and(|title| normalize_name(title) == normalized),
-        &|(name, title)| [Some(name), title].into_iter().flatten().any(|own| fold(own).eq(folded.iter().copied())),
+        &|(name, title)| {
+            [Some(name), title]
+                .into_iter()
+                .flatten()
+                .any(|own| fold(own).eq(folded.iter().copied()))
+        },
     ];
     for fits in rules {
         let mut found = labels.clone().enumerate().filter(|(_, label)| fits(*label));
@@ -43,7 +54,10 @@ pub fn find_label<'a>(labels: impl Iterator<Item = FieldLabel<'a>> + Clone, text
 impl Definition {
     /// Returns the exact name of the field, or `id` or `voter`, that a client means: see [`find_label`].
     pub fn guess_name(&self, text: &str) -> Option<&str> {
-        let fields = self.fields.iter().map(|field| (field.name.as_str(), field.title.as_deref()));
+        let fields = self
+            .fields
+            .iter()
+            .map(|field| (field.name.as_str(), field.title.as_deref()));
         let mut labels = fields.chain(COMMON_FIELDS.map(|name| (name, None)));
         let position = find_label(labels.clone(), text)?;
         labels.nth(position).map(|(name, _)| name)
@@ -51,6 +65,7 @@ impl Definition {
 
     /// Returns the position of the field that a client means.
     pub fn guess_position(&self, text: &str) -> Option<usize> {
-        self.field_position(text).or_else(|| self.field_position(self.guess_name(text)?))
+        self.field_position(text)
+            .or_else(|| self.field_position(self.guess_name(text)?))
     }
 }

@@ -7,8 +7,8 @@ use document::{Reader, Root, YamlMap, YamlValue};
 use sha2::{Digest as _, Sha256};
 
 use super::{
-    BallotField, ContestKind, ContestRevision, Definition, MAX_FILE_BYTES, MAX_TITLE_LENGTH, OpenPeriod, RESERVED_NAME,
-    canonical, is_contest_name,
+    BallotField, ContestKind, ContestRevision, Definition, MAX_FILE_BYTES, MAX_TITLE_LENGTH,
+    OpenPeriod, RESERVED_NAME, canonical, is_contest_name,
 };
 
 mod fields;
@@ -61,22 +61,33 @@ impl Definition {
     /// As for [`Definition::parse`].
     pub fn parse_canonical_json(json: &str) -> Result<Self, Vec<Problem>> {
         let yaml = escape_unprintable(json);
-        check_document(&document::parse(&yaml, yaml.len())?, &[]).map(|(definition, _warnings)| definition)
+        check_document(&document::parse(&yaml, yaml.len())?, &[])
+            .map(|(definition, _warnings)| definition)
     }
 }
 
 /// Escapes the characters that JSON texts may contain and YAML may not, such as U+007F.
 fn escape_unprintable(json: &str) -> Cow<'_, str> {
-    let is_unprintable = |c: char| matches!(c, '\u{7f}'..='\u{84}' | '\u{86}'..='\u{9f}' | '\u{fffe}' | '\u{ffff}');
+    let is_unprintable =
+        |c: char| matches!(c, '\u{7f}'..='\u{84}' | '\u{86}'..='\u{9f}' | '\u{fffe}' | '\u{ffff}');
     if !json.contains(is_unprintable) {
         return Cow::Borrowed(json);
     }
-    let escape = |c: char| if is_unprintable(c) { format!("\\u{:04x}", u32::from(c)) } else { c.to_string() };
+    let escape = |c: char| {
+        if is_unprintable(c) {
+            format!("\\u{:04x}", u32::from(c))
+        } else {
+            c.to_string()
+        }
+    };
     Cow::Owned(json.chars().map(escape).collect())
 }
 
 /// Returns the definition and its warnings, or all problems. The contest must not have one of the `reserved` names.
-fn check_document(root: &Root, reserved: &[&str]) -> Result<(Definition, Vec<Problem>), Vec<Problem>> {
+fn check_document(
+    root: &Root,
+    reserved: &[&str],
+) -> Result<(Definition, Vec<Problem>), Vec<Problem>> {
     let mut reader = Reader::default();
     let parsed = read_definition(&mut reader, &YamlValue::root(root), reserved);
     match parsed {
@@ -96,7 +107,11 @@ fn add_revision(mut definition: Definition) -> Definition {
 }
 
 /// Reads every part even if an earlier one is invalid, so that all problems are reported at once.
-fn read_definition(reader: &mut Reader, root: &YamlValue<'_>, reserved: &[&str]) -> Option<Definition> {
+fn read_definition(
+    reader: &mut Reader,
+    root: &YamlValue<'_>,
+    reserved: &[&str],
+) -> Option<Definition> {
     let map = reader.map(root, &TOP_LEVEL_KEYS)?;
     let name = read_name(reader, &map, reserved);
     let title = read_title(reader, &map);
@@ -109,12 +124,16 @@ fn read_definition(reader: &mut Reader, root: &YamlValue<'_>, reserved: &[&str])
     let fields = read_fields(reader, &map)?;
     let tallies = read_tallies(reader, &map, &fields);
     let board = read_board(reader, &map, &tallies);
-    let Routes { by, queues, lanes } =
-        read_routes(reader, &map, &fields, name.unwrap_or_default(), kind.unwrap_or(ContestKind::Votes));
+    let Routes { by, queues, lanes } = read_routes(
+        reader,
+        &map,
+        &fields,
+        name.unwrap_or_default(),
+        kind.unwrap_or(ContestKind::Votes),
+    );
     let hides = audience.is_some_and(|audience| audience.standings != super::Visibility::Live);
     if let Some(at) = map.get("routes").filter(|_| hides && !by.is_empty()) {
-        let message =
-            "`by` would show hidden standings in the metrics of the queues; remove it, or use `standings: live`";
+        let message = "`by` would show hidden standings in the metrics of the queues; remove it, or use `standings: live`";
         reader.report_problem(at, "contradiction", message);
     }
     Some(Definition {
@@ -141,7 +160,11 @@ fn read_definition(reader: &mut Reader, root: &YamlValue<'_>, reserved: &[&str])
 
 fn read_name<'n>(reader: &mut Reader, map: &YamlMap<'n>, reserved: &[&str]) -> Option<&'n str> {
     let Some(at) = map.get("name") else {
-        return reader.report_missing(map, "name", "the contest's name, equal to the file name without .yaml");
+        return reader.report_missing(
+            map,
+            "name",
+            "the contest's name, equal to the file name without .yaml",
+        );
     };
     let name = reader.text(at)?;
     if !is_contest_name(name) {
@@ -150,7 +173,11 @@ fn read_name<'n>(reader: &mut Reader, map: &YamlMap<'n>, reserved: &[&str]) -> O
         return None;
     }
     if reserved.contains(&name) {
-        reader.report_problem(at, "reserved", format!("`{name}` is reserved for Marea itself; choose another name"));
+        reader.report_problem(
+            at,
+            "reserved",
+            format!("`{name}` is reserved for Marea itself; choose another name"),
+        );
     }
     Some(name)
 }
@@ -167,14 +194,20 @@ fn parse_title(reader: &mut Reader, at: &YamlValue<'_>) -> Option<String> {
     let title = reader.text(at)?.trim();
     let length = title.chars().count();
     if length == 0 || length > MAX_TITLE_LENGTH || title.chars().any(char::is_control) {
-        reader.report_problem(at, "not_a_title", format!("expected 1 to {MAX_TITLE_LENGTH} characters on one line"));
+        reader.report_problem(
+            at,
+            "not_a_title",
+            format!("expected 1 to {MAX_TITLE_LENGTH} characters on one line"),
+        );
         return None;
     }
     Some(title.to_owned())
 }
 
 fn read_kind(reader: &mut Reader, map: &YamlMap<'_>) -> Option<ContestKind> {
-    let Some(at) = map.get("kind") else { return reader.report_missing(map, "kind", "votes or scores") };
+    let Some(at) = map.get("kind") else {
+        return reader.report_missing(map, "kind", "votes or scores");
+    };
     match reader.text(at)? {
         "votes" => Some(ContestKind::Votes),
         "scores" => Some(ContestKind::Scores),
@@ -187,12 +220,19 @@ fn read_kind(reader: &mut Reader, map: &YamlMap<'_>) -> Option<ContestKind> {
 
 fn read_board(reader: &mut Reader, map: &YamlMap<'_>, tallies: &[super::Tally]) -> usize {
     let Some(at) = map.get("board") else { return 0 };
-    reader.text(at).and_then(|name| find_tally(reader, at, name, tallies)).unwrap_or_default()
+    reader
+        .text(at)
+        .and_then(|name| find_tally(reader, at, name, tallies))
+        .unwrap_or_default()
 }
 
 fn read_open_period(reader: &mut Reader, map: &YamlMap<'_>) -> OpenPeriod {
-    let Some(at) = map.get("open") else { return OpenPeriod::default() };
-    let Some(map) = reader.map(at, &["from", "to"]) else { return OpenPeriod::default() };
+    let Some(at) = map.get("open") else {
+        return OpenPeriod::default();
+    };
+    let Some(map) = reader.map(at, &["from", "to"]) else {
+        return OpenPeriod::default();
+    };
     let from = map.get("from").and_then(|at| reader.time(at));
     let to = map.get("to").and_then(|at| reader.time(at));
     if let (Some(from), Some(to), Some(at)) = (from, to, map.get("to"))
@@ -203,15 +243,27 @@ fn read_open_period(reader: &mut Reader, map: &YamlMap<'_>) -> OpenPeriod {
     OpenPeriod { from, to }
 }
 
-fn read_hidden_names(reader: &mut Reader, map: &YamlMap<'_>, fields: &[BallotField]) -> Vec<String> {
-    let Some(items) = map.get("hidden").and_then(|at| reader.list(at)) else { return vec![] };
+fn read_hidden_names(
+    reader: &mut Reader,
+    map: &YamlMap<'_>,
+    fields: &[BallotField],
+) -> Vec<String> {
+    let Some(items) = map.get("hidden").and_then(|at| reader.list(at)) else {
+        return vec![];
+    };
     let mut hidden = Vec::new();
     for at in &items {
-        let Some(name) = reader.text(at) else { continue };
+        let Some(name) = reader.text(at) else {
+            continue;
+        };
         if name != "voter" && fields.iter().all(|f| f.name != name) {
-            let known = fields.iter().map(|field| field.name.as_str()).chain(["voter"]);
+            let known = fields
+                .iter()
+                .map(|field| field.name.as_str())
+                .chain(["voter"]);
             let suggestion = document::format_suggestion(name, known);
-            let message = format!("`{name}` is neither a field of this contest nor `voter`{suggestion}");
+            let message =
+                format!("`{name}` is neither a field of this contest nor `voter`{suggestion}");
             reader.report_problem(at, "unknown_field", message);
         } else if !hidden.iter().any(|h| h == name) {
             hidden.push(name.to_owned());

@@ -7,7 +7,9 @@ use utoipa::ToSchema;
 
 /// Revision of a contest's definition: the first 64 bits of the SHA-256 of its canonical JSON, written as 16
 /// hexadecimal digits.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, ToSchema)]
+#[derive(
+    Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, ToSchema,
+)]
 #[serde(try_from = "String", into = "String")]
 #[schema(value_type = String)]
 pub struct ContestRevision(pub u64);
@@ -27,7 +29,8 @@ impl FromStr for ContestRevision {
     type Err = InvalidRevision;
 
     fn from_str(text: &str) -> Result<Self, InvalidRevision> {
-        let digits = text.len() == 16 && text.bytes().all(|b| matches!(b, b'0'..=b'9' | b'a'..=b'f'));
+        let digits =
+            text.len() == 16 && text.bytes().all(|b| matches!(b, b'0'..=b'9' | b'a'..=b'f'));
         let value = digits.then(|| u64::from_str_radix(text, 16).ok()).flatten();
         value.map(Self).ok_or(InvalidRevision)
     }

@@ -1,7 +1,8 @@
 use super::*;
 use crate::samples;
 
-const MINIMAL: &str = "name: a\ntitle: A\nkind: votes\nfields: {x: {type: string}}\ntallies: {t: {by: [x]}}\n";
+const MINIMAL: &str =
+    "name: a\ntitle: A\nkind: votes\nfields: {x: {type: string}}\ntallies: {t: {by: [x]}}\n";
 
 fn parse_with(line: &str) -> Result<Definition, Vec<document::Problem>> {
     Definition::parse(&format!("{MINIMAL}{line}\n"))
@@ -10,58 +11,109 @@ fn parse_with(line: &str) -> Result<Definition, Vec<document::Problem>> {
 /// Returns the problems of a file as `line field code`.
 fn problems(text: &str) -> Vec<String> {
     let problems = Definition::parse(text).expect_err("the file is broken");
-    problems.iter().map(|p| format!("{} {} {}", p.line, p.field, p.code)).collect()
+    problems
+        .iter()
+        .map(|p| format!("{} {} {}", p.line, p.field, p.code))
+        .collect()
 }
 
 #[test]
 fn canonical_json_reads_back_to_an_equal_definition() {
     let full = "voters: {max_ballots: 3, every: 36h}\nopen: {from: 2026-11-01T00:00:00Z, to: 2026-12-01T00:00:00Z}\n\
                 hidden: [voter, x]\nretention: 365d\naccess: {tokens: true}";
-    for definition in
-        [samples::bands(), samples::olympics(), parse_with("").expect("minimal"), parse_with(full).expect("full")]
-    {
-        let again = Definition::parse_canonical_json(definition.canonical_json()).expect("canonical JSON is YAML");
+    for definition in [
+        samples::bands(),
+        samples::olympics(),
+        parse_with("").expect("minimal"),
+        parse_with(full).expect("full"),
+    ] {
+        let again = Definition::parse_canonical_json(definition.canonical_json())
+            .expect("canonical JSON is YAML");
         assert_eq!(again, definition);
-        assert_eq!(again.revision().to_string().parse(), Ok(definition.revision()));
+        assert_eq!(
+            again.revision().to_string().parse(),
+            Ok(definition.revision())
+        );
     }
 }
 
 #[test]
 fn canonical_json_is_readable_even_if_it_is_larger_than_a_file_may_be() {
-    let songs = (0..256).map(|song| format!("{song:x>25}")).collect::<Vec<_>>().join(", ");
-    let others = ('a'..='i').map(|name| format!("{name}: {{type: string, values: *songs}}")).collect::<Vec<_>>();
-    let fields = format!("{{x: {{type: string, values: &songs [{songs}]}}, {}}}", others.join(", "));
-    let definition = Definition::parse(&MINIMAL.replace("{x: {type: string}}", &fields)).expect("a contest");
+    let songs = (0..256)
+        .map(|song| format!("{song:x>25}"))
+        .collect::<Vec<_>>()
+        .join(", ");
+    let others = ('a'..='i')
+        .map(|name| format!("{name}: {{type: string, values: *songs}}"))
+        .collect::<Vec<_>>();
+    let fields = format!(
+        "{{x: {{type: string, values: &songs [{songs}]}}, {}}}",
+        others.join(", ")
+    );
+    let definition =
+        Definition::parse(&MINIMAL.replace("{x: {type: string}}", &fields)).expect("a contest");
     assert!(definition.canonical_json().len() > 64 << 10);
-    assert_eq!(Definition::parse_canonical_json(definition.canonical_json()), Ok(definition));
+    assert_eq!(
+        Definition::parse_canonical_json(definition.canonical_json()),
+        Ok(definition)
+    );
 }
 
 #[test]
 fn a_new_contest_cannot_have_the_reserved_name_but_a_stored_one_stays_readable() {
-    assert_eq!(problems(&MINIMAL.replace("name: a", "name: marea-signals")), ["1 name reserved"]);
-    let json = parse_with("").expect("minimal").canonical_json().replace(r#""name":"a""#, r#""name":"marea-signals""#);
-    assert_eq!(Definition::parse_canonical_json(&json).expect("a stored contest").name, RESERVED_NAME);
+    assert_eq!(
+        problems(&MINIMAL.replace("name: a", "name: marea-signals")),
+        ["1 name reserved"]
+    );
+    let json = parse_with("")
+        .expect("minimal")
+        .canonical_json()
+        .replace(r#""name":"a""#, r#""name":"marea-signals""#);
+    assert_eq!(
+        Definition::parse_canonical_json(&json)
+            .expect("a stored contest")
+            .name,
+        RESERVED_NAME
+    );
 }
 
 #[test]
 fn only_changes_of_content_change_the_revision() {
     let plain = parse_with("").expect("minimal").revision();
-    assert_eq!(parse_with("# a comment\nboard: t\nhidden: []").expect("same").revision(), plain);
-    assert_ne!(parse_with("hidden: [voter]").expect("other").revision(), plain);
+    assert_eq!(
+        parse_with("# a comment\nboard: t\nhidden: []")
+            .expect("same")
+            .revision(),
+        plain
+    );
+    assert_ne!(
+        parse_with("hidden: [voter]").expect("other").revision(),
+        plain
+    );
 }
 
 #[test]
 fn titles_of_fields_and_tallies_are_for_people_and_change_no_count() {
     let titled = MINIMAL.replace("{type: string}", "{type: string, title: ' Best song '}");
-    let titled = Definition::parse(&titled.replace("{by: [x]}", "{title: Songs, by: [x]}")).expect("a contest");
+    let titled = Definition::parse(&titled.replace("{by: [x]}", "{title: Songs, by: [x]}"))
+        .expect("a contest");
     let plain = parse_with("").expect("minimal");
     assert_eq!(titled.fields[0].title.as_deref(), Some("Best song"));
-    assert_eq!((titled.tallies[0].title.as_deref(), &plain.tallies[0].title), (Some("Songs"), &None));
+    assert_eq!(
+        (titled.tallies[0].title.as_deref(), &plain.tallies[0].title),
+        (Some("Songs"), &None)
+    );
     assert_eq!(titled.find_redefined_tally(&plain), None);
     assert_ne!(titled.revision(), plain.revision());
-    assert_eq!(Definition::parse(titled.canonical_json()).as_ref(), Ok(&titled));
+    assert_eq!(
+        Definition::parse(titled.canonical_json()).as_ref(),
+        Ok(&titled)
+    );
     let long = format!("{{type: string, title: {}}}", "x".repeat(201));
-    assert_eq!(problems(&MINIMAL.replace("{type: string}", &long)), ["4 fields.x.title not_a_title"]);
+    assert_eq!(
+        problems(&MINIMAL.replace("{type: string}", &long)),
+        ["4 fields.x.title not_a_title"]
+    );
 }
 
 #[test]
@@ -85,10 +137,31 @@ fn every_problem_has_its_line_and_field() {
 #[test]
 fn integers_are_bounded_so_that_sums_fit() {
     let field = |bounds: &str| MINIMAL.replace("type: string", &format!("type: integer{bounds}"));
-    let shape = |bounds| Definition::parse(&field(bounds)).expect("it is sound").fields[0].field_type.clone();
-    assert_eq!(shape(""), FieldType::Integer { min: -1_000_000_000_000, max: 1_000_000_000_000 });
-    assert_eq!(shape(", max: 5"), FieldType::Integer { min: -1_000_000_000_000, max: 5 });
-    assert_eq!(problems(&field(", max: 1000000000001")), ["4 fields.x.max out_of_range"]);
+    let shape = |bounds| {
+        Definition::parse(&field(bounds))
+            .expect("it is sound")
+            .fields[0]
+            .field_type
+            .clone()
+    };
+    assert_eq!(
+        shape(""),
+        FieldType::Integer {
+            min: -1_000_000_000_000,
+            max: 1_000_000_000_000
+        }
+    );
+    assert_eq!(
+        shape(", max: 5"),
+        FieldType::Integer {
+            min: -1_000_000_000_000,
+            max: 5
+        }
+    );
+    assert_eq!(
+        problems(&field(", max: 1000000000001")),
+        ["4 fields.x.max out_of_range"]
+    );
 }
 
 #[test]
@@ -113,15 +186,32 @@ fn misspelled_names_get_a_suggestion() {
                 tallies: {albums: {by: [albun]}}\nboard: album\nhidden: [votr]\n";
     let problems = Definition::parse(text).expect_err("the file is broken");
     for (problem, suggestion) in problems.iter().zip(["`album`", "`albums`", "`voter`"]) {
-        assert!(problem.message.ends_with(&format!("; did you mean {suggestion}?")), "{}", problem.message);
+        assert!(
+            problem
+                .message
+                .ends_with(&format!("; did you mean {suggestion}?")),
+            "{}",
+            problem.message
+        );
     }
     assert_eq!(problems.len(), 3);
 }
 
 #[test]
 fn missing_keys_are_reported() {
-    assert_eq!(problems("{}"), ["1 name missing", "1 title missing", "1 kind missing", "1 fields missing"]);
-    assert_eq!(problems(&MINIMAL.replace("tallies: {t: {by: [x]}}", ""))[0], "1 tallies missing");
+    assert_eq!(
+        problems("{}"),
+        [
+            "1 name missing",
+            "1 title missing",
+            "1 kind missing",
+            "1 fields missing"
+        ]
+    );
+    assert_eq!(
+        problems(&MINIMAL.replace("tallies: {t: {by: [x]}}", ""))[0],
+        "1 tallies missing"
+    );
 }
 
 #[test]
@@ -134,13 +224,23 @@ fn a_syntax_error_is_one_problem_with_its_line() {
 
 #[test]
 fn a_number_instead_of_a_text_gets_the_advice_to_quote_it() {
-    let found = Definition::parse(&MINIMAL.replace("string}", "string, values: [1990]}")).expect_err("a number");
-    assert!(found[0].message.ends_with("quote it"), "{}", found[0].message);
+    let found = Definition::parse(&MINIMAL.replace("string}", "string, values: [1990]}"))
+        .expect_err("a number");
+    assert!(
+        found[0].message.ends_with("quote it"),
+        "{}",
+        found[0].message
+    );
 }
 
 #[test]
 fn a_limit_per_voter_makes_voters_required() {
-    assert!(parse_with("voters: {max_ballots: 2}").expect("sound").voters.required);
+    assert!(
+        parse_with("voters: {max_ballots: 2}")
+            .expect("sound")
+            .voters
+            .required
+    );
     assert!(parse_with("voters: {max_ballots: 2, required: false}").is_err());
     assert!(parse_with("voters: {every: 1h}").is_err());
 }
@@ -149,28 +249,51 @@ fn a_limit_per_voter_makes_voters_required() {
 fn a_tally_overflows_if_its_fields_allow_more_keys_than_its_limit() {
     let of = |fields: &str, tally: &str| {
         let head = "name: a\ntitle: A\nkind: votes\n";
-        Definition::parse(&format!("{head}fields: {{{fields}}}\ntallies: {{t: {{{tally}}}}}\n"))
+        Definition::parse(&format!(
+            "{head}fields: {{{fields}}}\ntallies: {{t: {{{tally}}}}}\n"
+        ))
     };
     let overflows = |fields: &str, tally: &str| {
         let contest = of(fields, tally).expect("a contest");
-        (contest.can_overflow(&contest.tallies[0]), contest.tallies[0].max_keys)
+        (
+            contest.can_overflow(&contest.tallies[0]),
+            contest.tallies[0].max_keys,
+        )
     };
     let rank = "x: {type: integer, min: 1, max: 5}";
     assert_eq!(overflows("x: {type: string}", "by: [x]"), (true, 10_000));
     assert_eq!(overflows("x: {type: string}", "by: []"), (false, 10_000));
-    assert_eq!(overflows("x: {type: integer}", "by: [x], max_keys: 100000"), (true, 100_000));
+    assert_eq!(
+        overflows("x: {type: integer}", "by: [x], max_keys: 100000"),
+        (true, 100_000)
+    );
     assert_eq!(overflows(rank, "by: [x], max_keys: 5"), (false, 5));
     assert_eq!(overflows(rank, "by: [x], max_keys: 4"), (true, 4));
-    assert_eq!(overflows("x: {type: integer, min: 1, max: 5, optional: true}", "by: [x], max_keys: 5"), (true, 5));
+    assert_eq!(
+        overflows(
+            "x: {type: integer, min: 1, max: 5, optional: true}",
+            "by: [x], max_keys: 5"
+        ),
+        (true, 5)
+    );
     let two = "x: {type: string, values: [a, b]}, y: {type: string, values: [a, b, c]}";
-    assert_eq!([6, 5].map(|most| overflows(two, &format!("by: [x, y], max_keys: {most}")).0), [false, true]);
-    assert!(of(rank, "by: [x], max_keys: 0").is_err() && of(rank, "by: [x], max_keys: 100001").is_err());
+    assert_eq!(
+        [6, 5].map(|most| overflows(two, &format!("by: [x, y], max_keys: {most}")).0),
+        [false, true]
+    );
+    assert!(
+        of(rank, "by: [x], max_keys: 0").is_err() && of(rank, "by: [x], max_keys: 100001").is_err()
+    );
 }
 
 #[test]
 fn every_combination_of_route_values_has_a_lane() {
     let olympics = samples::olympics();
-    let keys: Vec<_> = olympics.lanes.iter().map(|l| (l.key.as_str(), l.group.as_str())).collect();
+    let keys: Vec<_> = olympics
+        .lanes
+        .iter()
+        .map(|l| (l.key.as_str(), l.group.as_str()))
+        .collect();
     assert_eq!(keys.len(), 6);
     assert_eq!(keys[0], ("scores.olympics.swimming.winner", "winners"));
     assert_eq!(keys[5], ("scores.olympics.boxing.loser", "losers"));
@@ -210,10 +333,21 @@ fn revisions_depend_on_the_spelling_but_counting_does_not() {
                 tallies: {t: {by: [x], where: {x: Corazón}}}\n";
     let composed = Definition::parse(file).expect("a contest");
     let decomposed = Definition::parse(&file.replace('ó', "o\u{301}")).expect("a contest");
-    assert_eq!([&composed, &decomposed].map(|d| d.revision().to_string()), ["a14f6d0da30c19d7", "51941009855d118c"]);
-    assert_eq!(decomposed.find_redefined_tally(&composed), None, "its tally counts the same");
-    let mixed = Definition::parse(&file.replace("x: Corazón}", "x: Corazo\u{301}n}")).expect("a contest");
-    assert_eq!(mixed, composed, "a condition names a listed value in any spelling");
+    assert_eq!(
+        [&composed, &decomposed].map(|d| d.revision().to_string()),
+        ["a14f6d0da30c19d7", "51941009855d118c"]
+    );
+    assert_eq!(
+        decomposed.find_redefined_tally(&composed),
+        None,
+        "its tally counts the same"
+    );
+    let mixed =
+        Definition::parse(&file.replace("x: Corazón}", "x: Corazo\u{301}n}")).expect("a contest");
+    assert_eq!(
+        mixed, composed,
+        "a condition names a listed value in any spelling"
+    );
 }
 
 /// Stored definitions may have such a condition, so it must not become an error.
@@ -223,11 +357,21 @@ fn a_condition_that_no_ballot_can_meet_is_a_warning() {
         let tally = format!("{{by: [x], where: {{x: {condition}}}}}");
         let parsed = Definition::parse_with_warnings(&MINIMAL.replace("{by: [x]}", &tally));
         let (definition, warnings) = parsed.expect("a contest");
-        assert_eq!(Definition::parse_canonical_json(definition.canonical_json()), Ok(definition));
-        warnings.iter().map(|p| (p.is_error(), p.line, p.field.clone())).collect::<Vec<_>>()
+        assert_eq!(
+            Definition::parse_canonical_json(definition.canonical_json()),
+            Ok(definition)
+        );
+        warnings
+            .iter()
+            .map(|p| (p.is_error(), p.line, p.field.clone()))
+            .collect::<Vec<_>>()
     };
     for impossible in ["''", "'Lima '", "\"a\\tb\"", "\"\\x7f\\uffff\""] {
-        assert_eq!(warnings(impossible), [(false, 5, "tallies.t.where.x".to_owned())], "{impossible}");
+        assert_eq!(
+            warnings(impossible),
+            [(false, 5, "tallies.t.where.x".to_owned())],
+            "{impossible}"
+        );
     }
     assert!(warnings("Lima").is_empty());
 }

@@ -29,10 +29,19 @@ impl TypedTexts {
         if !field.is_typed() {
             return Self::default();
         }
-        let names = field.renamed.iter().flat_map(|(old, new)| [(old, new), (new, new)]);
+        let names = field
+            .renamed
+            .iter()
+            .flat_map(|(old, new)| [(old, new), (new, new)]);
         Self {
-            current_names: names.map(|(name, new)| (field.to_comparable(name).into_owned(), new.clone())).collect(),
-            removed: field.removed.iter().map(|item| field.to_removed_item(item)).collect(),
+            current_names: names
+                .map(|(name, new)| (field.to_comparable(name).into_owned(), new.clone()))
+                .collect(),
+            removed: field
+                .removed
+                .iter()
+                .map(|item| field.to_removed_item(item))
+                .collect(),
         }
     }
 
@@ -40,11 +49,17 @@ impl TypedTexts {
         if self.current_names.is_empty() {
             return None;
         }
-        self.current_names.get(&*field.to_comparable(text)).map(String::as_str)
+        self.current_names
+            .get(&*field.to_comparable(text))
+            .map(String::as_str)
     }
 
     pub(super) fn is_removed(&self, field: &BallotField, text: &str) -> bool {
-        !self.removed.is_empty() && field.list_digests(text).iter().any(|digest| self.removed.contains(digest))
+        !self.removed.is_empty()
+            && field
+                .list_digests(text)
+                .iter()
+                .any(|digest| self.removed.contains(digest))
     }
 }
 
@@ -53,7 +68,11 @@ impl Definition {
     /// equal plain ones. The contest's records say whether that applies, so that earlier results and revisions stay.
     #[must_use]
     pub fn with_plain_quotes(mut self) -> Self {
-        for field in self.fields.iter_mut().filter(|field| field.merges_spellings()) {
+        for field in self
+            .fields
+            .iter_mut()
+            .filter(|field| field.merges_spellings())
+        {
             field.has_plain_quotes = true;
             field.typed = TypedTexts::index(field);
         }
@@ -67,13 +86,25 @@ impl Definition {
 }
 
 fn hash_text(text: &str, folds: bool) -> String {
-    let form = if folds { fold_typed(text).into() } else { normalized(text) };
-    let hash: [u8; 32] = Sha256::new().chain_update([u8::from(folds)]).chain_update(&*form).finalize().into();
-    format!("{DIGEST_PREFIX}{:032x}", u128::from_be_bytes(*hash.first_chunk().expect("a hash has 32 bytes")))
+    let form = if folds {
+        fold_typed(text).into()
+    } else {
+        normalized(text)
+    };
+    let hash: [u8; 32] = Sha256::new()
+        .chain_update([u8::from(folds)])
+        .chain_update(&*form)
+        .finalize()
+        .into();
+    format!(
+        "{DIGEST_PREFIX}{:032x}",
+        u128::from_be_bytes(*hash.first_chunk().expect("a hash has 32 bytes"))
+    )
 }
 
 fn is_digest(item: &str) -> bool {
-    item.strip_prefix(DIGEST_PREFIX).is_some_and(|hex| hex.len() == 32 && hex.bytes().all(|b| b.is_ascii_hexdigit()))
+    item.strip_prefix(DIGEST_PREFIX)
+        .is_some_and(|hex| hex.len() == 32 && hex.bytes().all(|b| b.is_ascii_hexdigit()))
 }
 
 impl BallotField {
@@ -89,16 +120,28 @@ impl BallotField {
 
     /// Returns the form in which texts of this field are compared.
     pub fn to_comparable<'t>(&self, text: &'t str) -> Cow<'t, str> {
-        if self.merges_spellings() { fold_typed(&self.unify_quotes(text)).into() } else { normalized(text) }
+        if self.merges_spellings() {
+            fold_typed(&self.unify_quotes(text)).into()
+        } else {
+            normalized(text)
+        }
     }
 
     fn unify_quotes<'t>(&self, text: &'t str) -> Cow<'t, str> {
-        if self.has_plain_quotes { straighten_quotes(text) } else { text.into() }
+        if self.has_plain_quotes {
+            straighten_quotes(text)
+        } else {
+            text.into()
+        }
     }
 
     /// Returns all digests that may hide a text, because `ignore_case` may have changed since its removal.
     fn list_digests(&self, text: &str) -> [String; 3] {
-        [hash_text(text, false), hash_text(text, true), hash_text(&self.unify_quotes(text), true)]
+        [
+            hash_text(text, false),
+            hash_text(text, true),
+            hash_text(&self.unify_quotes(text), true),
+        ]
     }
 
     /// Returns the item of `removed` that hides a typed text.
@@ -108,15 +151,22 @@ impl BallotField {
 
     /// Returns the digest that an item of `removed` is, or stands for.
     fn to_removed_item(&self, item: &str) -> String {
-        if is_digest(item) { item.to_owned() } else { self.hash_removed_text(item) }
+        if is_digest(item) {
+            item.to_owned()
+        } else {
+            self.hash_removed_text(item)
+        }
     }
 
     /// Adds the removals that commands have made in an earlier revision, and its renames unless this field has its own.
     /// Returns true if there were any to add.
     pub(crate) fn keep_edits_of(&mut self, earlier: &Self) -> bool {
         let before = self.removed.len() + self.renamed.len();
-        let lost: Vec<_> =
-            earlier.removed.iter().filter(|item| is_digest(item) && !self.removed.contains(item)).collect();
+        let lost: Vec<_> = earlier
+            .removed
+            .iter()
+            .filter(|item| is_digest(item) && !self.removed.contains(item))
+            .collect();
         self.removed.extend(lost.into_iter().cloned());
         if self.renamed.is_empty() {
             self.renamed.clone_from(&earlier.renamed);
@@ -126,6 +176,7 @@ impl BallotField {
 
     /// Returns true if this item of `removed` hides a typed text.
     pub(crate) fn hides_text(&self, item: &str, text: &str) -> bool {
-        self.list_digests(text).contains(&self.to_removed_item(item))
+        self.list_digests(text)
+            .contains(&self.to_removed_item(item))
     }
 }

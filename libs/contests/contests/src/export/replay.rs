@@ -40,7 +40,9 @@ impl ExportedRow {
     /// Reads an object that [is a row](Self::is_row).
     pub fn read(mut row: Object) -> Self {
         match read_verdict(&row) {
-            Some(LogVerdict::Counted) if row.contains_key(REMOVED) => return Self::Skipped(REMOVED),
+            Some(LogVerdict::Counted) if row.contains_key(REMOVED) => {
+                return Self::Skipped(REMOVED);
+            }
             Some(LogVerdict::Counted) | None => {}
             Some(other) => return Self::Skipped(other.as_str()),
         }
@@ -51,7 +53,11 @@ impl ExportedRow {
                 ballot.extend(values);
             }
         }
-        ballot.extend(["id", "voter"].into_iter().filter_map(|key| row.remove_entry(key)));
+        ballot.extend(
+            ["id", "voter"]
+                .into_iter()
+                .filter_map(|key| row.remove_entry(key)),
+        );
         Self::Ballot(ballot)
     }
 }
@@ -78,15 +84,36 @@ pub struct ExportCheck<'d> {
 impl<'d> ExportCheck<'d> {
     /// Begins an export of this contest.
     pub fn new(definition: &'d Definition) -> Self {
-        Self { definition, removed: 0, invalid: 0, ids: HashSet::new(), shared_ids: 0, has_typographic_quotes: false }
+        Self {
+            definition,
+            removed: 0,
+            invalid: 0,
+            ids: HashSet::new(),
+            shared_ids: 0,
+            has_typographic_quotes: false,
+        }
     }
 
     /// Adds [`CURRENT`] and [`REMOVED`] to a row that needs them.
     pub fn complete_row(&mut self, row: &mut Object) {
         let mut current = Object::new();
-        let mut removed = row.get(REMOVED).and_then(Value::as_array).cloned().unwrap_or_default();
-        for field in self.definition.fields.iter().filter(|field| field.has_edits()) {
-            let Some(text) = row.get("fields").and_then(|fields| fields.get(&field.name)?.as_str()) else { continue };
+        let mut removed = row
+            .get(REMOVED)
+            .and_then(Value::as_array)
+            .cloned()
+            .unwrap_or_default();
+        for field in self
+            .definition
+            .fields
+            .iter()
+            .filter(|field| field.has_edits())
+        {
+            let Some(text) = row
+                .get("fields")
+                .and_then(|fields| fields.get(&field.name)?.as_str())
+            else {
+                continue;
+            };
             match field.find_counted_text(text) {
                 None => removed.push(field.name.as_str().into()),
                 Some(counted) if counted != text => {
@@ -115,19 +142,32 @@ impl<'d> ExportCheck<'d> {
                     self.shared_ids += 1;
                 }
                 if !definition.has_plain_quotes() {
-                    let fields = definition.fields.iter().filter(|field| field.merges_spellings());
+                    let fields = definition
+                        .fields
+                        .iter()
+                        .filter(|field| field.merges_spellings());
                     let mut texts = fields.filter_map(|field| ballot.get(&field.name)?.as_str());
-                    self.has_typographic_quotes |= texts.any(|text| straighten_quotes(text) != text);
+                    self.has_typographic_quotes |=
+                        texts.any(|text| straighten_quotes(text) != text);
                 }
 
                 let json = Value::Object(ballot).to_string();
-                if definition.parse_ballot(json.as_bytes(), Some("voter")).is_err() {
+                if definition
+                    .parse_ballot(json.as_bytes(), Some("voter"))
+                    .is_err()
+                {
                     self.invalid += 1;
                 }
             }
             ExportedRow::Skipped(REMOVED) => {
-                let is_removed = |field: &usize| removed.contains(&definition.fields[*field].name.as_str().into());
-                if definition.tallies.iter().any(|tally| !tally.by.iter().any(is_removed)) {
+                let is_removed = |field: &usize| {
+                    removed.contains(&definition.fields[*field].name.as_str().into())
+                };
+                if definition
+                    .tallies
+                    .iter()
+                    .any(|tally| !tally.by.iter().any(is_removed))
+                {
                     self.removed += 1;
                 }
             }
@@ -140,12 +180,22 @@ impl<'d> ExportCheck<'d> {
         let definition = self.definition;
         let mut obstacles = Vec::new();
 
-        let hidden = definition.fields.iter().enumerate().filter(|(_, field)| definition.is_hidden(&field.name));
-        let needed =
-            hidden.filter(|(position, field)| !(field.optional || field.draw) || definition.counts_field(*position));
-        let needed: Vec<String> = needed.map(|(_, field)| format!("`{}`", field.name)).collect();
+        let hidden = definition
+            .fields
+            .iter()
+            .enumerate()
+            .filter(|(_, field)| definition.is_hidden(&field.name));
+        let needed = hidden.filter(|(position, field)| {
+            !(field.optional || field.draw) || definition.counts_field(*position)
+        });
+        let needed: Vec<String> = needed
+            .map(|(_, field)| format!("`{}`", field.name))
+            .collect();
         if !needed.is_empty() {
-            obstacles.push(format!("it lacks hidden fields that ballots or rankings need: {}", needed.join(", ")));
+            obstacles.push(format!(
+                "it lacks hidden fields that ballots or rankings need: {}",
+                needed.join(", ")
+            ));
         } else if self.invalid > 0 {
             let ballots = format_phrase(self.invalid, "ballot does", "ballots do");
             obstacles.push(format!("{ballots} not fit the current fields"));
@@ -161,10 +211,14 @@ impl<'d> ExportCheck<'d> {
         }
         if self.shared_ids > 0 {
             let ballots = format_phrase(self.shared_ids, "ballot has", "ballots have");
-            obstacles.push(format!("{ballots} the id of another tenant's ballot, and would be taken for a repeat"));
+            obstacles.push(format!(
+                "{ballots} the id of another tenant's ballot, and would be taken for a repeat"
+            ));
         }
         if self.has_typographic_quotes {
-            obstacles.push("a new contest takes typographic quotes and dashes for plain ones".to_owned());
+            obstacles.push(
+                "a new contest takes typographic quotes and dashes for plain ones".to_owned(),
+            );
         }
         if definition.voters.every.is_some() && !definition.is_hidden("voter") {
             obstacles.push("all ballots would fall into one period of `voters.every`".to_owned());
@@ -173,7 +227,12 @@ impl<'d> ExportCheck<'d> {
             obstacles.push("it lacks the ballots that `retention` has deleted".to_owned());
         }
         for (name, ranking) in standings.iter().flat_map(|standings| &standings.tallies) {
-            obstacles.extend(ranking.list_warnings().into_iter().map(|warning| format!("in `{name}`, {warning}")));
+            obstacles.extend(
+                ranking
+                    .list_warnings()
+                    .into_iter()
+                    .map(|warning| format!("in `{name}`, {warning}")),
+            );
         }
         obstacles
     }
@@ -187,8 +246,12 @@ impl BallotField {
 
     /// Returns a logged text as it counts today; `None` if all of its choices are removed.
     fn find_counted_text(&self, text: &str) -> Option<String> {
-        let kept = self.split_choices(text).filter(|choice| !self.is_removed(choice));
-        let names: Vec<&str> = kept.map(|choice| self.find_current_name(choice).unwrap_or(choice)).collect();
+        let kept = self
+            .split_choices(text)
+            .filter(|choice| !self.is_removed(choice));
+        let names: Vec<&str> = kept
+            .map(|choice| self.find_current_name(choice).unwrap_or(choice))
+            .collect();
         (!names.is_empty()).then(|| names.join(&CHOICE_SEPARATOR.to_string()))
     }
 }

@@ -38,14 +38,18 @@ impl GeneratedLine {
             Self::Ballot(ballot) | Self::Refused(ballot) => ballot,
             Self::Broken(bytes) => return bytes.clone(),
         };
-        let cells: Vec<String> =
-            columns.iter().map(|name| ballot.get(*name).map(csv_cell).unwrap_or_default()).collect();
+        let cells: Vec<String> = columns
+            .iter()
+            .map(|name| ballot.get(*name).map(csv_cell).unwrap_or_default())
+            .collect();
         csv_line(cells.iter().map(String::as_str)).into_bytes()
     }
 }
 
 fn csv_cell(value: &Value) -> String {
-    value.as_str().map_or_else(|| value.to_string(), str::to_owned)
+    value
+        .as_str()
+        .map_or_else(|| value.to_string(), str::to_owned)
 }
 
 /// Makes a ballot invalid in one of several ways.
@@ -55,7 +59,10 @@ pub(super) fn make_invalid(
     random: &mut Random,
 ) -> GeneratedLine {
     let chosen = random.below(definition.fields.len() as u64);
-    let field = usize::try_from(chosen).ok().and_then(|i| definition.fields.get(i)).expect("below their number");
+    let field = usize::try_from(chosen)
+        .ok()
+        .and_then(|i| definition.fields.get(i))
+        .expect("below their number");
     let name = field.name.clone();
     let integer = matches!(field.field_type, FieldType::Integer { .. });
     let value: Value = match (random.below(9), integer, &field.field_type) {

@@ -6,16 +6,30 @@ use crate::samples;
 #[test]
 fn a_seed_always_gives_the_same_lines() {
     let bands = samples::bands();
-    let lines = |seed| Generator::new(&bands, seed, 100).take(50).collect::<Vec<_>>();
+    let lines = |seed| {
+        Generator::new(&bands, seed, 100)
+            .take(50)
+            .collect::<Vec<_>>()
+    };
     assert_eq!(lines(7), lines(7));
     assert_ne!(lines(7), lines(8));
-    let first = String::from_utf8(Generator::new(&bands, 1, 0).next().expect("endless").to_json()).expect("text");
-    assert_eq!(first, r#"{"album":"Sí","name":"Malacates Trébol Shop","rank":5,"year":2009}"#);
+    let first = String::from_utf8(
+        Generator::new(&bands, 1, 0)
+            .next()
+            .expect("endless")
+            .to_json(),
+    )
+    .expect("text");
+    assert_eq!(
+        first,
+        r#"{"album":"Sí","name":"Malacates Trébol Shop","rank":5,"year":2009}"#
+    );
 }
 
 #[test]
 fn contests_accept_valid_lines_and_refuse_invalid_ones() {
-    let limited = Definition::parse(&format!("{}\nvoters: {{max_ballots: 1}}\n", samples::BANDS)).expect("sound");
+    let limited = Definition::parse(&format!("{}\nvoters: {{max_ballots: 1}}\n", samples::BANDS))
+        .expect("sound");
     for definition in [samples::bands(), samples::olympics(), limited] {
         for line in Generator::new(&definition, 3, 300).take(2_000) {
             let (json, is_valid) = (line.to_json(), matches!(line, GeneratedLine::Ballot(_)));
@@ -30,7 +44,9 @@ fn popular_values_are_far_more_popular() {
     let bands = samples::bands();
     let mut votes: BTreeMap<String, u32> = BTreeMap::new();
     for line in Generator::new(&bands, 5, 0).take(10_000) {
-        let GeneratedLine::Ballot(ballot) = line else { panic!("every line is valid") };
+        let GeneratedLine::Ballot(ballot) = line else {
+            panic!("every line is valid")
+        };
         *votes.entry(ballot["name"].to_string()).or_default() += 1;
     }
     assert_eq!(votes.len(), BANDS.len());
@@ -39,8 +55,14 @@ fn popular_values_are_far_more_popular() {
 
 #[test]
 fn csv_is_quoted_only_where_needed() {
-    assert_eq!(document::csv::csv_line(["a", "b,c", "d\"e", " f"]), "a,\"b,c\",\"d\"\"e\",\" f\"");
+    assert_eq!(
+        document::csv::csv_line(["a", "b,c", "d\"e", " f"]),
+        "a,\"b,c\",\"d\"\"e\",\" f\""
+    );
     let bands = samples::bands();
     let line = Generator::new(&bands, 1, 0).next().expect("endless");
-    assert_eq!(line.to_csv(&csv_columns(&bands)), "Malacates Trébol Shop,Sí,2009,5".as_bytes());
+    assert_eq!(
+        line.to_csv(&csv_columns(&bands)),
+        "Malacates Trébol Shop,Sí,2009,5".as_bytes()
+    );
 }

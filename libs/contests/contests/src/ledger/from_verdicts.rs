@@ -3,8 +3,8 @@
 use std::{borrow::Cow, collections::HashMap};
 
 use super::{
-    BallotVerdict, Increment, KEY_SEPARATOR, LedgerEntry, MAX_VALUE_COUNTERS, MISSING_PREFIX, NON_POSITIVE_PREFIX,
-    combine_amounts, list_value_counters, versions::list_versions,
+    BallotVerdict, Increment, KEY_SEPARATOR, LedgerEntry, MAX_VALUE_COUNTERS, MISSING_PREFIX,
+    NON_POSITIVE_PREFIX, combine_amounts, list_value_counters, versions::list_versions,
 };
 use crate::{
     ballot::FieldValue,
@@ -41,7 +41,10 @@ impl LedgerEntry {
             count_tallies(definition, batch, verdicts)
         };
 
-        let mut entry = Self { increments, ..Self::without_increments(batch, verdicts) };
+        let mut entry = Self {
+            increments,
+            ..Self::without_increments(batch, verdicts)
+        };
         entry.increments.extend(count_revision(&entry));
         entry.increments.sort();
         Ok(entry)
@@ -54,7 +57,8 @@ impl LedgerEntry {
 
     fn without_increments(batch: &Batch<'_>, verdicts: &[BallotVerdict]) -> Self {
         let header = &batch.header;
-        let count = |wanted: BallotVerdict| verdicts.iter().filter(|v| **v == wanted).count() as u64;
+        let count =
+            |wanted: BallotVerdict| verdicts.iter().filter(|v| **v == wanted).count() as u64;
         let conflicting = count(BallotVerdict::Conflicting);
         Self {
             batch: header.batch,
@@ -79,14 +83,31 @@ impl LedgerEntry {
 }
 
 /// Returns what a batch adds to all tallies, and to the number of rulings.
-fn count_tallies(definition: &Definition, batch: &Batch<'_>, verdicts: &[BallotVerdict]) -> Vec<Increment> {
-    let logged = batch.ballots.iter().zip(verdicts).filter(|(_, verdict)| **verdict == BallotVerdict::Counted);
+fn count_tallies(
+    definition: &Definition,
+    batch: &Batch<'_>,
+    verdicts: &[BallotVerdict],
+) -> Vec<Increment> {
+    let logged = batch
+        .ballots
+        .iter()
+        .zip(verdicts)
+        .filter(|(_, verdict)| **verdict == BallotVerdict::Counted);
     let ballots = logged.filter(|(ballot, _)| Ruling::of_tenant(ballot.tenant).is_none());
     let counted: Vec<_> = ballots.map(|(ballot, _)| batch.values(ballot)).collect();
     let count = |tally| count_tally(tally, &definition.fields, counted.iter().copied());
     let amount = BatchRuling::list(batch, verdicts).len() as i64;
-    let rulings = (amount > 0).then(|| Increment { tally: RULING_COUNT.to_owned(), key: String::new(), amount });
-    definition.tallies.iter().flat_map(count).chain(rulings).collect()
+    let rulings = (amount > 0).then(|| Increment {
+        tally: RULING_COUNT.to_owned(),
+        key: String::new(),
+        amount,
+    });
+    definition
+        .tallies
+        .iter()
+        .flat_map(count)
+        .chain(rulings)
+        .collect()
 }
 
 /// What ballots add to the counters of one key.
@@ -106,13 +127,24 @@ pub(crate) fn count_tally<'b>(
     ballots: impl Iterator<Item = &'b [FieldValue<'b>]>,
 ) -> Vec<Increment> {
     let value_counters = list_value_counters(tally);
-    let several = tally.by.iter().copied().find(|field| fields[*field].max_choices.is_some());
+    let several = tally
+        .by
+        .iter()
+        .copied()
+        .find(|field| fields[*field].max_choices.is_some());
     let mut by_key: HashMap<Cow<'b, str>, KeyAmounts> = HashMap::new();
-    for values in ballots.filter(|values| tally.conditions.iter().all(|c| meets_condition(c, fields, values))) {
+    for values in ballots.filter(|values| {
+        tally
+            .conditions
+            .iter()
+            .all(|c| meets_condition(c, fields, values))
+    }) {
         let measured = measure_ballot(tally, values);
         let mut add = |choice| {
             let amounts = by_key.entry(tally_key(tally, values, choice)).or_default();
-            let Some((amount, value)) = measured else { return amounts.missing += 1 };
+            let Some((amount, value)) = measured else {
+                return amounts.missing += 1;
+            };
             *amounts.own.get_or_insert(0) += amount;
             amounts.non_positive += i64::from(amount <= 0);
             for (counter, old) in value_counters.iter().zip(&mut amounts.values) {
@@ -122,34 +154,69 @@ pub(crate) fn count_tally<'b>(
         };
         match several.map(|field| (field, values.get(field))) {
             Some((field, Some(FieldValue::Text(text)))) => {
-                fields[field].split_choices(text).for_each(|choice| add(Some((field, choice))));
+                fields[field]
+                    .split_choices(text)
+                    .for_each(|choice| add(Some((field, choice))));
             }
             _ => add(None),
         }
     }
     let mut increments = Vec::with_capacity(by_key.len());
-    for (key, KeyAmounts { own, values, missing, non_positive }) in by_key {
+    for (
+        key,
+        KeyAmounts {
+            own,
+            values,
+            missing,
+            non_positive,
+        },
+    ) in by_key
+    {
         for (counter, amount) in value_counters.iter().zip(values.into_iter().flatten()) {
-            increments.push(Increment { tally: counter.name.clone(), key: key.to_string(), amount });
+            increments.push(Increment {
+                tally: counter.name.clone(),
+                key: key.to_string(),
+                amount,
+            });
         }
-        for (prefix, amount) in [(MISSING_PREFIX, missing), (NON_POSITIVE_PREFIX, non_positive)] {
+        for (prefix, amount) in [
+            (MISSING_PREFIX, missing),
+            (NON_POSITIVE_PREFIX, non_positive),
+        ] {
             if amount > 0 {
-                increments.push(Increment { tally: format!("{prefix}{}", tally.name), key: key.to_string(), amount });
+                increments.push(Increment {
+                    tally: format!("{prefix}{}", tally.name),
+                    key: key.to_string(),
+                    amount,
+                });
             }
         }
-        increments.extend(own.map(|amount| Increment { tally: tally.name.clone(), key: key.into_owned(), amount }));
+        increments.extend(own.map(|amount| Increment {
+            tally: tally.name.clone(),
+            key: key.into_owned(),
+            amount,
+        }));
     }
     increments
 }
 
-fn meets_condition(condition: &Condition, fields: &[BallotField], values: &[FieldValue<'_>]) -> bool {
+fn meets_condition(
+    condition: &Condition,
+    fields: &[BallotField],
+    values: &[FieldValue<'_>],
+) -> bool {
     match (&condition.value, values.get(condition.field)) {
         (ExpectedValue::Text(wanted), Some(FieldValue::Text(text))) => {
             let field = &fields[condition.field];
-            let is_wanted = |choice| wanted == choice || field.to_comparable(wanted) == field.to_comparable(choice);
+            let is_wanted = |choice| {
+                wanted == choice || field.to_comparable(wanted) == field.to_comparable(choice)
+            };
             // A tally that catches up meets the names that choices had then.
-            let was_renamed = |choice| !field.renamed.is_empty() && field.find_choice(choice) == Some(wanted);
-            field.split_choices(text).any(|choice| is_wanted(choice) || was_renamed(choice))
+            let was_renamed =
+                |choice| !field.renamed.is_empty() && field.find_choice(choice) == Some(wanted);
+            field
+                .split_choices(text)
+                .any(|choice| is_wanted(choice) || was_renamed(choice))
         }
         (ExpectedValue::Integer(wanted), Some(FieldValue::Integer(number))) => wanted == number,
         _ => false,
@@ -172,8 +239,16 @@ fn measure_ballot(tally: &Tally, values: &[FieldValue<'_>]) -> Option<(i64, i64)
 
 /// Returns a ballot's key with normalized texts. `choice` replaces the value of the field at its position. Borrows the
 /// common case: one text field that is already normalized.
-fn tally_key<'b>(tally: &Tally, values: &'b [FieldValue<'b>], choice: Option<(usize, &'b str)>) -> Cow<'b, str> {
-    let select_text = |field: usize, text: &'b str| choice.filter(|(at, _)| *at == field).map_or(text, |(_, one)| one);
+fn tally_key<'b>(
+    tally: &Tally,
+    values: &'b [FieldValue<'b>],
+    choice: Option<(usize, &'b str)>,
+) -> Cow<'b, str> {
+    let select_text = |field: usize, text: &'b str| {
+        choice
+            .filter(|(at, _)| *at == field)
+            .map_or(text, |(_, one)| one)
+    };
     if let [field] = tally.by.as_slice()
         && let Some(FieldValue::Text(text)) = values.get(*field)
     {

@@ -39,35 +39,67 @@ pub struct BallotVersion<'c> {
 
 /// Returns the counters of a batch. A duplicate has the amount 0. It is needed because the log may get a repeat before
 /// its original, and only the original's time counts.
-pub(super) fn list_versions(definition: &Definition, batch: &Batch<'_>, verdicts: &[BallotVerdict]) -> Vec<Increment> {
-    let kept: Vec<usize> = (0..definition.fields.len()).filter(|field| is_kept(definition, *field)).collect();
-    let withheld: Vec<usize> = (0..definition.fields.len()).filter(|field| definition.is_withheld(*field)).collect();
-    let to_increment = |(position, (ballot, verdict)): (usize, (&DecodedBallot<'_>, &BallotVerdict))| {
-        let amount = match verdict {
-            BallotVerdict::Counted => 1,
-            BallotVerdict::Duplicate => 0,
-            _ => return None,
-        };
-        // The ids of one process's batches increase even within a millisecond.
-        let order = format!("{:012x}{}{position:05x}", batch.header.time.as_millisecond(), batch.header.batch.simple());
-        // A tenant in a queue's message is unchecked.
-        let tenant = ballot.tenant.replace(KEY_SEPARATOR, " ");
-        let mut parts = vec![order, tenant, ballot.id.to_string(), ballot.voter?.to_owned()];
-        for field in &kept {
-            let value = match batch.values(ballot).get(*field)? {
-                FieldValue::Missing => continue,
-                FieldValue::Text(text) => text.to_string(),
-                FieldValue::Integer(number) => number.to_string(),
+pub(super) fn list_versions(
+    definition: &Definition,
+    batch: &Batch<'_>,
+    verdicts: &[BallotVerdict],
+) -> Vec<Increment> {
+    let kept: Vec<usize> = (0..definition.fields.len())
+        .filter(|field| is_kept(definition, *field))
+        .collect();
+    let withheld: Vec<usize> = (0..definition.fields.len())
+        .filter(|field| definition.is_withheld(*field))
+        .collect();
+    let to_increment =
+        |(position, (ballot, verdict)): (usize, (&DecodedBallot<'_>, &BallotVerdict))| {
+            let amount = match verdict {
+                BallotVerdict::Counted => 1,
+                BallotVerdict::Duplicate => 0,
+                _ => return None,
             };
-            parts.extend([definition.fields[*field].name.clone(), value]);
-        }
-        for field in &withheld {
-            parts.extend([WITHHELD.to_owned(), definition.fields[*field].name.clone()]);
-        }
-        let tally = if Ruling::of_tenant(ballot.tenant).is_some() { RULINGS } else { VERSIONS };
-        Some(Increment { tally: tally.to_owned(), key: parts.join(&KEY_SEPARATOR.to_string()), amount })
-    };
-    batch.ballots.iter().zip(verdicts).enumerate().filter_map(to_increment).collect()
+            // The ids of one process's batches increase even within a millisecond.
+            let order = format!(
+                "{:012x}{}{position:05x}",
+                batch.header.time.as_millisecond(),
+                batch.header.batch.simple()
+            );
+            // A tenant in a queue's message is unchecked.
+            let tenant = ballot.tenant.replace(KEY_SEPARATOR, " ");
+            let mut parts = vec![
+                order,
+                tenant,
+                ballot.id.to_string(),
+                ballot.voter?.to_owned(),
+            ];
+            for field in &kept {
+                let value = match batch.values(ballot).get(*field)? {
+                    FieldValue::Missing => continue,
+                    FieldValue::Text(text) => text.to_string(),
+                    FieldValue::Integer(number) => number.to_string(),
+                };
+                parts.extend([definition.fields[*field].name.clone(), value]);
+            }
+            for field in &withheld {
+                parts.extend([WITHHELD.to_owned(), definition.fields[*field].name.clone()]);
+            }
+            let tally = if Ruling::of_tenant(ballot.tenant).is_some() {
+                RULINGS
+            } else {
+                VERSIONS
+            };
+            Some(Increment {
+                tally: tally.to_owned(),
+                key: parts.join(&KEY_SEPARATOR.to_string()),
+                amount,
+            })
+        };
+    batch
+        .ballots
+        .iter()
+        .zip(verdicts)
+        .enumerate()
+        .filter_map(to_increment)
+        .collect()
 }
 
 /// Returns false for free text that only the log needs, such as a comment.
@@ -89,14 +121,24 @@ impl<'c> BallotVersion<'c> {
             if name == WITHHELD {
                 withheld.extend(definition.field_position(text));
             }
-            let Some(position) = definition.field_position(name) else { continue };
+            let Some(position) = definition.field_position(name) else {
+                continue;
+            };
             let field = &definition.fields[position];
             values[position] = match field.field_type {
-                FieldType::Integer { .. } => text.parse().map_or(FieldValue::Missing, FieldValue::Integer),
+                FieldType::Integer { .. } => text
+                    .parse()
+                    .map_or(FieldValue::Missing, FieldValue::Integer),
                 FieldType::Text { .. } => FieldValue::Text(field.rename_choices(text).into()),
             };
         }
-        Some(Self { order, id, voter, values, withheld })
+        Some(Self {
+            order,
+            id,
+            voter,
+            values,
+            withheld,
+        })
     }
 
     /// Returns the text of a field.

@@ -5,6 +5,9 @@ use crate::ContestKind;
 fn samples_are_valid_and_cover_both_kinds() {
     assert_eq!(
         all().map(|d| (d.name.clone(), d.kind)),
-        [("bands".into(), ContestKind::Votes), ("olympics".into(), ContestKind::Scores)]
+        [
+            ("bands".into(), ContestKind::Votes),
+            ("olympics".into(), ContestKind::Scores)
+        ]
     );
 }

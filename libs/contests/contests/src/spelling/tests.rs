@@ -14,12 +14,20 @@ fn normalized_texts_are_borrowed() {
 #[test]
 fn a_name_is_the_same_in_every_spelling() {
     // Unicode treats the kelvin sign as the letter K.
-    for (one, other) in
-        [("Jose\u{301}", "José"), ("Ana", "Ana"), ("\u{212a}arl", "Karl"), ("Ana\u{202f}Paz", "Ana Paz")]
-    {
+    for (one, other) in [
+        ("Jose\u{301}", "José"),
+        ("Ana", "Ana"),
+        ("\u{212a}arl", "Karl"),
+        ("Ana\u{202f}Paz", "Ana Paz"),
+    ] {
         assert!(is_same_text(one, other), "{one} {other}");
     }
-    for (one, other) in [("Jose", "José"), ("José", "Josè"), ("jose\u{301}", "José"), ("AnaPaz", "Ana Paz")] {
+    for (one, other) in [
+        ("Jose", "José"),
+        ("José", "Josè"),
+        ("jose\u{301}", "José"),
+        ("AnaPaz", "Ana Paz"),
+    ] {
         assert!(!is_same_text(one, other), "{one} {other}");
     }
 }
@@ -27,7 +35,11 @@ fn a_name_is_the_same_in_every_spelling() {
 #[test]
 fn spellings_of_common_keyboards_are_derived_from_each_other() {
     let vietnamese = ["Tuyết", "Tuye\u{302}\u{301}t", "Tuyê\u{301}t"];
-    for spellings in [&vietnamese[..], &["José", "Jose\u{301}"], &["Thị", "Thi\u{323}"]] {
+    for spellings in [
+        &vietnamese[..],
+        &["José", "Jose\u{301}"],
+        &["Thị", "Thi\u{323}"],
+    ] {
         for one in spellings {
             let mut all = other_spellings(one);
             all.push((*one).to_owned());

@@ -75,10 +75,15 @@ impl StandingsHistory {
     pub fn drop_edited_rows(&mut self, definition: &Definition) {
         let fields = definition.list_key_fields(&definition.tallies[definition.board]);
         let is_edited = |(text, field): (&String, &&BallotField)| {
-            field.is_removed(text) || field.find_current_name(text).is_some_and(|name| name != text)
+            field.is_removed(text)
+                || field
+                    .find_current_name(text)
+                    .is_some_and(|name| name != text)
         };
         for rows in [&mut self.rows, &mut self.decimal_rows] {
-            rows.retain(|row| row.key.len() == fields.len() && !row.key.iter().zip(&fields).any(is_edited));
+            rows.retain(|row| {
+                row.key.len() == fields.len() && !row.key.iter().zip(&fields).any(is_edited)
+            });
         }
     }
 }
@@ -106,13 +111,23 @@ pub struct HistoryRecorder {
 impl HistoryRecorder {
     /// Returns true if the last sample is old enough for another one.
     pub fn is_due(&self, time: Timestamp) -> bool {
-        self.samples.last().is_none_or(|last| time.duration_since(last.time) >= MIN_INTERVAL)
+        self.samples
+            .last()
+            .is_none_or(|last| time.duration_since(last.time) >= MIN_INTERVAL)
     }
 
     /// Adds the first rows of the board at this time. Times must not decrease.
-    pub fn add(&mut self, time: Timestamp, counted: u64, definition: &Definition, board: &[RankingRow]) {
+    pub fn add(
+        &mut self,
+        time: Timestamp,
+        counted: u64,
+        definition: &Definition,
+        board: &[RankingRow],
+    ) {
         self.drop_early_sample(time);
-        let placed = board.iter().filter(|row| row.place.is_some() && !row.is_only_listed);
+        let placed = board
+            .iter()
+            .filter(|row| row.place.is_some() && !row.is_only_listed);
         let rows = placed.filter_map(|row| Some((&row.key, row.value.as_ref()?)));
         let mut values = Vec::new();
         self.keys.clear();
@@ -124,15 +139,26 @@ impl HistoryRecorder {
             self.keys.push(key.clone());
             self.decimals = value.decimals;
         }
-        self.push(Sample { time, counted, values });
+        self.push(Sample {
+            time,
+            counted,
+            values,
+        });
     }
 
     /// Repeats the last sample if nothing was counted until shortly before this time. Otherwise a chart would show a
     /// slow rise instead of a pause.
     pub fn end_pause(&mut self, time: Timestamp) {
         let before = time - MIN_INTERVAL;
-        if let Some(last) = self.samples.last().filter(|last| before.duration_since(last.time) > MIN_INTERVAL) {
-            self.push(Sample { time: before, ..last.clone() });
+        if let Some(last) = self
+            .samples
+            .last()
+            .filter(|last| before.duration_since(last.time) > MIN_INTERVAL)
+        {
+            self.push(Sample {
+                time: before,
+                ..last.clone()
+            });
         }
     }
 
@@ -144,8 +170,11 @@ impl HistoryRecorder {
             return;
         }
         let rate_gap = |position: &usize| {
-            let [before, own, after] = [position - 1, *position, position + 1].map(|at| self.samples[at].time);
-            after.duration_since(before).div_duration_f64(now.duration_since(own) + RECENT_TIME)
+            let [before, own, after] =
+                [position - 1, *position, position + 1].map(|at| self.samples[at].time);
+            after
+                .duration_since(before)
+                .div_duration_f64(now.duration_since(own) + RECENT_TIME)
         };
         let least = (1..MAX_SAMPLES).min_by(|one, other| rate_gap(one).total_cmp(&rate_gap(other)));
         self.samples.remove(least.expect("there are many samples"));
@@ -156,7 +185,8 @@ impl HistoryRecorder {
         let is_early = match &self.samples[..] {
             [.., last] if last.time >= time => true,
             [.., kept, last] => {
-                last.time.duration_since(kept.time) < MIN_INTERVAL && time.duration_since(last.time) <= 2 * MIN_INTERVAL
+                last.time.duration_since(kept.time) < MIN_INTERVAL
+                    && time.duration_since(last.time) <= 2 * MIN_INTERVAL
             }
             _ => false,
         };
@@ -166,21 +196,49 @@ impl HistoryRecorder {
     }
 
     fn share_id(&self, id: String) -> Arc<str> {
-        let mut known = self.samples.last().into_iter().flat_map(|last| &last.values);
-        known.find(|(own, _)| **own == id).map_or_else(|| id.into(), |(own, _)| own.clone())
+        let mut known = self
+            .samples
+            .last()
+            .into_iter()
+            .flat_map(|last| &last.values);
+        known
+            .find(|(own, _)| **own == id)
+            .map_or_else(|| id.into(), |(own, _)| own.clone())
     }
 
     /// Returns the history of the rows that are first now. `None` without samples.
     pub fn history(&self, per_second: f64) -> Option<StandingsHistory> {
         let row_history = |(key, (id, _)): (&Vec<String>, &(Arc<str>, i64))| {
-            let find_value = |sample: &Sample| sample.values.iter().find(|(own, _)| own == id).map(|(_, value)| *value);
-            RowHistory { key: key.clone(), values: self.samples.iter().map(find_value).collect() }
+            let find_value = |sample: &Sample| {
+                sample
+                    .values
+                    .iter()
+                    .find(|(own, _)| own == id)
+                    .map(|(_, value)| *value)
+            };
+            RowHistory {
+                key: key.clone(),
+                values: self.samples.iter().map(find_value).collect(),
+            }
         };
-        let rows = self.keys.iter().zip(&self.samples.last()?.values).map(row_history).collect();
-        let (rows, decimal_rows) = if self.decimals == 0 { (rows, vec![]) } else { (vec![], rows) };
+        let rows = self
+            .keys
+            .iter()
+            .zip(&self.samples.last()?.values)
+            .map(row_history)
+            .collect();
+        let (rows, decimal_rows) = if self.decimals == 0 {
+            (rows, vec![])
+        } else {
+            (vec![], rows)
+        };
         Some(StandingsHistory {
             per_second,
-            times: self.samples.iter().map(|sample| sample.time.as_second()).collect(),
+            times: self
+                .samples
+                .iter()
+                .map(|sample| sample.time.as_second())
+                .collect(),
             counted: self.samples.iter().map(|sample| sample.counted).collect(),
             rows,
             decimal_rows,

@@ -103,7 +103,13 @@ impl<D: Deref<Target = Definition>, C: Deref<Target = Counts>> Rankings<D, C> {
     pub fn new(definition: D, counts: C) -> Self {
         let sorted = definition.tallies.iter().map(|_| OnceLock::new()).collect();
         let spellings = definition.fields.iter().map(|_| OnceLock::new()).collect();
-        Self { definition, counts, corrected: OnceLock::new(), sorted, spellings }
+        Self {
+            definition,
+            counts,
+            corrected: OnceLock::new(),
+            sorted,
+            spellings,
+        }
     }
 
     /// Returns the definition.
@@ -123,7 +129,8 @@ impl<D: Deref<Target = Definition>, C: Deref<Target = Counts>> Rankings<D, C> {
         let definition = self.definition();
         let is_revealing = definition.has_reveal() && status.state == ContestState::Closed;
         let tallies = definition.tallies.iter().enumerate();
-        let wanted = tallies.filter(|(_, tally)| filter.tally.is_none_or(|name| name == tally.name));
+        let wanted =
+            tallies.filter(|(_, tally)| filter.tally.is_none_or(|name| name == tally.name));
         Standings {
             contest: definition.name.clone(),
             title: definition.title.clone(),
@@ -137,7 +144,9 @@ impl<D: Deref<Target = Definition>, C: Deref<Target = Counts>> Rankings<D, C> {
             version: status.version,
             totals: self.read_counts().0,
             board: definition.tallies[definition.board].name.clone(),
-            tallies: wanted.map(|(index, tally)| (tally.name.clone(), self.select_rows(index, filter))).collect(),
+            tallies: wanted
+                .map(|(index, tally)| (tally.name.clone(), self.select_rows(index, filter)))
+                .collect(),
             round: status.round,
             hidden: definition.hides_standings(status.state, status.revealed_from),
             reveal: is_revealing.then(|| self.find_next_step(status.revealed_from)),
@@ -149,25 +158,45 @@ impl<D: Deref<Target = Definition>, C: Deref<Target = Counts>> Rankings<D, C> {
             let corrections = Corrections::read(&self.definition, &self.counts.counters);
             let mut totals = self.counts.totals;
             totals.apply_corrections(&corrections);
-            Counts { totals, counters: corrections.recount(&self.definition) }
+            Counts {
+                totals,
+                counters: corrections.recount(&self.definition),
+            }
         };
-        let corrected = self.corrected.get_or_init(|| self.definition.voters.corrections.then(correct));
+        let corrected = self
+            .corrected
+            .get_or_init(|| self.definition.voters.corrections.then(correct));
         let counts = corrected.as_ref().unwrap_or(&self.counts);
         (counts.totals, &counts.counters)
     }
 
     fn sort_tally(&self, index: usize) -> &SortedTally {
-        let sort = || SortedTally::new(&self.definition, &self.definition.tallies[index], self.read_counts().1);
+        let sort = || {
+            SortedTally::new(
+                &self.definition,
+                &self.definition.tallies[index],
+                self.read_counts().1,
+            )
+        };
         self.sorted[index].get_or_init(sort)
     }
 
     /// Finds the worst place on the big screen that is still hidden. Rows without a place appear with the first step.
     fn find_next_step(&self, shown_from: Option<u64>) -> Reveal {
-        let rows = self.sort_tally(self.definition.board).rows.iter().take(self.definition.count_screen_rows());
+        let rows = self
+            .sort_tally(self.definition.board)
+            .rows
+            .iter()
+            .take(self.definition.count_screen_rows());
         let places = rows.filter_map(|row| row.place);
         let last = places.clone().next().is_none().then_some(1);
-        let hidden = places.chain(last).filter(|place| shown_from.is_none_or(|shown| *place < shown));
-        Reveal { shown_from, next: hidden.max() }
+        let hidden = places
+            .chain(last)
+            .filter(|place| shown_from.is_none_or(|shown| *place < shown));
+        Reveal {
+            shown_from,
+            next: hidden.max(),
+        }
     }
 
     fn select_rows(&self, index: usize, filter: StandingsFilter<'_>) -> Ranking {
@@ -175,28 +204,42 @@ impl<D: Deref<Target = Definition>, C: Deref<Target = Counts>> Rankings<D, C> {
         let tally = &definition.tallies[index];
         let fields = definition.list_key_fields(tally);
         let sorted = self.sort_tally(index);
-        let position = filter.around.and_then(|around| sorted.find_position(&parse_key(around.key, &fields)?, &fields));
+        let position = filter
+            .around
+            .and_then(|around| sorted.find_position(&parse_key(around.key, &fields)?, &fields));
         let (offset, length) = match (filter.around, position) {
             (None, _) => (filter.offset, filter.top.unwrap_or(usize::MAX)),
             (Some(_), None) => (0, 0),
-            (Some(Surroundings { neighbors, .. }), Some(position)) => {
-                (position.saturating_sub(neighbors), position.min(neighbors) + 1 + neighbors)
-            }
+            (Some(Surroundings { neighbors, .. }), Some(position)) => (
+                position.saturating_sub(neighbors),
+                position.min(neighbors) + 1 + neighbors,
+            ),
         };
         let shown = sorted.rows.iter().skip(offset).take(length);
         Ranking {
             by: fields.iter().map(|field| field.name.clone()).collect(),
             kind: find_kind(definition, tally),
             order: tally.order,
-            then: definition.list_tie_breakers(tally).map(|other| other.name.clone()).collect(),
-            is_duration: tally.measure.field().is_some_and(|field| definition.fields[field].is_duration),
+            then: definition
+                .list_tie_breakers(tally)
+                .map(|other| other.name.clone())
+                .collect(),
+            is_duration: tally
+                .measure
+                .field()
+                .is_some_and(|field| definition.fields[field].is_duration),
             min_ballots: tally.min_ballots,
             others: sorted.others,
             gaps: RankingGaps::default(),
-            size: sorted.rows.partition_point(|row| row.group <= RowGroup::WithoutKey),
+            size: sorted
+                .rows
+                .partition_point(|row| row.group <= RowGroup::WithoutKey),
             total: sorted.rows.len(),
             offset,
-            found: position.map(|offset| FoundRow { offset, rank: sorted.rows[offset].place }),
+            found: position.map(|offset| FoundRow {
+                offset,
+                rank: sorted.rows[offset].place,
+            }),
             rows: shown.map(|row| self.show_row(tally, sorted, row)).collect(),
         }
     }
@@ -206,10 +249,14 @@ impl<D: Deref<Target = Definition>, C: Deref<Target = Counts>> Rankings<D, C> {
         let parts = row.key.split(KEY_SEPARATOR).zip(&tally.by);
         let then = row.then.iter().zip(&sorted.formats[1..]);
         RankingRow {
-            key: parts.map(|(part, field)| self.show_key_part(part, *field)).collect(),
+            key: parts
+                .map(|(part, field)| self.show_key_part(part, *field))
+                .collect(),
             place: row.place,
             value: row.value.map(|value| sorted.formats[0].show(value)),
-            then: then.map(|(value, format)| value.map(|value| format.show(value))).collect(),
+            then: then
+                .map(|(value, format)| value.map(|value| format.show(value)))
+                .collect(),
             is_only_listed: matches!(row.group, RowGroup::OnlyListed(_)),
         }
     }
@@ -224,10 +271,18 @@ impl<D: Deref<Target = Definition>, C: Deref<Target = Counts>> Rankings<D, C> {
         }
         let find_usual = || {
             let choose = || choose_spellings(&self.definition, position, self.read_counts().1);
-            let spellings = field.merges_spellings().then(|| self.spellings[position].get_or_init(choose))?;
-            spellings.get(&*field.to_comparable(part)).map(String::as_str)
+            let spellings = field
+                .merges_spellings()
+                .then(|| self.spellings[position].get_or_init(choose))?;
+            spellings
+                .get(&*field.to_comparable(part))
+                .map(String::as_str)
         };
-        field.find_current_name(part).or_else(find_usual).unwrap_or(part).to_owned()
+        field
+            .find_current_name(part)
+            .or_else(find_usual)
+            .unwrap_or(part)
+            .to_owned()
     }
 }
 
@@ -236,7 +291,10 @@ fn find_kind(definition: &Definition, tally: &Tally) -> RankingKind {
     match tally.measure {
         Measure::Count => RankingKind::Count,
         Measure::Sum(field) => RankingKind::Sum(name(field)),
-        Measure::Average(field) => RankingKind::Average { field: name(field), drops_extremes: tally.drops_extremes },
+        Measure::Average(field) => RankingKind::Average {
+            field: name(field),
+            drops_extremes: tally.drops_extremes,
+        },
         Measure::Best(field) => RankingKind::Best(name(field)),
     }
 }
@@ -248,13 +306,21 @@ fn parse_key(values: &[String], fields: &[&BallotField]) -> Option<String> {
         (text, FieldType::Text { .. }) => Some(field.guess_choice(text).unwrap_or(text).to_owned()),
         (text, FieldType::Integer { .. }) => field.parse_units(text).map(|units| units.to_string()),
     };
-    let parts: Vec<String> = values.iter().zip(fields).map(parse).collect::<Option<_>>()?;
+    let parts: Vec<String> = values
+        .iter()
+        .zip(fields)
+        .map(parse)
+        .collect::<Option<_>>()?;
     (values.len() == fields.len()).then(|| parts.join(&KEY_SEPARATOR.to_string()))
 }
 
 impl Definition {
     /// Returns the text that all spellings and earlier names of a shown key share.
     pub(super) fn identify_row(&self, tally: &Tally, key: &[String]) -> String {
-        identify_key(&key.join(&KEY_SEPARATOR.to_string()), &self.list_key_fields(tally)).into_owned()
+        identify_key(
+            &key.join(&KEY_SEPARATOR.to_string()),
+            &self.list_key_fields(tally),
+        )
+        .into_owned()
     }
 }

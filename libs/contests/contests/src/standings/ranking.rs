@@ -94,12 +94,20 @@ impl Ranking {
     /// Returns `others` as a value: a sum with its decimals, or else a number of ballots.
     pub fn find_others(&self) -> Option<RowValue> {
         let decimals = match self.kind {
-            RankingKind::Sum(_) => self.rows.iter().find_map(|row| row.value.as_ref()).map_or(0, |one| one.decimals),
+            RankingKind::Sum(_) => self
+                .rows
+                .iter()
+                .find_map(|row| row.value.as_ref())
+                .map_or(0, |one| one.decimals),
             RankingKind::Count | RankingKind::Average { .. } | RankingKind::Best(_) => 0,
         };
         let is_time = self.is_duration && matches!(self.kind, RankingKind::Sum(_));
         let text = |units| is_time.then(|| duration::format(units, decimals));
-        self.others.map(|units| RowValue { decimals, text: text(units), ..RowValue::whole(units) })
+        self.others.map(|units| RowValue {
+            decimals,
+            text: text(units),
+            ..RowValue::whole(units)
+        })
     }
 
     /// Returns why the ranking may differ from a recount of all ballots: one sentence per reason, in lower case and
@@ -111,7 +119,9 @@ impl Ranking {
                 RankingKind::Sum(_) => format!("a sum of {}", others.format()),
                 _ => format_count(others.units, "ballot"),
             };
-            warnings.push(format!("the ranking lacks {amount} in rows beyond the limit `max_keys`"));
+            warnings.push(format!(
+                "the ranking lacks {amount} in rows beyond the limit `max_keys`"
+            ));
         }
         warnings
     }
@@ -151,17 +161,25 @@ pub struct RankingRow {
 impl RankingRow {
     /// Returns the value for people, such as `4.50`; empty if the row has none.
     pub fn format_value(&self) -> String {
-        self.value.as_ref().map(RowValue::format).unwrap_or_default()
+        self.value
+            .as_ref()
+            .map(RowValue::format)
+            .unwrap_or_default()
     }
 
     /// Returns the place; empty if the row has none.
     pub fn format_place(&self) -> String {
-        self.place.map(|place| place.to_string()).unwrap_or_default()
+        self.place
+            .map(|place| place.to_string())
+            .unwrap_or_default()
     }
 
     /// Returns the number of scores of an average.
     pub fn count_scores(&self) -> u64 {
-        self.value.as_ref().and_then(|value| value.count).unwrap_or(0)
+        self.value
+            .as_ref()
+            .and_then(|value| value.count)
+            .unwrap_or(0)
     }
 }
 
@@ -181,12 +199,17 @@ pub struct RowValue {
 impl RowValue {
     /// Returns a value without decimals.
     pub fn whole(units: i64) -> Self {
-        Self { units, ..Self::default() }
+        Self {
+            units,
+            ..Self::default()
+        }
     }
 
     /// Returns the value for people, such as `4.50`.
     pub fn format(&self) -> String {
-        self.text.clone().unwrap_or_else(|| decimal::format(self.units, self.decimals))
+        self.text
+            .clone()
+            .unwrap_or_else(|| decimal::format(self.units, self.decimals))
     }
 
     /// Returns the value for drawing.

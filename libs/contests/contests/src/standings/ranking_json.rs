@@ -148,54 +148,147 @@ struct ValueJson {
 }
 
 impl From<RowValue> for ValueJson {
-    fn from(RowValue { units, decimals, count, text }: RowValue) -> Self {
-        let value = if decimals == 0 { units.into() } else { decimal::to_json(units, decimals) };
-        Self { value, decimals: Some(decimals).filter(|decimals| *decimals > 0), count, text }
+    fn from(
+        RowValue {
+            units,
+            decimals,
+            count,
+            text,
+        }: RowValue,
+    ) -> Self {
+        let value = if decimals == 0 {
+            units.into()
+        } else {
+            decimal::to_json(units, decimals)
+        };
+        Self {
+            value,
+            decimals: Some(decimals).filter(|decimals| *decimals > 0),
+            count,
+            text,
+        }
     }
 }
 
 impl TryFrom<ValueJson> for RowValue {
     type Error = &'static str;
 
-    fn try_from(ValueJson { value, decimals, count, text }: ValueJson) -> Result<Self, Self::Error> {
+    fn try_from(
+        ValueJson {
+            value,
+            decimals,
+            count,
+            text,
+        }: ValueJson,
+    ) -> Result<Self, Self::Error> {
         let units = match decimals {
             None => value.as_i64(),
-            Some(decimals) => value.as_f64().and_then(|number| decimal::from_float(number, decimals)),
+            Some(decimals) => value
+                .as_f64()
+                .and_then(|number| decimal::from_float(number, decimals)),
         };
         let units = units.ok_or("the value of a row does not have the stated decimals")?;
-        Ok(Self { units, decimals: decimals.unwrap_or(0), count, text })
+        Ok(Self {
+            units,
+            decimals: decimals.unwrap_or(0),
+            count,
+            text,
+        })
     }
 }
 
 impl From<Ranking> for RankingJson {
     fn from(ranking: Ranking) -> Self {
-        let RankingGaps { catching_up, left_out, other_limit, has_cut_ties: cut_ties } = ranking.gaps;
+        let RankingGaps {
+            catching_up,
+            left_out,
+            other_limit,
+            has_cut_ties: cut_ties,
+        } = ranking.gaps;
         let warning = ranking.format_warnings();
-        let gaps = Self { catching_up, left_out, other_limit, cut_ties, warning, ..Self::default() };
+        let gaps = Self {
+            catching_up,
+            left_out,
+            other_limit,
+            cut_ties,
+            warning,
+            ..Self::default()
+        };
 
-        let Ranking { by, kind, order, then, others, size, total, offset, found, rows, min_ballots, .. } = ranking;
+        let Ranking {
+            by,
+            kind,
+            order,
+            then,
+            others,
+            size,
+            total,
+            offset,
+            found,
+            rows,
+            min_ballots,
+            ..
+        } = ranking;
         let duration = ranking.is_duration;
         let total = Some(total).filter(|total| *total > size);
         let offset = Some(offset).filter(|offset| *offset > 0);
-        let mut json = Self { by, order, then, others, size, total, offset, found, duration, min_ballots, ..gaps };
+        let mut json = Self {
+            by,
+            order,
+            then,
+            others,
+            size,
+            total,
+            offset,
+            found,
+            duration,
+            min_ballots,
+            ..gaps
+        };
         match kind {
             RankingKind::Count => {}
             RankingKind::Sum(field) => json.sum = Some(field),
-            RankingKind::Average { field, drops_extremes } => {
+            RankingKind::Average {
+                field,
+                drops_extremes,
+            } => {
                 json.average = Some(field);
                 json.drop_extremes = drops_extremes;
             }
             RankingKind::Best(field) => json.best = Some(field),
         }
-        for RankingRow { key, place, value, then, is_only_listed } in rows {
-            let then = then.into_iter().map(|value| value.map(ValueJson::from)).collect();
+        for RankingRow {
+            key,
+            place,
+            value,
+            then,
+            is_only_listed,
+        } in rows
+        {
+            let then = then
+                .into_iter()
+                .map(|value| value.map(ValueJson::from))
+                .collect();
             match value.map(ValueJson::from) {
                 _ if is_only_listed => {
                     json.without_ballots.push(key.concat());
                     json.last_rank = place.filter(|place| *place != size as u64 + 1);
                 }
-                Some(ValueJson { value, decimals, count, text }) => {
-                    json.rows.push(RowJson { key, value, decimals, rank: place.unwrap_or(0), count, text, then });
+                Some(ValueJson {
+                    value,
+                    decimals,
+                    count,
+                    text,
+                }) => {
+                    json.rows.push(RowJson {
+                        key,
+                        value,
+                        decimals,
+                        rank: place.unwrap_or(0),
+                        count,
+                        text,
+                        then,
+                    });
                 }
                 None => json.without_value.push(RowWithoutValue { key, then }),
             }
@@ -208,33 +301,108 @@ impl TryFrom<RankingJson> for Ranking {
     type Error = &'static str;
 
     fn try_from(json: RankingJson) -> Result<Self, Self::Error> {
-        let RankingJson { by, order, then, others, size, found, duration: is_duration, min_ballots, .. } = json;
-        let RankingJson { catching_up, left_out, other_limit, cut_ties: has_cut_ties, .. } = json;
-        let gaps = RankingGaps { catching_up, left_out, other_limit, has_cut_ties };
+        let RankingJson {
+            by,
+            order,
+            then,
+            others,
+            size,
+            found,
+            duration: is_duration,
+            min_ballots,
+            ..
+        } = json;
+        let RankingJson {
+            catching_up,
+            left_out,
+            other_limit,
+            cut_ties: has_cut_ties,
+            ..
+        } = json;
+        let gaps = RankingGaps {
+            catching_up,
+            left_out,
+            other_limit,
+            has_cut_ties,
+        };
         let kind = match (json.sum, json.average, json.best) {
             (Some(field), ..) => RankingKind::Sum(field),
-            (_, Some(field), _) => RankingKind::Average { field, drops_extremes: json.drop_extremes },
+            (_, Some(field), _) => RankingKind::Average {
+                field,
+                drops_extremes: json.drop_extremes,
+            },
             (.., Some(field)) => RankingKind::Best(field),
             _ => RankingKind::Count,
         };
         let read_then = |values: Vec<Option<ValueJson>>| {
-            values.into_iter().map(|value| value.map(RowValue::try_from).transpose()).collect::<Result<_, _>>()
+            values
+                .into_iter()
+                .map(|value| value.map(RowValue::try_from).transpose())
+                .collect::<Result<_, _>>()
         };
         let mut rows = Vec::with_capacity(json.rows.len());
-        for RowJson { key, value, decimals, rank, count, text, then } in json.rows {
-            let value = Some(ValueJson { value, decimals, count, text }.try_into()?);
+        for RowJson {
+            key,
+            value,
+            decimals,
+            rank,
+            count,
+            text,
+            then,
+        } in json.rows
+        {
+            let value = Some(
+                ValueJson {
+                    value,
+                    decimals,
+                    count,
+                    text,
+                }
+                .try_into()?,
+            );
             let place = Some(rank).filter(|rank| *rank > 0);
-            rows.push(RankingRow { key, place, value, then: read_then(then)?, is_only_listed: false });
+            rows.push(RankingRow {
+                key,
+                place,
+                value,
+                then: read_then(then)?,
+                is_only_listed: false,
+            });
         }
         let place = (kind == RankingKind::Count).then(|| json.last_rank.unwrap_or(size as u64 + 1));
-        let listed =
-            RankingRow { place, value: place.map(|_| RowValue::whole(0)), is_only_listed: true, ..<_>::default() };
+        let listed = RankingRow {
+            place,
+            value: place.map(|_| RowValue::whole(0)),
+            is_only_listed: true,
+            ..<_>::default()
+        };
         let total = json.total.unwrap_or(size);
-        rows.extend(json.without_ballots.into_iter().map(|value| RankingRow { key: vec![value], ..listed.clone() }));
+        rows.extend(json.without_ballots.into_iter().map(|value| RankingRow {
+            key: vec![value],
+            ..listed.clone()
+        }));
         for RowWithoutValue { key, then } in json.without_value {
-            rows.push(RankingRow { key, then: read_then(then)?, ..RankingRow::default() });
+            rows.push(RankingRow {
+                key,
+                then: read_then(then)?,
+                ..RankingRow::default()
+            });
         }
         let offset = json.offset.unwrap_or(0);
-        Ok(Self { by, kind, order, then, is_duration, min_ballots, gaps, others, size, total, offset, found, rows })
+        Ok(Self {
+            by,
+            kind,
+            order,
+            then,
+            is_duration,
+            min_ballots,
+            gaps,
+            others,
+            size,
+            total,
+            offset,
+            found,
+            rows,
+        })
     }
 }

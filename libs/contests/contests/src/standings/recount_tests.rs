@@ -15,7 +15,15 @@ use crate::{
     strike::{BatchRuling, CountedBatch, StrikeCommand, StrikeTarget, name_ballot},
 };
 
-const TEXTS: [&str; 7] = ["Sol", "s\u{200b}ol", "Luna Roja", "LUNA  roja", "Mar", "Río", "RI\u{301}O"];
+const TEXTS: [&str; 7] = [
+    "Sol",
+    "s\u{200b}ol",
+    "Luna Roja",
+    "LUNA  roja",
+    "Mar",
+    "Río",
+    "RI\u{301}O",
+];
 const TEAMS: [&str; 3] = ["red", "blue", "green"];
 
 #[derive(Debug, Clone)]
@@ -40,8 +48,17 @@ enum Act {
 fn generate_act() -> impl Strategy<Value = Act> {
     let text = || prop::sample::select(&TEXTS[..]);
     let points = prop::option::weighted(0.75, -3..=3_i64);
-    let ballot = (0..4_u8, prop::option::weighted(0.9, text()), prop::sample::select(&TEAMS[..]), points);
-    let rule = (prop::bool::weighted(0.25), prop::bool::weighted(0.3), 0..12_u8);
+    let ballot = (
+        0..4_u8,
+        prop::option::weighted(0.9, text()),
+        prop::sample::select(&TEAMS[..]),
+        points,
+    );
+    let rule = (
+        prop::bool::weighted(0.25),
+        prop::bool::weighted(0.3),
+        0..12_u8,
+    );
     prop_oneof![
         6 => prop::collection::vec(ballot, 1..6).prop_map(Act::Cast),
         5 => rule.prop_map(|(undo, is_voter, number)| Act::Rule { undo, is_voter, number: number % if is_voter { 4 } else { 12 } }),
@@ -59,9 +76,15 @@ fn define(has_corrections: bool) -> Definition {
          points: {{type: integer, min: -3, max: 3, optional: true}}}}"
     );
     let tallies: Vec<String> = TALLIES.iter().map(model::Rule::to_yaml).collect();
-    let voters = if has_corrections { "voters: {corrections: true, per: team}" } else { "" };
-    let file =
-        format!("name: c\ntitle: C\nkind: scores\nfields: {fields}\ntallies: {{{}}}\n{voters}", tallies.join(", "));
+    let voters = if has_corrections {
+        "voters: {corrections: true, per: team}"
+    } else {
+        ""
+    };
+    let file = format!(
+        "name: c\ntitle: C\nkind: scores\nfields: {fields}\ntallies: {{{}}}\n{voters}",
+        tallies.join(", ")
+    );
     Definition::parse(&file).unwrap()
 }
 
@@ -70,7 +93,8 @@ fn select_tallies(definition: &Definition, bits: u16) -> Definition {
     let all = define(definition.voters.corrections).tallies;
     let is_chosen = |position: usize| bits >> position & 1 == 1 || all[position].name == "teams";
     let is_needed = |position: &usize| {
-        is_chosen(*position) || (0..all.len()).any(|other| is_chosen(other) && all[other].then.contains(position))
+        is_chosen(*position)
+            || (0..all.len()).any(|other| is_chosen(other) && all[other].then.contains(position))
     };
 
     let kept: Vec<usize> = (0..all.len()).filter(is_needed).collect();
@@ -78,7 +102,12 @@ fn select_tallies(definition: &Definition, bits: u16) -> Definition {
     for other in tallies.iter_mut().flat_map(|tally| &mut tally.then) {
         *other = kept.binary_search(other).unwrap();
     }
-    Definition { tallies, ..definition.clone() }.reparse().unwrap()
+    Definition {
+        tallies,
+        ..definition.clone()
+    }
+    .reparse()
+    .unwrap()
 }
 
 /// Ledger and log as `tally` writes them.
@@ -93,11 +122,19 @@ struct Stores {
 
 impl Stores {
     fn new(definition: Definition) -> Self {
-        Self { definition, revisions: vec![], ledger: vec![], log: vec![] }
+        Self {
+            definition,
+            revisions: vec![],
+            ledger: vec![],
+            log: vec![],
+        }
     }
 
     fn find_revision(&self, entry: &LedgerEntry) -> &Definition {
-        self.revisions.iter().find(|revision| revision.revision() == entry.revision).unwrap()
+        self.revisions
+            .iter()
+            .find(|revision| revision.revision() == entry.revision)
+            .unwrap()
     }
 
     fn count_batch(&mut self, tenant: &str, ballots: &[Ballot<'_>]) {
@@ -106,7 +143,9 @@ impl Stores {
         }
 
         let mut segment = Segment::default();
-        (0..).zip(ballots).for_each(|(index, ballot)| segment.push(index, ballot));
+        (0..)
+            .zip(ballots)
+            .for_each(|(index, ballot)| segment.push(index, ballot));
         let mut segments = Vec::new();
         segment.finish(&mut segments, tenant, Uuid::now_v7());
         let header = BatchHeader {
@@ -127,10 +166,16 @@ impl Stores {
         };
         let body = header.encode(&segments);
         let batch = Batch::decode(&body).unwrap();
-        batch.ballots.iter().for_each(|ballot| self.definition.check_ballot(&batch, ballot).unwrap());
+        batch
+            .ballots
+            .iter()
+            .for_each(|ballot| self.definition.check_ballot(&batch, ballot).unwrap());
         let verdicts = vec![BallotVerdict::Counted; ballots.len()];
         let mut entry = LedgerEntry::from_verdicts(&self.definition, &batch, &verdicts).unwrap();
-        for ruling in BatchRuling::list(&batch, &verdicts).iter().filter(|_| !self.definition.voters.corrections) {
+        for ruling in BatchRuling::list(&batch, &verdicts)
+            .iter()
+            .filter(|_| !self.definition.voters.corrections)
+        {
             entry.add_rulings(self.trace(ruling));
         }
         self.ledger.push(entry);
@@ -144,9 +189,14 @@ impl Stores {
         let mut increments = Vec::new();
         for (position, ballot) in self.log.iter().filter(|(_, ballot)| is_target(ballot)) {
             let entry = &self.ledger[*position];
-            let all = self.log.iter().filter(|(own, _)| own == position).map(|(_, ballot)| ballot.values.clone());
+            let all = self
+                .log
+                .iter()
+                .filter(|(own, _)| own == position)
+                .map(|(_, ballot)| ballot.values.clone());
             let name = name_ballot(entry.batch, "", ballot.id.as_deref().unwrap());
-            let mut batch = CountedBatch::new(self.find_revision(entry), entry, &all.collect::<Vec<_>>());
+            let mut batch =
+                CountedBatch::new(self.find_revision(entry), entry, &all.collect::<Vec<_>>());
             increments.extend(batch.list_effects(&name, &ballot.values));
             increments.push(ruling.mark(name));
         }
@@ -156,7 +206,10 @@ impl Stores {
     /// Adds the entries in reverse, because their order must not matter.
     fn read_counts(&self) -> Counts {
         let mut counts = Counts::default();
-        self.ledger.iter().rev().for_each(|entry| counts.add_entry(entry));
+        self.ledger
+            .iter()
+            .rev()
+            .for_each(|entry| counts.add_entry(entry));
         let mut search = counts.plan_search();
         self.ledger.iter().for_each(|entry| search.add_entry(entry));
         counts.deduct_struck(Some(&search));
@@ -166,11 +219,23 @@ impl Stores {
     fn play(&mut self, act: &Act, model: &mut Model) {
         let changed = match *act {
             Act::Cast(ref ballots) => return self.cast(ballots, model),
-            Act::Rule { undo, is_voter, number } => {
-                let name = |is_used: bool, prefix: &str| is_used.then(|| format!("{prefix}{number}"));
-                let command =
-                    StrikeCommand { voter: name(is_voter, "v"), ballot: name(!is_voter, "b"), undo, ..<_>::default() };
-                self.count_batch(command.tenant(), &[command.to_entry(&self.definition).unwrap()]);
+            Act::Rule {
+                undo,
+                is_voter,
+                number,
+            } => {
+                let name =
+                    |is_used: bool, prefix: &str| is_used.then(|| format!("{prefix}{number}"));
+                let command = StrikeCommand {
+                    voter: name(is_voter, "v"),
+                    ballot: name(!is_voter, "b"),
+                    undo,
+                    ..<_>::default()
+                };
+                self.count_batch(
+                    command.tenant(),
+                    &[command.to_entry(&self.definition).unwrap()],
+                );
                 return model.rule(undo, is_voter, number);
             }
             Act::CatchUp(entries) => return self.catch_up(entries),
@@ -194,7 +259,11 @@ impl Stores {
         self.definition = changed;
     }
 
-    fn cast(&mut self, ballots: &[(u8, Option<&'static str>, &'static str, Option<i64>)], model: &mut Model) {
+    fn cast(
+        &mut self,
+        ballots: &[(u8, Option<&'static str>, &'static str, Option<i64>)],
+        model: &mut Model,
+    ) {
         let mut batch = Vec::new();
         for &(voter, text, team, points) in ballots {
             let values = [
@@ -205,11 +274,23 @@ impl Stores {
             batch.push(Ballot {
                 id: Some(format!("b{}", model.log.len()).into()),
                 voter: Some(format!("v{voter}").into()),
-                values: values.map(|value| value.unwrap_or(FieldValue::Missing)).into(),
+                values: values
+                    .map(|value| value.unwrap_or(FieldValue::Missing))
+                    .into(),
             });
-            model.log.push(Logged { voter, text, team, points, is_struck: false });
+            model.log.push(Logged {
+                voter,
+                text,
+                team,
+                points,
+                is_struck: false,
+            });
         }
-        self.log.extend(batch.iter().map(|ballot| (self.ledger.len(), ballot.clone())));
+        self.log.extend(
+            batch
+                .iter()
+                .map(|ballot| (self.ledger.len(), ballot.clone())),
+        );
         self.count_batch("", &batch);
     }
 }
@@ -218,9 +299,21 @@ impl Stores {
 fn read_pages(rankings: &Rankings<&Definition, &Counts>, tally: &str) -> Vec<RankingRow> {
     let mut rows = Vec::new();
     loop {
-        let filter = StandingsFilter { tally: Some(tally), top: Some(2), offset: rows.len(), around: None };
-        let json = serde_json::to_string(&rankings.select(StandingsStatus::new(ContestState::Open), filter)).unwrap();
-        let page = serde_json::from_str::<Standings>(&json).unwrap().tallies.remove(tally).unwrap();
+        let filter = StandingsFilter {
+            tally: Some(tally),
+            top: Some(2),
+            offset: rows.len(),
+            around: None,
+        };
+        let json = serde_json::to_string(
+            &rankings.select(StandingsStatus::new(ContestState::Open), filter),
+        )
+        .unwrap();
+        let page = serde_json::from_str::<Standings>(&json)
+            .unwrap()
+            .tallies
+            .remove(tally)
+            .unwrap();
         let is_last = page.count_later_rows() == 0;
         rows.extend(page.rows);
         if is_last {

@@ -7,7 +7,10 @@ use crate::{
     Definition, decimal,
     definition::{BallotField, Measure, Tally},
     duration,
-    ledger::{KEY_SEPARATOR, MISSING_PREFIX, OTHERS_KEY, combine_amounts, list_counters, list_value_counters},
+    ledger::{
+        KEY_SEPARATOR, MISSING_PREFIX, OTHERS_KEY, combine_amounts, list_counters,
+        list_value_counters,
+    },
 };
 
 /// Decimals that an average has in addition to those of its field.
@@ -32,11 +35,17 @@ pub(super) struct Fraction {
 }
 
 impl Fraction {
-    pub(super) const ZERO: Self = Self { numerator: 0, denominator: 1, count: 0 };
+    pub(super) const ZERO: Self = Self {
+        numerator: 0,
+        denominator: 1,
+        count: 0,
+    };
 
     /// Returns true if an average has fewer values than its tally needs for a place.
     pub(super) fn has_too_few(self, tally: &Tally) -> bool {
-        tally.min_ballots.is_some_and(|needed| self.count < i64::from(needed))
+        tally
+            .min_ballots
+            .is_some_and(|needed| self.count < i64::from(needed))
     }
 
     pub(super) fn compare(self, other: Self) -> Ordering {
@@ -46,7 +55,8 @@ impl Fraction {
 
     /// Returns the value with further decimals. A half is rounded away from zero.
     fn round(self, decimals: u8) -> i64 {
-        let doubled = 2 * i128::from(self.numerator) * 10_i128.pow(decimals.into()) / i128::from(self.denominator);
+        let doubled = 2 * i128::from(self.numerator) * 10_i128.pow(decimals.into())
+            / i128::from(self.denominator);
         i64::try_from((doubled + doubled.signum()) / 2).unwrap_or(i64::MAX)
     }
 }
@@ -62,31 +72,61 @@ pub(super) struct ValueFormat {
 }
 
 impl ValueFormat {
-    pub(super) fn choose(definition: &Definition, tally: &Tally, values: impl Iterator<Item = Fraction>) -> Self {
-        let own = tally.measure.field().map_or(0, |field| definition.fields[field].decimals);
-        let is_duration = tally.measure.field().is_some_and(|field| definition.fields[field].is_duration);
+    pub(super) fn choose(
+        definition: &Definition,
+        tally: &Tally,
+        values: impl Iterator<Item = Fraction>,
+    ) -> Self {
+        let own = tally
+            .measure
+            .field()
+            .map_or(0, |field| definition.fields[field].decimals);
+        let is_duration = tally
+            .measure
+            .field()
+            .is_some_and(|field| definition.fields[field].is_duration);
         if !matches!(tally.measure, Measure::Average(_)) {
-            return Self { own, shown: None, is_duration };
+            return Self {
+                own,
+                shown: None,
+                is_duration,
+            };
         }
         let mut sorted: Vec<Fraction> = values.collect();
         sorted.sort_by(|one, other| one.compare(*other));
         let most = own + MAX_ADDED_DECIMALS;
         let separates = |shown: &u8| {
             let round = |value: Fraction| value.round(shown - own);
-            sorted.windows(2).all(|pair| pair[0].compare(pair[1]).is_eq() || round(pair[0]) != round(pair[1]))
+            sorted
+                .windows(2)
+                .all(|pair| pair[0].compare(pair[1]).is_eq() || round(pair[0]) != round(pair[1]))
         };
-        let mut candidates =
-            (SHOWN_DECIMALS.max(own)..most).filter(|shown| is_duration || *shown != AMBIGUOUS_DECIMALS);
-        Self { own, shown: Some(candidates.find(separates).unwrap_or(most)), is_duration }
+        let mut candidates = (SHOWN_DECIMALS.max(own)..most)
+            .filter(|shown| is_duration || *shown != AMBIGUOUS_DECIMALS);
+        Self {
+            own,
+            shown: Some(candidates.find(separates).unwrap_or(most)),
+            is_duration,
+        }
     }
 
     pub(super) fn show(self, value: Fraction) -> RowValue {
         let Some(shown) = self.shown else {
-            let text = self.is_duration.then(|| duration::format(value.numerator, self.own));
-            return RowValue { decimals: self.own, text, ..RowValue::whole(value.numerator) };
+            let text = self
+                .is_duration
+                .then(|| duration::format(value.numerator, self.own));
+            return RowValue {
+                decimals: self.own,
+                text,
+                ..RowValue::whole(value.numerator)
+            };
         };
 
-        let format = if self.is_duration { duration::format } else { decimal::format };
+        let format = if self.is_duration {
+            duration::format
+        } else {
+            decimal::format
+        };
         RowValue {
             units: value.round(AVERAGE_DECIMALS),
             decimals: self.own + AVERAGE_DECIMALS,
@@ -116,14 +156,32 @@ pub(super) struct TallyValues<'c> {
 }
 
 impl<'c> TallyValues<'c> {
-    pub(super) fn read(tally: &Tally, fields: &[&BallotField], counters: &'c BTreeMap<String, i64>) -> Self {
+    pub(super) fn read(
+        tally: &Tally,
+        fields: &[&BallotField],
+        counters: &'c BTreeMap<String, i64>,
+    ) -> Self {
         let read = |name: &str| read_counters(name, fields, counters);
-        let others = counters.get(&format!("{}{KEY_SEPARATOR}{OTHERS_KEY}", tally.name)).copied();
-        let further: Vec<_> = list_value_counters(tally).iter().map(|one| (one.sign, read(&one.name))).collect();
-        let measure = |Keyed { id, key, value: amount }: Keyed<'c, i64>| {
+        let others = counters
+            .get(&format!("{}{KEY_SEPARATOR}{OTHERS_KEY}", tally.name))
+            .copied();
+        let further: Vec<_> = list_value_counters(tally)
+            .iter()
+            .map(|one| (one.sign, read(&one.name)))
+            .collect();
+        let measure = |Keyed {
+                           id,
+                           key,
+                           value: amount,
+                       }: Keyed<'c, i64>| {
             // A large entry reaches the counters in parts, so a value may be missing for a moment.
-            let values = further.iter().map(|(sign, all)| Some(sign * find_keyed(all, &id)?.value));
-            let (numerator, denominator) = match (tally.measure, values.collect::<Option<Vec<i64>>>()?.as_slice()) {
+            let values = further
+                .iter()
+                .map(|(sign, all)| Some(sign * find_keyed(all, &id)?.value));
+            let (numerator, denominator) = match (
+                tally.measure,
+                values.collect::<Option<Vec<i64>>>()?.as_slice(),
+            ) {
                 (Measure::Average(_), [sum, highest, lowest]) if amount >= MIN_VALUES_TO_DROP => {
                     (sum - highest - lowest, amount - 2)
                 }
@@ -131,16 +189,33 @@ impl<'c> TallyValues<'c> {
                 (_, [best]) => (*best, 1),
                 _ => (amount, 1),
             };
-            Some(Keyed { id, key, value: Some(Fraction { numerator, denominator, count: amount }) })
+            Some(Keyed {
+                id,
+                key,
+                value: Some(Fraction {
+                    numerator,
+                    denominator,
+                    count: amount,
+                }),
+            })
         };
         let mut rows: Vec<_> = read(&tally.name).into_iter().filter_map(measure).collect();
         let missing = read(&format!("{MISSING_PREFIX}{}", tally.name));
-        rows.extend(missing.into_iter().map(|Keyed { id, key, .. }| Keyed { id, key, value: None }));
+        rows.extend(missing.into_iter().map(|Keyed { id, key, .. }| Keyed {
+            id,
+            key,
+            value: None,
+        }));
         // The sort is stable, so the row with a value stays.
         rows.sort_by(|one, other| one.id.cmp(&other.id));
         rows.dedup_by(|next, kept| next.id == kept.id);
-        let default = (tally.measure == Measure::Count && others.is_none()).then_some(Fraction::ZERO);
-        Self { rows, others, default }
+        let default =
+            (tally.measure == Measure::Count && others.is_none()).then_some(Fraction::ZERO);
+        Self {
+            rows,
+            others,
+            default,
+        }
     }
 
     pub(super) fn find_value(&self, id: &str) -> Option<Fraction> {
@@ -149,12 +224,18 @@ impl<'c> TallyValues<'c> {
 }
 
 fn find_keyed<'r, 'c, T>(sorted: &'r [Keyed<'c, T>], id: &str) -> Option<&'r Keyed<'c, T>> {
-    sorted.binary_search_by(|row| (*row.id).cmp(id)).ok().map(|position| &sorted[position])
+    sorted
+        .binary_search_by(|row| (*row.id).cmp(id))
+        .ok()
+        .map(|position| &sorted[position])
 }
 
 /// Returns the text that all keys of one row share, whatever their spellings and earlier names.
 pub(super) fn identify_key<'k>(key: &'k str, fields: &[&BallotField]) -> Cow<'k, str> {
-    if fields.iter().all(|field| field.renamed.is_empty() && !field.merges_spellings()) {
+    if fields
+        .iter()
+        .all(|field| field.renamed.is_empty() && !field.merges_spellings())
+    {
         return key.into();
     }
     let mut id = String::with_capacity(key.len());
@@ -166,10 +247,25 @@ pub(super) fn identify_key<'k>(key: &'k str, fields: &[&BallotField]) -> Cow<'k,
 }
 
 /// Returns the counters of one name by id, with those of one row combined.
-fn read_counters<'c>(name: &str, fields: &[&BallotField], counters: &'c BTreeMap<String, i64>) -> Vec<Keyed<'c, i64>> {
-    let is_removed = |key: &str| key.split(KEY_SEPARATOR).zip(fields).any(|(part, field)| field.is_removed(part));
-    let own = list_counters(counters, name).filter(|(key, _)| *key != OTHERS_KEY && !is_removed(key));
-    let mut rows: Vec<_> = own.map(|(key, value)| Keyed { id: identify_key(key, fields), key, value }).collect();
+fn read_counters<'c>(
+    name: &str,
+    fields: &[&BallotField],
+    counters: &'c BTreeMap<String, i64>,
+) -> Vec<Keyed<'c, i64>> {
+    let is_removed = |key: &str| {
+        key.split(KEY_SEPARATOR)
+            .zip(fields)
+            .any(|(part, field)| field.is_removed(part))
+    };
+    let own =
+        list_counters(counters, name).filter(|(key, _)| *key != OTHERS_KEY && !is_removed(key));
+    let mut rows: Vec<_> = own
+        .map(|(key, value)| Keyed {
+            id: identify_key(key, fields),
+            key,
+            value,
+        })
+        .collect();
     rows.sort_by(|one, other| one.id.cmp(&other.id));
     rows.dedup_by(|next, kept| {
         let is_same = next.id == kept.id;

@@ -54,23 +54,42 @@ pub(super) struct SortedTally {
 }
 
 impl SortedTally {
-    pub(super) fn new(definition: &Definition, tally: &Tally, counters: &BTreeMap<String, i64>) -> Self {
+    pub(super) fn new(
+        definition: &Definition,
+        tally: &Tally,
+        counters: &BTreeMap<String, i64>,
+    ) -> Self {
         let fields = definition.list_key_fields(tally);
-        let tallies: Vec<&Tally> = iter::once(tally).chain(definition.list_tie_breakers(tally)).collect();
-        let columns: Vec<_> = tallies.iter().map(|one| TallyValues::read(one, &fields, counters)).collect();
+        let tallies: Vec<&Tally> = iter::once(tally)
+            .chain(definition.list_tie_breakers(tally))
+            .collect();
+        let columns: Vec<_> = tallies
+            .iter()
+            .map(|one| TallyValues::read(one, &fields, counters))
+            .collect();
         let mut rows = list_rows(definition, tally, &fields, &columns);
         let compare = |one: &SortedRow, other: &SortedRow| {
             let then = tallies[1..].iter().zip(one.then.iter().zip(&other.then));
-            let mut orders = then.map(|(tally, (one, other))| compare_values(*one, *other, tally.order));
-            let own = one.group.cmp(&other.group).then_with(|| compare_values(one.value, other.value, tally.order));
-            own.then_with(|| orders.find(|order| order.is_ne()).unwrap_or(Ordering::Equal))
+            let mut orders =
+                then.map(|(tally, (one, other))| compare_values(*one, *other, tally.order));
+            let own = one
+                .group
+                .cmp(&other.group)
+                .then_with(|| compare_values(one.value, other.value, tally.order));
+            own.then_with(|| {
+                orders
+                    .find(|order| order.is_ne())
+                    .unwrap_or(Ordering::Equal)
+            })
         };
         // The sort is stable, so equal rows stay ordered by id.
         rows.sort_by(compare);
         let ranked = rows.partition_point(|row| row.group == RowGroup::Ranked);
         for position in 0..rows.len() {
             rows[position].place = match rows[position].group {
-                RowGroup::Ranked if position > 0 && compare(&rows[position - 1], &rows[position]).is_eq() => {
+                RowGroup::Ranked
+                    if position > 0 && compare(&rows[position - 1], &rows[position]).is_eq() =>
+                {
                     rows[position - 1].place
                 }
                 RowGroup::Ranked => Some(position as u64 + 1),
@@ -79,16 +98,34 @@ impl SortedTally {
             };
         }
         let choose_format = |(tally, column): (&&Tally, &TallyValues<'_>)| {
-            ValueFormat::choose(definition, tally, column.rows.iter().filter_map(|row| row.value))
+            ValueFormat::choose(
+                definition,
+                tally,
+                column.rows.iter().filter_map(|row| row.value),
+            )
         };
         let formats = tallies.iter().zip(&columns).map(choose_format).collect();
-        Self { rows, others: columns[0].others, formats, positions: OnceLock::new() }
+        Self {
+            rows,
+            others: columns[0].others,
+            formats,
+            positions: OnceLock::new(),
+        }
     }
 
     /// Returns the position of the row with this key, in any spelling and under any earlier name.
     pub(super) fn find_position(&self, key: &str, fields: &[&BallotField]) -> Option<usize> {
-        let index = || self.rows.iter().map(|row| identify_key(&row.key, fields).into()).zip(0..).collect();
-        self.positions.get_or_init(index).get(&*identify_key(&normalized(key), fields)).copied()
+        let index = || {
+            self.rows
+                .iter()
+                .map(|row| identify_key(&row.key, fields).into())
+                .zip(0..)
+                .collect()
+        };
+        self.positions
+            .get_or_init(index)
+            .get(&*identify_key(&normalized(key), fields))
+            .copied()
     }
 }
 
@@ -109,20 +146,40 @@ fn list_rows(
     columns: &[TallyValues<'_>],
 ) -> Vec<SortedRow> {
     // Beyond the limit of keys, a choice may have ballots but no row.
-    let choices = if columns[0].others.is_none() { definition.list_choices(tally) } else { vec![] };
+    let choices = if columns[0].others.is_none() {
+        definition.list_choices(tally)
+    } else {
+        vec![]
+    };
     let choices: Vec<_> = choices.into_iter().map(normalized).collect();
-    let listed = choices.iter().enumerate().map(|(at, key)| Keyed { id: (&**key).into(), key, value: Some(at) });
+    let listed = choices.iter().enumerate().map(|(at, key)| Keyed {
+        id: (&**key).into(),
+        key,
+        value: Some(at),
+    });
     let counted = columns.iter().flat_map(|column| &column.rows);
-    let counted = counted.map(|row| Keyed { id: (&*row.id).into(), key: row.key, value: None });
+    let counted = counted.map(|row| Keyed {
+        id: (&*row.id).into(),
+        key: row.key,
+        value: None,
+    });
     let mut keys: Vec<Keyed<'_, Option<usize>>> = listed.chain(counted).collect();
     keys.sort_by(|one, other| one.id.cmp(&other.id));
     keys.dedup_by(|next, kept| next.id == kept.id);
     // Otherwise a count of 0 need not be the last place.
     let is_zero_last = tally.then.is_empty() && tally.order.is_descending();
-    let to_row = |Keyed { id, key, value: listed }: Keyed<'_, Option<usize>>| {
+    let to_row = |Keyed {
+                      id,
+                      key,
+                      value: listed,
+                  }: Keyed<'_, Option<usize>>| {
         let value = columns[0].find_value(&id);
-        let is_blank = !fields.is_empty() && key.chars().all(|character| character == KEY_SEPARATOR);
-        let is_zero = columns[0].default.zip(value).is_some_and(|(zero, value)| value.compare(zero).is_eq());
+        let is_blank =
+            !fields.is_empty() && key.chars().all(|character| character == KEY_SEPARATOR);
+        let is_zero = columns[0]
+            .default
+            .zip(value)
+            .is_some_and(|(zero, value)| value.compare(zero).is_eq());
         let group = match (value, listed) {
             (None, _) if is_blank => return None,
             (Some(_), _) if is_blank => RowGroup::WithoutKey,
@@ -132,8 +189,17 @@ fn list_rows(
             (None, Some(position)) if tally.then.is_empty() => RowGroup::OnlyListed(position),
             (None, _) => RowGroup::WithoutValue,
         };
-        let then = columns[1..].iter().map(|column| column.find_value(&id)).collect();
-        Some(SortedRow { key: key.into(), group, place: None, value, then })
+        let then = columns[1..]
+            .iter()
+            .map(|column| column.find_value(&id))
+            .collect();
+        Some(SortedRow {
+            key: key.into(),
+            group,
+            place: None,
+            value,
+            then,
+        })
     };
     keys.into_iter().filter_map(to_row).collect()
 }

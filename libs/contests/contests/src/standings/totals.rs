@@ -17,8 +17,10 @@ impl Totals {
 
     /// Moves the ballots that do not count out of `counted`. The ledger has them there, because its entries never change.
     pub fn apply_corrections(&mut self, corrections: &Corrections<'_>) {
-        self.replaced = self.take_counted(corrections.count_verdicts(|verdict| verdict == LogVerdict::Replaced));
-        let rulings = corrections.count_verdicts(|verdict| matches!(verdict, LogVerdict::Ruling(_)));
+        self.replaced = self
+            .take_counted(corrections.count_verdicts(|verdict| verdict == LogVerdict::Replaced));
+        let rulings =
+            corrections.count_verdicts(|verdict| matches!(verdict, LogVerdict::Ruling(_)));
         self.set_aside(corrections.struck.len() as u64, rulings);
         self.over_limit += self.take_counted(corrections.excess);
     }
@@ -81,7 +83,10 @@ impl Counts {
     /// Returns how many of its `max_keys` a tally uses, at most.
     pub fn count_keys(&self, tally: &str) -> usize {
         let names = [tally.to_owned(), format!("{MISSING_PREFIX}{tally}")];
-        names.iter().map(|name| list_counters(&self.counters, name).count()).sum()
+        names
+            .iter()
+            .map(|name| list_counters(&self.counters, name).count())
+            .sum()
     }
 
     /// Adds to a counter. Older entries may spell one key in several ways; normalizing merges them.

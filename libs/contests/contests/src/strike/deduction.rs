@@ -36,9 +36,17 @@ impl BestValueSearch {
     /// Looks at an entry. Doing so again changes nothing.
     pub fn add_entry(&mut self, entry: &LedgerEntry) {
         let batch = entry.find_source();
-        for increment in entry.increments.iter().filter(|increment| increment.tally.starts_with(MAXIMUM_PREFIX)) {
+        for increment in entry
+            .increments
+            .iter()
+            .filter(|increment| increment.tally.starts_with(MAXIMUM_PREFIX))
+        {
             let counter = normalized(&increment.counter_name()).into_owned();
-            if self.wanted.get(&counter).is_some_and(|batches| !batches.contains(&batch)) {
+            if self
+                .wanted
+                .get(&counter)
+                .is_some_and(|batches| !batches.contains(&batch))
+            {
                 let highest = self.found.entry(counter).or_insert(increment.amount);
                 *highest = increment.amount.max(*highest);
             }
@@ -64,12 +72,16 @@ fn is_strike(mark: i64) -> bool {
 impl Counts {
     /// Returns the number of an organizer's entries in a contest without corrections.
     pub fn count_rulings(&self) -> u64 {
-        list_counters(&self.counters, RULING_COUNT).map(|(_, amount)| amount.unsigned_abs()).sum()
+        list_counters(&self.counters, RULING_COUNT)
+            .map(|(_, amount)| amount.unsigned_abs())
+            .sum()
     }
 
     /// Returns true if the last ruling on a [ballot](super::name_ballot) is a strike.
     pub fn is_struck(&self, ballot: &str) -> bool {
-        self.counters.get(&format!("{MARKS}{KEY_SEPARATOR}{ballot}")).is_some_and(|mark| is_strike(*mark))
+        self.counters
+            .get(&format!("{MARKS}{KEY_SEPARATOR}{ballot}"))
+            .is_some_and(|mark| is_strike(*mark))
     }
 
     /// Returns the struck [ballots](super::name_ballot) by their batch.
@@ -84,29 +96,52 @@ impl Counts {
     }
 
     fn list_struck(&self) -> HashSet<&str> {
-        list_counters(&self.counters, MARKS).filter(|(_, mark)| is_strike(*mark)).map(|(ballot, _)| ballot).collect()
+        list_counters(&self.counters, MARKS)
+            .filter(|(_, mark)| is_strike(*mark))
+            .map(|(ballot, _)| ballot)
+            .collect()
     }
 
     fn list_effects(&self) -> Vec<Effect> {
         let struck = self.list_struck();
         let parse = |(key, amount): (&str, i64)| {
-            let (ballot, counter) = key.split_once(KEY_SEPARATOR).filter(|(ballot, _)| struck.contains(ballot))?;
-            Some(Effect { batch: parse_batch(ballot)?, counter: counter.to_owned(), amount })
+            let (ballot, counter) = key
+                .split_once(KEY_SEPARATOR)
+                .filter(|(ballot, _)| struck.contains(ballot))?;
+            Some(Effect {
+                batch: parse_batch(ballot)?,
+                counter: counter.to_owned(),
+                amount,
+            })
         };
-        list_counters(&self.counters, EFFECTS).filter_map(parse).collect()
+        list_counters(&self.counters, EFFECTS)
+            .filter_map(parse)
+            .collect()
     }
 
     /// Returns the search that [`Counts::deduct_struck`] needs, before it has seen any entry.
     pub fn plan_search(&self) -> BestValueSearch {
         let mut effects = self.list_effects();
         effects.retain(|effect| effect.counter.starts_with(MAXIMUM_PREFIX));
-        let is_best = |effect: &&Effect| self.counters.get(&effect.counter).is_some_and(|best| effect.amount >= *best);
-        let counters = effects.iter().filter(is_best).map(|effect| (effect.counter.clone(), BTreeSet::new()));
+        let is_best = |effect: &&Effect| {
+            self.counters
+                .get(&effect.counter)
+                .is_some_and(|best| effect.amount >= *best)
+        };
+        let counters = effects
+            .iter()
+            .filter(is_best)
+            .map(|effect| (effect.counter.clone(), BTreeSet::new()));
         let mut wanted: BTreeMap<_, _> = counters.collect();
         for Effect { batch, counter, .. } in effects {
-            wanted.entry(counter).and_modify(|batches| _ = batches.insert(batch));
+            wanted
+                .entry(counter)
+                .and_modify(|batches| _ = batches.insert(batch));
         }
-        BestValueSearch { wanted, found: BTreeMap::new() }
+        BestValueSearch {
+            wanted,
+            found: BTreeMap::new(),
+        }
     }
 
     /// Removes struck ballots and rulings from totals and counters; call it once. Without a finished search, rows whose
@@ -116,18 +151,28 @@ impl Counts {
         if rulings == 0 {
             return;
         }
-        self.totals.set_aside(self.list_struck().len() as u64, rulings);
-        let (highest, added): (Vec<_>, Vec<_>) =
-            self.list_effects().into_iter().partition(|effect| effect.counter.starts_with(MAXIMUM_PREFIX));
-        let next_best = search.map(|search| self.find_next_best(search, &highest)).unwrap_or_default();
+        self.totals
+            .set_aside(self.list_struck().len() as u64, rulings);
+        let (highest, added): (Vec<_>, Vec<_>) = self
+            .list_effects()
+            .into_iter()
+            .partition(|effect| effect.counter.starts_with(MAXIMUM_PREFIX));
+        let next_best = search
+            .map(|search| self.find_next_best(search, &highest))
+            .unwrap_or_default();
         for counter in self.plan_search().wanted.into_keys() {
             match next_best.get(&counter) {
                 Some(value) => self.counters.insert(counter, *value),
                 None => self.counters.remove(&counter),
             };
         }
-        for Effect { counter, amount, .. } in &added {
-            self.counters.entry(counter.clone()).and_modify(|sum| *sum -= amount);
+        for Effect {
+            counter, amount, ..
+        } in &added
+        {
+            self.counters
+                .entry(counter.clone())
+                .and_modify(|sum| *sum -= amount);
         }
         for Effect { counter, .. } in &added {
             if self.is_empty(counter) {
@@ -138,7 +183,9 @@ impl Counts {
 
     /// Returns true if no ballot is left in a counter. A sum of 0 has none unless some are not positive.
     fn is_empty(&self, counter: &str) -> bool {
-        let non_positive = self.counters.get(&format!("{NON_POSITIVE_PREFIX}{counter}"));
+        let non_positive = self
+            .counters
+            .get(&format!("{NON_POSITIVE_PREFIX}{counter}"));
         self.counters.get(counter) == Some(&0)
             && !counter.starts_with(SUM_PREFIX)
             && non_positive.is_none_or(|ballots| *ballots == 0)
@@ -147,16 +194,30 @@ impl Counts {
     /// Combines the values of other batches with the remaining ones of batches that have struck ballots.
     fn find_next_best(&self, search: &BestValueSearch, struck: &[Effect]) -> BTreeMap<String, i64> {
         let mut struck_ballots = BTreeMap::<(Uuid, i64, &str), i64>::new();
-        for Effect { batch, counter, amount } in struck {
-            *struck_ballots.entry((*batch, *amount, counter)).or_default() += 1;
+        for Effect {
+            batch,
+            counter,
+            amount,
+        } in struck
+        {
+            *struck_ballots
+                .entry((*batch, *amount, counter))
+                .or_default() += 1;
         }
         let mut best = search.found.clone();
         for (key, ballots) in list_counters(&self.counters, BATCH_VALUES) {
             let mut parts = key.splitn(3, KEY_SEPARATOR);
             let batch = parts.next().and_then(parse_batch);
             let value = parts.next().and_then(|value| value.parse::<i64>().ok());
-            let (Some(batch), Some(value), Some(counter)) = (batch, value, parts.next()) else { continue };
-            if ballots > struck_ballots.get(&(batch, value, counter)).copied().unwrap_or(0) {
+            let (Some(batch), Some(value), Some(counter)) = (batch, value, parts.next()) else {
+                continue;
+            };
+            if ballots
+                > struck_ballots
+                    .get(&(batch, value, counter))
+                    .copied()
+                    .unwrap_or(0)
+            {
                 let highest = best.entry(counter.to_owned()).or_insert(value);
                 *highest = value.max(*highest);
             }

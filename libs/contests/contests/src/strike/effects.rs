@@ -53,23 +53,45 @@ pub struct BatchRuling<'b> {
 impl<'b> BatchRuling<'b> {
     /// Lists the rulings of a batch that are new in the log.
     pub fn list(batch: &Batch<'b>, verdicts: &[BallotVerdict]) -> Vec<Self> {
-        let logged = batch.ballots.iter().zip(verdicts).filter(|(_, verdict)| **verdict == BallotVerdict::Counted);
-        let rulings = logged.filter_map(|(entry, _)| Ruling::read_entry(entry.tenant, entry.voter?));
+        let logged = batch
+            .ballots
+            .iter()
+            .zip(verdicts)
+            .filter(|(_, verdict)| **verdict == BallotVerdict::Counted);
+        let rulings =
+            logged.filter_map(|(entry, _)| Ruling::read_entry(entry.tenant, entry.voter?));
         let time = batch.header.time;
-        rulings.zip(0..).map(|((ruling, target), number)| Self { ruling, target, time, number }).collect()
+        rulings
+            .zip(0..)
+            .map(|((ruling, target), number)| Self {
+                ruling,
+                target,
+                time,
+                number,
+            })
+            .collect()
     }
 
     /// Returns the counter that applies this ruling to a [ballot](name_ballot).
     pub fn mark(&self, ballot: String) -> Increment {
-        let order = self.time.as_millisecond() * RULINGS_PER_MILLISECOND + self.number.min(RULINGS_PER_MILLISECOND - 1);
-        Increment { tally: MARKS.to_owned(), key: ballot, amount: 2 * order + i64::from(self.ruling == Ruling::Strike) }
+        let order = self.time.as_millisecond() * RULINGS_PER_MILLISECOND
+            + self.number.min(RULINGS_PER_MILLISECOND - 1);
+        Increment {
+            tally: MARKS.to_owned(),
+            key: ballot,
+            amount: 2 * order + i64::from(self.ruling == Ruling::Strike),
+        }
     }
 }
 
 /// Returns the name of a ballot in these counters. It begins with the batch, because `retention` frees ids.
 pub fn name_ballot(batch: Uuid, tenant: &str, id: &str) -> String {
     let hash: [u8; 32] = Sha256::digest(format!("{tenant}{KEY_SEPARATOR}{id}")).into();
-    format!("{}{:016x}", batch.simple(), u64::from_be_bytes(*hash.first_chunk().expect("a hash has 32 bytes")))
+    format!(
+        "{}{:016x}",
+        batch.simple(),
+        u64::from_be_bytes(*hash.first_chunk().expect("a hash has 32 bytes"))
+    )
 }
 
 /// A batch from which ballots are struck.
@@ -86,23 +108,49 @@ pub struct CountedBatch<'a> {
 impl<'a> CountedBatch<'a> {
     /// Returns true if [`CountedBatch::new`] needs the ballots.
     pub fn needs_ballots(definition: &Definition) -> bool {
-        definition.tallies.iter().any(|tally| matches!(tally.measure, Measure::Best(_)) || tally.drops_extremes)
+        definition
+            .tallies
+            .iter()
+            .any(|tally| matches!(tally.measure, Measure::Best(_)) || tally.drops_extremes)
     }
 
     /// Takes a batch's ledger entry, and the values of all its ballots that count.
-    pub fn new(definition: &'a Definition, entry: &LedgerEntry, ballots: &[Vec<FieldValue<'_>>]) -> Self {
-        let counters = entry.increments.iter().map(|one| normalized(&one.counter_name()).into_owned()).collect();
+    pub fn new(
+        definition: &'a Definition,
+        entry: &LedgerEntry,
+        ballots: &[Vec<FieldValue<'_>>],
+    ) -> Self {
+        let counters = entry
+            .increments
+            .iter()
+            .map(|one| normalized(&one.counter_name()).into_owned())
+            .collect();
         let mut frequencies = BTreeMap::<(String, i64), i64>::new();
-        let added = ballots.iter().flat_map(|values| count_ballot(definition, values));
+        let added = ballots
+            .iter()
+            .flat_map(|values| count_ballot(definition, values));
         for increment in added.filter(|increment| increment.tally.starts_with(MAXIMUM_PREFIX)) {
-            *frequencies.entry((increment.counter_name(), increment.amount)).or_default() += 1;
+            *frequencies
+                .entry((increment.counter_name(), increment.amount))
+                .or_default() += 1;
         }
         let mut values = BTreeMap::<String, Vec<Increment>>::new();
         for ((counter, value), amount) in frequencies {
-            let key = format!("{}{KEY_SEPARATOR}{value}{KEY_SEPARATOR}{counter}", entry.batch.simple());
-            values.entry(counter).or_default().push(Increment { tally: BATCH_VALUES.to_owned(), key, amount });
+            let key = format!(
+                "{}{KEY_SEPARATOR}{value}{KEY_SEPARATOR}{counter}",
+                entry.batch.simple()
+            );
+            values.entry(counter).or_default().push(Increment {
+                tally: BATCH_VALUES.to_owned(),
+                key,
+                amount,
+            });
         }
-        Self { definition, counters, values }
+        Self {
+            definition,
+            counters,
+            values,
+        }
     }
 
     /// Returns the counters that say what a [ballot](name_ballot) with these values has added.
@@ -110,7 +158,10 @@ impl<'a> CountedBatch<'a> {
         let mut amounts = BTreeMap::<String, i64>::new();
         for increment in count_ballot(self.definition, values) {
             // A key beyond the tally's limit went to its others.
-            let names = [increment.counter_name(), format!("{}{KEY_SEPARATOR}{OTHERS_KEY}", increment.tally)];
+            let names = [
+                increment.counter_name(),
+                format!("{}{KEY_SEPARATOR}{OTHERS_KEY}", increment.tally),
+            ];
             if let Some(counter) = names.into_iter().find(|name| self.counters.contains(name)) {
                 *amounts.entry(counter).or_default() += increment.amount;
             } else if let Some(sum) = increment.counter_name().strip_prefix(MISSING_PREFIX) {
@@ -133,7 +184,9 @@ impl<'a> CountedBatch<'a> {
 
 fn count_ballot(definition: &Definition, values: &[FieldValue<'_>]) -> Vec<Increment> {
     let tallies = definition.tallies.iter();
-    tallies.flat_map(|tally| count_tally(tally, &definition.fields, [values].into_iter())).collect()
+    tallies
+        .flat_map(|tally| count_tally(tally, &definition.fields, [values].into_iter()))
+        .collect()
 }
 
 impl LedgerEntry {

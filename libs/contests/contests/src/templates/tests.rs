@@ -3,41 +3,91 @@ use crate::definition::Measure;
 
 fn answers(template: Template, choices: &[&str]) -> TemplateAnswers {
     let choices = choices.iter().map(|choice| (*choice).to_owned()).collect();
-    TemplateAnswers { template, title: "Best: \"song\" #1?".into(), choices, ..TemplateAnswers::default() }
+    TemplateAnswers {
+        template,
+        title: "Best: \"song\" #1?".into(),
+        choices,
+        ..TemplateAnswers::default()
+    }
 }
 
 #[test]
 fn every_template_counts_one_ballot_per_device_is_revealed_and_keeps_texts_as_they_are() {
-    for template in [Template::OneChoice, Template::SeveralChoices, Template::Stars, Template::Judges] {
-        let contest = answers(template, &["no", " 1984 ", "a: [b]"]).to_definition("songs").unwrap();
+    for template in [
+        Template::OneChoice,
+        Template::SeveralChoices,
+        Template::Stars,
+        Template::Judges,
+    ] {
+        let contest = answers(template, &["no", " 1984 ", "a: [b]"])
+            .to_definition("songs")
+            .unwrap();
         assert_eq!(contest.title, "Best: \"song\" #1?");
-        assert_eq!(contest.fields[0].field_type.values(), ["no", "1984", "a: [b]"]);
+        assert_eq!(
+            contest.fields[0].field_type.values(),
+            ["no", "1984", "a: [b]"]
+        );
         let is_jury = template == Template::Judges;
-        assert!(contest.voters.ignores_case && contest.has_reveal() && contest.is_hidden("voter") != is_jury);
-        assert_eq!((contest.voters.max_ballots, contest.voters.corrections), ((!is_jury).then_some(1), is_jury));
+        assert!(
+            contest.voters.ignores_case
+                && contest.has_reveal()
+                && contest.is_hidden("voter") != is_jury
+        );
+        assert_eq!(
+            (contest.voters.max_ballots, contest.voters.corrections),
+            ((!is_jury).then_some(1), is_jury)
+        );
         let is_rating = matches!(template, Template::Stars | Template::Judges);
         assert_eq!(contest.tallies[0].measure == Measure::Average(1), is_rating);
         assert_eq!(contest.voters.per.is_some(), is_rating);
-        assert_eq!(Definition::parse_canonical_json(contest.canonical_json()).unwrap(), contest);
+        assert_eq!(
+            Definition::parse_canonical_json(contest.canonical_json()).unwrap(),
+            contest
+        );
     }
 }
 
 #[test]
 fn problems_name_the_answers() {
-    let wrong = TemplateAnswers { title: String::new(), ..answers(Template::SeveralChoices, &["a", "a"]) };
-    let fields: Vec<String> = wrong.to_definition("No").unwrap_err().into_iter().map(|problem| problem.field).collect();
+    let wrong = TemplateAnswers {
+        title: String::new(),
+        ..answers(Template::SeveralChoices, &["a", "a"])
+    };
+    let fields: Vec<String> = wrong
+        .to_definition("No")
+        .unwrap_err()
+        .into_iter()
+        .map(|problem| problem.field)
+        .collect();
     assert_eq!(fields, ["name", "title", "choices[1]"]);
 }
 
 #[test]
 fn a_choice_keeps_its_first_name_through_several_renames() {
-    let rename = |contest: &Definition, names: [&str; 2]| contest.rename("T", CHOICE_FIELD, &names.map(str::to_owned));
-    let first = answers(Template::Stars, &["Lnua", "Sol"]).to_definition("songs").unwrap();
+    let rename = |contest: &Definition, names: [&str; 2]| {
+        contest.rename("T", CHOICE_FIELD, &names.map(str::to_owned))
+    };
+    let first = answers(Template::Stars, &["Lnua", "Sol"])
+        .to_definition("songs")
+        .unwrap();
     let second = rename(&first, ["Luna", "Sol"]).unwrap();
-    let back = rename(&rename(&second, ["La Luna", "Sol"]).unwrap(), ["Lnua", "Sol"]).unwrap();
+    let back = rename(
+        &rename(&second, ["La Luna", "Sol"]).unwrap(),
+        ["Lnua", "Sol"],
+    )
+    .unwrap();
     assert_eq!(second.fields[0].original_name("Luna"), "Lnua");
-    assert_eq!((back.fields[0].find_choice("Luna"), back.fields[0].original_name("Lnua")), (Some("Lnua"), "Lnua"));
-    assert!(rename(&first, ["Sol", "Lnua"]).is_err(), "a swap would move votes");
+    assert_eq!(
+        (
+            back.fields[0].find_choice("Luna"),
+            back.fields[0].original_name("Lnua")
+        ),
+        (Some("Lnua"), "Lnua")
+    );
+    assert!(
+        rename(&first, ["Sol", "Lnua"]).is_err(),
+        "a swap would move votes"
+    );
     assert!(rename(&second, ["Luna", "Lnua"]).is_err());
 }
 

@@ -31,7 +31,10 @@ impl EntryGroup<'_> {
     /// Returns true if an entry fits into the same call. A repeated batch does not, because its sums would be added
     /// twice.
     fn has_room_for(&self, entry: &LedgerEntry, fields: &[(String, i64)]) -> bool {
-        let more = fields.iter().filter(|(name, _)| !self.fields.contains_key(name)).count();
+        let more = fields
+            .iter()
+            .filter(|(name, _)| !self.fields.contains_key(name))
+            .count();
         let arguments = 2 + self.parts.len() + 1 + 2 * (self.fields.len() + more);
         arguments <= MAX_ARGUMENTS && self.parts.iter().all(|part| part.batch != entry.batch)
     }
@@ -44,7 +47,10 @@ pub fn group_entries(entries: &[LedgerEntry]) -> Vec<EntryGroup<'_>> {
     for (position, entry) in entries.iter().enumerate() {
         let fields: Vec<(String, i64)> = list_increments(entry).collect();
         if fields.len() > MAX_FIELDS {
-            closed.push(EntryGroup { entries: vec![GroupedEntry { position, entry }], ..EntryGroup::default() });
+            closed.push(EntryGroup {
+                entries: vec![GroupedEntry { position, entry }],
+                ..EntryGroup::default()
+            });
             continue;
         }
         let group = open.entry((&entry.contest, entry.slot)).or_default();
@@ -52,10 +58,15 @@ pub fn group_entries(entries: &[LedgerEntry]) -> Vec<EntryGroup<'_>> {
             closed.push(std::mem::take(group));
         }
         group.entries.push(GroupedEntry { position, entry });
-        group.parts.push(AppliedPart { batch: entry.batch, part: 0 });
+        group.parts.push(AppliedPart {
+            batch: entry.batch,
+            part: 0,
+        });
         for (name, amount) in fields {
             match group.fields.entry(name) {
-                hash_map::Entry::Occupied(mut sum) => *sum.get_mut() = combine_amounts(sum.key(), *sum.get(), amount),
+                hash_map::Entry::Occupied(mut sum) => {
+                    *sum.get_mut() = combine_amounts(sum.key(), *sum.get(), amount)
+                }
                 hash_map::Entry::Vacant(none) => drop(none.insert(amount)),
             }
         }

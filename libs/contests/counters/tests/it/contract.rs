@@ -25,11 +25,19 @@ type Store = Arc<dyn CounterStore>;
 pub const LONG: Duration = Duration::from_secs(60);
 
 pub fn slot(generation: u32) -> CounterSlot {
-    CounterSlot { contest: Uuid::now_v7().simple().to_string(), generation, slot: 3 }
+    CounterSlot {
+        contest: Uuid::now_v7().simple().to_string(),
+        generation,
+        slot: 3,
+    }
 }
 
 pub fn entry(slot: &CounterSlot, increments: usize) -> LedgerEntry {
-    let increment = |n: usize| Increment { tally: "names".into(), key: format!("key-{n:05}"), amount: 2 };
+    let increment = |n: usize| Increment {
+        tally: "names".into(),
+        key: format!("key-{n:05}"),
+        amount: 2,
+    };
     LedgerEntry {
         batch: Uuid::now_v7(),
         contest: slot.contest.clone(),
@@ -56,7 +64,10 @@ pub fn soon() -> Timestamp {
 }
 
 pub async fn apply(store: &dyn CounterStore, entries: &[LedgerEntry]) -> Vec<EntryOutcome> {
-    store.apply_entries(1, entries, soon()).await.expect("an answer")
+    store
+        .apply_entries(1, entries, soon())
+        .await
+        .expect("an answer")
 }
 
 pub fn expected(entries: &[LedgerEntry]) -> Counts {
@@ -68,27 +79,45 @@ pub fn expected(entries: &[LedgerEntry]) -> Counts {
 async fn a_counter_of_best_values_keeps_its_highest_amount(store: Store) {
     let slot = slot(1);
     let best = |amount| LedgerEntry {
-        increments: vec![Increment { tally: "^best".into(), key: "a".into(), amount }],
+        increments: vec![Increment {
+            tally: "^best".into(),
+            key: "a".into(),
+            amount,
+        }],
         ..entry(&slot, 0)
     };
     for (amounts, highest) in [([-9, -7], -7), ([-8, -20], -7), ([4, 1], 4)] {
         apply(&*store, &amounts.map(best)).await;
-        assert_eq!(store.read_counts(&slot).await.expect("an answer").counters["^best\u{1f}a"], highest);
+        assert_eq!(
+            store.read_counts(&slot).await.expect("an answer").counters["^best\u{1f}a"],
+            highest
+        );
     }
 }
 
 async fn an_entry_is_applied_once(store: Store) {
     let slot = slot(1);
     assert_eq!(store.read_version(&slot).await.expect("an answer"), 0);
-    assert_eq!(store.read_counts(&slot).await.expect("an answer"), Counts::default());
+    assert_eq!(
+        store.read_counts(&slot).await.expect("an answer"),
+        Counts::default()
+    );
     let (one, two) = (entry(&slot, 3), entry(&slot, 2));
-    assert_eq!(apply(&*store, &[one.clone(), two.clone()]).await, [EntryOutcome::Applied, EntryOutcome::Applied]);
+    assert_eq!(
+        apply(&*store, &[one.clone(), two.clone()]).await,
+        [EntryOutcome::Applied, EntryOutcome::Applied]
+    );
     let again = apply(&*store, &[one.clone(), two.clone()]).await;
     assert!(
-        again.iter().all(|applied| matches!(applied, EntryOutcome::AlreadyApplied(since) if *since < LONG)),
+        again
+            .iter()
+            .all(|applied| matches!(applied, EntryOutcome::AlreadyApplied(since) if *since < LONG)),
         "{again:?}"
     );
-    assert_eq!(store.read_counts(&slot).await.expect("an answer"), expected(&[one, two]));
+    assert_eq!(
+        store.read_counts(&slot).await.expect("an answer"),
+        expected(&[one, two])
+    );
     assert_eq!(store.read_version(&slot).await.expect("an answer"), 2);
 }
 
@@ -97,25 +126,47 @@ async fn an_entry_applied_concurrently_counts_once(store: Store) {
     let one = entry(&slot, 700);
     let entries = [one.clone()];
     let all = join_all((0..8).map(|_| apply(&*store, &entries))).await;
-    assert!(all.iter().flatten().any(|applied| *applied == EntryOutcome::Applied));
-    assert_eq!(store.read_counts(&slot).await.expect("an answer"), expected(&[one]));
+    assert!(
+        all.iter()
+            .flatten()
+            .any(|applied| *applied == EntryOutcome::Applied)
+    );
+    assert_eq!(
+        store.read_counts(&slot).await.expect("an answer"),
+        expected(&[one])
+    );
 }
 
 /// Has more counters than fit into one script call.
 async fn a_large_entry_is_applied_completely(store: Store) {
     let slot = slot(1);
     let one = entry(&slot, 2_345);
-    assert_eq!(apply(&*store, std::slice::from_ref(&one)).await, [EntryOutcome::Applied]);
-    assert!(matches!(apply(&*store, std::slice::from_ref(&one)).await[..], [EntryOutcome::AlreadyApplied(_)]));
-    assert_eq!(store.read_counts(&slot).await.expect("an answer"), expected(&[one]));
+    assert_eq!(
+        apply(&*store, std::slice::from_ref(&one)).await,
+        [EntryOutcome::Applied]
+    );
+    assert!(matches!(
+        apply(&*store, std::slice::from_ref(&one)).await[..],
+        [EntryOutcome::AlreadyApplied(_)]
+    ));
+    assert_eq!(
+        store.read_counts(&slot).await.expect("an answer"),
+        expected(&[one])
+    );
 }
 
 async fn an_entry_is_not_applied_after_its_deadline(store: Store) {
     let slot = slot(1);
     let one = [entry(&slot, 1)];
     let past = Timestamp::now() - SignedDuration::from_secs(5);
-    assert_eq!(store.apply_entries(1, &one, past).await.expect("an answer"), [EntryOutcome::TooLate]);
-    assert_eq!(store.read_counts(&slot).await.expect("an answer"), Counts::default());
+    assert_eq!(
+        store.apply_entries(1, &one, past).await.expect("an answer"),
+        [EntryOutcome::TooLate]
+    );
+    assert_eq!(
+        store.read_counts(&slot).await.expect("an answer"),
+        Counts::default()
+    );
     apply(&*store, &one).await;
     assert!(matches!(
         store.apply_entries(1, &one, past).await.expect("an answer")[..],
@@ -127,12 +178,30 @@ async fn generations_and_slots_are_separate(store: Store) {
     let one = slot(1);
     let entries = [entry(&one, 1)];
     apply(&*store, &entries).await;
-    let next = CounterSlot { generation: 2, ..one.clone() };
-    assert_eq!(store.read_counts(&next).await.expect("an answer"), Counts::default());
-    assert_eq!(store.apply_entries(2, &entries, soon()).await.expect("an answer"), [EntryOutcome::Applied]);
+    let next = CounterSlot {
+        generation: 2,
+        ..one.clone()
+    };
+    assert_eq!(
+        store.read_counts(&next).await.expect("an answer"),
+        Counts::default()
+    );
+    assert_eq!(
+        store
+            .apply_entries(2, &entries, soon())
+            .await
+            .expect("an answer"),
+        [EntryOutcome::Applied]
+    );
     store.delete_slot(&one).await.expect("an answer");
-    assert_eq!(store.read_counts(&one).await.expect("an answer"), Counts::default());
-    assert_eq!(store.read_counts(&next).await.expect("an answer"), expected(&entries));
+    assert_eq!(
+        store.read_counts(&one).await.expect("an answer"),
+        Counts::default()
+    );
+    assert_eq!(
+        store.read_counts(&next).await.expect("an answer"),
+        expected(&entries)
+    );
     let other = CounterSlot { slot: 4, ..next };
     assert_eq!(store.read_version(&other).await.expect("an answer"), 0);
 }
@@ -141,45 +210,104 @@ async fn forgotten_entries_keep_their_counts(store: Store) {
     let slot = slot(1);
     let one = [entry(&slot, 1_100)];
     apply(&*store, &one).await;
-    assert!(store.list_applied_parts(&slot, Timestamp::now() - LONG, 100).await.expect("an answer").is_empty());
+    assert!(
+        store
+            .list_applied_parts(&slot, Timestamp::now() - LONG, 100)
+            .await
+            .expect("an answer")
+            .is_empty()
+    );
     let members = until("it is remembered", LONG, || async {
-        let members = store.list_applied_parts(&slot, Timestamp::now(), 100).await.map_err(|e| e.to_string())?;
-        if members.is_empty() { Err("not yet".to_owned()) } else { Ok(members) }
+        let members = store
+            .list_applied_parts(&slot, Timestamp::now(), 100)
+            .await
+            .map_err(|e| e.to_string())?;
+        if members.is_empty() {
+            Err("not yet".to_owned())
+        } else {
+            Ok(members)
+        }
     });
     let members = members.await.expect("it is remembered");
     assert!(members.iter().all(|member| member.batch == one[0].batch));
-    store.forget_parts(&slot, &members).await.expect("an answer");
-    assert!(store.list_applied_parts(&slot, Timestamp::now(), 100).await.expect("an answer").is_empty());
-    assert_eq!(store.read_counts(&slot).await.expect("an answer"), expected(&one));
+    store
+        .forget_parts(&slot, &members)
+        .await
+        .expect("an answer");
+    assert!(
+        store
+            .list_applied_parts(&slot, Timestamp::now(), 100)
+            .await
+            .expect("an answer")
+            .is_empty()
+    );
+    assert_eq!(
+        store.read_counts(&slot).await.expect("an answer"),
+        expected(&one)
+    );
 }
 
 async fn an_entry_without_ballots_counts_as_a_batch(store: Store) {
     let slot = slot(1);
-    let empty =
-        LedgerEntry { ballots: 0, counted: 0, duplicate: 0, conflicting: 0, over_limit: 0, dead: 0, ..entry(&slot, 0) };
+    let empty = LedgerEntry {
+        ballots: 0,
+        counted: 0,
+        duplicate: 0,
+        conflicting: 0,
+        over_limit: 0,
+        dead: 0,
+        ..entry(&slot, 0)
+    };
     apply(&*store, &[empty]).await;
     let totals = store.read_counts(&slot).await.expect("an answer").totals;
-    assert_eq!(totals, Totals { batches: 1, ..Totals::default() });
+    assert_eq!(
+        totals,
+        Totals {
+            batches: 1,
+            ..Totals::default()
+        }
+    );
 }
 
 /// Mixes entries that share a call with large, already applied and repeated ones.
 async fn many_entries_in_one_call_are_applied_once_each(store: Store) {
     let (here, there) = (slot(1), CounterSlot { slot: 4, ..slot(1) });
     let sizes = [3, 0, 480, 20, 499, 1, 500, 2, 1_200, 40];
-    let entries: Vec<LedgerEntry> = sizes.iter().flat_map(|n| [entry(&here, *n), entry(&there, *n / 2)]).collect();
+    let entries: Vec<LedgerEntry> = sizes
+        .iter()
+        .flat_map(|n| [entry(&here, *n), entry(&there, *n / 2)])
+        .collect();
     let early: Vec<LedgerEntry> = entries.iter().step_by(7).cloned().collect();
-    assert!(apply(&*store, &early).await.iter().all(|applied| *applied == EntryOutcome::Applied));
+    assert!(
+        apply(&*store, &early)
+            .await
+            .iter()
+            .all(|applied| *applied == EntryOutcome::Applied)
+    );
     let twice: Vec<LedgerEntry> = entries.iter().chain(&entries[3..6]).cloned().collect();
     let applied = apply(&*store, &twice).await;
     assert_eq!(applied.len(), twice.len());
     for (at, applied) in applied[..entries.len()].iter().enumerate() {
         let twice = (3..6).contains(&at);
-        assert!(twice || (*applied == EntryOutcome::Applied) == (at % 7 != 0), "{at}: {applied:?}");
+        assert!(
+            twice || (*applied == EntryOutcome::Applied) == (at % 7 != 0),
+            "{at}: {applied:?}"
+        );
     }
     for slot in [&here, &there] {
-        let of: Vec<LedgerEntry> = entries.iter().filter(|entry| entry.contest == slot.contest).cloned().collect();
-        assert_eq!(store.read_counts(slot).await.expect("an answer"), expected(&of));
-        assert_eq!(store.read_version(slot).await.expect("an answer"), u64::try_from(of.len()).expect("few"));
+        let of: Vec<LedgerEntry> = entries
+            .iter()
+            .filter(|entry| entry.contest == slot.contest)
+            .cloned()
+            .collect();
+        assert_eq!(
+            store.read_counts(slot).await.expect("an answer"),
+            expected(&of)
+        );
+        assert_eq!(
+            store.read_version(slot).await.expect("an answer"),
+            u64::try_from(of.len()).expect("few")
+        );
     }
 }
 
@@ -194,7 +322,10 @@ async fn a_counter_stops_at_its_highest_value(store: Store) {
     };
     let entries: Vec<LedgerEntry> = (0..5).map(large).collect();
     for one in &entries {
-        assert_eq!(apply(&*store, std::slice::from_ref(one)).await, [EntryOutcome::Applied]);
+        assert_eq!(
+            apply(&*store, std::slice::from_ref(one)).await,
+            [EntryOutcome::Applied]
+        );
     }
     let counts = store.read_counts(&slot).await.expect("an answer");
     let sums: Vec<i64> = counts.counters.values().copied().collect();
@@ -227,7 +358,11 @@ async fn readers_notice_that_an_entry_was_applied_only_in_part(store: Store) {
             apply(&*store, &[entry]).await;
             let checked = checks.load(Ordering::Relaxed) + 2;
             until("two more checks", LONG, || async {
-                if checks.load(Ordering::Relaxed) >= checked { Ok(()) } else { Err("not yet") }
+                if checks.load(Ordering::Relaxed) >= checked {
+                    Ok(())
+                } else {
+                    Err("not yet")
+                }
             })
             .await
             .expect("two more checks");

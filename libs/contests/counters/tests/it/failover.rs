@@ -10,8 +10,12 @@ use crate::contract::{LONG, apply, entry, expected, slot, soon};
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "servers"]
 async fn entries_lost_in_a_failover_can_be_applied_again_once() {
-    let Some(cluster) = RedisCluster::start().await else { return };
-    let store = RedisCounterStore::connect(&cluster.url()).await.expect("the cluster answers");
+    let Some(cluster) = RedisCluster::start().await else {
+        return;
+    };
+    let store = RedisCounterStore::connect(&cluster.url())
+        .await
+        .expect("the cluster answers");
     let slot = slot(1);
     let key = format!("{{c:{}:{}}}:g1:n", slot.contest, slot.slot);
     let (kept, lost) = (entry(&slot, 3), entry(&slot, 800));
@@ -26,17 +30,35 @@ async fn entries_lost_in_a_failover_can_be_applied_again_once() {
     cluster.resume(replica);
     until("a fail-over", LONG, || async {
         let now = cluster.master_of(&key).await?;
-        if now == master { Err("not yet".to_owned()) } else { Ok(()) }
+        if now == master {
+            Err("not yet".to_owned())
+        } else {
+            Ok(())
+        }
     })
     .await
     .expect("a fail-over");
     let entries = [kept, lost];
-    let again = until("it is applied", LONG, || store.apply_entries(1, &entries, soon())).await.expect("it is applied");
-    assert!(matches!(again[0], EntryOutcome::AlreadyApplied(_)), "{again:?}");
-    assert_eq!(store.read_counts(&slot).await.expect("an answer"), expected(&entries));
+    let again = until("it is applied", LONG, || {
+        store.apply_entries(1, &entries, soon())
+    })
+    .await
+    .expect("it is applied");
+    assert!(
+        matches!(again[0], EntryOutcome::AlreadyApplied(_)),
+        "{again:?}"
+    );
+    assert_eq!(
+        store.read_counts(&slot).await.expect("an answer"),
+        expected(&entries)
+    );
     until("it is known", LONG, || async {
         let now = store.read_incarnation().await.map_err(|e| e.to_string())?;
-        if now == before { Err("no change seen".to_owned()) } else { Ok(()) }
+        if now == before {
+            Err("no change seen".to_owned())
+        } else {
+            Ok(())
+        }
     })
     .await
     .expect("the fail-over is seen");
@@ -45,17 +67,44 @@ async fn entries_lost_in_a_failover_can_be_applied_again_once() {
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "servers"]
 async fn an_invalid_counter_is_an_error_and_nothing_is_written() {
-    let Some(cluster) = RedisCluster::start().await else { return };
-    let store = RedisCounterStore::connect(&cluster.url()).await.expect("the cluster answers");
+    let Some(cluster) = RedisCluster::start().await else {
+        return;
+    };
+    let store = RedisCounterStore::connect(&cluster.url())
+        .await
+        .expect("the cluster answers");
     for node in 0..6 {
-        cluster.ask(node, &["SCRIPT", "FLUSH"]).await.expect("an answer");
+        cluster
+            .ask(node, &["SCRIPT", "FLUSH"])
+            .await
+            .expect("an answer");
     }
     let slot = slot(1);
     let key = format!("{{c:{}:{}}}:g1:n", slot.contest, slot.slot);
     let master = cluster.master_of(&key).await.expect("a master");
-    cluster.ask(master, &["HSET", &key, "names\u{1f}key-00001", "no number"]).await.expect("an answer");
-    assert!(store.apply_entries(1, &[entry(&slot, 3)], soon()).await.is_err());
-    assert_eq!(cluster.ask(master, &["HLEN", &key]).await.expect("an answer"), "1");
-    cluster.ask(master, &["DEL", &key]).await.expect("an answer");
-    assert_eq!(apply(&store, &[entry(&slot, 3)]).await, [EntryOutcome::Applied]);
+    cluster
+        .ask(master, &["HSET", &key, "names\u{1f}key-00001", "no number"])
+        .await
+        .expect("an answer");
+    assert!(
+        store
+            .apply_entries(1, &[entry(&slot, 3)], soon())
+            .await
+            .is_err()
+    );
+    assert_eq!(
+        cluster
+            .ask(master, &["HLEN", &key])
+            .await
+            .expect("an answer"),
+        "1"
+    );
+    cluster
+        .ask(master, &["DEL", &key])
+        .await
+        .expect("an answer");
+    assert_eq!(
+        apply(&store, &[entry(&slot, 3)]).await,
+        [EntryOutcome::Applied]
+    );
 }

@@ -13,10 +13,14 @@ use crate::contract::{LONG, entry, expected, slot, soon};
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "servers"]
 async fn counters_are_exact_after_their_slot_moved_under_load() {
-    let Some(cluster) = &RedisCluster::start().await else { return };
+    let Some(cluster) = &RedisCluster::start().await else {
+        return;
+    };
     const MOVES: usize = 12;
     const APPLIERS: usize = 8;
-    let store = RedisCounterStore::connect(&cluster.url()).await.expect("the cluster answers");
+    let store = RedisCounterStore::connect(&cluster.url())
+        .await
+        .expect("the cluster answers");
     let slot = slot(1);
     let key = format!("{{c:{}:{}}}:g1:n", slot.contest, slot.slot);
     let over = AtomicBool::new(false);
@@ -25,14 +29,24 @@ async fn counters_are_exact_after_their_slot_moved_under_load() {
         while !over.load(Ordering::Relaxed) || entries.len() < 20 {
             let batch: Vec<LedgerEntry> = (0..3).map(|n| entry(&slot, 40 * n + applier)).collect();
             // Unanswered entries are applied again, as tally does.
-            until("the entries are applied", LONG, || store.apply_entries(1, &batch, soon()))
-                .await
-                .expect("they are applied");
+            until("the entries are applied", LONG, || {
+                store.apply_entries(1, &batch, soon())
+            })
+            .await
+            .expect("they are applied");
             entries.extend(batch);
         }
-        let again =
-            until("an answer", LONG, || store.apply_entries(1, &entries[..3], soon())).await.expect("an answer");
-        assert!(again.iter().all(|applied| matches!(applied, EntryOutcome::AlreadyApplied(_))), "{again:?}");
+        let again = until("an answer", LONG, || {
+            store.apply_entries(1, &entries[..3], soon())
+        })
+        .await
+        .expect("an answer");
+        assert!(
+            again
+                .iter()
+                .all(|applied| matches!(applied, EntryOutcome::AlreadyApplied(_))),
+            "{again:?}"
+        );
         entries
     };
     let moving = async {
@@ -42,5 +56,8 @@ async fn counters_are_exact_after_their_slot_moved_under_load() {
         over.store(true, Ordering::Relaxed);
     };
     let (applied, ()) = tokio::join!(join_all((0..APPLIERS).map(apply_until_moved)), moving);
-    assert_eq!(store.read_counts(&slot).await.expect("an answer"), expected(&applied.concat()));
+    assert_eq!(
+        store.read_counts(&slot).await.expect("an answer"),
+        expected(&applied.concat())
+    );
 }

@@ -8,7 +8,8 @@ use crate::Error;
 
 /// Key that exists after [`Blobs::check`](crate::Blobs::check). Names of tenants do not begin with an underscore.
 pub const PROBE_KEY: &str = "_conditional-write-test";
-const PROBE_BODY: &[u8] = b"Marea writes this object to test whether the store honours `If-None-Match: *`.";
+const PROBE_BODY: &[u8] =
+    b"Marea writes this object to test whether the store honours `If-None-Match: *`.";
 
 impl ObjectBlobs {
     /// Creates a key that exists. Fails if the store accepts the write.

@@ -30,19 +30,25 @@ pub(super) struct Folder {
 
 impl Folder {
     pub(super) fn new(root: PathBuf, deadline: Duration) -> Self {
-        Self { creator: Arc::new(Creator::new(root.clone())), root, deadline }
+        Self {
+            creator: Arc::new(Creator::new(root.clone())),
+            root,
+            deadline,
+        }
     }
 
     /// Writes a new file. Returns `false` if the file exists.
     pub(super) async fn create(&self, key: &str, body: Bytes) -> Result<bool, Error> {
         let creator = self.creator.clone();
         let key = key.to_owned();
-        self.run_blocking(move |root| creator.create(&root.join(key), &body)).await
+        self.run_blocking(move |root| creator.create(&root.join(key), &body))
+            .await
     }
 
     pub(super) async fn get(&self, key: &str) -> Result<Option<Bytes>, Error> {
         let key = key.to_owned();
-        self.run_blocking(move |root| read_file(&root.join(key))).await
+        self.run_blocking(move |root| read_file(&root.join(key)))
+            .await
     }
 
     async fn run_blocking<T: Send + 'static>(
@@ -52,7 +58,9 @@ impl Folder {
         let root = self.root.clone();
         let task = tokio::task::spawn_blocking(move || work(&root));
         let Ok(finished) = tokio::time::timeout(self.deadline, task).await else {
-            return Err(Error::Unavailable("the folder did not respond in time".to_owned()));
+            return Err(Error::Unavailable(
+                "the folder did not respond in time".to_owned(),
+            ));
         };
         let result = finished.map_err(|panicked| Error::Unavailable(panicked.to_string()))?;
         result.map_err(|error| self.explain_error(&error))
@@ -62,26 +70,49 @@ impl Folder {
     pub(super) fn explain_error(&self, error: &(dyn std::error::Error + 'static)) -> Error {
         let mut causes = std::iter::successors(Some(error), |&cause| cause.source());
         let root = self.root.display();
-        Error::Unavailable(match causes.find_map(|cause| cause.downcast_ref::<io::Error>()).map(io::Error::kind) {
-            Some(ErrorKind::StorageFull | ErrorKind::QuotaExceeded) => {
-                format!("{FOLDER_FAULT}{root} cannot be written, because its disk is full; free some space")
-            }
-            Some(ErrorKind::PermissionDenied | ErrorKind::ReadOnlyFilesystem) => {
-                format!("{FOLDER_FAULT}{root} cannot be used ({error}); let Marea read and write all of its files")
-            }
-            _ => format!("{root}: {error}"),
-        })
+        Error::Unavailable(
+            match causes
+                .find_map(|cause| cause.downcast_ref::<io::Error>())
+                .map(io::Error::kind)
+            {
+                Some(ErrorKind::StorageFull | ErrorKind::QuotaExceeded) => {
+                    format!(
+                        "{FOLDER_FAULT}{root} cannot be written, because its disk is full; free some space"
+                    )
+                }
+                Some(ErrorKind::PermissionDenied | ErrorKind::ReadOnlyFilesystem) => {
+                    format!(
+                        "{FOLDER_FAULT}{root} cannot be used ({error}); let Marea read and write all of its files"
+                    )
+                }
+                _ => format!("{root}: {error}"),
+            },
+        )
     }
 
-    pub(super) async fn list(&self, prefix: &str, after: Option<&str>, limit: usize) -> Result<Vec<BlobEntry>, Error> {
-        let mut walk = FolderWalk { after: after.unwrap_or("").to_owned(), limit, found: vec![] };
+    pub(super) async fn list(
+        &self,
+        prefix: &str,
+        after: Option<&str>,
+        limit: usize,
+    ) -> Result<Vec<BlobEntry>, Error> {
+        let mut walk = FolderWalk {
+            after: after.unwrap_or("").to_owned(),
+            limit,
+            found: vec![],
+        };
         let prefix = prefix.to_owned();
-        self.run_blocking(move |root| walk.visit(&root.join(&prefix), &prefix).map(|()| walk.found)).await
+        self.run_blocking(move |root| {
+            walk.visit(&root.join(&prefix), &prefix)
+                .map(|()| walk.found)
+        })
+        .await
     }
 
     pub(super) async fn delete(&self, key: &str) -> Result<(), Error> {
         let key = key.to_owned();
-        self.run_blocking(move |root| remove_file(&root.join(key))).await
+        self.run_blocking(move |root| remove_file(&root.join(key)))
+            .await
     }
 }
 
@@ -89,7 +120,12 @@ impl Folder {
 fn read_file(path: &Path) -> io::Result<Option<Bytes>> {
     match fs::read(path) {
         Ok(body) => Ok(Some(body.into())),
-        Err(e) if matches!(e.kind(), ErrorKind::NotFound | ErrorKind::IsADirectory | ErrorKind::NotADirectory) => {
+        Err(e)
+            if matches!(
+                e.kind(),
+                ErrorKind::NotFound | ErrorKind::IsADirectory | ErrorKind::NotADirectory
+            ) =>
+        {
             Ok(None)
         }
         Err(error) => Err(error),
@@ -100,7 +136,9 @@ fn read_file(path: &Path) -> io::Result<Option<Bytes>> {
 /// failure.
 fn remove_file(path: &Path) -> io::Result<()> {
     match fs::remove_file(path) {
-        Ok(()) => path.parent().map_or(Ok(()), |parent| fs::File::open(parent)?.sync_all()),
+        Ok(()) => path
+            .parent()
+            .map_or(Ok(()), |parent| fs::File::open(parent)?.sync_all()),
         Err(error) if error.kind() == ErrorKind::NotFound => Ok(()),
         Err(error) => Err(error),
     }
@@ -120,7 +158,9 @@ impl FolderWalk {
             Err(error) if error.kind() == ErrorKind::NotFound => return Ok(()),
             entries => entries?,
         };
-        let mut children = entries.map(|entry| child_key(&entry?, prefix)).collect::<io::Result<Vec<_>>>()?;
+        let mut children = entries
+            .map(|entry| child_key(&entry?, prefix))
+            .collect::<io::Result<Vec<_>>>()?;
         children.sort_unstable();
         for key in children.into_iter().flatten() {
             if self.found.len() >= self.limit {
@@ -142,7 +182,10 @@ impl FolderWalk {
             return Ok(());
         }
         match fs::metadata(path).and_then(|meta| meta.modified()) {
-            Ok(time) => self.found.push(BlobEntry { key, modified: Timestamp::try_from(time).unwrap_or_default() }),
+            Ok(time) => self.found.push(BlobEntry {
+                key,
+                modified: Timestamp::try_from(time).unwrap_or_default(),
+            }),
             // Deleted after the folder was read.
             Err(error) if error.kind() == ErrorKind::NotFound => {}
             Err(error) => return Err(error),
@@ -154,7 +197,9 @@ impl FolderWalk {
 /// Returns the key of a file, or of a folder with a trailing `/`, so that children sort like whole paths. `None` for
 /// unfinished writes, whose names contain a `#`.
 fn child_key(entry: &DirEntry, prefix: &str) -> io::Result<Option<String>> {
-    let Ok(name) = entry.file_name().into_string() else { return Ok(None) };
+    let Ok(name) = entry.file_name().into_string() else {
+        return Ok(None);
+    };
     let slash = if entry.file_type()?.is_dir() { "/" } else { "" };
     Ok((!name.contains('#')).then(|| format!("{prefix}{name}{slash}")))
 }

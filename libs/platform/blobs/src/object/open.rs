@@ -70,7 +70,9 @@ impl fmt::Debug for Options {
 
 impl Options {
     fn client_options(&self) -> ClientOptions {
-        ClientOptions::new().with_timeout(self.request_timeout).with_connect_timeout(self.connect_timeout)
+        ClientOptions::new()
+            .with_timeout(self.request_timeout)
+            .with_connect_timeout(self.connect_timeout)
     }
 
     fn retry_config(&self) -> RetryConfig {
@@ -79,7 +81,11 @@ impl Options {
             max_backoff: Duration::from_secs(1),
             ..BackoffConfig::default()
         };
-        RetryConfig { backoff, max_retries: self.retries, retry_timeout: self.deadline }
+        RetryConfig {
+            backoff,
+            max_retries: self.retries,
+            retry_timeout: self.deadline,
+        }
     }
 }
 
@@ -94,7 +100,10 @@ impl ObjectBlobs {
             None => open_folder(url.into(), options),
             Some(_) => Err(URL_FORMS.to_owned()),
         };
-        opened.map_err(|reason| OpenError { url: url.to_owned(), reason })
+        opened.map_err(|reason| OpenError {
+            url: url.to_owned(),
+            reason,
+        })
     }
 }
 
@@ -102,30 +111,52 @@ impl ObjectBlobs {
 type OpenStore = fn(&str, &Options) -> Result<Arc<dyn ObjectStore>, String>;
 
 /// Opens `bucket/prefix`.
-fn open_bucket(location: &str, options: &Options, open_store: OpenStore) -> Result<ObjectBlobs, String> {
+fn open_bucket(
+    location: &str,
+    options: &Options,
+    open_store: OpenStore,
+) -> Result<ObjectBlobs, String> {
     let (bucket, prefix) = location.split_once('/').unwrap_or((location, ""));
     if bucket.is_empty() {
         return Err(URL_FORMS.to_owned());
     }
     let prefix = prefix.trim_matches('/');
     Path::parse(prefix).map_err(|e| e.to_string())?;
-    let base = if prefix.is_empty() { String::new() } else { format!("{prefix}/") };
+    let base = if prefix.is_empty() {
+        String::new()
+    } else {
+        format!("{prefix}/")
+    };
     let store = open_store(bucket, options)?;
     let deadline = options.deadline;
-    Ok(ObjectBlobs { store, folder: None, base, deadline, conditional_writes_checked: OnceCell::new() })
+    Ok(ObjectBlobs {
+        store,
+        folder: None,
+        base,
+        deadline,
+        conditional_writes_checked: OnceCell::new(),
+    })
 }
 
 /// Returns the environment variables of the store (`AWS_*`, `GOOGLE_*`), then the settings of the options, which
 /// override them. Replaces the builders' `from_env`, whose client settings are lost when the time-outs are set.
-fn read_settings<K: FromStr>(variables: &str, options: &Options) -> Result<Vec<(K, String)>, String> {
+fn read_settings<K: FromStr>(
+    variables: &str,
+    options: &Options,
+) -> Result<Vec<(K, String)>, String> {
     let from_environment = std::env::vars_os().filter_map(|(name, value)| {
-        let name = name.to_str().filter(|name| name.starts_with(variables))?.to_ascii_lowercase();
+        let name = name
+            .to_str()
+            .filter(|name| name.starts_with(variables))?
+            .to_ascii_lowercase();
         Some((name.parse().ok()?, value.into_string().ok()?))
     });
     let from_options = options.settings.iter().map(|(name, value)| {
-        let key = name
-            .parse()
-            .map_err(|_| format!("`{name}` is not a setting of this store; see the documentation of object_store"))?;
+        let key = name.parse().map_err(|_| {
+            format!(
+                "`{name}` is not a setting of this store; see the documentation of object_store"
+            )
+        })?;
         Ok((key, value.clone()))
     });
     from_environment.map(Ok).chain(from_options).collect()
@@ -142,7 +173,10 @@ fn open_s3(bucket: &str, options: &Options) -> Result<Arc<dyn ObjectStore>, Stri
             key => builder = builder.with_config(key, value),
         }
     }
-    let builder = builder.with_bucket_name(bucket).with_retry(options.retry_config()).with_client_options(client);
+    let builder = builder
+        .with_bucket_name(bucket)
+        .with_retry(options.retry_config())
+        .with_client_options(client);
     Ok(Arc::new(builder.build().map_err(|e| e.to_string())?))
 }
 
@@ -155,9 +189,14 @@ fn open_gcs(bucket: &str, options: &Options) -> Result<Arc<dyn ObjectStore>, Str
             key => builder = builder.with_config(key, value),
         }
     }
-    let builder = builder.with_bucket_name(bucket).with_retry(options.retry_config()).with_client_options(client);
+    let builder = builder
+        .with_bucket_name(bucket)
+        .with_retry(options.retry_config())
+        .with_client_options(client);
     let store = builder.build().map_err(|error| match error.to_string() {
-        reason if reason.contains("decode service account file") => format!("{reason}; {SUPPORTED_GCS_CREDENTIALS}"),
+        reason if reason.contains("decode service account file") => {
+            format!("{reason}; {SUPPORTED_GCS_CREDENTIALS}")
+        }
         reason => reason,
     })?;
     Ok(Arc::new(store))
@@ -165,7 +204,9 @@ fn open_gcs(bucket: &str, options: &Options) -> Result<Arc<dyn ObjectStore>, Str
 
 fn open_folder(root: PathBuf, options: &Options) -> Result<ObjectBlobs, String> {
     std::fs::create_dir_all(&root).map_err(|e| e.to_string())?;
-    let store = LocalFileSystem::new_with_prefix(&root).map_err(|e| e.to_string())?.with_fsync(true);
+    let store = LocalFileSystem::new_with_prefix(&root)
+        .map_err(|e| e.to_string())?
+        .with_fsync(true);
     Ok(ObjectBlobs {
         store: Arc::new(store),
         folder: Some(Folder::new(root, options.deadline)),

@@ -7,7 +7,10 @@ use super::*;
 
 /// Opens a store in memory with four blobs under `t/`, whose lists wait before each entry.
 async fn open_slow_store(wait: Duration) -> ObjectBlobs {
-    let slow_lists = ThrottleConfig { wait_list_per_entry: wait, ..ThrottleConfig::default() };
+    let slow_lists = ThrottleConfig {
+        wait_list_per_entry: wait,
+        ..ThrottleConfig::default()
+    };
     let blobs = ObjectBlobs {
         store: Arc::new(ThrottledStore::new(InMemory::new(), slow_lists)),
         folder: None,
@@ -31,5 +34,8 @@ async fn a_long_list_may_take_longer_than_the_deadline_of_a_page() {
 #[tokio::test(start_paused = true)]
 async fn a_list_fails_if_a_page_takes_longer_than_the_deadline() {
     let blobs = open_slow_store(Duration::from_secs(7)).await;
-    assert!(matches!(blobs.list("t/", None, 9).await, Err(Error::Unavailable(_))));
+    assert!(matches!(
+        blobs.list("t/", None, 9).await,
+        Err(Error::Unavailable(_))
+    ));
 }

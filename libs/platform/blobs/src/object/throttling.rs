@@ -8,7 +8,8 @@ use back_off::Backoff;
 use object_store::{Error, Result};
 use tokio::time::{Instant, sleep};
 
-const BACKOFF: Backoff = Backoff::new(Duration::from_millis(200), Duration::from_millis(400)).with_full_jitter();
+const BACKOFF: Backoff =
+    Backoff::new(Duration::from_millis(200), Duration::from_millis(400)).with_full_jitter();
 /// Time before the deadline in which no attempt begins, so that the caller gets the store's answer.
 const LAST_ATTEMPT_TIME: Duration = Duration::from_millis(500);
 

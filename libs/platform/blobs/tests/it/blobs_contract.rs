@@ -27,7 +27,9 @@ pub async fn a_created_blob_can_be_read(store: Store) {
     assert_eq!(store.get("t/a").await.expect("a read"), None);
     assert!(store.create("t/a", body("one")).await.expect("a create"));
     assert_eq!(store.get("t/a").await.expect("a read"), Some(body("one")));
-    let age = store.list("t/", None, 1).await.expect("a list")[0].modified.duration_until(jiff::Timestamp::now());
+    let age = store.list("t/", None, 1).await.expect("a list")[0]
+        .modified
+        .duration_until(jiff::Timestamp::now());
     assert!(age.abs().as_secs() < 60, "{age:?}");
 }
 
@@ -35,7 +37,11 @@ pub async fn exactly_one_of_many_concurrent_creates_succeeds(store: Store) {
     for round in 0..5 {
         let key = format!("race/{round}");
         let writers = (0..8).map(|writer| store.create(&key, body(&writer.to_string())));
-        let won: Vec<bool> = join_all(writers).await.into_iter().map(|r| r.expect("an answer")).collect();
+        let won: Vec<bool> = join_all(writers)
+            .await
+            .into_iter()
+            .map(|r| r.expect("an answer"))
+            .collect();
         assert_eq!(won.iter().filter(|w| **w).count(), 1, "{won:?}");
         let winner = won.iter().position(|w| *w).expect("one").to_string();
         assert_eq!(store.get(&key).await.expect("a read"), Some(body(&winner)));
@@ -67,13 +73,18 @@ pub async fn lists_are_sorted_by_key(store: Store) {
     shuffled.reverse();
     put_all(&store, &shuffled).await;
     assert_eq!(list_keys(&store, "", None, 99).await, sorted);
-    assert_eq!(list_keys(&store, "a/", None, 99).await, ["a/0", "a/b/c", "a/b0"]);
+    assert_eq!(
+        list_keys(&store, "a/", None, 99).await,
+        ["a/0", "a/b/c", "a/b0"]
+    );
     assert_eq!(list_keys(&store, "a/b/", None, 99).await, ["a/b/c"]);
     assert!(list_keys(&store, "nothing/", None, 99).await.is_empty());
 }
 
 pub async fn lists_continue_after_a_key(store: Store) {
-    let all: Vec<String> = (0..25).map(|n| format!("t/{:02}/{}", n / 5, n % 5)).collect();
+    let all: Vec<String> = (0..25)
+        .map(|n| format!("t/{:02}/{}", n / 5, n % 5))
+        .collect();
     put_all(&store, &all.iter().map(String::as_str).collect::<Vec<_>>()).await;
     let mut found = Vec::<String>::new();
     loop {
@@ -85,7 +96,10 @@ pub async fn lists_continue_after_a_key(store: Store) {
     }
     assert_eq!(found, all);
     assert_eq!(list_keys(&store, "t/", Some("t/02/z"), 1).await, ["t/03/0"]);
-    assert_eq!(list_keys(&store, "", Some("t/z"), 1).await, Vec::<String>::new());
+    assert_eq!(
+        list_keys(&store, "", Some("t/z"), 1).await,
+        Vec::<String>::new()
+    );
 }
 
 /// Lists more keys than the embedded store reads on the caller's thread.
@@ -93,9 +107,16 @@ pub async fn long_lists_are_complete(store: Store) {
     let all: Vec<String> = (0..130).map(|n| format!("t/{n:03}")).collect();
     put_all(&store, &all.iter().map(String::as_str).collect::<Vec<_>>()).await;
     for limit in [63, 64, 65, 129, 130, 131, usize::MAX] {
-        assert_eq!(list_keys(&store, "t/", None, limit).await, all[..limit.min(130)], "{limit}");
+        assert_eq!(
+            list_keys(&store, "t/", None, limit).await,
+            all[..limit.min(130)],
+            "{limit}"
+        );
     }
-    assert_eq!(list_keys(&store, "t/", Some("t/009"), 100).await, all[10..110]);
+    assert_eq!(
+        list_keys(&store, "t/", Some("t/009"), 100).await,
+        all[10..110]
+    );
 }
 
 pub async fn bodies_may_be_large_or_empty(store: Store) {
@@ -103,5 +124,8 @@ pub async fn bodies_may_be_large_or_empty(store: Store) {
     store.put("t/large", large.clone()).await.expect("a put");
     store.put("t/empty", Bytes::new()).await.expect("a put");
     assert!(store.get("t/large").await.expect("a read") == Some(large));
-    assert_eq!(store.get("t/empty").await.expect("a read"), Some(Bytes::new()));
+    assert_eq!(
+        store.get("t/empty").await.expect("a read"),
+        Some(Bytes::new())
+    );
 }

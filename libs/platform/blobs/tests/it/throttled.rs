@@ -32,10 +32,17 @@ async fn respond(
 ) -> Response {
     let mut objects = objects.lock();
     let (content, written) = objects.entry(uri.path().to_owned()).or_default();
-    let found = [(header::ETAG, "\"1\""), (header::LAST_MODIFIED, "Fri, 01 Jan 2027 00:00:00 GMT")];
+    let found = [
+        (header::ETAG, "\"1\""),
+        (header::LAST_MODIFIED, "Fri, 01 Jan 2027 00:00:00 GMT"),
+    ];
 
     if method.is_safe() {
-        return content.clone().map(|content| (found, content)).ok_or(StatusCode::NOT_FOUND).into_response();
+        return content
+            .clone()
+            .map(|content| (found, content))
+            .ok_or(StatusCode::NOT_FOUND)
+            .into_response();
     }
     if written.is_some_and(|at| at.elapsed() < Duration::from_secs(1)) {
         return StatusCode::TOO_MANY_REQUESTS.into_response();
@@ -53,9 +60,19 @@ async fn respond(
 async fn open_clients(count: usize) -> Vec<ObjectBlobs> {
     // Installs the provider for TLS.
     testkit::http();
-    let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.expect("a free port");
+    let listener = tokio::net::TcpListener::bind("127.0.0.1:0")
+        .await
+        .expect("a free port");
     let endpoint = format!("http://{}", listener.local_addr().expect("bound"));
-    tokio::spawn(axum::serve(listener, Router::new().fallback(respond).with_state(Objects::default())).into_future());
+    tokio::spawn(
+        axum::serve(
+            listener,
+            Router::new()
+                .fallback(respond)
+                .with_state(Objects::default()),
+        )
+        .into_future(),
+    );
 
     let settings = [
         ("aws_endpoint", endpoint.as_str()),
@@ -63,11 +80,20 @@ async fn open_clients(count: usize) -> Vec<ObjectBlobs> {
         ("aws_secret_access_key", "secret"),
         ("aws_allow_http", "true"),
     ];
-    let settings = settings.map(|(name, value)| (name.to_owned(), value.to_owned())).into();
+    let settings = settings
+        .map(|(name, value)| (name.to_owned(), value.to_owned()))
+        .into();
     // Enough for a busy machine, but not for 25 writes in turn.
     let deadline = Duration::from_secs(20);
-    let options = Options { settings, deadline, request_timeout: deadline, ..Options::default() };
-    (0..count).map(|_| ObjectBlobs::open("s3://records", &options).expect("valid options")).collect()
+    let options = Options {
+        settings,
+        deadline,
+        request_timeout: deadline,
+        ..Options::default()
+    };
+    (0..count)
+        .map(|_| ObjectBlobs::open("s3://records", &options).expect("valid options"))
+        .collect()
 }
 
 #[tokio::test]
@@ -82,10 +108,29 @@ async fn writes_and_deletes_outlast_the_limit() {
 #[tokio::test]
 async fn many_replicas_start_and_announce_changes_at_once() {
     let replicas = open_clients(25).await;
-    try_join_all(replicas.iter().map(Blobs::check)).await.expect("checked");
-    assert!(replicas[0].get(PROBE_KEY).await.expect("answered").is_some());
+    try_join_all(replicas.iter().map(Blobs::check))
+        .await
+        .expect("checked");
+    assert!(
+        replicas[0]
+            .get(PROBE_KEY)
+            .await
+            .expect("answered")
+            .is_some()
+    );
 
-    let mark = ChangeMark { key: "mark", max_read_age: Duration::MAX };
-    let reads = try_join_all(replicas.iter().map(|blobs| mark.announce(blobs, blobs.get(mark.key)))).await;
-    assert!(reads.expect("announced").iter().all(Option::is_some), "the mark precedes each change");
+    let mark = ChangeMark {
+        key: "mark",
+        max_read_age: Duration::MAX,
+    };
+    let reads = try_join_all(
+        replicas
+            .iter()
+            .map(|blobs| mark.announce(blobs, blobs.get(mark.key))),
+    )
+    .await;
+    assert!(
+        reads.expect("announced").iter().all(Option::is_some),
+        "the mark precedes each change"
+    );
 }

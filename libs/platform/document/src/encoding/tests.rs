@@ -8,8 +8,14 @@ fn encode_utf_16(text: &str, bytes: fn(u16) -> [u8; 2]) -> Vec<u8> {
 fn utf_16_is_decoded_by_its_byte_order_mark() {
     let text = "a: Buenos días 🌊\n";
     let marked = format!("{BYTE_ORDER_MARK}{text}");
-    assert_eq!(decode_text(&encode_utf_16(&marked, u16::to_le_bytes)).expect("text"), text);
-    assert_eq!(decode_text(&encode_utf_16(&marked, u16::to_be_bytes)).expect("text"), text);
+    assert_eq!(
+        decode_text(&encode_utf_16(&marked, u16::to_le_bytes)).expect("text"),
+        text
+    );
+    assert_eq!(
+        decode_text(&encode_utf_16(&marked, u16::to_be_bytes)).expect("text"),
+        text
+    );
 }
 
 #[test]
@@ -22,7 +28,12 @@ fn utf_8_is_returned_unchanged() {
 
 #[test]
 fn other_encodings_are_rejected_with_their_position_and_a_fix() {
-    let half = [&[0xff, 0xfe][..], &encode_utf_16("a\nb", u16::to_le_bytes), &[0x00, 0xd8]].concat();
+    let half = [
+        &[0xff, 0xfe][..],
+        &encode_utf_16("a\nb", u16::to_le_bytes),
+        &[0x00, 0xd8],
+    ]
+    .concat();
     for (bytes, position, part) in [
         (&b"a: 1\nb: Espa\xf1a"[..], (2, 8), "0xF1 is not UTF-8"),
         (b"a: \xe2\x82", (1, 4), "truncated"),

@@ -9,8 +9,14 @@ const CLUSTER_WARNING: &str = "cluster_warning";
 /// errors first. Omits a warning from the API server if another problem covers the same field of the object.
 pub fn group_problems(problems: &[Problem]) -> Vec<(&Problem, usize)> {
     let mut groups = Vec::<(&Problem, usize)>::new();
-    for problem in problems.iter().filter(|p| !is_covered_by_other(p, problems)) {
-        match groups.iter_mut().find(|(first, _)| is_same_mistake(first, problem)) {
+    for problem in problems
+        .iter()
+        .filter(|p| !is_covered_by_other(p, problems))
+    {
+        match groups
+            .iter_mut()
+            .find(|(first, _)| is_same_mistake(first, problem))
+        {
             Some((_, n)) => *n += 1,
             None => groups.push((problem, 1)),
         }
@@ -44,13 +50,29 @@ mod tests {
 
     #[test]
     fn one_mistake_in_many_objects_is_one_group_and_errors_come_first() {
-        let warning = |n: usize| Problem::warning("ignored", "without effect").at("spec.x").on(format!("Pod/p{n}"));
+        let warning = |n: usize| {
+            Problem::warning("ignored", "without effect")
+                .at("spec.x")
+                .on(format!("Pod/p{n}"))
+        };
         let mut problems = (0..50).map(warning).collect::<Vec<_>>();
         problems.push(Problem::error("deadline", "not healthy").on("Pod/p7"));
-        problems.push(Problem::warning("cluster_warning", "spec.x: deprecated in v1.2").on("Pod/p3"));
-        problems.push(Problem::warning("cluster_warning", "spec.y: deprecated in v1.2").on("Pod/p3"));
+        problems
+            .push(Problem::warning("cluster_warning", "spec.x: deprecated in v1.2").on("Pod/p3"));
+        problems
+            .push(Problem::warning("cluster_warning", "spec.y: deprecated in v1.2").on("Pod/p3"));
         let groups = group_problems(&problems);
-        let found = groups.iter().map(|(p, n)| (p.code.as_str(), p.object.as_str(), *n)).collect::<Vec<_>>();
-        assert_eq!(found, [("deadline", "Pod/p7", 1), ("ignored", "Pod/p0", 50), ("cluster_warning", "Pod/p3", 1)]);
+        let found = groups
+            .iter()
+            .map(|(p, n)| (p.code.as_str(), p.object.as_str(), *n))
+            .collect::<Vec<_>>();
+        assert_eq!(
+            found,
+            [
+                ("deadline", "Pod/p7", 1),
+                ("ignored", "Pod/p0", 50),
+                ("cluster_warning", "Pod/p3", 1)
+            ]
+        );
     }
 }

@@ -13,7 +13,9 @@ pub fn limit_problems(mut problems: Vec<Problem>) -> Vec<Problem> {
     problems.sort_by_key(|problem| !problem.is_error());
     problems.truncate(MAX_REPORTED_PROBLEMS);
     for problem in &mut problems {
-        let end = problem.message.floor_char_boundary(MAX_PROBLEM_MESSAGE_BYTES);
+        let end = problem
+            .message
+            .floor_char_boundary(MAX_PROBLEM_MESSAGE_BYTES);
         problem.message.truncate(end);
     }
     problems
@@ -29,7 +31,11 @@ mod tests {
         let long = Problem::error("e", "é".repeat(MAX_PROBLEM_MESSAGE_BYTES));
         let limited = limit_problems(warnings.chain([long]).collect());
         assert_eq!(
-            (limited.len(), limited[0].code.as_str(), limited[1].message.as_str()),
+            (
+                limited.len(),
+                limited[0].code.as_str(),
+                limited[1].message.as_str()
+            ),
             (MAX_REPORTED_PROBLEMS, "e", "0")
         );
         assert_eq!(limited[0].message.len(), MAX_PROBLEM_MESSAGE_BYTES);

@@ -12,11 +12,19 @@ use super::*;
 const SCHEMA: &str = "CREATE TABLE IF NOT EXISTS t (n INTEGER PRIMARY KEY)";
 
 async fn insert(database: &Database, n: i64) -> Result<(), Error> {
-    database.write(move |tx| tx.prepare_cached("INSERT INTO t VALUES (?)")?.execute([n]).map(drop)).await
+    database
+        .write(move |tx| {
+            tx.prepare_cached("INSERT INTO t VALUES (?)")?
+                .execute([n])
+                .map(drop)
+        })
+        .await
 }
 
 fn count(database: &Database) -> i64 {
-    database.read(|c| c.query_row("SELECT count(*) FROM t", [], |row| row.get(0))).unwrap()
+    database
+        .read(|c| c.query_row("SELECT count(*) FROM t", [], |row| row.get(0)))
+        .unwrap()
 }
 
 #[tokio::test]
@@ -31,7 +39,13 @@ async fn a_write_is_visible_at_once_and_after_a_restart() {
     let database = Database::open(&path).unwrap();
     database.create_tables(SCHEMA).await.unwrap();
     assert_eq!(count(&database), 1);
-    assert_eq!(database.scan(|c| c.query_row("SELECT n FROM t", [], |row| row.get::<_, i64>(0))).await.unwrap(), 1);
+    assert_eq!(
+        database
+            .scan(|c| c.query_row("SELECT n FROM t", [], |row| row.get::<_, i64>(0)))
+            .await
+            .unwrap(),
+        1
+    );
 }
 
 #[tokio::test]
@@ -51,7 +65,10 @@ async fn writes_that_wait_together_share_a_commit() {
             queued.fetch_add(1, Ordering::SeqCst);
             let reader = database.clone();
             // A reader sees only earlier commits.
-            database.write(move |tx| insert_row(tx, n).map(|()| count(&reader))).await.unwrap()
+            database
+                .write(move |tx| insert_row(tx, n).map(|()| count(&reader)))
+                .await
+                .unwrap()
         })
     });
     let writes: Vec<_> = writes.collect();
@@ -61,10 +78,18 @@ async fn writes_that_wait_together_share_a_commit() {
     tokio::task::yield_now().await;
     release.send(()).unwrap();
     assert!(first.await.unwrap().unwrap());
-    let mut commits: Vec<i64> = join_all(writes).await.into_iter().map(Result::unwrap).collect();
+    let mut commits: Vec<i64> = join_all(writes)
+        .await
+        .into_iter()
+        .map(Result::unwrap)
+        .collect();
     commits.dedup();
     assert_eq!(count(&database), 500);
-    assert!(commits.len() <= 2, "500 writes took {} commits", commits.len());
+    assert!(
+        commits.len() <= 2,
+        "500 writes took {} commits",
+        commits.len()
+    );
 }
 
 fn insert_row(tx: &Transaction<'_>, n: i64) -> rusqlite::Result<()> {
@@ -89,7 +114,10 @@ async fn opening_a_folder_in_use_reports_the_process_that_has_it() {
     let folder = tempfile::tempdir().unwrap();
     let database = Database::open(folder.path()).unwrap();
     let second = Database::open(folder.path());
-    assert!(matches!(second, Err(Error::InUse { pid }) if pid == std::process::id()), "{second:?}");
+    assert!(
+        matches!(second, Err(Error::InUse { pid }) if pid == std::process::id()),
+        "{second:?}"
+    );
     drop(database);
     Database::open(folder.path()).unwrap();
 }
@@ -116,7 +144,9 @@ async fn a_write_is_kept_although_its_caller_stopped_waiting() {
     database.create_tables(SCHEMA).await.unwrap();
     // Occupies the writer, whose thread could otherwise answer within the first poll.
     let (release, held) = std::sync::mpsc::channel::<()>();
-    assert!(futures::poll!(Box::pin(database.write(move |_| Ok(held.recv().is_ok())))).is_pending());
+    assert!(
+        futures::poll!(Box::pin(database.write(move |_| Ok(held.recv().is_ok())))).is_pending()
+    );
     let mut write = Box::pin(insert(&database, 1));
     assert!(futures::poll!(&mut write).is_pending());
     drop(write);
@@ -130,8 +160,13 @@ async fn only_writes_that_need_it_are_synced() {
     let folder = tempfile::tempdir().unwrap();
     let database = Database::open(folder.path()).unwrap();
     let (normal, full) = (1, 2);
-    for (handle, expected) in [(database.without_sync(), normal), (database.clone(), full), (database, full)] {
-        let level = handle.write(|tx| tx.pragma_query_value(None, "synchronous", |row| row.get::<_, i32>(0)));
+    for (handle, expected) in [
+        (database.without_sync(), normal),
+        (database.clone(), full),
+        (database, full),
+    ] {
+        let level = handle
+            .write(|tx| tx.pragma_query_value(None, "synchronous", |row| row.get::<_, i32>(0)));
         assert_eq!(level.await.unwrap(), expected);
     }
 }
@@ -140,12 +175,18 @@ async fn only_writes_that_need_it_are_synced() {
 async fn the_log_stays_short_under_constant_load() {
     let folder = tempfile::tempdir().unwrap();
     let database = Database::open_with(folder.path(), "OFF", None).unwrap();
-    database.create_tables("CREATE TABLE IF NOT EXISTS pages (n INTEGER PRIMARY KEY, body BLOB)").await.unwrap();
+    database
+        .create_tables("CREATE TABLE IF NOT EXISTS pages (n INTEGER PRIMARY KEY, body BLOB)")
+        .await
+        .unwrap();
     let log = folder.path().join("marea.db-wal");
     let mut longest = 0;
     for _ in 0..100 {
         // 4 MiB in 16 commits, 400 MiB in total.
-        let write = || database.write(|tx| tx.execute("INSERT INTO pages (body) VALUES (zeroblob(262144))", []));
+        let write = || {
+            database
+                .write(|tx| tx.execute("INSERT INTO pages (body) VALUES (zeroblob(262144))", []))
+        };
         for _ in 0..4 {
             futures::try_join!(write(), write(), write(), write()).unwrap();
         }
@@ -159,7 +200,9 @@ const CHILD: &str = "EMBEDDED_CRASH_CHILD";
 /// Not a test by itself: child process of the test below, which prints each number once its write is durable.
 #[tokio::test]
 async fn crash_child() {
-    let Some(folder) = std::env::var_os(CHILD).map(PathBuf::from) else { return };
+    let Some(folder) = std::env::var_os(CHILD).map(PathBuf::from) else {
+        return;
+    };
     let database = Database::open(&folder).unwrap();
     database.create_tables(SCHEMA).await.unwrap();
     let next = AtomicUsize::new(usize::try_from(count(&database)).unwrap() * 10);
@@ -179,7 +222,11 @@ async fn acknowledged_writes_survive_sigkill() {
         let database = Database::open(folder.path()).expect("the dead child's lock is gone");
         for n in acknowledged {
             let found: bool = database
-                .read(|c| c.query_row("SELECT EXISTS (SELECT 1 FROM t WHERE n = ?)", [n], |row| row.get(0)))
+                .read(|c| {
+                    c.query_row("SELECT EXISTS (SELECT 1 FROM t WHERE n = ?)", [n], |row| {
+                        row.get(0)
+                    })
+                })
                 .unwrap();
             assert!(found, "{n} was acknowledged and is gone");
         }
@@ -194,10 +241,17 @@ fn kill_after(folder: &Path, acknowledgements: usize) -> Vec<i64> {
         .stdout(Stdio::piped())
         .spawn()
         .unwrap();
-    let lines = BufReader::new(child.stdout.take().unwrap()).lines().map_while(Result::ok);
+    let lines = BufReader::new(child.stdout.take().unwrap())
+        .lines()
+        .map_while(Result::ok);
     let mut numbers = Vec::new();
     for line in lines {
-        let Some(n) = line.strip_prefix("acknowledged ").and_then(|n| n.parse().ok()) else { continue };
+        let Some(n) = line
+            .strip_prefix("acknowledged ")
+            .and_then(|n| n.parse().ok())
+        else {
+            continue;
+        };
         numbers.push(n);
         if numbers.len() == acknowledgements {
             child.kill().unwrap();
@@ -212,9 +266,20 @@ fn kill_after(folder: &Path, acknowledgements: usize) -> Vec<i64> {
 fn sqlite_is_compiled_as_the_workspace_says() {
     let database = Database::open_temporary().unwrap();
     let given = |option: &str| {
-        database.read(|c| c.query_row("SELECT sqlite_compileoption_used(?)", [option], |row| row.get::<_, bool>(0)))
+        database.read(|c| {
+            c.query_row("SELECT sqlite_compileoption_used(?)", [option], |row| {
+                row.get::<_, bool>(0)
+            })
+        })
     };
-    for option in ["DEFAULT_MEMSTATUS=0", "LIKE_DOESNT_MATCH_BLOBS", "OMIT_SHARED_CACHE"] {
-        assert!(given(option).unwrap(), "no {option}: the linker took the SQLite of libsqlite3-sys");
+    for option in [
+        "DEFAULT_MEMSTATUS=0",
+        "LIKE_DOESNT_MATCH_BLOBS",
+        "OMIT_SHARED_CACHE",
+    ] {
+        assert!(
+            given(option).unwrap(),
+            "no {option}: the linker took the SQLite of libsqlite3-sys"
+        );
     }
 }

@@ -64,8 +64,14 @@ impl AckWriter {
     pub(super) async fn run(mut self, stop: CancellationToken) {
         let mut records = Vec::new();
         loop {
-            match stop.run_until_cancelled(self.records.recv_many(&mut records, MAX_BATCH_SIZE)).await {
-                Some(1..) => drop(stop.run_until_cancelled(tokio::time::sleep(COLLECT_TIME)).await),
+            match stop
+                .run_until_cancelled(self.records.recv_many(&mut records, MAX_BATCH_SIZE))
+                .await
+            {
+                Some(1..) => drop(
+                    stop.run_until_cancelled(tokio::time::sleep(COLLECT_TIME))
+                        .await,
+                ),
                 Some(0) | None => break,
             }
             while records.len() < MAX_BATCH_SIZE
@@ -93,7 +99,11 @@ impl AckWriter {
         while let Err(error) = self.try_write(batch.clone()).await {
             let messages = batch.deleted.len() + batch.postponed.len();
             tracing::error!(%error, messages, "could not store acknowledgements; trying again");
-            if stop.run_until_cancelled(tokio::time::sleep(RETRY_PAUSE)).await.is_none() {
+            if stop
+                .run_until_cancelled(tokio::time::sleep(RETRY_PAUSE))
+                .await
+                .is_none()
+            {
                 return;
             }
         }

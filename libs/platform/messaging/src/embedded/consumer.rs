@@ -21,10 +21,21 @@ pub(super) async fn run(
 ) {
     let processor = Arc::new(DeliveryProcessor::new(queue, handler));
     while !shutdown.is_cancelled() {
-        if consume_until_end(shared, queue, &processor, &shutdown).await == SubscriptionEnd::Outage {
-            tracing::warn!(queue = queue.name, "dependency unavailable; consumer paused");
-            if shutdown.run_until_cancelled(processor.wait_for_recovery()).await.is_some() {
-                tracing::info!(queue = queue.name, "dependency available again; consumer resumed");
+        if consume_until_end(shared, queue, &processor, &shutdown).await == SubscriptionEnd::Outage
+        {
+            tracing::warn!(
+                queue = queue.name,
+                "dependency unavailable; consumer paused"
+            );
+            if shutdown
+                .run_until_cancelled(processor.wait_for_recovery())
+                .await
+                .is_some()
+            {
+                tracing::info!(
+                    queue = queue.name,
+                    "dependency available again; consumer resumed"
+                );
             }
         }
     }
@@ -91,14 +102,26 @@ async fn handle_suspect(
     let _delivery: CountGuard<'_> = shared.memory_queue(row.queue).guard_delivery();
     let turn = processor.take_exclusive_turn().await;
     let seq = row.seq;
-    let verdict = match shared.database.write(move |tx| store::begin_alone(tx, seq)).await {
-        Ok(()) => processor.process_alone(&turn, row.message.clone(), row.counters).await,
+    let verdict = match shared
+        .database
+        .write(move |tx| store::begin_alone(tx, seq))
+        .await
+    {
+        Ok(()) => {
+            processor
+                .process_alone(&turn, row.message.clone(), row.counters)
+                .await
+        }
         Err(error) => {
             tracing::error!(%error, message.id = row.message.id, "could not store that a message is being handled alone; postponed");
             DeliveryVerdict::Postpone(Delay::S15, row.counters)
         }
     };
-    if let Err(error) = shared.database.write(move |tx| store::end_alone(tx, seq)).await {
+    if let Err(error) = shared
+        .database
+        .write(move |tx| store::end_alone(tx, seq))
+        .await
+    {
         tracing::error!(%error, message.id = row.message.id, "could not store that a message was handled alone; a later crash may be counted against it");
     }
     apply_verdict(&shared, row, verdict).await;
@@ -115,7 +138,10 @@ async fn apply_verdict(shared: &BusState, row: StoredMessage, verdict: DeliveryV
 
 async fn give_up(shared: &BusState, row: StoredMessage, reason: String) {
     let dead = row.clone();
-    let stored = shared.database.write(move |tx| store::move_to_dead_letters(tx, &dead, &reason)).await;
+    let stored = shared
+        .database
+        .write(move |tx| store::move_to_dead_letters(tx, &dead, &reason))
+        .await;
     if let Err(error) = stored {
         tracing::error!(%error, message.id = row.message.id, "could not store a dead letter; postponed");
         let counters = row.counters;

@@ -25,11 +25,15 @@ pub(super) struct DelayedMessages {
 
 impl DelayedMessages {
     pub(super) fn add(&self, due: Timestamp, row: StoredMessage) {
-        let left = Duration::try_from(due.duration_since(Timestamp::now())).unwrap_or(Duration::ZERO);
+        let left =
+            Duration::try_from(due.duration_since(Timestamp::now())).unwrap_or(Duration::ZERO);
         let key = (Instant::now() + left, row.seq);
         let mut waiting = self.waiting.lock();
         waiting.insert(key, row);
-        if waiting.first_key_value().is_some_and(|(first, _)| *first == key) {
+        if waiting
+            .first_key_value()
+            .is_some_and(|(first, _)| *first == key)
+        {
             self.first_due_changed.notify_one();
         }
     }
@@ -39,7 +43,9 @@ impl DelayedMessages {
     fn take_due(&self, mut to: impl FnMut(StoredMessage)) -> Option<Instant> {
         let mut waiting = self.waiting.lock();
         let later = waiting.split_off(&(Instant::now(), i64::MAX));
-        std::mem::replace(&mut *waiting, later).into_values().for_each(&mut to);
+        std::mem::replace(&mut *waiting, later)
+            .into_values()
+            .for_each(&mut to);
         waiting.first_key_value().map(|((due, _), _)| *due)
     }
 
@@ -53,7 +59,10 @@ impl DelayedMessages {
             shortest.or(queue.delays().last()) == Some(&delay)
         };
         let waiting = self.waiting.lock();
-        waiting.iter().filter(|((due, _), row)| row.queue == queue && fits_step(due)).count() as u64
+        waiting
+            .iter()
+            .filter(|((due, _), row)| row.queue == queue && fits_step(due))
+            .count() as u64
     }
 }
 

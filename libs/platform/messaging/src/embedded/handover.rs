@@ -30,17 +30,35 @@ pub async fn move_messages(database: &Database, bus: &dyn Bus) -> Result<usize, 
     let messages = database.scan(store::list_movable).await?;
     let count = messages.len();
     for group in ballot_groups().chain([&NOTIFICATIONS]) {
-        if messages.iter().any(|message| matches!(message.route, Route::Queue(queue) if queue == group)) {
+        if messages
+            .iter()
+            .any(|message| matches!(message.route, Route::Queue(queue) if queue == group))
+        {
             bus.declare_queues(group, 1).await?;
         }
     }
-    let moves = messages.into_iter().map(|message| move_message(database, bus, message));
-    stream::iter(moves).buffer_unordered(MAX_UNCONFIRMED_MESSAGES).try_collect::<()>().await?;
+    let moves = messages
+        .into_iter()
+        .map(|message| move_message(database, bus, message));
+    stream::iter(moves)
+        .buffer_unordered(MAX_UNCONFIRMED_MESSAGES)
+        .try_collect::<()>()
+        .await?;
     Ok(count)
 }
 
-async fn move_message(database: &Database, bus: &dyn Bus, message: MovableMessage) -> Result<(), MoveError> {
-    let MovableMessage { seq, route, message } = message;
+async fn move_message(
+    database: &Database,
+    bus: &dyn Bus,
+    message: MovableMessage,
+) -> Result<(), MoveError> {
+    let MovableMessage {
+        seq,
+        route,
+        message,
+    } = message;
     bus.publish(&route, message).await?;
-    Ok(database.write_statement(move |tx| store::delete_moved(tx, seq, &route)).await?)
+    Ok(database
+        .write_statement(move |tx| store::delete_moved(tx, seq, &route))
+        .await?)
 }

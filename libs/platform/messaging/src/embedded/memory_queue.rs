@@ -55,7 +55,8 @@ struct WaitingRows {
 
 impl WaitingRows {
     fn push(&self, row: StoredMessage) {
-        self.bytes.fetch_add(row.message.body.len(), Ordering::Relaxed);
+        self.bytes
+            .fetch_add(row.message.body.len(), Ordering::Relaxed);
         self.rows.lock().push_back(row);
         self.arrived.notify_one();
     }
@@ -71,7 +72,8 @@ impl WaitingRows {
             };
             match popped {
                 Some(row) => {
-                    self.bytes.fetch_sub(row.message.body.len(), Ordering::Relaxed);
+                    self.bytes
+                        .fetch_sub(row.message.body.len(), Ordering::Relaxed);
                     // A permit may represent several messages, so the next consumer must be woken too.
                     self.arrived.notify_one();
                     return row;
@@ -88,7 +90,11 @@ impl WaitingRows {
 
 impl MemoryQueue {
     pub(super) fn push(&self, row: StoredMessage) {
-        if row.counters.is_suspect() { self.suspects.push(row) } else { self.ready.push(row) }
+        if row.counters.is_suspect() {
+            self.suspects.push(row)
+        } else {
+            self.ready.push(row)
+        }
     }
 
     /// Waits for the next message that may be handled concurrently with others.

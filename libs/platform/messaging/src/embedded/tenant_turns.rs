@@ -15,7 +15,11 @@ pub(super) struct TenantTurns {
 
 impl TenantTurns {
     pub(super) fn push_back(&mut self, row: StoredMessage) {
-        let tenant = if row.queue.separates_tenants() { read_tenant(&row.message.body) } else { None };
+        let tenant = if row.queue.separates_tenants() {
+            read_tenant(&row.message.body)
+        } else {
+            None
+        };
         let tenant = tenant.unwrap_or_default();
 
         let rows = self.by_tenant.entry(tenant.to_owned()).or_default();

@@ -14,7 +14,10 @@ pub(crate) struct Outage {
 
 impl Default for Outage {
     fn default() -> Self {
-        Self { since: Mutex::new(None), is_ongoing: watch::Sender::new(false) }
+        Self {
+            since: Mutex::new(None),
+            is_ongoing: watch::Sender::new(false),
+        }
     }
 }
 
@@ -22,7 +25,8 @@ impl Outage {
     pub(crate) fn record_failure(&self) {
         let since = *self.since.lock().get_or_insert_with(Instant::now);
         if since.elapsed() >= OUTAGE_DURATION {
-            self.is_ongoing.send_if_modified(|is_ongoing| !std::mem::replace(is_ongoing, true));
+            self.is_ongoing
+                .send_if_modified(|is_ongoing| !std::mem::replace(is_ongoing, true));
         }
     }
 
@@ -37,6 +41,9 @@ impl Outage {
 
     pub(crate) async fn wait_for_start(&self) {
         let mut is_ongoing = self.is_ongoing.subscribe();
-        is_ongoing.wait_for(|is_ongoing| *is_ongoing).await.expect("the sender is a field of self");
+        is_ongoing
+            .wait_for(|is_ongoing| *is_ongoing)
+            .await
+            .expect("the sender is a field of self");
     }
 }

@@ -57,10 +57,20 @@ impl PendingAcks {
             }
         }
         // A multiple ack must name a tag that is not acknowledged yet.
-        acks.extend(last.map(|tag| Ack { tag, multiple: run > 1 }));
-        for (tag, acknowledged) in self.handled.iter_mut().filter(|(_, acknowledged)| !**acknowledged) {
+        acks.extend(last.map(|tag| Ack {
+            tag,
+            multiple: run > 1,
+        }));
+        for (tag, acknowledged) in self
+            .handled
+            .iter_mut()
+            .filter(|(_, acknowledged)| !**acknowledged)
+        {
             *acknowledged = true;
-            acks.push(Ack { tag: *tag, multiple: false });
+            acks.push(Ack {
+                tag: *tag,
+                multiple: false,
+            });
         }
         self.waiting = 0;
         self.is_urgent = false;

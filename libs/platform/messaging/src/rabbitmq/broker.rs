@@ -26,7 +26,9 @@ impl Broker {
 
     /// Returns true if a task queue or group is declared before its first use.
     pub(super) fn needs_queue(&self, queue: &QueueSet) -> bool {
-        self.needed_queues.as_ref().is_none_or(|needed| needed.iter().any(|one| one.name == queue.name))
+        self.needed_queues
+            .as_ref()
+            .is_none_or(|needed| needed.iter().any(|one| one.name == queue.name))
     }
 
     /// Returns true if the broker has queues without the argument `x-overflow`, which versions before 0.6.0 created.

@@ -14,10 +14,9 @@ pub(super) async fn open_channel(connection: &Connection) -> lapin::Result<Chann
         }
         opened = connection.create_channel().await;
     }
-    if opened
-        .as_ref()
-        .is_err_and(|error| is_channel_error(error) || matches!(error.kind(), ErrorKind::ChannelsLimitReached))
-    {
+    if opened.as_ref().is_err_and(|error| {
+        is_channel_error(error) || matches!(error.kind(), ErrorKind::ChannelsLimitReached)
+    }) {
         let _lost = connection.close(200, "no channel is left".into()).await;
     }
     opened

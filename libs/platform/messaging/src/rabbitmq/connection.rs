@@ -71,36 +71,60 @@ impl SupervisedConnection {
         let (broken, reports) = mpsc::channel(1);
         let stop = CancellationToken::new();
         let broker = broker.clone();
-        let mut supervisor =
-            Supervisor { role, broker, state, reports, node: 0, purpose: Purpose::Create, logged: LoggedOutage::None };
+        let mut supervisor = Supervisor {
+            role,
+            broker,
+            state,
+            reports,
+            node: 0,
+            purpose: Purpose::Create,
+            logged: LoggedOutage::None,
+        };
         let stopped = stop.clone();
         // Stopped by `_stop` when the handle is dropped.
         tokio::spawn(async move {
             stopped.run_until_cancelled(supervisor.run()).await;
             supervisor.close().await;
         });
-        Self { state: watched, broken, _stop: stop.drop_guard() }
+        Self {
+            state: watched,
+            broken,
+            _stop: stop.drop_guard(),
+        }
     }
 
     /// Waits for the connection, however long an outage lasts. Returns `None` if the supervisor has stopped.
     pub(crate) async fn wait_for_connection(&self) -> Option<Arc<Connection>> {
         let mut state = self.state.clone();
-        let is_up =
-            |s: &ConnectionState| matches!(s, ConnectionState::Up(connection) if connection.status().connected());
+        let is_up = |s: &ConnectionState| matches!(s, ConnectionState::Up(connection) if connection.status().connected());
         let current = state.wait_for(is_up).await.ok()?;
-        if let ConnectionState::Up(connection) = &*current { Some(connection.clone()) } else { None }
+        if let ConnectionState::Up(connection) = &*current {
+            Some(connection.clone())
+        } else {
+            None
+        }
     }
 
     /// Waits for the connection. Returns the reason if there is none within `max_wait`.
-    pub(crate) async fn wait_until_up(&self, max_wait: Duration) -> Result<Arc<Connection>, String> {
-        let connection = timeout(max_wait, self.wait_for_connection()).await.ok().flatten();
+    pub(crate) async fn wait_until_up(
+        &self,
+        max_wait: Duration,
+    ) -> Result<Arc<Connection>, String> {
+        let connection = timeout(max_wait, self.wait_for_connection())
+            .await
+            .ok()
+            .flatten();
         connection.ok_or_else(|| self.state.borrow().failure_reason())
     }
 
     /// Returns the error of the first attempt, if trying again would not help.
     pub(crate) async fn first_failure(&self) -> Option<ConnectError> {
         let mut state = self.state.clone();
-        let first = state.wait_for(|s| !matches!(s, ConnectionState::Starting)).await.ok()?.clone();
+        let first = state
+            .wait_for(|s| !matches!(s, ConnectionState::Starting))
+            .await
+            .ok()?
+            .clone();
         match first {
             ConnectionState::Refused(error) => Some(error.as_ref().clone()),
             _ => None,
@@ -109,11 +133,13 @@ impl SupervisedConnection {
 
     /// Reports a connection that turned out to be unusable.
     pub(crate) async fn report_broken(&self, connection: &Arc<Connection>, why: &str) {
-        let still_up =
-            matches!(&*self.state.borrow(), ConnectionState::Up(current) if Arc::ptr_eq(current, connection));
+        let still_up = matches!(&*self.state.borrow(), ConnectionState::Up(current) if Arc::ptr_eq(current, connection));
         if still_up {
             // Fails only if the supervisor has stopped.
-            let broken = BrokenConnection { connection: connection.clone(), why: why.to_owned() };
+            let broken = BrokenConnection {
+                connection: connection.clone(),
+                why: why.to_owned(),
+            };
             let _ended = self.broken.send(broken).await;
         }
     }
@@ -170,11 +196,16 @@ impl Supervisor {
         let urls = &self.broker.config.urls;
         let url = &urls[self.node % urls.len()];
         let lost = |why: String| ConnectionState::Down(why.into());
-        let properties = ConnectionProperties::default().with_connection_name(self.connection_name());
+        let properties =
+            ConnectionProperties::default().with_connection_name(self.connection_name());
         let mut uri = amqp::parse_url(url).map_err(lost)?;
         uri.query.heartbeat.get_or_insert(HEARTBEAT_SECONDS);
         let certificates = amqp::read_certificates(url).map_err(lost)?;
-        let connecting = timeout(HANDSHAKE_TIMEOUT, amqp::connect(uri, certificates, properties)).await;
+        let connecting = timeout(
+            HANDSHAKE_TIMEOUT,
+            amqp::connect(uri, certificates, properties),
+        )
+        .await;
         let connection = connecting
             .map_err(|_| lost(format!("no handshake within {HANDSHAKE_TIMEOUT:?}")))?
             .map_err(classify_error)?;
@@ -185,7 +216,11 @@ impl Supervisor {
         });
         timeout(DECLARE_TIMEOUT, declaring)
             .await
-            .map_err(|_| lost(format!("the topology was not declared within {DECLARE_TIMEOUT:?}")))?
+            .map_err(|_| {
+                lost(format!(
+                    "the topology was not declared within {DECLARE_TIMEOUT:?}"
+                ))
+            })?
             .map_err(classify_error)?;
         Ok(Arc::new(connection))
     }
@@ -200,7 +235,8 @@ impl Supervisor {
         if std::mem::replace(&mut self.logged, LoggedOutage::None) != LoggedOutage::None {
             tracing::info!(connection.role = self.role, "connected to the broker again");
         }
-        self.state.send_replace(ConnectionState::Up(connection.clone()));
+        self.state
+            .send_replace(ConnectionState::Up(connection.clone()));
         // Reveals errors that came before the listener.
         let mut check = tokio::time::interval(Duration::from_secs(1));
         loop {
@@ -222,14 +258,25 @@ impl Supervisor {
 
     fn record_failure(&mut self, state: ConnectionState) {
         let why = state.failure_reason();
-        let outage =
-            if matches!(state, ConnectionState::Refused(_)) { LoggedOutage::Refused } else { LoggedOutage::Down };
+        let outage = if matches!(state, ConnectionState::Refused(_)) {
+            LoggedOutage::Refused
+        } else {
+            LoggedOutage::Down
+        };
         match &state {
             _ if outage <= self.logged => {}
             ConnectionState::Refused(error) if matches!(**error, ConnectError::Access(_)) => {
-                tracing::error!(connection.role = self.role, why, "the broker refused the login; trying again");
+                tracing::error!(
+                    connection.role = self.role,
+                    why,
+                    "the broker refused the login; trying again"
+                );
             }
-            _ => tracing::warn!(connection.role = self.role, why, "no connection to the broker; trying again"),
+            _ => tracing::warn!(
+                connection.role = self.role,
+                why,
+                "no connection to the broker; trying again"
+            ),
         }
         self.logged = self.logged.max(outage);
         self.state.send_replace(state);
@@ -237,7 +284,11 @@ impl Supervisor {
 }
 
 async fn close(connection: &Connection) {
-    let _slow = timeout(CLOSE_TIMEOUT, connection.close(200, "closed by marea".into())).await;
+    let _slow = timeout(
+        CLOSE_TIMEOUT,
+        connection.close(200, "closed by marea".into()),
+    )
+    .await;
 }
 
 /// Explains why a declaration failed. If the broker has an exchange or queue of the same name with other properties,
@@ -256,7 +307,8 @@ fn classify_error(error: lapin::Error) -> ConnectionState {
         AMQPErrorKind::Soft(AMQPSoftError::PRECONDITIONFAILED) => {
             ConnectionState::Refused(ConnectError::Mismatch(words).into())
         }
-        AMQPErrorKind::Soft(AMQPSoftError::ACCESSREFUSED) | AMQPErrorKind::Hard(AMQPHardError::NOTALLOWED) => {
+        AMQPErrorKind::Soft(AMQPSoftError::ACCESSREFUSED)
+        | AMQPErrorKind::Hard(AMQPHardError::NOTALLOWED) => {
             ConnectionState::Refused(ConnectError::Access(words).into())
         }
         _ => ConnectionState::Down(words.into()),

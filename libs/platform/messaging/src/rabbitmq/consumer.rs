@@ -65,7 +65,10 @@ pub(crate) async fn run(
     let processor = Arc::new(DeliveryProcessor::new(queue, handler));
     let suspects = SuspectConsumer::new(bus, queue, &processor);
     let mut backoff = RECONNECT_BACKOFF;
-    while let Some(Some(connection)) = shutdown.run_until_cancelled(supervised.wait_for_connection()).await {
+    while let Some(Some(connection)) = shutdown
+        .run_until_cancelled(supervised.wait_for_connection())
+        .await
+    {
         let end_all = CancellationToken::new();
         let session = ConsumerSession {
             bus,
@@ -78,16 +81,32 @@ pub(crate) async fn run(
         match session.run(&connection).await {
             SessionEnd::Shutdown => break,
             SessionEnd::Outage => {
-                tracing::warn!(queue = queue.name, "dependency unavailable; consumer paused");
-                if shutdown.run_until_cancelled(processor.wait_for_recovery()).await.is_some() {
-                    tracing::info!(queue = queue.name, "dependency available again; consumer resumed");
+                tracing::warn!(
+                    queue = queue.name,
+                    "dependency unavailable; consumer paused"
+                );
+                if shutdown
+                    .run_until_cancelled(processor.wait_for_recovery())
+                    .await
+                    .is_some()
+                {
+                    tracing::info!(
+                        queue = queue.name,
+                        "dependency available again; consumer resumed"
+                    );
                 }
                 backoff.reset();
             }
             SessionEnd::ChannelClosed(why) | SessionEnd::ConnectionUnusable(why) => {
-                tracing::warn!(queue = queue.name, why, "subscription lost; subscribing again");
+                tracing::warn!(
+                    queue = queue.name,
+                    why,
+                    "subscription lost; subscribing again"
+                );
                 supervised.report_broken(&connection, &why).await;
-                let _shutdown = shutdown.run_until_cancelled(tokio::time::sleep(backoff.next_pause())).await;
+                let _shutdown = shutdown
+                    .run_until_cancelled(tokio::time::sleep(backoff.next_pause()))
+                    .await;
             }
         }
     }
@@ -124,7 +143,11 @@ impl ConsumerSession<'_> {
                 self.consume_queue(connection, self.queue.name).await
             }
         };
-        tokio::join!(subscribed, self.suspects.run(connection, &stop, self.end_all)).0
+        tokio::join!(
+            subscribed,
+            self.suspects.run(connection, &stop, self.end_all)
+        )
+        .0
     }
 
     /// Consumes a queue and its overflow queue, until one of the two subscriptions ends.
@@ -150,11 +173,14 @@ impl ConsumerSession<'_> {
             self.bus.subscriptions.fetch_add(1, Ordering::Relaxed);
         }
 
-        let end = match super::await_answer(SUBSCRIBE_TIMEOUT, self.subscribe(&channel, name)).await {
+        let end = match super::await_answer(SUBSCRIBE_TIMEOUT, self.subscribe(&channel, name)).await
+        {
             Ok(mut deliveries) => {
                 let has_overflow = name == self.queue.name && self.queue.separates_tenants();
                 let shares = has_overflow.then(|| TenantShares::new(self.queue.prefetch));
-                let end = self.handle_deliveries(&channel, &mut deliveries, shares, &mut jobs).await;
+                let end = self
+                    .handle_deliveries(&channel, &mut deliveries, shares, &mut jobs)
+                    .await;
                 self.report_unstarted(&mut deliveries);
                 end
             }
@@ -167,10 +193,19 @@ impl ConsumerSession<'_> {
     }
 
     async fn subscribe(&self, channel: &Channel, name: &str) -> lapin::Result<lapin::Consumer> {
-        channel.basic_qos(self.queue.prefetch, BasicQosOptions::default()).await?;
+        channel
+            .basic_qos(self.queue.prefetch, BasicQosOptions::default())
+            .await?;
         let name = self.bus.broker.names.add_prefix(name);
         let tag = String::new();
-        channel.basic_consume(name.into(), tag.into(), BasicConsumeOptions::default(), FieldTable::default()).await
+        channel
+            .basic_consume(
+                name.into(),
+                tag.into(),
+                BasicConsumeOptions::default(),
+                FieldTable::default(),
+            )
+            .await
     }
 
     async fn handle_deliveries(
@@ -232,11 +267,15 @@ impl ConsumerSession<'_> {
         let suspect_added = self.suspects.added.clone();
         let queue = self.queue;
         let tag = delivery.delivery_tag;
-        let ReceivedMessage { message, mut counters, has_id_and_type } =
-            properties::read_message(&delivery.properties, delivery.data);
+        let ReceivedMessage {
+            message,
+            mut counters,
+            has_id_and_type,
+        } = properties::read_message(&delivery.properties, delivery.data);
         let guard = processor.announce_delivery(&message);
-        let is_admitted =
-            shares.is_none_or(|shares| read_tenant(&message.body).is_none_or(|tenant| shares.admit(tag, tenant)));
+        let is_admitted = shares.is_none_or(|shares| {
+            read_tenant(&message.body).is_none_or(|tenant| shares.admit(tag, tenant))
+        });
 
         jobs.spawn(async move {
             let result = if !has_id_and_type {
@@ -245,10 +284,14 @@ impl ConsumerSession<'_> {
             } else if counters.is_suspect() {
                 let suspects = suspects_queue_name(queue.name);
                 let headers = properties::build_headers(&message, counters);
-                let published = publisher.publish_to_queue(&suspects, &message, headers).await;
+                let published = publisher
+                    .publish_to_queue(&suspects, &message, headers)
+                    .await;
                 suspect_added.notify_one();
                 published
-            } else if !is_admitted && move_to_overflow(&publisher, queue, &message, &mut counters).await {
+            } else if !is_admitted
+                && move_to_overflow(&publisher, queue, &message, &mut counters).await
+            {
                 Ok(())
             } else {
                 let verdict = processor.process(message.clone(), counters).await;
@@ -257,7 +300,11 @@ impl ConsumerSession<'_> {
             if let (Ok(()), Some(guard)) = (&result, guard) {
                 guard.complete();
             }
-            HandledDelivery { tag, is_suspect: counters.is_suspect(), result }
+            HandledDelivery {
+                tag,
+                is_suspect: counters.is_suspect(),
+                result,
+            }
         });
     }
 
@@ -303,8 +350,16 @@ async fn move_to_overflow(
     message: &Message,
     counters: &mut DeliveryCounters,
 ) -> bool {
-    let Some(overflow) = queue.overflow_queue_name() else { return false };
-    let published = publisher.publish_to_queue(&overflow, message, properties::build_headers(message, *counters)).await;
+    let Some(overflow) = queue.overflow_queue_name() else {
+        return false;
+    };
+    let published = publisher
+        .publish_to_queue(
+            &overflow,
+            message,
+            properties::build_headers(message, *counters),
+        )
+        .await;
 
     // The copy may exist, so the handler must expect a repetition.
     if matches!(published, Err(PublishError::Unknown)) {
@@ -318,7 +373,10 @@ async fn move_to_overflow(
 async fn close_channel(channel: &Channel, end: SessionEnd) -> SessionEnd {
     let status = channel.status();
     let is_closed = !status.connected()
-        || matches!(timeout(FRAME_TIMEOUT, channel.close(200, "unsubscribed".into())).await, Ok(Ok(())))
+        || matches!(
+            timeout(FRAME_TIMEOUT, channel.close(200, "unsubscribed".into())).await,
+            Ok(Ok(()))
+        )
         || !status.connected();
     match end {
         SessionEnd::ConnectionUnusable(why) if is_closed => SessionEnd::ChannelClosed(why),
@@ -333,8 +391,14 @@ fn record_handled(
     acks: &mut PendingAcks,
     handled: Result<HandledDelivery, tokio::task::JoinError>,
 ) -> Result<(), String> {
-    let HandledDelivery { tag, is_suspect, result } = handled.map_err(|e| e.to_string())?;
-    result.map_err(|e| format!("a message could be neither postponed nor moved to the dead letters: {e}"))?;
+    let HandledDelivery {
+        tag,
+        is_suspect,
+        result,
+    } = handled.map_err(|e| e.to_string())?;
+    result.map_err(|e| {
+        format!("a message could be neither postponed nor moved to the dead letters: {e}")
+    })?;
     acks.record_handled(tag);
     // A suspect's copy may crash this process at any moment, and an unacknowledged original would return.
     if is_suspect {
@@ -346,7 +410,8 @@ fn record_handled(
 /// Sends all at once. Each waits for the connection's thread, and in a busy process, these waits would add up to seconds.
 async fn send_acks(channel: &Channel, acks: Vec<Ack>) -> Result<(), String> {
     let send = try_join_all(
-        acks.into_iter().map(|Ack { tag, multiple }| channel.basic_ack(tag, BasicAckOptions { multiple })),
+        acks.into_iter()
+            .map(|Ack { tag, multiple }| channel.basic_ack(tag, BasicAckOptions { multiple })),
     );
     let sent = timeout(FRAME_TIMEOUT, send)
         .await

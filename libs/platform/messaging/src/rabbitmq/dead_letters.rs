@@ -59,7 +59,10 @@ impl LetterRequest {
 }
 
 /// Returns up to `limit` letters, oldest first.
-pub(super) async fn list_letters(bus: &RabbitMqBus, limit: usize) -> Result<Vec<DeadLetter>, BrokerError> {
+pub(super) async fn list_letters(
+    bus: &RabbitMqBus,
+    limit: usize,
+) -> Result<Vec<DeadLetter>, BrokerError> {
     let bus = bus.clone();
     run_detached(async move {
         let _scan = bus.dead_letters.scanning.lock().await;
@@ -77,7 +80,11 @@ pub(super) async fn requeue_or_delete(
     action: LetterAction,
 ) -> Result<bool, DeadLetterError> {
     let (caller, answer) = oneshot::channel();
-    bus.dead_letters.wanted.lock().push(LetterRequest { id: id.to_owned(), action, caller });
+    bus.dead_letters.wanted.lock().push(LetterRequest {
+        id: id.to_owned(),
+        action,
+        caller,
+    });
     let bus = bus.clone();
     run_detached(async move {
         let _scan = bus.dead_letters.scanning.lock().await;
@@ -85,7 +92,9 @@ pub(super) async fn requeue_or_delete(
         if !wanted.is_empty() {
             run_scan(&bus, None, wanted).await?;
         }
-        answer.await.map_err(|_| BrokerError("the search for this dead letter failed; try again".to_owned()))
+        answer.await.map_err(|_| {
+            BrokerError("the search for this dead letter failed; try again".to_owned())
+        })
     })
     .await?
 }
@@ -94,7 +103,9 @@ pub(super) async fn requeue_or_delete(
 async fn run_detached<T: Send + 'static>(
     work: impl Future<Output = Result<T, BrokerError>> + Send + 'static,
 ) -> Result<T, BrokerError> {
-    tokio::spawn(work).await.unwrap_or_else(|e| Err(BrokerError(format!("reading the dead letters failed: {e}"))))
+    tokio::spawn(work)
+        .await
+        .unwrap_or_else(|e| Err(BrokerError(format!("reading the dead letters failed: {e}"))))
 }
 
 /// Scans once. Concurrent scans would hide letters from each other, so only one scan runs per broker.
@@ -106,9 +117,14 @@ async fn run_scan(
     // Letters must not be read while publishing is impossible.
     bus.publisher.check_ready().map_err(BrokerError)?;
     let connection = bus.admin_connection().await?;
-    let lock = bus.broker.names.add_prefix(&format!("{DEAD_LETTER_QUEUE}.reader"));
+    let lock = bus
+        .broker
+        .names
+        .add_prefix(&format!("{DEAD_LETTER_QUEUE}.reader"));
     let channel = lock_scans(&connection, &lock).await?;
-    let scanned = DeadLetterScan::new(bus, &channel, oldest, wanted).run().await;
+    let scanned = DeadLetterScan::new(bus, &channel, oldest, wanted)
+        .run()
+        .await;
     // Returns the unacknowledged letters of a failed scan to the queue. Awaited, so that the next scan sees them.
     let closed = await_answer(ANSWER_TIMEOUT, channel.close(200, "looked".into())).await;
     let unlocked = unlock_scans(&connection, &lock).await;
@@ -121,23 +137,37 @@ async fn lock_scans(connection: &Connection, lock: &str) -> Result<Channel, Brok
     let until = Instant::now() + LOCK_TIMEOUT;
     loop {
         let channel = await_answer(ANSWER_TIMEOUT, open_channel(connection)).await?;
-        let options = QueueDeclareOptions { exclusive: true, ..QueueDeclareOptions::default() };
-        let declared = channel.queue_declare(lock.into(), options, declare::classic_queue_arguments());
+        let options = QueueDeclareOptions {
+            exclusive: true,
+            ..QueueDeclareOptions::default()
+        };
+        let declared =
+            channel.queue_declare(lock.into(), options, declare::classic_queue_arguments());
         match tokio::time::timeout(ANSWER_TIMEOUT, declared).await {
             Ok(Ok(_)) => return Ok(channel),
-            Ok(Err(error)) if is_locked(&error) && Instant::now() < until => sleep(LOCK_RETRY_PAUSE).await,
+            Ok(Err(error)) if is_locked(&error) && Instant::now() < until => {
+                sleep(LOCK_RETRY_PAUSE).await
+            }
             Ok(Err(error)) if is_locked(&error) => {
-                return Err(BrokerError("another process is reading the dead letters; try again".to_owned()));
+                return Err(BrokerError(
+                    "another process is reading the dead letters; try again".to_owned(),
+                ));
             }
             Ok(Err(error)) => return Err(BrokerError(error.to_string())),
-            Err(_elapsed) => return Err(BrokerError(format!("no answer within {ANSWER_TIMEOUT:?}"))),
+            Err(_elapsed) => {
+                return Err(BrokerError(format!("no answer within {ANSWER_TIMEOUT:?}")));
+            }
         }
     }
 }
 
 async fn unlock_scans(connection: &Connection, lock: &str) -> Result<(), BrokerError> {
     let channel = await_answer(ANSWER_TIMEOUT, open_channel(connection)).await?;
-    await_answer(ANSWER_TIMEOUT, channel.queue_delete(lock.into(), QueueDeleteOptions::default())).await?;
+    await_answer(
+        ANSWER_TIMEOUT,
+        channel.queue_delete(lock.into(), QueueDeleteOptions::default()),
+    )
+    .await?;
     await_answer(ANSWER_TIMEOUT, channel.close(200, "looked".into())).await
 }
 
@@ -152,7 +182,9 @@ fn read_letter(delivery: &Delivery) -> DeadLetter {
     DeadLetter {
         queue: note(properties::QUEUE_HEADER),
         reason: note(properties::REASON_HEADER),
-        time: note(properties::TIME_HEADER).parse().unwrap_or(Timestamp::UNIX_EPOCH),
+        time: note(properties::TIME_HEADER)
+            .parse()
+            .unwrap_or(Timestamp::UNIX_EPOCH),
         body: DeadLetter::body_as_text(&message),
         id: message.id,
         kind: message.kind,

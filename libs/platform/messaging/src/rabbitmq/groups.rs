@@ -68,22 +68,34 @@ impl BallotGroups {
     ) -> Result<(), PublishError> {
         crate::message::check_queue_index(group, index)?;
         let publisher = self.publisher(bus);
-        self.last_published.lock().insert(group.name, Instant::now());
+        self.last_published
+            .lock()
+            .insert(group.name, Instant::now());
 
         let mut repeats = 0;
         loop {
-            self.declare_up_to(bus, group, index).await.map_err(|e| PublishError::Unreachable(e.0))?;
-            let published = publisher.publish(target.clone(), message, build_headers()).await;
-            let Err(PublishError::Refused(why)) = &published else { return published };
+            self.declare_up_to(bus, group, index)
+                .await
+                .map_err(|e| PublishError::Unreachable(e.0))?;
+            let published = publisher
+                .publish(target.clone(), message, build_headers())
+                .await;
+            let Err(PublishError::Refused(why)) = &published else {
+                return published;
+            };
             let is_returned = *why == target.explain_return();
             let may_be_starting = self.may_be_starting(group, index);
             // The next attempt declares the queue again.
-            if is_returned && self.declared.lock().remove(group.name).is_some() && !may_be_starting {
+            if is_returned && self.declared.lock().remove(group.name).is_some() && !may_be_starting
+            {
                 let queue = bus.broker.names.add_prefix(&group.member_name(index));
                 tracing::warn!(queue, "queue or binding is missing; declaring it again");
             }
-            let may_repeat =
-                if may_be_starting { is_returned || why == NACK_REASON } else { is_returned && repeats == 0 };
+            let may_repeat = if may_be_starting {
+                is_returned || why == NACK_REASON
+            } else {
+                is_returned && repeats == 0
+            };
             if !may_repeat {
                 return published;
             }
@@ -100,18 +112,33 @@ impl BallotGroups {
         index: usize,
         probe: &Message,
     ) -> bool {
-        if self.last_published.lock().get(group.name).is_none_or(|at| at.elapsed() >= PROBING_TIME) {
+        if self
+            .last_published
+            .lock()
+            .get(group.name)
+            .is_none_or(|at| at.elapsed() >= PROBING_TIME)
+        {
             return false;
         }
 
-        let target = bus.target(&Route::Ballots { key: PROBE_KEY.into(), group, index });
+        let target = bus.target(&Route::Ballots {
+            key: PROBE_KEY.into(),
+            group,
+            index,
+        });
         let headers = properties::build_headers(probe, DeliveryCounters::default());
-        let published = self.publisher(bus).publish(target.clone(), probe, headers).await;
+        let published = self
+            .publisher(bus)
+            .publish(target.clone(), probe, headers)
+            .await;
         matches!(published, Err(PublishError::Refused(why)) if why == target.explain_return())
     }
 
     fn may_be_starting(&self, group: &QueueSet, index: usize) -> bool {
-        self.first_declared.lock().get(&(group.name, index)).is_some_and(|at| at.elapsed() < QUEUE_START_TIME)
+        self.first_declared
+            .lock()
+            .get(&(group.name, index))
+            .is_some_and(|at| at.elapsed() < QUEUE_START_TIME)
     }
 
     fn publisher(&self, bus: &RabbitMqBus) -> &Publisher {
@@ -126,7 +153,9 @@ impl BallotGroups {
         group: &'static QueueSet,
         queues: usize,
     ) -> Result<(), BrokerError> {
-        let Some(last) = queues.checked_sub(1) else { return Ok(()) };
+        let Some(last) = queues.checked_sub(1) else {
+            return Ok(());
+        };
         crate::message::check_queue_index(group, last).map_err(|e| BrokerError(e.to_string()))?;
         let publisher = self.publisher(bus);
         self.declare_up_to(bus, group, last).await?;
@@ -135,7 +164,10 @@ impl BallotGroups {
     }
 
     fn is_declared(&self, group: &QueueSet, index: usize) -> bool {
-        self.declared.lock().get(group.name).is_some_and(|count| index < *count)
+        self.declared
+            .lock()
+            .get(group.name)
+            .is_some_and(|count| index < *count)
     }
 
     /// Declares a group's queues up to `index`, unless this process already did.
@@ -145,7 +177,11 @@ impl BallotGroups {
         group: &'static QueueSet,
         index: usize,
     ) -> Result<(), BrokerError> {
-        if self.is_declared(group, index) { Ok(()) } else { self.declare_missing(bus, group, index).await }
+        if self.is_declared(group, index) {
+            Ok(())
+        } else {
+            self.declare_missing(bus, group, index).await
+        }
     }
 
     /// Declares the queues up to `index`. Boxed, so that the compiler checks the large type of lapin's futures once.
@@ -165,7 +201,10 @@ impl BallotGroups {
             count_or_register_queues(bus, &connection, group, Freshness::Proven).await?;
             declare_members(&connection, &bus.broker, group, index).await?;
             for index in 0..=index {
-                self.first_declared.lock().entry((group.name, index)).or_insert_with(Instant::now);
+                self.first_declared
+                    .lock()
+                    .entry((group.name, index))
+                    .or_insert_with(Instant::now);
             }
             let mut declared = self.declared.lock();
             let count = declared.entry(group.name).or_default();
@@ -228,7 +267,9 @@ async fn declare_members(
         loop {
             match declare_and_register(connection, broker, group, index).await {
                 // While another client creates the same queue, RabbitMQ may report that its node is down.
-                Err(error) if declare::is_not_found(&error) && began.elapsed() < QUEUE_START_TIME => {
+                Err(error)
+                    if declare::is_not_found(&error) && began.elapsed() < QUEUE_START_TIME =>
+                {
                     tokio::time::sleep(backoff.next_pause()).await;
                 }
                 declared => return declared,
@@ -266,7 +307,11 @@ async fn search_queues(
     from: usize,
 ) -> Result<usize, BrokerError> {
     let mut count = from;
-    while count < MAX_GROUP_QUEUES && find_member_depth(bus, connection, group, count).await?.is_some() {
+    while count < MAX_GROUP_QUEUES
+        && find_member_depth(bus, connection, group, count)
+            .await?
+            .is_some()
+    {
         count += 1;
     }
     if count > from {
@@ -284,7 +329,10 @@ async fn find_member_depth(
 ) -> Result<Option<QueueDepth>, BrokerError> {
     await_answer(
         ANSWER_TIMEOUT,
-        declare::find_depth(connection, &bus.broker.names.add_prefix(&group.member_name(index))),
+        declare::find_depth(
+            connection,
+            &bus.broker.names.add_prefix(&group.member_name(index)),
+        ),
     )
     .await
 }

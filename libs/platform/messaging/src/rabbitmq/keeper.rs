@@ -36,7 +36,9 @@ pub(super) struct KeptMembers {
 impl KeptGroups {
     pub(super) fn add(&self, group: &'static QueueSet, members: Option<KeptMembers>) {
         let mut groups = self.0.lock();
-        let kept = groups.entry(group.name).or_insert(KeptGroup { group, members });
+        let kept = groups
+            .entry(group.name)
+            .or_insert(KeptGroup { group, members });
         kept.members = members.or(kept.members);
     }
 
@@ -58,7 +60,10 @@ pub(super) async fn restore_regularly(bus: &RabbitMqBus) {
 }
 
 /// Declares a queue that is no task queue and belongs to no group, and restores it from then on.
-pub(super) async fn declare_and_keep(bus: &RabbitMqBus, queue: &'static QueueSet) -> Result<(), BrokerError> {
+pub(super) async fn declare_and_keep(
+    bus: &RabbitMqBus,
+    queue: &'static QueueSet,
+) -> Result<(), BrokerError> {
     let connection = bus.admin_connection().await?;
     let declare = async {
         let mut declarer = Declarer::open(&connection, &bus.broker, Purpose::Create).await?;
@@ -84,19 +89,35 @@ async fn declare_all(bus: &RabbitMqBus, connection: &Connection) -> lapin::Resul
             continue;
         }
         declarer.declare_helper_queues(group).await?;
-        let Some(KeptMembers { count, create_probe }) = members else { continue };
+        let Some(KeptMembers {
+            count,
+            create_probe,
+        }) = members
+        else {
+            continue;
+        };
         for index in 0..count {
             let depth = declarer.declare_member(group, index).await?;
             // In any other queue, probes would pile up.
             let is_drained = depth.is_some_and(|depth| depth.consumers > 0 && depth.ready == 0);
-            let is_unbound = is_drained && bus.ballots.is_probe_returned(bus, group, index, &create_probe()).await;
+            let is_unbound = is_drained
+                && bus
+                    .ballots
+                    .is_probe_returned(bus, group, index, &create_probe())
+                    .await;
             declarer.bind_member(group, index).await?;
             if is_unbound {
                 let queue = bus.broker.names.add_prefix(&group.member_name(index));
                 tracing::warn!(queue, "binding was missing; declared again");
             }
         }
-        register::register_queues(&declarer.channel, &bus.broker.names, group, count.saturating_sub(1)).await?;
+        register::register_queues(
+            &declarer.channel,
+            &bus.broker.names,
+            group,
+            count.saturating_sub(1),
+        )
+        .await?;
     }
     declarer.close().await
 }

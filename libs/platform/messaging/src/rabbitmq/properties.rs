@@ -39,7 +39,12 @@ pub(crate) fn build_headers(message: &Message, counters: DeliveryCounters) -> Fi
             table.insert(name, AMQPValue::LongString(value.as_str().into()));
         }
     }
-    let DeliveryCounters { postponements, panics, redeliveries, crashes } = counters;
+    let DeliveryCounters {
+        postponements,
+        panics,
+        redeliveries,
+        crashes,
+    } = counters;
     for (name, count) in [
         (RETRIES_HEADER, postponements),
         (PANICS_HEADER, panics),
@@ -57,7 +62,11 @@ pub(crate) fn build_headers(message: &Message, counters: DeliveryCounters) -> Fi
 pub(crate) fn add_reason_headers(headers: &mut FieldTable, queue: &str, reason: &str) {
     let time = Timestamp::now().to_string();
     let reason = DeadLetter::shorten_reason(reason);
-    for (name, value) in [(REASON_HEADER, reason.as_ref()), (QUEUE_HEADER, queue), (TIME_HEADER, time.as_str())] {
+    for (name, value) in [
+        (REASON_HEADER, reason.as_ref()),
+        (QUEUE_HEADER, queue),
+        (TIME_HEADER, time.as_str()),
+    ] {
         headers.insert(name.into(), AMQPValue::LongString(value.into()));
     }
 }
@@ -75,9 +84,17 @@ pub(crate) fn copy_letter_headers(properties: &BasicProperties, scan: &str) -> F
 }
 
 /// Returns the AMQP properties of a message, or the reason why it cannot be sent.
-pub(crate) fn build_properties(message: &Message, headers: FieldTable) -> Result<BasicProperties, String> {
-    let content = if message.is_binary() { "application/octet-stream" } else { "application/cloudevents+json" };
-    let short = |what: &str, text: &str| ShortString::try_new(text).map_err(|e| format!("its {what}: {e}"));
+pub(crate) fn build_properties(
+    message: &Message,
+    headers: FieldTable,
+) -> Result<BasicProperties, String> {
+    let content = if message.is_binary() {
+        "application/octet-stream"
+    } else {
+        "application/cloudevents+json"
+    };
+    let short =
+        |what: &str, text: &str| ShortString::try_new(text).map_err(|e| format!("its {what}: {e}"));
     Ok(BasicProperties::default()
         .with_content_type(content.into())
         .with_delivery_mode(PERSISTENT_MODE)
@@ -95,7 +112,8 @@ pub(crate) struct ReceivedMessage {
 }
 
 pub(crate) fn read_message(properties: &BasicProperties, body: Vec<u8>) -> ReceivedMessage {
-    let text = |value: &Option<ShortString>| value.as_ref().map(ToString::to_string).unwrap_or_default();
+    let text =
+        |value: &Option<ShortString>| value.as_ref().map(ToString::to_string).unwrap_or_default();
     let id = text(properties.message_id());
     let kind = text(properties.kind());
     let empty = FieldTable::default();
@@ -104,14 +122,24 @@ pub(crate) fn read_message(properties: &BasicProperties, body: Vec<u8>) -> Recei
     let counters = DeliveryCounters {
         postponements: count(RETRIES_HEADER),
         panics: count(PANICS_HEADER),
-        redeliveries: count(REDELIVERIES_HEADER).saturating_add(count_earlier_deliveries(properties)),
+        redeliveries: count(REDELIVERIES_HEADER)
+            .saturating_add(count_earlier_deliveries(properties)),
         crashes: count(CRASHES_HEADER),
     };
     let has_id_and_type = !id.is_empty() && !kind.is_empty();
     // The list of dead letters needs an id.
-    let id = if id.is_empty() { format!("unnamed-{}", Uuid::now_v7()) } else { id };
+    let id = if id.is_empty() {
+        format!("unnamed-{}", Uuid::now_v7())
+    } else {
+        id
+    };
     ReceivedMessage {
-        message: Message { id, kind, body: body.into(), headers: read_headers(table) },
+        message: Message {
+            id,
+            kind,
+            body: body.into(),
+            headers: read_headers(table),
+        },
         counters,
         has_id_and_type,
     }
@@ -119,7 +147,11 @@ pub(crate) fn read_message(properties: &BasicProperties, body: Vec<u8>) -> Recei
 
 /// Returns the number of earlier deliveries from the current queue.
 pub(crate) fn count_earlier_deliveries(properties: &BasicProperties) -> u32 {
-    let count = |name| find_header(properties, name).and_then(read_count).unwrap_or(0);
+    let count = |name| {
+        find_header(properties, name)
+            .and_then(read_count)
+            .unwrap_or(0)
+    };
     count(DELIVERY_COUNT_HEADER).max(count(ACQUIRED_COUNT_HEADER))
 }
 
@@ -134,11 +166,23 @@ fn find_header<'a>(properties: &'a BasicProperties, name: &str) -> Option<&'a AM
 
 fn read_headers(table: &FieldTable) -> BTreeMap<String, String> {
     let is_internal = |name: &str| {
-        [RETRIES_HEADER, PANICS_HEADER, REDELIVERIES_HEADER, CRASHES_HEADER, SCAN_HEADER].contains(&name)
+        [
+            RETRIES_HEADER,
+            PANICS_HEADER,
+            REDELIVERIES_HEADER,
+            CRASHES_HEADER,
+            SCAN_HEADER,
+        ]
+        .contains(&name)
             || name.starts_with("x-")
     };
-    let values = table.inner().iter().filter(|(name, _)| !is_internal(name.as_str()));
-    values.filter_map(|(name, value)| Some((name.to_string(), read_text(value)?))).collect()
+    let values = table
+        .inner()
+        .iter()
+        .filter(|(name, _)| !is_internal(name.as_str()));
+    values
+        .filter_map(|(name, value)| Some((name.to_string(), read_text(value)?)))
+        .collect()
 }
 
 fn read_text(value: &AMQPValue) -> Option<String> {

@@ -79,17 +79,34 @@ enum PublisherState {
 
 impl Publisher {
     /// Starts to connect. `role` names the connection.
-    pub(crate) fn start(role: &'static str, broker: &Arc<Broker>, confirm_timeout: Duration) -> Self {
+    pub(crate) fn start(
+        role: &'static str,
+        broker: &Arc<Broker>,
+        confirm_timeout: Duration,
+    ) -> Self {
         let (requests, queue) = mpsc::channel(MAX_UNCONFIRMED_MESSAGES);
         let (sender, state) = watch::channel(PublisherState::Down("not connected yet".to_owned()));
         let stop = CancellationToken::new();
         let refused_at = Arc::<Mutex<_>>::default();
-        let supervising = supervise(SupervisedConnection::start(role, broker), queue, sender, refused_at.clone());
+        let supervising = supervise(
+            SupervisedConnection::start(role, broker),
+            queue,
+            sender,
+            refused_at.clone(),
+        );
         // Stopped by `_stop` when the publisher is dropped.
         tokio::spawn(stop.clone().run_until_cancelled_owned(supervising));
         let unconfirmed_limit = Arc::new(Semaphore::new(MAX_UNCONFIRMED_MESSAGES));
         let names = broker.names.clone();
-        Self { requests, state, unconfirmed_limit, names, confirm_timeout, refused_at, _stop: stop.drop_guard() }
+        Self {
+            requests,
+            state,
+            unconfirmed_limit,
+            names,
+            confirm_timeout,
+            refused_at,
+            _stop: stop.drop_guard(),
+        }
     }
 
     /// Publishes and awaits the confirm.
@@ -112,7 +129,10 @@ impl Publisher {
         message: &Message,
         headers: FieldTable,
     ) -> Result<(), PublishError> {
-        let target = Target { exchange: String::new(), key: self.names.add_prefix(queue) };
+        let target = Target {
+            exchange: String::new(),
+            key: self.names.add_prefix(queue),
+        };
         self.publish(target, message, headers).await
     }
 
@@ -122,16 +142,30 @@ impl Publisher {
         message: &Message,
         headers: FieldTable,
     ) -> Result<(), PublishError> {
-        let properties = properties::build_properties(message, headers).map_err(PublishError::Refused)?;
+        let properties =
+            properties::build_properties(message, headers).map_err(PublishError::Refused)?;
         let send_deadline = Instant::now() + SEND_TIMEOUT;
         self.wait_for_connection(send_deadline).await?;
-        let permit = timeout_at(send_deadline, self.unconfirmed_limit.clone().acquire_owned()).await;
+        let permit = timeout_at(
+            send_deadline,
+            self.unconfirmed_limit.clone().acquire_owned(),
+        )
+        .await;
         let permit = permit.map_err(|_| unsent_error("too many messages wait for a confirm"))?;
         let permit = permit.expect("the semaphore is never closed");
         let (caller, answer) = oneshot::channel();
-        let request = PublishRequest { target, properties, body: message.body.clone(), caller, _permit: permit };
+        let request = PublishRequest {
+            target,
+            properties,
+            body: message.body.clone(),
+            caller,
+            _permit: permit,
+        };
         // Always has room, because the permit is held.
-        self.requests.send(request).await.map_err(|_| unsent_error("the bus is closed"))?;
+        self.requests
+            .send(request)
+            .await
+            .map_err(|_| unsent_error("the bus is closed"))?;
         match timeout_at(Instant::now() + self.confirm_timeout, answer).await {
             Ok(Ok(result)) => result,
             Ok(Err(_)) | Err(_) => Err(PublishError::Unknown),
@@ -140,14 +174,24 @@ impl Publisher {
 
     async fn wait_for_connection(&self, deadline: Instant) -> Result<(), PublishError> {
         let mut state = self.state.clone();
-        let up = timeout_at(deadline, state.wait_for(|s| matches!(s, PublisherState::Up(_)))).await;
+        let up = timeout_at(
+            deadline,
+            state.wait_for(|s| matches!(s, PublisherState::Up(_))),
+        )
+        .await;
         if let Ok(Ok(current)) = up
             && let PublisherState::Up(connection) = &*current
         {
             let is_blocked = connection.status().blocked();
-            return if is_blocked { Err(PublishError::Refused(BLOCKED_REASON.into())) } else { Ok(()) };
+            return if is_blocked {
+                Err(PublishError::Refused(BLOCKED_REASON.into()))
+            } else {
+                Ok(())
+            };
         }
-        Err(PublishError::Unreachable(self.check_ready().err().unwrap_or_default()))
+        Err(PublishError::Unreachable(
+            self.check_ready().err().unwrap_or_default(),
+        ))
     }
 
     pub(crate) async fn wait_until_up(&self) {
@@ -158,7 +202,9 @@ impl Publisher {
 
     pub(crate) fn check_ready(&self) -> Result<(), String> {
         match &*self.state.borrow() {
-            PublisherState::Up(connection) if connection.status().blocked() => Err(BLOCKED_REASON.to_owned()),
+            PublisherState::Up(connection) if connection.status().blocked() => {
+                Err(BLOCKED_REASON.to_owned())
+            }
             PublisherState::Up(_) => Ok(()),
             PublisherState::Down(why) => Err(why.clone()),
         }
@@ -166,12 +212,15 @@ impl Publisher {
 
     /// Returns true if a queue has recently refused all messages for a while.
     pub(crate) fn is_refused(&self) -> bool {
-        self.refused_at.lock().is_some_and(|at| at.elapsed() < REFUSAL_TIME)
+        self.refused_at
+            .lock()
+            .is_some_and(|at| at.elapsed() < REFUSAL_TIME)
     }
 }
 
 pub(crate) const NACK_REASON: &str = "a queue is full or unavailable";
-pub(crate) const BLOCKED_REASON: &str = "it blocks publishers because it is short of memory or disk space";
+pub(crate) const BLOCKED_REASON: &str =
+    "it blocks publishers because it is short of memory or disk space";
 
 fn unsent_error(why: &str) -> PublishError {
     PublishError::Unreachable(why.to_owned())
@@ -201,7 +250,9 @@ async fn supervise(
         };
         state.send_replace(PublisherState::Down(why.clone()));
         while let Ok(request) = requests.try_recv() {
-            let _gone = request.caller.send(Err(PublishError::Unreachable(why.clone())));
+            let _gone = request
+                .caller
+                .send(Err(PublishError::Unreachable(why.clone())));
         }
         supervised.report_broken(&connection, &why).await;
         tokio::time::sleep(backoff.next_pause()).await;

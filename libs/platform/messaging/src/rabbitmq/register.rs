@@ -24,7 +24,9 @@ use super::connection::SupervisedConnection;
 use super::publisher::BLOCKED_REASON;
 use super::{ANSWER_TIMEOUT, RabbitMqBus, await_answer};
 use crate::BrokerError;
-use crate::topology::{BrokerNames, DISCOVERY_PAUSE, QueueSet, REGISTER_EXCHANGE, REGISTERED_EXCHANGE};
+use crate::topology::{
+    BrokerNames, DISCOVERY_PAUSE, QueueSet, REGISTER_EXCHANGE, REGISTERED_EXCHANGE,
+};
 
 /// Time after which consumers verify again that answers reach them.
 const VERIFICATION_PAUSE: Duration = Duration::from_secs(60);
@@ -47,7 +49,15 @@ pub(super) async fn register_queues(
         let from = names.add_prefix(REGISTER_EXCHANGE);
         let key = register_key(group, index);
         let options = ExchangeBindOptions::default();
-        channel.exchange_bind(to.into(), from.into(), key.into(), options, FieldTable::default()).await?;
+        channel
+            .exchange_bind(
+                to.into(),
+                from.into(),
+                key.into(),
+                options,
+                FieldTable::default(),
+            )
+            .await?;
     }
     Ok(())
 }
@@ -65,7 +75,15 @@ pub(super) async fn unregister_queues(
         let from = names.add_prefix(REGISTER_EXCHANGE);
         let key = register_key(group, index);
         let options = ExchangeUnbindOptions::default();
-        channel.exchange_unbind(to.into(), from.into(), key.into(), options, FieldTable::default()).await?;
+        channel
+            .exchange_unbind(
+                to.into(),
+                from.into(),
+                key.into(),
+                options,
+                FieldTable::default(),
+            )
+            .await?;
     }
     channel.close(200, "removed".into()).await
 }
@@ -108,8 +126,13 @@ impl QueueRegister {
         // An audit asks for all groups at once. This lets the other calls begin, so that they share one read.
         tokio::task::yield_now().await;
 
-        let supervised = self.supervised.get_or_init(|| SupervisedConnection::start("register", &bus.broker));
-        let connection = supervised.wait_until_up(ANSWER_TIMEOUT).await.map_err(BrokerError)?;
+        let supervised = self
+            .supervised
+            .get_or_init(|| SupervisedConnection::start("register", &bus.broker));
+        let connection = supervised
+            .wait_until_up(ANSWER_TIMEOUT)
+            .await
+            .map_err(BrokerError)?;
         if connection.status().blocked() {
             return Err(BrokerError(BLOCKED_REASON.to_owned()));
         }
@@ -117,24 +140,36 @@ impl QueueRegister {
         let mut last_read = self.last_read.lock().await;
         let now = Instant::now();
         // A reader that failed, or whose caller stopped waiting, is not used again.
-        let read = if let Some(mut read) = last_read.take().filter(|read| read.reader.is_connected()) {
-            let (is_outdated, needs_verification) = match freshness {
-                Freshness::Proven => (read.verified <= called, true),
-                Freshness::Since(oldest) => (read.began < oldest, now - read.verified >= VERIFICATION_PAUSE),
-            };
-            if is_outdated {
-                read.reader.find_new_queues(needs_verification).await?;
-                read.began = now;
-                if needs_verification {
-                    read.verified = now;
+        let read =
+            if let Some(mut read) = last_read.take().filter(|read| read.reader.is_connected()) {
+                let (is_outdated, needs_verification) = match freshness {
+                    Freshness::Proven => (read.verified <= called, true),
+                    Freshness::Since(oldest) => (
+                        read.began < oldest,
+                        now - read.verified >= VERIFICATION_PAUSE,
+                    ),
+                };
+                if is_outdated {
+                    read.reader.find_new_queues(needs_verification).await?;
+                    read.began = now;
+                    if needs_verification {
+                        read.verified = now;
+                    }
                 }
-            }
-            read
-        } else {
-            let mut reader = await_answer(ANSWER_TIMEOUT, RegisterReader::open(&connection, &bus.broker.names)).await?;
-            reader.find_new_queues(true).await?;
-            LastRead { reader, began: now, verified: now }
-        };
+                read
+            } else {
+                let mut reader = await_answer(
+                    ANSWER_TIMEOUT,
+                    RegisterReader::open(&connection, &bus.broker.names),
+                )
+                .await?;
+                reader.find_new_queues(true).await?;
+                LastRead {
+                    reader,
+                    began: now,
+                    verified: now,
+                }
+            };
 
         Ok(last_read.insert(read).reader.count(group))
     }

@@ -14,13 +14,20 @@ pub(super) struct TenantShares {
 
 impl TenantShares {
     pub(super) fn new(prefetch: u16) -> Self {
-        Self { prefetch: prefetch.into(), running: HashMap::new() }
+        Self {
+            prefetch: prefetch.into(),
+            running: HashMap::new(),
+        }
     }
 
     /// Admits a delivery if its tenant uses less of the prefetch than is free. So one tenant gets half, two get a third
     /// each, and the rest keeps the queue moving.
     pub(super) fn admit(&mut self, tag: u64, tenant: &str) -> bool {
-        let used = self.running.values().filter(|running| *running == tenant).count();
+        let used = self
+            .running
+            .values()
+            .filter(|running| *running == tenant)
+            .count();
         let free = self.prefetch.saturating_sub(self.running.len());
         if used >= free {
             return false;

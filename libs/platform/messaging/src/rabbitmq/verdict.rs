@@ -27,7 +27,9 @@ pub(super) async fn apply_verdict(
         DeliveryVerdict::GiveUp(reason) => {
             let mut headers = properties::build_headers(message, DeliveryCounters::default());
             properties::add_reason_headers(&mut headers, queue.name, &reason);
-            publisher.publish_to_queue(DEAD_LETTER_QUEUE, message, headers).await
+            publisher
+                .publish_to_queue(DEAD_LETTER_QUEUE, message, headers)
+                .await
         }
     }
 }

@@ -34,15 +34,27 @@ pub enum InvalidGroups {
 pub fn set_ballot_groups(names: &[String]) -> Result<(), InvalidGroups> {
     let is_allowed = |byte: u8| byte.is_ascii_lowercase() || byte.is_ascii_digit() || byte == b'-';
     for (position, name) in names.iter().enumerate() {
-        let is_taken =
-            [VOTES.short_name(), SCORES.short_name()].contains(&name.as_str()) || names[..position].contains(name);
-        if is_taken || name.is_empty() || name.len() > MAX_NAME_BYTES || !name.bytes().all(is_allowed) {
+        let is_taken = [VOTES.short_name(), SCORES.short_name()].contains(&name.as_str())
+            || names[..position].contains(name);
+        if is_taken
+            || name.is_empty()
+            || name.len() > MAX_NAME_BYTES
+            || !name.bytes().all(is_allowed)
+        {
             return Err(InvalidGroups::Name(name.clone()));
         }
     }
     let groups = GROUPS.get_or_init(|| make_groups(names));
-    let is_set = groups.iter().skip(2).map(|group| group.short_name()).eq(names);
-    if is_set { Ok(()) } else { Err(InvalidGroups::InUse) }
+    let is_set = groups
+        .iter()
+        .skip(2)
+        .map(|group| group.short_name())
+        .eq(names);
+    if is_set {
+        Ok(())
+    } else {
+        Err(InvalidGroups::InUse)
+    }
 }
 
 /// Returns the groups of ballot queues. The queues of a group are `<name>.0`, `<name>.1`, …: publishers declare and
@@ -54,13 +66,17 @@ pub fn set_ballot_groups(names: &[String]) -> Result<(), InvalidGroups> {
 /// To shrink a group, first lower the number in the publishers, which would restore the queues. Then delete empty
 /// queues from the highest index down: consumers find queues from 0 up to the first gap.
 pub fn ballot_groups() -> impl Iterator<Item = &'static QueueSet> + Clone {
-    GROUPS.get_or_init(|| make_groups(&DEFAULT_GROUPS)).iter().copied()
+    GROUPS
+        .get_or_init(|| make_groups(&DEFAULT_GROUPS))
+        .iter()
+        .copied()
 }
 
 /// The groups live as long as the process, like the static queues.
 fn make_groups(names: &[impl AsRef<str>]) -> Vec<&'static QueueSet> {
     let further = names.iter().map(|name| {
-        let name: &'static str = Box::leak(format!("marea.ballots.{}", name.as_ref()).into_boxed_str());
+        let name: &'static str =
+            Box::leak(format!("marea.ballots.{}", name.as_ref()).into_boxed_str());
         &*Box::leak(Box::new(QueueSet::group(name)))
     });
     [&VOTES, &SCORES].into_iter().chain(further).collect()

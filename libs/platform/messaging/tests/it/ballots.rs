@@ -10,7 +10,9 @@ use jiff::Timestamp;
 use messaging::topology::{MAX_GROUP_QUEUES, QueueSet, SCORES, STATUS_WORKER, VOTES, find_group};
 use messaging::{Bus, HandlerError, Message, PublishError, Route};
 
-use crate::support::{Consumer, ScriptedHandler, expect_confirms, message, wait_until, wait_until_empty};
+use crate::support::{
+    Consumer, ScriptedHandler, expect_confirms, message, wait_until, wait_until_empty,
+};
 
 type SharedBus = Arc<dyn Bus>;
 
@@ -28,19 +30,32 @@ fn group(name: &str) -> &'static QueueSet {
 }
 
 pub(crate) fn ballot_route(group: &'static QueueSet, index: usize) -> Route {
-    Route::Ballots { key: format!("{}.bands", group.short_name()).into(), group, index }
+    Route::Ballots {
+        key: format!("{}.bands", group.short_name()).into(),
+        group,
+        index,
+    }
 }
 
 pub(crate) async fn a_batch_reaches_its_group_with_body_and_headers(bus: SharedBus) {
     let (votes, winners) = (ScriptedHandler::accepting(), ScriptedHandler::accepting());
-    let consumers =
-        [Consumer::start(&bus, &VOTES, votes.clone()), Consumer::start(&bus, group("winners"), winners.clone())];
+    let consumers = [
+        Consumer::start(&bus, &VOTES, votes.clone()),
+        Consumer::start(&bus, group("winners"), winners.clone()),
+    ];
     expect_confirms([bus.publish(&ballot_route(&VOTES, 0), batch("one")).await]);
     votes.wait_for_deliveries("one", 1).await;
     join_all(consumers.map(Consumer::stop)).await;
     let delivered = votes.last_delivery().unwrap().message;
-    assert_eq!((delivered.clone(), winners.count_messages()), (batch("one"), 0));
-    let headers: Vec<_> = delivered.headers.iter().map(|(name, value)| (name.as_str(), value.as_str())).collect();
+    assert_eq!(
+        (delivered.clone(), winners.count_messages()),
+        (batch("one"), 0)
+    );
+    let headers: Vec<_> = delivered
+        .headers
+        .iter()
+        .map(|(name, value)| (name.as_str(), value.as_str()))
+        .collect();
     let expected = [
         ("ce-id", "one"),
         ("ce-source", "/marea"),
@@ -50,21 +65,33 @@ pub(crate) async fn a_batch_reaches_its_group_with_body_and_headers(bus: SharedB
         ("ce-type", KIND),
     ];
     assert_eq!(headers, expected);
-    let beyond = bus.publish(&ballot_route(&VOTES, MAX_GROUP_QUEUES), batch("beyond")).await;
-    assert!(matches!(beyond, Err(PublishError::Refused(_))), "{beyond:?}");
+    let beyond = bus
+        .publish(&ballot_route(&VOTES, MAX_GROUP_QUEUES), batch("beyond"))
+        .await;
+    assert!(
+        matches!(beyond, Err(PublishError::Refused(_))),
+        "{beyond:?}"
+    );
     wait_until_empty(&bus).await;
 }
 
 pub(crate) async fn a_group_is_consumed_including_queues_added_later(bus: SharedBus) {
     let handler = ScriptedHandler::accepting();
     for index in [2, 0] {
-        expect_confirms([bus.publish(&ballot_route(&SCORES, index), batch(index.to_string())).await]);
+        expect_confirms([bus
+            .publish(&ballot_route(&SCORES, index), batch(index.to_string()))
+            .await]);
     }
-    let consumers: Vec<_> = (0..2).map(|_| Consumer::start(&bus, &SCORES, handler.clone())).collect();
+    let consumers: Vec<_> = (0..2)
+        .map(|_| Consumer::start(&bus, &SCORES, handler.clone()))
+        .collect();
     handler.wait_for_messages(2).await;
     let publish = (0..400).map(|n| {
         let bus = bus.clone();
-        async move { bus.publish(&ballot_route(&SCORES, n % 6), batch(n.to_string())).await }
+        async move {
+            bus.publish(&ballot_route(&SCORES, n % 6), batch(n.to_string()))
+                .await
+        }
     });
     expect_confirms(join_all(publish).await);
     handler.wait_for_messages(400).await;
@@ -75,9 +102,17 @@ pub(crate) async fn a_group_is_consumed_including_queues_added_later(bus: Shared
 }
 
 pub(crate) async fn a_batch_that_fails_temporarily_is_delivered_again(bus: SharedBus) {
-    let handler = ScriptedHandler::new(|_, times| if times <= 6 { Err(HandlerError::retry("out")) } else { Ok(()) });
+    let handler = ScriptedHandler::new(|_, times| {
+        if times <= 6 {
+            Err(HandlerError::retry("out"))
+        } else {
+            Ok(())
+        }
+    });
     let consumer = Consumer::start(&bus, group("winners"), handler.clone());
-    expect_confirms([bus.publish(&ballot_route(group("winners"), 1), batch("again")).await]);
+    expect_confirms([bus
+        .publish(&ballot_route(group("winners"), 1), batch("again"))
+        .await]);
     handler.wait_for_deliveries("again", 7).await;
     assert_eq!(handler.last_delivery().unwrap().message, batch("again"));
     consumer.stop().await;
@@ -85,14 +120,30 @@ pub(crate) async fn a_batch_that_fails_temporarily_is_delivered_again(bus: Share
 }
 
 pub(crate) async fn a_dead_batch_is_shown_in_base64_and_can_be_requeued(bus: SharedBus) {
-    let handler =
-        ScriptedHandler::new(|_, times| if times == 1 { Err(HandlerError::fail("no batch")) } else { Ok(()) });
+    let handler = ScriptedHandler::new(|_, times| {
+        if times == 1 {
+            Err(HandlerError::fail("no batch"))
+        } else {
+            Ok(())
+        }
+    });
     let consumer = Consumer::start(&bus, group("losers"), handler.clone());
-    expect_confirms([bus.publish(&ballot_route(group("losers"), 1), batch("poison")).await]);
-    wait_until("a dead letter", async || bus.list_dead_letters(9).await.unwrap().len() == 1).await;
+    expect_confirms([bus
+        .publish(&ballot_route(group("losers"), 1), batch("poison"))
+        .await]);
+    wait_until("a dead letter", async || {
+        bus.list_dead_letters(9).await.unwrap().len() == 1
+    })
+    .await;
     let letter = bus.list_dead_letters(9).await.unwrap().remove(0);
-    assert_eq!((letter.reason.as_str(), letter.queue.as_str()), ("no batch", group("losers").name));
-    assert_eq!((letter.kind.as_str(), letter.body), (KIND, BASE64_STANDARD.encode(BODY)));
+    assert_eq!(
+        (letter.reason.as_str(), letter.queue.as_str()),
+        ("no batch", group("losers").name)
+    );
+    assert_eq!(
+        (letter.kind.as_str(), letter.body),
+        (KIND, BASE64_STANDARD.encode(BODY))
+    );
     assert!(bus.requeue_dead_letter("poison").await.unwrap());
     handler.wait_for_deliveries("poison", 2).await;
     assert_eq!(handler.last_delivery().unwrap().message, batch("poison"));
@@ -105,8 +156,17 @@ pub(crate) async fn a_single_ballot_can_become_a_dead_letter_with_its_reason(bus
     expect_confirms([bus.publish(&dead("rank is 9"), batch("batch.3")).await]);
     expect_confirms([bus.publish(&dead("rank is 8"), batch("batch.4")).await]);
     let letters = bus.list_dead_letters(9).await.unwrap();
-    let shown: Vec<_> = letters.iter().map(|l| (l.id.as_str(), l.reason.as_str(), l.queue.as_str())).collect();
-    assert_eq!(shown, [("batch.3", "rank is 9", VOTES.name), ("batch.4", "rank is 8", VOTES.name)]);
+    let shown: Vec<_> = letters
+        .iter()
+        .map(|l| (l.id.as_str(), l.reason.as_str(), l.queue.as_str()))
+        .collect();
+    assert_eq!(
+        shown,
+        [
+            ("batch.3", "rank is 9", VOTES.name),
+            ("batch.4", "rank is 8", VOTES.name)
+        ]
+    );
     assert!(Timestamp::now().duration_since(letters[0].time).as_secs() < 60);
     assert!(bus.delete_dead_letter("batch.4").await.unwrap());
     let handler = ScriptedHandler::accepting();
@@ -119,15 +179,25 @@ pub(crate) async fn a_single_ballot_can_become_a_dead_letter_with_its_reason(bus
 }
 
 pub(crate) async fn tasks_and_ballots_reach_only_their_own_consumers(bus: SharedBus) {
-    let (status, votes) =
-        (ScriptedHandler::accepting(), ScriptedHandler::slow(Duration::from_millis(100), |_, _| Ok(())));
-    let consumers =
-        [Consumer::start(&bus, &STATUS_WORKER, status.clone()), Consumer::start(&bus, &VOTES, votes.clone())];
+    let (status, votes) = (
+        ScriptedHandler::accepting(),
+        ScriptedHandler::slow(Duration::from_millis(100), |_, _| Ok(())),
+    );
+    let consumers = [
+        Consumer::start(&bus, &STATUS_WORKER, status.clone()),
+        Consumer::start(&bus, &VOTES, votes.clone()),
+    ];
     let ballots = (0..100).map(|n| {
         let bus = bus.clone();
-        async move { bus.publish(&ballot_route(&VOTES, n % 4), batch(n.to_string())).await }
+        async move {
+            bus.publish(&ballot_route(&VOTES, n % 4), batch(n.to_string()))
+                .await
+        }
     });
-    let (ballots, task) = tokio::join!(join_all(ballots), bus.publish(&Route::Fact("task.progress"), message("task")));
+    let (ballots, task) = tokio::join!(
+        join_all(ballots),
+        bus.publish(&Route::Fact("task.progress"), message("task"))
+    );
     expect_confirms(ballots.into_iter().chain([task]));
     status.wait_for_deliveries("task", 1).await;
     votes.wait_for_messages(100).await;

@@ -35,12 +35,19 @@ async fn publish_for(bus: &Arc<dyn Bus>, tenant: &str, count: usize) {
     expect_confirms(join_all(messages.map(|message| bus.publish(&route, message))).await);
 }
 
-pub(crate) async fn a_burst_counts_as_backlog_and_does_not_hold_up_another_tenant(bus: Arc<dyn Bus>) {
+pub(crate) async fn a_burst_counts_as_backlog_and_does_not_hold_up_another_tenant(
+    bus: Arc<dyn Bus>,
+) {
     let recorder = ScriptedHandler::accepting();
-    let handler = Arc::new(GatedHandler { recorder: recorder.clone(), permits: Semaphore::new(0) });
+    let handler = Arc::new(GatedHandler {
+        recorder: recorder.clone(),
+        permits: Semaphore::new(0),
+    });
     publish_for(&bus, "busy", BURST).await;
     let replicas = [(); 2].map(|()| Consumer::start(&bus, &CLUSTER_APPLIER, handler.clone()));
-    recorder.wait_for_messages(2 * usize::from(CLUSTER_APPLIER.prefetch)).await;
+    recorder
+        .wait_for_messages(2 * usize::from(CLUSTER_APPLIER.prefetch))
+        .await;
 
     publish_for(&bus, "other", 1).await;
     handler.permits.add_permits(2);
@@ -48,7 +55,9 @@ pub(crate) async fn a_burst_counts_as_backlog_and_does_not_hold_up_another_tenan
     wait_until("the rest of the burst to count as backlog", async || {
         let waiting = BURST + 1 - recorder.count_messages();
         assert!(waiting >= BURST / 2, "{waiting}");
-        bus.queue_depth(CLUSTER_APPLIER.name).await.is_ok_and(|depth| depth.ready == waiting as u64)
+        bus.queue_depth(CLUSTER_APPLIER.name)
+            .await
+            .is_ok_and(|depth| depth.ready == waiting as u64)
     })
     .await;
 

@@ -10,7 +10,8 @@ use messaging::topology::{CLUSTER_APPLIER, Delay, OUTAGE_DURATION, STATUS_WORKER
 use messaging::{Bus, Delivery, Handler, HandlerError, PublishError, Route};
 
 use crate::support::{
-    Consumer, STEP_TIMEOUT, ScriptedHandler, expect_confirms, expect_ready, message, wait_until, wait_until_empty,
+    Consumer, STEP_TIMEOUT, ScriptedHandler, expect_confirms, expect_ready, message, wait_until,
+    wait_until_empty,
 };
 
 type SharedBus = Arc<dyn Bus>;
@@ -62,19 +63,28 @@ macro_rules! whole_contract {
 }
 
 pub(crate) async fn a_fact_reaches_every_bound_queue_and_no_other(bus: SharedBus) {
-    let (yaml, applier, status) =
-        (ScriptedHandler::accepting(), ScriptedHandler::accepting(), ScriptedHandler::accepting());
+    let (yaml, applier, status) = (
+        ScriptedHandler::accepting(),
+        ScriptedHandler::accepting(),
+        ScriptedHandler::accepting(),
+    );
     let consumers = [
         Consumer::start(&bus, &YAML_MANAGER, yaml.clone()),
         Consumer::start(&bus, &CLUSTER_APPLIER, applier.clone()),
         Consumer::start(&bus, &STATUS_WORKER, status.clone()),
     ];
-    expect_confirms([bus.publish(&Route::Fact("task.validated"), message("fact")).await]);
+    expect_confirms([bus
+        .publish(&Route::Fact("task.validated"), message("fact"))
+        .await]);
     applier.wait_for_deliveries("fact", 1).await;
     status.wait_for_deliveries("fact", 1).await;
     join_all(consumers.map(Consumer::stop)).await;
     assert_eq!(
-        (yaml.count_deliveries("fact"), applier.count_deliveries("fact"), status.count_deliveries("fact")),
+        (
+            yaml.count_deliveries("fact"),
+            applier.count_deliveries("fact"),
+            status.count_deliveries("fact")
+        ),
         (0, 1, 1)
     );
     wait_until_empty(&bus).await;
@@ -83,11 +93,16 @@ pub(crate) async fn a_fact_reaches_every_bound_queue_and_no_other(bus: SharedBus
 pub(crate) async fn a_command_reaches_one_queue_with_body_and_headers(bus: SharedBus) {
     let handler = ScriptedHandler::accepting();
     let consumer = Consumer::start(&bus, &CLUSTER_APPLIER, handler.clone());
-    expect_confirms([bus.publish(&Route::Queue(&CLUSTER_APPLIER), message("command")).await]);
+    expect_confirms([bus
+        .publish(&Route::Queue(&CLUSTER_APPLIER), message("command"))
+        .await]);
     handler.wait_for_deliveries("command", 1).await;
     consumer.stop().await;
     let delivery = handler.last_delivery().unwrap();
-    assert_eq!((delivery.message, delivery.redeliveries), (message("command"), 0));
+    assert_eq!(
+        (delivery.message, delivery.redeliveries),
+        (message("command"), 0)
+    );
     wait_until_empty(&bus).await;
 }
 
@@ -96,13 +111,22 @@ pub(crate) async fn a_delayed_message_is_delivered_when_it_is_due(bus: SharedBus
     let consumer = Consumer::start(&bus, &CLUSTER_APPLIER, handler.clone());
     let began = Instant::now();
     for (id, delay) in [("second", Delay::S1), ("first", Delay::Ms250)] {
-        expect_confirms([bus.publish(&Route::Delayed(delay, &CLUSTER_APPLIER), message(id)).await]);
+        expect_confirms([bus
+            .publish(&Route::Delayed(delay, &CLUSTER_APPLIER), message(id))
+            .await]);
     }
     handler.wait_for_deliveries("first", 1).await;
     assert!(began.elapsed() >= Duration::from_millis(250));
     let has_second = handler.count_deliveries("second") > 0;
-    assert!(!has_second || began.elapsed() >= Duration::from_secs(1), "the second message came too early");
-    assert!(!has_second, "{}the first message came only when the second was due", testkit::TIMED_OUT);
+    assert!(
+        !has_second || began.elapsed() >= Duration::from_secs(1),
+        "the second message came too early"
+    );
+    assert!(
+        !has_second,
+        "{}the first message came only when the second was due",
+        testkit::TIMED_OUT
+    );
     handler.wait_for_deliveries("second", 1).await;
     assert!(began.elapsed() >= Duration::from_secs(1));
     consumer.stop().await;
@@ -111,15 +135,25 @@ pub(crate) async fn a_delayed_message_is_delivered_when_it_is_due(bus: SharedBus
 
 pub(crate) async fn a_message_that_fails_temporarily_is_delivered_again(bus: SharedBus) {
     // Fails more often than a message is tried before it is postponed.
-    let handler = ScriptedHandler::new(|_, times| if times <= 6 { Err(HandlerError::retry("out")) } else { Ok(()) });
+    let handler = ScriptedHandler::new(|_, times| {
+        if times <= 6 {
+            Err(HandlerError::retry("out"))
+        } else {
+            Ok(())
+        }
+    });
     let consumer = Consumer::start(&bus, &YAML_MANAGER, handler.clone());
-    expect_confirms([bus.publish(&Route::Queue(&YAML_MANAGER), message("again")).await]);
+    expect_confirms([bus
+        .publish(&Route::Queue(&YAML_MANAGER), message("again"))
+        .await]);
     handler.wait_for_deliveries("again", 7).await;
     consumer.stop().await;
     wait_until_empty(&bus).await;
 }
 
-pub(crate) async fn a_permanent_failure_makes_a_dead_letter_that_can_be_requeued_or_deleted(bus: SharedBus) {
+pub(crate) async fn a_permanent_failure_makes_a_dead_letter_that_can_be_requeued_or_deleted(
+    bus: SharedBus,
+) {
     let handler = ScriptedHandler::new(|id, times| match (id, times) {
         ("once", 2) => Ok(()),
         _ => Err(HandlerError::fail(format!("{id} is no task"))),
@@ -130,13 +164,22 @@ pub(crate) async fn a_permanent_failure_makes_a_dead_letter_that_can_be_requeued
     }
     // Repeatedly, because listing must neither remove them nor use up their deliveries.
     for _ in 0..12 {
-        wait_until("two dead letters", async || bus.list_dead_letters(10).await.unwrap().len() == 2).await;
+        wait_until("two dead letters", async || {
+            bus.list_dead_letters(10).await.unwrap().len() == 2
+        })
+        .await;
     }
     assert_eq!(bus.list_dead_letters(1).await.unwrap().len(), 1);
     let letters = bus.list_dead_letters(10).await.unwrap();
     let once = letters.iter().find(|letter| letter.id == "once").unwrap();
-    assert_eq!((once.reason.as_str(), once.queue.as_str()), ("once is no task", YAML_MANAGER.name));
-    assert_eq!((once.kind.as_str(), once.body.as_str()), ("dev.marea.test.v1", "{\"a\":1}"));
+    assert_eq!(
+        (once.reason.as_str(), once.queue.as_str()),
+        ("once is no task", YAML_MANAGER.name)
+    );
+    assert_eq!(
+        (once.kind.as_str(), once.body.as_str()),
+        ("dev.marea.test.v1", "{\"a\":1}")
+    );
     assert!(jiff::Timestamp::now().duration_since(once.time).as_secs() < 60);
 
     assert!(bus.requeue_dead_letter("once").await.unwrap());
@@ -152,7 +195,10 @@ pub(crate) async fn a_permanent_failure_makes_a_dead_letter_that_can_be_requeued
 /// Reasons may quote message content of any length, but a dead letter cannot carry that.
 pub(crate) async fn a_long_reason_is_shortened(bus: SharedBus) {
     let handler = ScriptedHandler::new(|id, _| match id {
-        "bad" => Err(HandlerError::fail(format!("expected a number, not {}", "é".repeat(1 << 20)))),
+        "bad" => Err(HandlerError::fail(format!(
+            "expected a number, not {}",
+            "é".repeat(1 << 20)
+        ))),
         _ => Ok(()),
     });
     let consumer = Consumer::start(&bus, &YAML_MANAGER, handler.clone());
@@ -160,9 +206,15 @@ pub(crate) async fn a_long_reason_is_shortened(bus: SharedBus) {
         expect_confirms([bus.publish(&Route::Queue(&YAML_MANAGER), message(id)).await]);
     }
     handler.wait_for_deliveries("good", 1).await;
-    wait_until("a dead letter", async || bus.list_dead_letters(10).await.unwrap().len() == 1).await;
+    wait_until("a dead letter", async || {
+        bus.list_dead_letters(10).await.unwrap().len() == 1
+    })
+    .await;
     let reason = bus.list_dead_letters(10).await.unwrap().remove(0).reason;
-    assert!(reason.starts_with("expected a number, not éé") && reason.ends_with('…'), "{reason}");
+    assert!(
+        reason.starts_with("expected a number, not éé") && reason.ends_with('…'),
+        "{reason}"
+    );
     assert!(reason.len() <= 4 << 10, "{} bytes", reason.len());
     assert!(bus.delete_dead_letter("bad").await.unwrap());
     consumer.stop().await;
@@ -179,9 +231,16 @@ pub(crate) async fn the_third_panic_makes_a_message_a_dead_letter(bus: SharedBus
         expect_confirms([bus.publish(&Route::Queue(&YAML_MANAGER), message(id)).await]);
     }
     handler.wait_for_deliveries("good", 1).await;
-    wait_until("a dead letter", async || bus.list_dead_letters(10).await.unwrap().len() == 1).await;
+    wait_until("a dead letter", async || {
+        bus.list_dead_letters(10).await.unwrap().len() == 1
+    })
+    .await;
     assert_eq!(handler.count_deliveries("bad"), 3);
-    assert!(bus.list_dead_letters(10).await.unwrap()[0].reason.contains("on purpose"));
+    assert!(
+        bus.list_dead_letters(10).await.unwrap()[0]
+            .reason
+            .contains("on purpose")
+    );
     assert!(bus.delete_dead_letter("bad").await.unwrap());
     consumer.stop().await;
     wait_until_empty(&bus).await;
@@ -208,7 +267,11 @@ pub(crate) async fn shutdown_finishes_started_messages_and_leaves_the_rest_queue
     let consumer = Consumer::start(&bus, &YAML_MANAGER, second.clone());
     second.wait_for_messages(count - handled).await;
     consumer.stop().await;
-    assert_eq!(second.count_messages(), count - handled, "finished messages are not delivered again");
+    assert_eq!(
+        second.count_messages(),
+        count - handled,
+        "finished messages are not delivered again"
+    );
     wait_until_empty(&bus).await;
 }
 
@@ -220,8 +283,13 @@ pub(crate) async fn five_thousand_messages_published_at_once_all_arrive(bus: Sha
         tokio::spawn(async move {
             for n in 0..100 {
                 let id = format!("{publisher}-{n}");
-                let publish = || async { bus.publish(&Route::Fact("task.progress"), message(&id)).await };
-                testkit::until("a confirm", STEP_TIMEOUT, publish).await.unwrap();
+                let publish = || async {
+                    bus.publish(&Route::Fact("task.progress"), message(&id))
+                        .await
+                };
+                testkit::until("a confirm", STEP_TIMEOUT, publish)
+                    .await
+                    .unwrap();
             }
         })
     });
@@ -236,19 +304,37 @@ pub(crate) async fn five_thousand_messages_published_at_once_all_arrive(bus: Sha
 
 pub(crate) async fn only_facts_without_a_bound_queue_are_refused(bus: SharedBus) {
     let publish = (0..400).map(|n| {
-        let kind = if n % 3 == 0 { "task.unheard_of" } else { "task.progress" };
+        let kind = if n % 3 == 0 {
+            "task.unheard_of"
+        } else {
+            "task.progress"
+        };
         let bus = bus.clone();
-        async move { (n, bus.publish(&Route::Fact(kind), message(n.to_string())).await) }
+        async move {
+            (
+                n,
+                bus.publish(&Route::Fact(kind), message(n.to_string()))
+                    .await,
+            )
+        }
     });
     let (began, mut late) = (Instant::now(), Vec::new());
     for (n, result) in join_all(publish).await {
         match result {
             Err(PublishError::Refused(_)) => assert!(n % 3 == 0, "{n} is bound and was refused"),
-            Err(PublishError::Unknown) if began.elapsed() >= messaging::topology::CONFIRM_TIMEOUT => late.push(n),
+            Err(PublishError::Unknown)
+                if began.elapsed() >= messaging::topology::CONFIRM_TIMEOUT =>
+            {
+                late.push(n)
+            }
             result => assert!(n % 3 != 0 && result.is_ok(), "{n}: {result:?}"),
         }
     }
-    assert!(late.is_empty(), "{}no answer for {late:?}", testkit::TIMED_OUT);
+    assert!(
+        late.is_empty(),
+        "{}no answer for {late:?}",
+        testkit::TIMED_OUT
+    );
     let handler = ScriptedHandler::accepting();
     let consumer = Consumer::start(&bus, &STATUS_WORKER, handler.clone());
     handler.wait_for_messages(266).await;
@@ -261,7 +347,10 @@ pub(crate) async fn a_message_that_is_too_large_is_refused(bus: SharedBus) {
     let mut large = message("large");
     large.body = vec![b'x'; (256 << 10) + 1].into();
     let refused = bus.publish(&Route::Queue(&YAML_MANAGER), large).await;
-    assert!(matches!(&refused, Err(PublishError::Refused(why)) if why.contains("262144")), "{refused:?}");
+    assert!(
+        matches!(&refused, Err(PublishError::Refused(why)) if why.contains("262144")),
+        "{refused:?}"
+    );
     wait_until_empty(&bus).await;
 }
 
@@ -294,7 +383,9 @@ pub(crate) async fn an_outage_pauses_the_consumer_until_its_dependency_is_health
     let consumer = Consumer::start(&bus, &YAML_MANAGER, handler.clone());
     let began = Instant::now();
     for n in 0..20 {
-        expect_confirms([bus.publish(&Route::Queue(&YAML_MANAGER), message(n.to_string())).await]);
+        expect_confirms([bus
+            .publish(&Route::Queue(&YAML_MANAGER), message(n.to_string()))
+            .await]);
     }
     wait_until("the probe", async || handler.probed.load(Ordering::SeqCst)).await;
     assert!(began.elapsed() >= OUTAGE_DURATION);
@@ -302,7 +393,10 @@ pub(crate) async fn an_outage_pauses_the_consumer_until_its_dependency_is_health
     wait_until("no subscription", async || consumers().await == 0).await;
     handler.back.store(true, Ordering::SeqCst);
     wait_until("the subscription", async || consumers().await == 1).await;
-    wait_until("a message handled", async || handler.handled.load(Ordering::SeqCst)).await;
+    wait_until("a message handled", async || {
+        handler.handled.load(Ordering::SeqCst)
+    })
+    .await;
     wait_until_empty(&bus).await;
     consumer.stop().await;
 }

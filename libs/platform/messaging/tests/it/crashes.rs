@@ -11,7 +11,8 @@ use messaging::{Bus, Route};
 
 use crate::embedded::{open_in, reopen};
 use crate::support::{
-    Consumer, STEP_TIMEOUT, ScriptedHandler, connect_bus, expect_confirms, message, wait_until, wait_until_empty,
+    Consumer, STEP_TIMEOUT, ScriptedHandler, connect_bus, expect_confirms, message, wait_until,
+    wait_until_empty,
 };
 
 const BACKLOG: usize = 200;
@@ -28,7 +29,10 @@ async fn publish(bus: &SharedBus, ids: impl Iterator<Item = String>) {
 }
 
 /// Crashes repeatedly while messages are being handled. `open` starts the next process.
-async fn check_that_a_harmless_backlog_is_handled(bus: SharedBus, open: impl AsyncFn(SharedBus) -> SharedBus) {
+async fn check_that_a_harmless_backlog_is_handled(
+    bus: SharedBus,
+    open: impl AsyncFn(SharedBus) -> SharedBus,
+) {
     publish(&bus, (0..BACKLOG).map(|n| n.to_string())).await;
     let mut bus = bus;
     for _ in 0..CRASHES {
@@ -47,14 +51,24 @@ async fn check_that_a_harmless_backlog_is_handled(bus: SharedBus, open: impl Asy
 }
 
 /// Crashes whenever the poison is being handled.
-async fn check_that_poison_becomes_a_dead_letter(bus: SharedBus, open: impl AsyncFn(SharedBus) -> SharedBus) {
-    publish(&bus, (0..9).map(|n| n.to_string()).chain([POISON.to_owned()])).await;
+async fn check_that_poison_becomes_a_dead_letter(
+    bus: SharedBus,
+    open: impl AsyncFn(SharedBus) -> SharedBus,
+) {
+    publish(
+        &bus,
+        (0..9).map(|n| n.to_string()).chain([POISON.to_owned()]),
+    )
+    .await;
     let (mut bus, mut crashes) = (bus, 0);
     loop {
         let handler = ScriptedHandler::never_finishing(POISON);
         let consumer = Consumer::start(&bus, &YAML_MANAGER, handler.clone());
         let dead = async || !bus.list_dead_letters(9).await.unwrap().is_empty();
-        wait_until("the poison, or its end", async || handler.count_deliveries(POISON) > 0 || dead().await).await;
+        wait_until("the poison, or its end", async || {
+            handler.count_deliveries(POISON) > 0 || dead().await
+        })
+        .await;
         if dead().await {
             consumer.stop().await;
             break;
@@ -67,7 +81,11 @@ async fn check_that_poison_becomes_a_dead_letter(bus: SharedBus, open: impl Asyn
     assert!(crashes > MAX_CRASHES, "{crashes} crashes");
     let letters = bus.list_dead_letters(9).await.unwrap();
     assert_eq!((letters.len(), letters[0].id.as_str()), (1, POISON));
-    assert!(letters[0].reason.contains("crashed 5 times"), "{}", letters[0].reason);
+    assert!(
+        letters[0].reason.contains("crashed 5 times"),
+        "{}",
+        letters[0].reason
+    );
     assert!(bus.delete_dead_letter(POISON).await.unwrap());
     let consumer = Consumer::start(&bus, &YAML_MANAGER, ScriptedHandler::accepting());
     wait_until_empty(&bus).await;
@@ -94,7 +112,10 @@ async fn embedded_a_message_that_keeps_crashing_its_consumer_becomes_a_dead_lett
 
 /// Returns a bus, and a function that replaces it by one with new connections, as the next process would have.
 async fn rabbitmq(test: &str) -> Option<(SharedBus, impl AsyncFn(SharedBus) -> SharedBus)> {
-    let url = testkit::RabbitMq::shared().await?.create_vhost(&format!("messaging-{test}")).await;
+    let url = testkit::RabbitMq::shared()
+        .await?
+        .create_vhost(&format!("messaging-{test}"))
+        .await;
     let bus = connect_bus(Config::new(&url)).await;
     Some((bus, async move |bus| {
         drop(bus);
@@ -105,21 +126,27 @@ async fn rabbitmq(test: &str) -> Option<(SharedBus, impl AsyncFn(SharedBus) -> S
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 #[ignore = "servers"]
 async fn rabbitmq_a_harmless_backlog_survives_twelve_crashes() {
-    let Some((bus, open)) = rabbitmq("innocent").await else { return };
+    let Some((bus, open)) = rabbitmq("innocent").await else {
+        return;
+    };
     check_that_a_harmless_backlog_is_handled(bus, open).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 #[ignore = "servers"]
 async fn rabbitmq_a_message_that_keeps_crashing_its_consumer_becomes_a_dead_letter() {
-    let Some((bus, open)) = rabbitmq("poison").await else { return };
+    let Some((bus, open)) = rabbitmq("poison").await else {
+        return;
+    };
     check_that_poison_becomes_a_dead_letter(bus, open).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 #[ignore = "servers"]
 async fn rabbitmq_a_consumer_dropped_at_any_moment_leaves_no_subscription() {
-    let Some((bus, _)) = rabbitmq("dropped").await else { return };
+    let Some((bus, _)) = rabbitmq("dropped").await else {
+        return;
+    };
     publish(&bus, (0..BACKLOG).map(|n| n.to_string())).await;
     let slow = ScriptedHandler::slow(STEP_TIMEOUT, |_, _| Ok(()));
     let began = Instant::now();

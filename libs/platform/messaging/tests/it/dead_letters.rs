@@ -11,7 +11,8 @@ use messaging::topology::{DEAD_LETTER_QUEUE, QueueSet, YAML_MANAGER};
 use messaging::{Bus, DeadLetterError, Route};
 
 use crate::support::{
-    Consumer, ScriptedHandler, connect_without_tasks, expect_confirms, message, wait_until, wait_until_empty,
+    Consumer, ScriptedHandler, connect_without_tasks, expect_confirms, message, wait_until,
+    wait_until_empty,
 };
 
 type SharedBus = Arc<dyn Bus>;
@@ -27,7 +28,10 @@ async fn publish_dead_letters(bus: &SharedBus, ids: impl Iterator<Item = usize>)
 /// Returns the ids of all dead letters, and fails if one is listed twice.
 async fn list_ids(bus: &SharedBus) -> BTreeSet<usize> {
     let letters = bus.list_dead_letters(usize::MAX).await.unwrap();
-    let ids: BTreeSet<usize> = letters.iter().map(|letter| letter.id.parse().unwrap()).collect();
+    let ids: BTreeSet<usize> = letters
+        .iter()
+        .map(|letter| letter.id.parse().unwrap())
+        .collect();
     assert_eq!(ids.len(), letters.len(), "a letter is listed twice");
     ids
 }
@@ -40,13 +44,18 @@ pub(crate) async fn listing_dead_letters_removes_none_and_shows_each_once(bus: S
     }
     // From the last one down, so that each scan passes all others.
     for id in (100..count).rev() {
-        assert!(bus.delete_dead_letter(&id.to_string()).await.unwrap(), "{id}");
+        assert!(
+            bus.delete_dead_letter(&id.to_string()).await.unwrap(),
+            "{id}"
+        );
     }
     assert!(!bus.delete_dead_letter("absent").await.unwrap());
     assert_eq!(list_ids(&bus).await, (0..100).collect());
     let handler = ScriptedHandler::accepting();
     let consumer = Consumer::start(&bus, &YAML_MANAGER, handler.clone());
-    let requeued = join_all((0..100).map(async |n: usize| bus.requeue_dead_letter(&n.to_string()).await)).await;
+    let requeued =
+        join_all((0..100).map(async |n: usize| bus.requeue_dead_letter(&n.to_string()).await))
+            .await;
     assert!(requeued.into_iter().all(Result::unwrap));
     handler.wait_for_messages(100).await;
     consumer.stop().await;
@@ -59,7 +68,13 @@ pub(crate) async fn every_listing_starts_with_the_oldest_dead_letters(bus: Share
     }
     for _ in 0..5 {
         let letters = bus.list_dead_letters(3).await.unwrap();
-        assert_eq!(letters.iter().map(|letter| letter.id.as_str()).collect::<Vec<_>>(), ["0", "1", "2"]);
+        assert_eq!(
+            letters
+                .iter()
+                .map(|letter| letter.id.as_str())
+                .collect::<Vec<_>>(),
+            ["0", "1", "2"]
+        );
         // On RabbitMQ, this scan may leave another letter at the head of the queue.
         assert!(!bus.delete_dead_letter("absent").await.unwrap());
     }
@@ -72,24 +87,47 @@ pub(crate) async fn every_listing_starts_with_the_oldest_dead_letters(bus: Share
 }
 
 pub(crate) async fn a_message_of_a_removed_queue_stays_a_dead_letter(bus: SharedBus) {
-    static REMOVED: QueueSet = QueueSet { name: "marea.ballots.removed", facts: &[], prefetch: 1, is_group: true };
-    expect_confirms([bus.publish(&Route::Dead(&REMOVED, "on purpose".to_owned()), message("1")).await]);
+    static REMOVED: QueueSet = QueueSet {
+        name: "marea.ballots.removed",
+        facts: &[],
+        prefetch: 1,
+        is_group: true,
+    };
+    expect_confirms([bus
+        .publish(
+            &Route::Dead(&REMOVED, "on purpose".to_owned()),
+            message("1"),
+        )
+        .await]);
     let requeued = bus.requeue_dead_letter("1").await;
-    assert!(matches!(&requeued, Err(DeadLetterError::UnknownQueue(queue)) if queue == REMOVED.name), "{requeued:?}");
+    assert!(
+        matches!(&requeued, Err(DeadLetterError::UnknownQueue(queue)) if queue == REMOVED.name),
+        "{requeued:?}"
+    );
     assert_eq!(list_ids(&bus).await, [1].into());
     assert!(bus.delete_dead_letter("1").await.unwrap());
     wait_until_empty(&bus).await;
 }
 
 async fn vhost(test: &str) -> Option<String> {
-    Some(testkit::RabbitMq::shared().await?.create_vhost(&format!("messaging-dead-{test}")).await)
+    Some(
+        testkit::RabbitMq::shared()
+            .await?
+            .create_vhost(&format!("messaging-dead-{test}"))
+            .await,
+    )
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 #[ignore = "servers"]
 async fn two_processes_that_list_dead_letters_concurrently_both_see_all() {
-    let Some(url) = vhost("processes").await else { return };
-    let buses = [connect_without_tasks(Config::new(&url)).await, connect_without_tasks(Config::new(&url)).await];
+    let Some(url) = vhost("processes").await else {
+        return;
+    };
+    let buses = [
+        connect_without_tasks(Config::new(&url)).await,
+        connect_without_tasks(Config::new(&url)).await,
+    ];
     publish_dead_letters(&buses[0], 0..300).await;
     for _ in 0..3 {
         let both = join_all(buses.iter().map(list_ids)).await;
@@ -100,19 +138,36 @@ async fn two_processes_that_list_dead_letters_concurrently_both_see_all() {
 /// Leaves the state of a process that was killed after a letter's copy was confirmed and before the original was
 /// acknowledged.
 async fn copy_head(url: &str) {
-    let connection = Connection::connect(url, ConnectionProperties::default()).await.unwrap();
+    let connection = Connection::connect(url, ConnectionProperties::default())
+        .await
+        .unwrap();
     let channel = connection.create_channel().await.unwrap();
-    channel.confirm_select(ConfirmSelectOptions::default()).await.unwrap();
-    let got = channel.basic_get(DEAD_LETTER_QUEUE.into(), BasicGetOptions::default()).await.unwrap().unwrap().delivery;
+    channel
+        .confirm_select(ConfirmSelectOptions::default())
+        .await
+        .unwrap();
+    let got = channel
+        .basic_get(DEAD_LETTER_QUEUE.into(), BasicGetOptions::default())
+        .await
+        .unwrap()
+        .unwrap()
+        .delivery;
     let (options, to) = (BasicPublishOptions::default(), DEAD_LETTER_QUEUE.into());
-    channel.basic_publish("".into(), to, options, &got.data, got.properties).await.unwrap().await.unwrap();
+    channel
+        .basic_publish("".into(), to, options, &got.data, got.properties)
+        .await
+        .unwrap()
+        .await
+        .unwrap();
     connection.close(200, "killed".into()).await.unwrap();
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 #[ignore = "servers"]
 async fn a_listing_removes_the_duplicates_of_an_interrupted_one() {
-    let Some(url) = vhost("interrupted").await else { return };
+    let Some(url) = vhost("interrupted").await else {
+        return;
+    };
     let bus = connect_without_tasks(Config::new(&url)).await;
     publish_dead_letters(&bus, 0..10).await;
     copy_head(&url).await;
@@ -125,7 +180,9 @@ async fn a_listing_removes_the_duplicates_of_an_interrupted_one() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 #[ignore = "servers"]
 async fn thousands_of_dead_letters_are_deleted_within_seconds() {
-    let Some(url) = vhost("thousands").await else { return };
+    let Some(url) = vhost("thousands").await else {
+        return;
+    };
     let bus = connect_without_tasks(Config::new(&url)).await;
     for part in 0..15 {
         publish_dead_letters(&bus, part * 200..(part + 1) * 200).await;
@@ -135,9 +192,15 @@ async fn thousands_of_dead_letters_are_deleted_within_seconds() {
     println!("listed 3,000 letters in {:?}", began.elapsed());
     let began = std::time::Instant::now();
     // Not in queue order.
-    let dropped =
-        join_all((0..500).map(async |n: usize| bus.delete_dead_letter(&(n * 7 % 3_000).to_string()).await)).await;
+    let dropped = join_all(
+        (0..500).map(async |n: usize| bus.delete_dead_letter(&(n * 7 % 3_000).to_string()).await),
+    )
+    .await;
     assert!(dropped.into_iter().all(Result::unwrap));
-    testkit::compare_speed("dropping 500 of 3,000 letters", began.elapsed(), std::time::Duration::from_secs(60));
+    testkit::compare_speed(
+        "dropping 500 of 3,000 letters",
+        began.elapsed(),
+        std::time::Duration::from_secs(60),
+    );
     assert_eq!(list_ids(&bus).await.len(), 2_500);
 }

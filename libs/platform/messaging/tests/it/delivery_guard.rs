@@ -37,7 +37,9 @@ impl DeliveryGuard for TrackedDelivery {
 impl Drop for TrackedDelivery {
     fn drop(&mut self) {
         self.counts.held.fetch_sub(1, SeqCst);
-        self.counts.lost.fetch_add(u32::from(!self.is_completed), SeqCst);
+        self.counts
+            .lost
+            .fetch_add(u32::from(!self.is_completed), SeqCst);
     }
 }
 
@@ -46,11 +48,16 @@ impl Handler for TrackingHandler {
     fn on_delivery(&self, _message: &Message) -> Option<Box<dyn DeliveryGuard>> {
         self.counts.delivered.fetch_add(1, SeqCst);
         self.counts.held.fetch_add(1, SeqCst);
-        Some(Box::new(TrackedDelivery { counts: self.counts.clone(), is_completed: false }))
+        Some(Box::new(TrackedDelivery {
+            counts: self.counts.clone(),
+            is_completed: false,
+        }))
     }
 
     async fn handle(&self, delivery: Delivery) -> Result<(), HandlerError> {
-        self.counts.handled_without_guard.fetch_add(u32::from(self.counts.held.load(SeqCst) == 0), SeqCst);
+        self.counts
+            .handled_without_guard
+            .fetch_add(u32::from(self.counts.held.load(SeqCst) == 0), SeqCst);
         if self.counts.delivered.load(SeqCst) == 1 {
             return Err(HandlerError::retry("on purpose"));
         }
@@ -59,8 +66,12 @@ impl Handler for TrackingHandler {
     }
 }
 
-pub(crate) async fn a_handler_knows_of_a_delivery_until_it_is_handled_or_postponed(bus: Arc<dyn Bus>) {
-    expect_confirms([bus.publish(&Route::Queue(&YAML_MANAGER), message("held")).await]);
+pub(crate) async fn a_handler_knows_of_a_delivery_until_it_is_handled_or_postponed(
+    bus: Arc<dyn Bus>,
+) {
+    expect_confirms([bus
+        .publish(&Route::Queue(&YAML_MANAGER), message("held"))
+        .await]);
     assert_eq!(bus.count_waiting(&YAML_MANAGER).await.unwrap(), 1);
     let handler = TrackingHandler::default();
     let counts = handler.counts.clone();
@@ -69,9 +80,21 @@ pub(crate) async fn a_handler_knows_of_a_delivery_until_it_is_handled_or_postpon
     wait_until("it is postponed", async || counts.held.load(SeqCst) == 0).await;
     // A postponed message counts as waiting, unless it was delivered again meanwhile.
     let waiting = bus.count_waiting(&YAML_MANAGER).await.unwrap();
-    assert!(waiting == 1 || counts.delivered.load(SeqCst) > 1, "{waiting}");
-    wait_until("it is handled", async || counts.delivered.load(SeqCst) == 2 && counts.held.load(SeqCst) == 0).await;
-    assert_eq!((counts.lost.load(SeqCst), counts.handled_without_guard.load(SeqCst)), (0, 0));
+    assert!(
+        waiting == 1 || counts.delivered.load(SeqCst) > 1,
+        "{waiting}"
+    );
+    wait_until("it is handled", async || {
+        counts.delivered.load(SeqCst) == 2 && counts.held.load(SeqCst) == 0
+    })
+    .await;
+    assert_eq!(
+        (
+            counts.lost.load(SeqCst),
+            counts.handled_without_guard.load(SeqCst)
+        ),
+        (0, 0)
+    );
     consumer.stop().await;
     wait_until_empty(&bus).await;
     assert_eq!(bus.count_waiting(&YAML_MANAGER).await.unwrap(), 0);

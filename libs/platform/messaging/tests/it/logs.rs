@@ -12,7 +12,9 @@ use tracing::{Event, Subscriber, span};
 use tracing_subscriber::layer::{Context, Layer, SubscriberExt};
 use tracing_subscriber::util::SubscriberInitExt;
 
-use crate::support::{Consumer, ScriptedHandler, connect_without_tasks, expect_confirms, wait_until};
+use crate::support::{
+    Consumer, ScriptedHandler, connect_without_tasks, expect_confirms, wait_until,
+};
 
 /// Content of a ballot. Lines of concurrent tests do not contain it.
 const SECRET: &str = "xanadu";
@@ -54,13 +56,21 @@ fn keep_logs() {
 
 fn secret(id: &str) -> Message {
     let body = format!("a vote for {SECRET}").into_bytes();
-    Message::binary("dev.marea.test.v1", id.to_owned(), "contests/bands", jiff::Timestamp::now(), body.into())
+    Message::binary(
+        "dev.marea.test.v1",
+        id.to_owned(),
+        "contests/bands",
+        jiff::Timestamp::now(),
+        body.into(),
+    )
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 #[ignore = "servers"]
 async fn logs_never_quote_a_ballot() {
-    let Some(broker) = testkit::RabbitMq::shared().await else { return };
+    let Some(broker) = testkit::RabbitMq::shared().await else {
+        return;
+    };
     keep_logs();
     let url = broker.create_vhost("messaging-logs").await;
     let bus = connect_without_tasks(Config::new(&url)).await;
@@ -70,12 +80,25 @@ async fn logs_never_quote_a_ballot() {
         _ => Ok(()),
     });
     let consumer = Consumer::start(&bus, &VOTES, handler);
-    let route = |group| Route::Ballots { key: format!("votes.bands.{SECRET}").into(), group, index: 0 };
+    let route = |group| Route::Ballots {
+        key: format!("votes.bands.{SECRET}").into(),
+        group,
+        index: 0,
+    };
     for id in ["unfit", "panic", "good"] {
         expect_confirms([bus.publish(&route(&VOTES), secret(id)).await]);
     }
-    wait_until("two dead letters", async || bus.list_dead_letters(9).await.unwrap().len() == 2).await;
-    assert!(bus.list_dead_letters(9).await.unwrap().iter().all(|letter| letter.reason.contains(SECRET)));
+    wait_until("two dead letters", async || {
+        bus.list_dead_letters(9).await.unwrap().len() == 2
+    })
+    .await;
+    assert!(
+        bus.list_dead_letters(9)
+            .await
+            .unwrap()
+            .iter()
+            .all(|letter| letter.reason.contains(SECRET))
+    );
     consumer.stop().await;
 
     // If the broker returns a message, neither the log nor the error may contain the routing key.
@@ -83,10 +106,16 @@ async fn logs_never_quote_a_ballot() {
     remove(&url, &SCORES.member_name(0)).await;
     expect_confirms([bus.publish(&route(&SCORES), secret("returned")).await]);
     let refused = bus.publish(&Route::Fact(SECRET), secret("unbound")).await;
-    assert!(matches!(&refused, Err(PublishError::Refused(why)) if !why.contains(SECRET)), "{refused:?}");
+    assert!(
+        matches!(&refused, Err(PublishError::Refused(why)) if !why.contains(SECRET)),
+        "{refused:?}"
+    );
 
     let lines = LINES.lock();
-    assert!(lines.iter().any(|line| line.contains("gave up a message")), "{lines:#?}");
+    assert!(
+        lines.iter().any(|line| line.contains("gave up a message")),
+        "{lines:#?}"
+    );
     let quoted: Vec<_> = lines.iter().filter(|line| line.contains(SECRET)).collect();
     assert!(quoted.is_empty(), "{quoted:#?}");
 }
@@ -94,15 +123,29 @@ async fn logs_never_quote_a_ballot() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 #[ignore = "servers"]
 async fn a_login_that_is_refused_after_the_start_is_logged_as_such() {
-    let Some(broker) = testkit::RabbitMq::shared().await else { return };
+    let Some(broker) = testkit::RabbitMq::shared().await else {
+        return;
+    };
     keep_logs();
-    let _bus = connect_without_tasks(Config::new(broker.create_vhost("messaging-login").await)).await;
+    let _bus =
+        connect_without_tasks(Config::new(broker.create_vhost("messaging-login").await)).await;
     broker.delete_vhost("messaging-login").await;
-    wait_until("a line in the log", async || LINES.lock().iter().any(|line| line.contains("refused the login"))).await;
+    wait_until("a line in the log", async || {
+        LINES
+            .lock()
+            .iter()
+            .any(|line| line.contains("refused the login"))
+    })
+    .await;
 }
 
 async fn remove(url: &str, queue: &str) {
-    let connection = lapin::Connection::connect(url, lapin::ConnectionProperties::default()).await.unwrap();
+    let connection = lapin::Connection::connect(url, lapin::ConnectionProperties::default())
+        .await
+        .unwrap();
     let channel = connection.create_channel().await.unwrap();
-    channel.queue_delete(queue.into(), lapin::options::QueueDeleteOptions::default()).await.unwrap();
+    channel
+        .queue_delete(queue.into(), lapin::options::QueueDeleteOptions::default())
+        .await
+        .unwrap();
 }

@@ -17,28 +17,48 @@ use messaging::{Bus, Handler};
 use serde_json::Value;
 
 use crate::ballots::{ballot_route, batch};
-use crate::support::{Consumer, ScriptedHandler, connect_bus, connect_without_tasks, expect_confirms, wait_until};
+use crate::support::{
+    Consumer, ScriptedHandler, connect_bus, connect_without_tasks, expect_confirms, wait_until,
+};
 
 fn read_errors(broker: &testkit::RabbitMq) -> Vec<String> {
-    broker.log(0).lines().filter(|line| line.contains("[error]")).map(str::to_owned).collect()
+    broker
+        .log(0)
+        .lines()
+        .filter(|line| line.contains("[error]"))
+        .map(str::to_owned)
+        .collect()
 }
 
 async fn count_publishes(broker: &testkit::RabbitMq) -> u64 {
-    let page = testkit::http().get(format!("{}/metrics", broker.metrics(0))).send().await.unwrap();
+    let page = testkit::http()
+        .get(format!("{}/metrics", broker.metrics(0)))
+        .send()
+        .await
+        .unwrap();
     let page = page.text().await.unwrap();
-    let counters = page.lines().filter(|line| line.starts_with("rabbitmq_global_messages_received_total"));
-    counters.map(|line| line.rsplit(' ').next().unwrap().parse::<u64>().unwrap()).sum()
+    let counters = page
+        .lines()
+        .filter(|line| line.starts_with("rabbitmq_global_messages_received_total"));
+    counters
+        .map(|line| line.rsplit(' ').next().unwrap().parse::<u64>().unwrap())
+        .sum()
 }
 
 /// Asks for all groups at once, like an audit.
 async fn list_group_sizes(bus: &Arc<dyn Bus>) -> Vec<usize> {
     let depths = join_all(ballot_groups().map(|group| bus.group_depths(group))).await;
-    depths.into_iter().map(|depths| depths.unwrap().unwrap().len()).collect()
+    depths
+        .into_iter()
+        .map(|depths| depths.unwrap().unwrap().len())
+        .collect()
 }
 
 async fn wait_for_consumers(bus: &Arc<dyn Bus>, queue: &str, consumers: u64) {
     wait_until(&format!("{consumers} consumers of {queue}"), async || {
-        bus.queue_depth(queue).await.is_ok_and(|depth| depth.consumers == consumers)
+        bus.queue_depth(queue)
+            .await
+            .is_ok_and(|depth| depth.consumers == consumers)
     })
     .await;
 }
@@ -46,10 +66,14 @@ async fn wait_for_consumers(bus: &Arc<dyn Bus>, queue: &str, consumers: u64) {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 #[ignore = "servers"]
 async fn idle_processes_publish_little_and_leave_no_errors_in_the_brokers_log() {
-    let Some(broker) = testkit::RabbitMq::start(1).await else { return };
+    let Some(broker) = testkit::RabbitMq::start(1).await else {
+        return;
+    };
     let bus = connect_bus(Config::new(broker.url(0))).await;
     let handler: Arc<dyn Handler> = ScriptedHandler::accepting();
-    let consumers: Vec<_> = ballot_groups().map(|group| Consumer::start(&bus, group, handler.clone())).collect();
+    let consumers: Vec<_> = ballot_groups()
+        .map(|group| Consumer::start(&bus, group, handler.clone()))
+        .collect();
     for group in ballot_groups() {
         bus.declare_queues(group, 1).await.unwrap();
         bus.keep_queues(group, 1, || batch("probe"));
@@ -66,7 +90,10 @@ async fn idle_processes_publish_little_and_leave_no_errors_in_the_brokers_log() 
     list_group_sizes(&bus).await;
     let publishes = count_publishes(&broker).await - earlier_publishes;
     let rounds = began.elapsed().as_secs() / DISCOVERY_PAUSE.as_secs() + 1;
-    assert!((3..=3 * rounds + 3).contains(&publishes), "{publishes} publishes in {rounds} rounds");
+    assert!(
+        (3..=3 * rounds + 3).contains(&publishes),
+        "{publishes} publishes in {rounds} rounds"
+    );
 
     for group in ballot_groups() {
         bus.queue_depth(group.name).await.unwrap();
@@ -79,7 +106,9 @@ async fn idle_processes_publish_little_and_leave_no_errors_in_the_brokers_log() 
 }
 
 async fn channel(url: &str) -> (Connection, Channel) {
-    let connection = Connection::connect(url, ConnectionProperties::default()).await.unwrap();
+    let connection = Connection::connect(url, ConnectionProperties::default())
+        .await
+        .unwrap();
     let channel = connection.create_channel().await.unwrap();
     (connection, channel)
 }
@@ -87,14 +116,21 @@ async fn channel(url: &str) -> (Connection, Channel) {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 #[ignore = "servers"]
 async fn consumers_find_unregistered_queues_and_notice_deleted_ones() {
-    let Some(broker) = testkit::RabbitMq::shared().await else { return };
+    let Some(broker) = testkit::RabbitMq::shared().await else {
+        return;
+    };
     let url = broker.create_vhost("messaging-discovery").await;
     let older = connect_without_tasks(Config::new(&url)).await;
     older.declare_queues(&VOTES, 4).await.unwrap();
-    expect_confirms([older.publish(&ballot_route(&VOTES, 3), batch("waits")).await]);
+    expect_confirms([older
+        .publish(&ballot_route(&VOTES, 3), batch("waits"))
+        .await]);
     // The first release stored no register.
     let (_connection, channel) = channel(&url).await;
-    channel.exchange_delete(REGISTER_EXCHANGE.into(), ExchangeDeleteOptions::default()).await.unwrap();
+    channel
+        .exchange_delete(REGISTER_EXCHANGE.into(), ExchangeDeleteOptions::default())
+        .await
+        .unwrap();
     drop(older);
 
     let bus = connect_without_tasks(Config::new(&url)).await;
@@ -103,11 +139,16 @@ async fn consumers_find_unregistered_queues_and_notice_deleted_ones() {
     handler.wait_for_deliveries("waits", 1).await;
     wait_for_consumers(&bus, VOTES.name, 4).await;
 
-    channel.queue_delete(VOTES.member_name(3).into(), QueueDeleteOptions::default()).await.unwrap();
+    channel
+        .queue_delete(VOTES.member_name(3).into(), QueueDeleteOptions::default())
+        .await
+        .unwrap();
     wait_for_consumers(&bus, VOTES.name, 3).await;
     // Publishing to the deleted queue declares it again.
     let newer = connect_without_tasks(Config::new(&url)).await;
-    expect_confirms([newer.publish(&ballot_route(&VOTES, 3), batch("again")).await]);
+    expect_confirms([newer
+        .publish(&ballot_route(&VOTES, 3), batch("again"))
+        .await]);
     handler.wait_for_deliveries("again", 1).await;
     wait_for_consumers(&bus, VOTES.name, 4).await;
     consumer.stop().await;
@@ -116,13 +157,23 @@ async fn consumers_find_unregistered_queues_and_notice_deleted_ones() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 #[ignore = "servers"]
 async fn processes_that_declare_a_queue_together_can_publish_to_it_at_once() {
-    let Some(broker) = testkit::RabbitMq::shared().await else { return };
+    let Some(broker) = testkit::RabbitMq::shared().await else {
+        return;
+    };
     // The race is rare, so this test is run in loops. The cleanup after one run must not delete the next one's vhost.
-    let url = broker.create_vhost(&format!("messaging-together-{}", std::process::id())).await;
+    let url = broker
+        .create_vhost(&format!("messaging-together-{}", std::process::id()))
+        .await;
     let buses = join_all((0..3).map(|_| connect_without_tasks(Config::new(&url)))).await;
     for index in 0..4 {
-        let routes: Vec<_> = ballot_groups().map(|group| ballot_route(group, index)).collect();
-        let publishes = buses.iter().flat_map(|bus| routes.iter().map(|route| bus.publish(route, batch("first"))));
+        let routes: Vec<_> = ballot_groups()
+            .map(|group| ballot_route(group, index))
+            .collect();
+        let publishes = buses.iter().flat_map(|bus| {
+            routes
+                .iter()
+                .map(|route| bus.publish(route, batch("first")))
+        });
         expect_confirms(join_all(publishes).await);
     }
 }
@@ -130,15 +181,27 @@ async fn processes_that_declare_a_queue_together_can_publish_to_it_at_once() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 #[ignore = "servers"]
 async fn a_batch_that_the_broker_returns_reaches_its_queue_once() {
-    let Some(broker) = testkit::RabbitMq::shared().await else { return };
+    let Some(broker) = testkit::RabbitMq::shared().await else {
+        return;
+    };
     let url = broker.create_vhost("messaging-returned").await;
     let bus = connect_without_tasks(Config::new(&url)).await;
     bus.declare_queues(&VOTES, 1).await.unwrap();
     let (_connection, channel) = channel(&url).await;
     let queue = VOTES.member_name(0).into();
-    channel.queue_unbind(queue, BALLOTS_EXCHANGE.into(), "#.votes.0".into(), FieldTable::default()).await.unwrap();
+    channel
+        .queue_unbind(
+            queue,
+            BALLOTS_EXCHANGE.into(),
+            "#.votes.0".into(),
+            FieldTable::default(),
+        )
+        .await
+        .unwrap();
 
-    expect_confirms([bus.publish(&ballot_route(&VOTES, 0), batch("returned")).await]);
+    expect_confirms([bus
+        .publish(&ballot_route(&VOTES, 0), batch("returned"))
+        .await]);
     let count_ready = async || bus.queue_depth(VOTES.name).await.unwrap().ready;
     wait_until("a batch in the queue", async || count_ready().await > 0).await;
     assert_eq!(count_ready().await, 1);
@@ -147,7 +210,9 @@ async fn a_batch_that_the_broker_returns_reaches_its_queue_once() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 #[ignore = "servers"]
 async fn an_audit_sees_exactly_the_existing_queues_whatever_was_added_or_deleted() {
-    let Some(broker) = testkit::RabbitMq::shared().await else { return };
+    let Some(broker) = testkit::RabbitMq::shared().await else {
+        return;
+    };
     let url = broker.create_vhost("messaging-register").await;
     let (_connection, channel) = channel(&url).await;
     let auditors = join_all((0..2).map(|_| connect_without_tasks(Config::new(&url)))).await;
@@ -156,24 +221,45 @@ async fn an_audit_sees_exactly_the_existing_queues_whatever_was_added_or_deleted
 
     // The periods have no common divisor, so that each act meets different ones.
     for step in 0..20 {
-        if let Some(exchange) =
-            [None, None, None, Some(REGISTERED_EXCHANGE), None, None, Some(REGISTER_EXCHANGE)][step % 7]
+        if let Some(exchange) = [
+            None,
+            None,
+            None,
+            Some(REGISTERED_EXCHANGE),
+            None,
+            None,
+            Some(REGISTER_EXCHANGE),
+        ][step % 7]
         {
-            channel.exchange_delete(exchange.into(), ExchangeDeleteOptions::default()).await.unwrap();
+            channel
+                .exchange_delete(exchange.into(), ExchangeDeleteOptions::default())
+                .await
+                .unwrap();
         }
 
         let group = step % 2;
         let size = [1, 2, 3, 1, 4][step % 5];
         for index in (size..sizes[group]).rev() {
             let queue = groups[group].member_name(index);
-            channel.queue_delete(queue.into(), QueueDeleteOptions::default()).await.unwrap();
+            channel
+                .queue_delete(queue.into(), QueueDeleteOptions::default())
+                .await
+                .unwrap();
         }
-        connect_without_tasks(Config::new(&url)).await.declare_queues(groups[group], size).await.unwrap();
+        connect_without_tasks(Config::new(&url))
+            .await
+            .declare_queues(groups[group], size)
+            .await
+            .unwrap();
         sizes[group] = size;
 
         assert_eq!(list_group_sizes(&auditors[0]).await, sizes, "step {step}");
         if step % 3 == 0 {
-            assert_eq!(list_group_sizes(&auditors[1]).await, sizes, "step {step}, with an older memory");
+            assert_eq!(
+                list_group_sizes(&auditors[1]).await,
+                sizes,
+                "step {step}, with an older memory"
+            );
         }
     }
 }
@@ -181,7 +267,9 @@ async fn an_audit_sees_exactly_the_existing_queues_whatever_was_added_or_deleted
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 #[ignore = "servers"]
 async fn an_audit_that_is_cut_short_leaves_no_queue_in_which_answers_pile_up() {
-    let Some(broker) = testkit::RabbitMq::shared().await else { return };
+    let Some(broker) = testkit::RabbitMq::shared().await else {
+        return;
+    };
     let vhost = "messaging-cut-short";
     let url = broker.create_vhost(vhost).await;
     let bus = connect_without_tasks(Config::new(&url)).await;
@@ -193,7 +281,11 @@ async fn an_audit_that_is_cut_short_leaves_no_queue_in_which_answers_pile_up() {
         let mut polls = 0;
         let attempt = poll_fn(|context| {
             polls += 1;
-            if polls > wakes { Poll::Ready(None) } else { audit.as_mut().poll(context).map(Some) }
+            if polls > wakes {
+                Poll::Ready(None)
+            } else {
+                audit.as_mut().poll(context).map(Some)
+            }
         });
         if let Some(depths) = attempt.await {
             assert_eq!(depths.unwrap().unwrap().len(), 1);
@@ -203,10 +295,33 @@ async fn an_audit_that_is_cut_short_leaves_no_queue_in_which_answers_pile_up() {
 
     let prefix = format!("{REGISTER_EXCHANGE}.");
     let has_one_reader = async || {
-        let url = format!("{}/api/exchanges/{vhost}/{REGISTERED_EXCHANGE}/bindings/source", broker.management(0));
-        let bindings: Vec<Value> = testkit::http().get(url).send().await.unwrap().json().await.unwrap();
-        let readers: Vec<_> = bindings.iter().filter_map(|binding| binding["destination"].as_str()).collect();
-        if matches!(readers[..], [only] if only.starts_with(&prefix)) { Ok(()) } else { Err(format!("{readers:?}")) }
+        let url = format!(
+            "{}/api/exchanges/{vhost}/{REGISTERED_EXCHANGE}/bindings/source",
+            broker.management(0)
+        );
+        let bindings: Vec<Value> = testkit::http()
+            .get(url)
+            .send()
+            .await
+            .unwrap()
+            .json()
+            .await
+            .unwrap();
+        let readers: Vec<_> = bindings
+            .iter()
+            .filter_map(|binding| binding["destination"].as_str())
+            .collect();
+        if matches!(readers[..], [only] if only.starts_with(&prefix)) {
+            Ok(())
+        } else {
+            Err(format!("{readers:?}"))
+        }
     };
-    testkit::until("only the last reader gets answers", Duration::from_secs(60), has_one_reader).await.unwrap();
+    testkit::until(
+        "only the last reader gets answers",
+        Duration::from_secs(60),
+        has_one_reader,
+    )
+    .await
+    .unwrap();
 }

@@ -3,7 +3,9 @@
 use std::sync::Arc;
 
 use embedded::Database;
-use lapin::options::{BasicPublishOptions, ConfirmSelectOptions, QueueDeclareOptions, QueueDeleteOptions};
+use lapin::options::{
+    BasicPublishOptions, ConfirmSelectOptions, QueueDeclareOptions, QueueDeleteOptions,
+};
 use lapin::types::{AMQPValue, FieldTable};
 use lapin::{BasicProperties, Channel, Connection, ConnectionProperties};
 use messaging::embedded::{EmbeddedBus, move_messages};
@@ -12,11 +14,18 @@ use messaging::topology::{CLUSTER_APPLIER, DEAD_LETTER_QUEUE, Delay, VOTES, YAML
 use messaging::{Bus, Route};
 
 use crate::ballots::{ballot_route, batch};
-use crate::support::{Consumer, ScriptedHandler, connect_bus, expect_confirms, message, wait_until, wait_until_empty};
+use crate::support::{
+    Consumer, ScriptedHandler, connect_bus, expect_confirms, message, wait_until, wait_until_empty,
+};
 
 /// Returns a new virtual host. The next run of the same test deletes it.
 async fn vhost(test: &str) -> Option<String> {
-    Some(testkit::RabbitMq::shared().await?.create_vhost(&format!("messaging-{test}")).await)
+    Some(
+        testkit::RabbitMq::shared()
+            .await?
+            .create_vhost(&format!("messaging-{test}"))
+            .await,
+    )
 }
 
 async fn open(test: &str) -> Option<(Arc<dyn Bus>, ())> {
@@ -26,7 +35,9 @@ async fn open(test: &str) -> Option<(Arc<dyn Bus>, ())> {
 crate::whole_contract!(open, has_server: true);
 
 async fn channel(url: &str) -> (Connection, Channel) {
-    let connection = Connection::connect(url, ConnectionProperties::default()).await.unwrap();
+    let connection = Connection::connect(url, ConnectionProperties::default())
+        .await
+        .unwrap();
     let channel = connection.create_channel().await.unwrap();
     (connection, channel)
 }
@@ -34,48 +45,85 @@ async fn channel(url: &str) -> (Connection, Channel) {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 #[ignore = "servers"]
 async fn a_queue_with_other_properties_is_reported_at_start() {
-    let Some(url) = vhost("differs").await else { return };
+    let Some(url) = vhost("differs").await else {
+        return;
+    };
     let (_connection, channel) = channel(&url).await;
     let classic = QueueDeclareOptions::durable();
-    channel.queue_declare(YAML_MANAGER.name.into(), classic, FieldTable::default()).await.unwrap();
+    channel
+        .queue_declare(YAML_MANAGER.name.into(), classic, FieldTable::default())
+        .await
+        .unwrap();
     let error = RabbitMqBus::connect(Config::new(url)).await.err().unwrap();
-    assert!(matches!(&error, ConnectError::Mismatch(why) if why.contains(YAML_MANAGER.name)), "{error}");
+    assert!(
+        matches!(&error, ConnectError::Mismatch(why) if why.contains(YAML_MANAGER.name)),
+        "{error}"
+    );
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 #[ignore = "servers"]
 async fn a_ballot_queue_with_other_properties_is_reported_until_it_is_deleted() {
-    let Some(url) = vhost("ballots-differ").await else { return };
+    let Some(url) = vhost("ballots-differ").await else {
+        return;
+    };
     let (_connection, channel) = channel(&url).await;
     let (name, classic) = (VOTES.member_name(0), QueueDeclareOptions::durable());
-    channel.queue_declare(name.as_str().into(), classic, FieldTable::default()).await.unwrap();
+    channel
+        .queue_declare(name.as_str().into(), classic, FieldTable::default())
+        .await
+        .unwrap();
     let bus = connect_bus(Config::new(url)).await;
     let error = bus.declare_queues(&VOTES, 1).await.unwrap_err().to_string();
-    assert!(error.contains("differs from this version's topology") && error.contains(&name), "{error}");
-    channel.queue_delete(name.into(), QueueDeleteOptions::default()).await.unwrap();
+    assert!(
+        error.contains("differs from this version's topology") && error.contains(&name),
+        "{error}"
+    );
+    channel
+        .queue_delete(name.into(), QueueDeleteOptions::default())
+        .await
+        .unwrap();
     bus.declare_queues(&VOTES, 1).await.unwrap();
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 #[ignore = "servers"]
 async fn a_wrong_password_or_url_is_reported_at_start() {
-    let Some(url) = vhost("password").await else { return };
-    let wrong = Config::new(url.replacen("://", "://nobody:wrong@", 1).replacen("guest:guest@", "", 1));
+    let Some(url) = vhost("password").await else {
+        return;
+    };
+    let wrong = Config::new(url.replacen("://", "://nobody:wrong@", 1).replacen(
+        "guest:guest@",
+        "",
+        1,
+    ));
     let error = RabbitMqBus::connect(wrong).await.err().unwrap();
     assert!(matches!(error, ConnectError::Access(_)), "{error}");
-    let error = RabbitMqBus::connect(Config::new("http://nowhere")).await.err().unwrap();
+    let error = RabbitMqBus::connect(Config::new("http://nowhere"))
+        .await
+        .err()
+        .unwrap();
     assert!(matches!(error, ConnectError::Url(_)), "{error}");
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 #[ignore = "servers"]
 async fn a_full_queue_refuses_ballots_and_tasks_and_keeps_those_that_it_confirmed() {
-    let Some(broker) = testkit::RabbitMq::shared().await else { return };
+    let Some(broker) = testkit::RabbitMq::shared().await else {
+        return;
+    };
     let url = broker.create_vhost("messaging-full").await;
-    broker.operate("messaging-full").set_limit("max-length", 3).await.unwrap();
+    broker
+        .operate("messaging-full")
+        .set_limit("max-length", 3)
+        .await
+        .unwrap();
     let bus = connect_bus(Config::new(url)).await;
     assert!(!bus.may_drop_when_full());
-    for (route, queue) in [(ballot_route(&VOTES, 0), &VOTES), (Route::Queue(&YAML_MANAGER), &YAML_MANAGER)] {
+    for (route, queue) in [
+        (ballot_route(&VOTES, 0), &VOTES),
+        (Route::Queue(&YAML_MANAGER), &YAML_MANAGER),
+    ] {
         let mut confirmed = 0;
         loop {
             match bus.publish(&route, batch(confirmed.to_string())).await {
@@ -97,32 +145,52 @@ async fn a_full_queue_refuses_ballots_and_tasks_and_keeps_those_that_it_confirme
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 #[ignore = "servers"]
 async fn stored_queues_without_an_overflow_argument_are_used() {
-    let Some(url) = vhost("older").await else { return };
+    let Some(url) = vhost("older").await else {
+        return;
+    };
     let (_connection, channel) = channel(&url).await;
     let declare_as_before = async |queue: &str| {
         let mut arguments = FieldTable::default();
-        arguments.insert("x-queue-type".into(), AMQPValue::LongString("quorum".into()));
-        channel.queue_declare(queue.into(), QueueDeclareOptions::durable(), arguments).await.unwrap()
+        arguments.insert(
+            "x-queue-type".into(),
+            AMQPValue::LongString("quorum".into()),
+        );
+        channel
+            .queue_declare(queue.into(), QueueDeclareOptions::durable(), arguments)
+            .await
+            .unwrap()
     };
     declare_as_before(DEAD_LETTER_QUEUE).await;
     declare_as_before(&VOTES.member_name(0)).await;
     let bus = connect_bus(Config::new(url)).await;
     assert!(bus.may_drop_when_full());
     expect_confirms([bus.publish(&ballot_route(&VOTES, 0), batch("one")).await]);
-    assert_eq!(declare_as_before(&VOTES.member_name(0)).await.message_count(), 1);
+    assert_eq!(
+        declare_as_before(&VOTES.member_name(0))
+            .await
+            .message_count(),
+        1
+    );
 }
 
 async fn prefixed(url: &str, prefix: &str) -> Arc<dyn Bus> {
-    let config = Config { prefix: prefix.to_owned(), ..Config::new(url) };
+    let config = Config {
+        prefix: prefix.to_owned(),
+        ..Config::new(url)
+    };
     connect_bus(config).await
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 #[ignore = "servers"]
 async fn prefixes_separate_installations_on_one_virtual_host() {
-    let Some(url) = vhost("prefixes").await else { return };
+    let Some(url) = vhost("prefixes").await else {
+        return;
+    };
     let (one, two) = (prefixed(&url, "one.").await, prefixed(&url, "two.").await);
-    expect_confirms([one.publish(&Route::Fact("task.submitted"), message("of one")).await]);
+    expect_confirms([one
+        .publish(&Route::Fact("task.submitted"), message("of one"))
+        .await]);
     assert_eq!(one.queue_depth(YAML_MANAGER.name).await.unwrap().ready, 1);
     wait_until_empty(&two).await;
 }
@@ -130,16 +198,32 @@ async fn prefixes_separate_installations_on_one_virtual_host() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 #[ignore = "servers"]
 async fn a_foreign_message_becomes_a_dead_letter() {
-    let Some(url) = vhost("foreign").await else { return };
+    let Some(url) = vhost("foreign").await else {
+        return;
+    };
     let bus = connect_bus(Config::new(url.clone())).await;
     let handler = ScriptedHandler::accepting();
     let consumer = Consumer::start(&bus, &YAML_MANAGER, handler.clone());
     let (_connection, channel) = channel(&url).await;
-    channel.confirm_select(ConfirmSelectOptions::default()).await.unwrap();
+    channel
+        .confirm_select(ConfirmSelectOptions::default())
+        .await
+        .unwrap();
     let (options, properties) = (BasicPublishOptions::default(), BasicProperties::default());
-    let publish = channel.basic_publish("".into(), YAML_MANAGER.name.into(), options, b"?", properties).await;
+    let publish = channel
+        .basic_publish(
+            "".into(),
+            YAML_MANAGER.name.into(),
+            options,
+            b"?",
+            properties,
+        )
+        .await;
     publish.unwrap().await.unwrap();
-    wait_until("a dead letter", async || bus.list_dead_letters(2).await.unwrap().len() == 1).await;
+    wait_until("a dead letter", async || {
+        bus.list_dead_letters(2).await.unwrap().len() == 1
+    })
+    .await;
     let letter = bus.list_dead_letters(2).await.unwrap().remove(0);
     assert!(letter.reason.contains("no message id"), "{}", letter.reason);
     assert!(bus.delete_dead_letter(&letter.id).await.unwrap());
@@ -151,24 +235,44 @@ async fn a_foreign_message_becomes_a_dead_letter() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 #[ignore = "servers"]
 async fn messages_of_the_embedded_database_can_be_moved_to_a_broker() {
-    let Some(url) = vhost("moved").await else { return };
+    let Some(url) = vhost("moved").await else {
+        return;
+    };
     let database = Database::open_temporary().unwrap();
     let old = EmbeddedBus::open(database.clone()).await.unwrap();
-    old.publish(&Route::Delayed(Delay::S15, &CLUSTER_APPLIER), message("step")).await.unwrap();
-    old.publish(&ballot_route(&VOTES, 0), batch("votes")).await.unwrap();
-    old.publish(&Route::Dead(&VOTES, "rank is 9".to_owned()), batch("dead")).await.unwrap();
+    old.publish(
+        &Route::Delayed(Delay::S15, &CLUSTER_APPLIER),
+        message("step"),
+    )
+    .await
+    .unwrap();
+    old.publish(&ballot_route(&VOTES, 0), batch("votes"))
+        .await
+        .unwrap();
+    old.publish(&Route::Dead(&VOTES, "rank is 9".to_owned()), batch("dead"))
+        .await
+        .unwrap();
     old.close().await;
     let bus = connect_bus(Config::new(url)).await;
     assert_eq!(move_messages(&database, &*bus).await.unwrap(), 3);
-    assert_eq!(move_messages(&database, &*bus).await.unwrap(), 0, "each message moves once");
+    assert_eq!(
+        move_messages(&database, &*bus).await.unwrap(),
+        0,
+        "each message moves once"
+    );
     let (steps, votes) = (ScriptedHandler::accepting(), ScriptedHandler::accepting());
-    let consumers =
-        [Consumer::start(&bus, &CLUSTER_APPLIER, steps.clone()), Consumer::start(&bus, &VOTES, votes.clone())];
+    let consumers = [
+        Consumer::start(&bus, &CLUSTER_APPLIER, steps.clone()),
+        Consumer::start(&bus, &VOTES, votes.clone()),
+    ];
     steps.wait_for_deliveries("step", 1).await;
     votes.wait_for_deliveries("votes", 1).await;
     assert_eq!(votes.last_delivery().unwrap().message, batch("votes"));
     let letters = bus.list_dead_letters(9).await.unwrap();
-    let shown: Vec<_> = letters.iter().map(|l| (l.id.as_str(), l.reason.as_str(), l.queue.as_str())).collect();
+    let shown: Vec<_> = letters
+        .iter()
+        .map(|l| (l.id.as_str(), l.reason.as_str(), l.queue.as_str()))
+        .collect();
     assert_eq!(shown, [("dead", "rank is 9", VOTES.name)]);
     assert!(bus.delete_dead_letter("dead").await.unwrap());
     for consumer in consumers {

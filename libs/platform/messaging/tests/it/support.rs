@@ -7,7 +7,8 @@ use std::time::{Duration, Instant};
 use async_trait::async_trait;
 use messaging::rabbitmq::{Config, RabbitMqBus};
 use messaging::topology::{
-    DEAD_LETTER_QUEUE, Delay, QueueSet, TASK_QUEUES, ballot_groups, delay_queue_name, suspects_queue_name,
+    DEAD_LETTER_QUEUE, Delay, QueueSet, TASK_QUEUES, ballot_groups, delay_queue_name,
+    suspects_queue_name,
 };
 use messaging::{Bus, Delivery, Handler, HandlerError, Message, PublishError};
 use parking_lot::Mutex;
@@ -49,7 +50,9 @@ impl Handler for ScriptedHandler {
 }
 
 impl ScriptedHandler {
-    pub(crate) fn new(answer: impl Fn(&str, usize) -> Result<(), HandlerError> + Send + Sync + 'static) -> Arc<Self> {
+    pub(crate) fn new(
+        answer: impl Fn(&str, usize) -> Result<(), HandlerError> + Send + Sync + 'static,
+    ) -> Arc<Self> {
         Self::slow(Duration::ZERO, answer)
     }
 
@@ -58,7 +61,13 @@ impl ScriptedHandler {
         answer: impl Fn(&str, usize) -> Result<(), HandlerError> + Send + Sync + 'static,
     ) -> Arc<Self> {
         let (seen, last) = (Mutex::default(), Mutex::default());
-        Arc::new(Self { seen, last, answer: Box::new(answer), takes, never: None })
+        Arc::new(Self {
+            seen,
+            last,
+            answer: Box::new(answer),
+            takes,
+            never: None,
+        })
     }
 
     /// Never finishes this message, and handles all others.
@@ -86,7 +95,10 @@ impl ScriptedHandler {
     }
 
     pub(crate) async fn wait_for_deliveries(&self, id: &str, times: usize) {
-        wait_until(&format!("{times} deliveries of {id}"), async || self.count_deliveries(id) >= times).await;
+        wait_until(&format!("{times} deliveries of {id}"), async || {
+            self.count_deliveries(id) >= times
+        })
+        .await;
     }
 
     /// Waits for `count` distinct messages. Slow disks may take minutes for all, but each must come within
@@ -94,8 +106,11 @@ impl ScriptedHandler {
     pub(crate) async fn wait_for_messages(&self, count: usize) {
         let mut seen = self.count_messages();
         while seen < count {
-            wait_until(&format!("the next of {count} messages after {seen}"), async || self.count_messages() > seen)
-                .await;
+            wait_until(
+                &format!("the next of {count} messages after {seen}"),
+                async || self.count_messages() > seen,
+            )
+            .await;
             seen = self.count_messages();
         }
     }
@@ -107,7 +122,11 @@ pub(crate) struct Consumer {
 }
 
 impl Consumer {
-    pub(crate) fn start(bus: &Arc<dyn Bus>, queue: &'static QueueSet, handler: Arc<dyn Handler>) -> Self {
+    pub(crate) fn start(
+        bus: &Arc<dyn Bus>,
+        queue: &'static QueueSet,
+        handler: Arc<dyn Handler>,
+    ) -> Self {
         let (shutdown, bus) = (CancellationToken::new(), bus.clone());
         let token = shutdown.clone();
         let task = tokio::spawn(async move { bus.consume(queue, handler, token).await });
@@ -117,7 +136,9 @@ impl Consumer {
     /// Stops it and waits for its running handlers.
     pub(crate) async fn stop(self) {
         self.shutdown.cancel();
-        testkit::await_within("the drain", STEP_TIMEOUT, self.task).await.unwrap();
+        testkit::await_within("the drain", STEP_TIMEOUT, self.task)
+            .await
+            .unwrap();
     }
 
     /// Stops it and its handlers immediately, as SIGKILL would.
@@ -129,7 +150,12 @@ impl Consumer {
 
 pub(crate) fn message(id: impl Into<String>) -> Message {
     let headers = BTreeMap::from([("traceparent".to_owned(), "00-1-2-01".to_owned())]);
-    Message { id: id.into(), kind: "dev.marea.test.v1".to_owned(), body: "{\"a\":1}".into(), headers }
+    Message {
+        id: id.into(),
+        kind: "dev.marea.test.v1".to_owned(),
+        body: "{\"a\":1}".into(),
+        headers,
+    }
 }
 
 /// Returns a connected bus. On a busy machine, connecting may take longer than [`RabbitMqBus::connect`] waits.
@@ -145,41 +171,69 @@ pub(crate) async fn connect_without_tasks(config: Config) -> Arc<dyn Bus> {
 
 async fn wait_for_connection(bus: RabbitMqBus) -> Arc<dyn Bus> {
     let bus: Arc<dyn Bus> = Arc::new(bus);
-    wait_until("the first connection", async || bus.check_ready().await.is_ok()).await;
+    wait_until("the first connection", async || {
+        bus.check_ready().await.is_ok()
+    })
+    .await;
     bus
 }
 
 pub(crate) async fn wait_until(what: &str, holds: impl AsyncFn() -> bool) {
-    testkit::until(what, STEP_TIMEOUT, || async { holds().await.then_some(()).ok_or("not yet") }).await.unwrap();
+    testkit::until(what, STEP_TIMEOUT, || async {
+        holds().await.then_some(()).ok_or("not yet")
+    })
+    .await
+    .unwrap();
 }
 
 /// Fails unless all messages were confirmed. If confirms were only late, as on a busy machine, that is a time-out.
 #[track_caller]
 pub(crate) fn expect_confirms(published: impl IntoIterator<Item = Result<(), PublishError>>) {
     let errors: Vec<_> = published.into_iter().filter_map(Result::err).collect();
-    let failure = errors.iter().find(|error| !matches!(error, PublishError::Unknown));
+    let failure = errors
+        .iter()
+        .find(|error| !matches!(error, PublishError::Unknown));
     assert!(failure.is_none(), "{failure:?}");
-    assert!(errors.is_empty(), "{}{} confirms are late", testkit::TIMED_OUT, errors.len());
+    assert!(
+        errors.is_empty(),
+        "{}{} confirms are late",
+        testkit::TIMED_OUT,
+        errors.len()
+    );
 }
 
 /// Fails unless the bus is ready. If the check has used up its second, that is a time-out.
 pub(crate) async fn expect_ready(bus: &Arc<dyn Bus>) {
     let began = Instant::now();
     if let Err(error) = bus.check_ready().await {
-        testkit::assert_in_time("the readiness check", began.elapsed(), Duration::from_secs(1));
+        testkit::assert_in_time(
+            "the readiness check",
+            began.elapsed(),
+            Duration::from_secs(1),
+        );
         panic!("{error}");
     }
 }
 
 /// Waits until all queues are empty, including delays and dead letters.
 pub(crate) async fn wait_until_empty(bus: &Arc<dyn Bus>) {
-    let delays = TASK_QUEUES.into_iter().flat_map(|q| Delay::SHORT.map(|delay| delay_queue_name(delay, q.name)));
-    let queues = TASK_QUEUES.into_iter().flat_map(|q| [q.name.to_owned(), suspects_queue_name(q.name)]);
+    let delays = TASK_QUEUES
+        .into_iter()
+        .flat_map(|q| Delay::SHORT.map(|delay| delay_queue_name(delay, q.name)));
+    let queues = TASK_QUEUES
+        .into_iter()
+        .flat_map(|q| [q.name.to_owned(), suspects_queue_name(q.name)]);
     let names: Vec<String> = queues.chain(delays).collect();
     let groups = ballot_groups().map(|group| group.name.to_owned());
-    for name in names.into_iter().chain(groups).chain([DEAD_LETTER_QUEUE.to_owned()]) {
+    for name in names
+        .into_iter()
+        .chain(groups)
+        .chain([DEAD_LETTER_QUEUE.to_owned()])
+    {
         wait_until(&format!("{name} to be empty"), async || {
-            bus.queue_depth(&name).await.is_ok_and(|depth| depth.ready + depth.unacknowledged == 0)
+            bus.queue_depth(&name)
+                .await
+                .is_ok_and(|depth| depth.ready + depth.unacknowledged == 0)
         })
         .await;
     }

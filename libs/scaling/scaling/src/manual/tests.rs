@@ -11,7 +11,11 @@ fn zero_set_by_hand_stays_until_a_person_scales_up() {
         assert_eq!((decision.to, decision.reason.cause), (0, Cause::Manual));
     }
     scaled.set_replicas(1, ReplicasWriter::Person);
-    assert_eq!(scaled.step(&rule, 5_000.0, after(400_000)).to, 2, "the rule continues at once");
+    assert_eq!(
+        scaled.step(&rule, 5_000.0, after(400_000)).to,
+        2,
+        "the rule continues at once"
+    );
 }
 
 #[test]
@@ -25,13 +29,27 @@ fn zero_replicas_at_first_sight_are_left_alone_unless_the_rule_allows_them() {
 fn a_rule_that_changes_to_another_workload_follows_its_metrics_at_once() {
     let (rule, mut scaled) = (band_rule(""), ScaledWorkload::new(7));
     scaled.memory.follow_workload(&rule.workload);
-    scaled.memory.pause = Some(Pause { since: after(0), until: None, down_only: true });
+    scaled.memory.pause = Some(Pause {
+        since: after(0),
+        until: None,
+        down_only: true,
+    });
     scaled.step(&rule, 900.0, after(0));
-    let other = Rule { workload: WorkloadRef { name: "other".to_owned(), ..rule.workload.clone() }, ..rule.clone() };
+    let other = Rule {
+        workload: WorkloadRef {
+            name: "other".to_owned(),
+            ..rule.workload.clone()
+        },
+        ..rule.clone()
+    };
     scaled.set_replicas(3, ReplicasWriter::Person);
     scaled.memory.follow_workload(&other.workload);
     let decision = scaled.step(&other, 900.0, after(15));
-    assert_eq!((decision.to, decision.reason.cause), (5, Cause::Metric), "{decision}");
+    assert_eq!(
+        (decision.to, decision.reason.cause),
+        (5, Cause::Metric),
+        "{decision}"
+    );
     assert!(scaled.memory.pause.is_some(), "a pause belongs to the rule");
 }
 
@@ -46,7 +64,11 @@ fn another_number_set_by_hand_holds_for_a_time() {
         "30: set by hand and kept until 2026-07-01 10:30:15 UTC"
     );
     assert_eq!(scaled.step(&rule, 420.0, after(1_814)).to, 30);
-    assert_eq!(scaled.step(&rule, 420.0, after(1_815)).to, 20, "the maximum applies again");
+    assert_eq!(
+        scaled.step(&rule, 420.0, after(1_815)).to,
+        20,
+        "the maximum applies again"
+    );
 }
 
 #[test]
@@ -65,6 +87,10 @@ fn a_resumed_rule_changes_a_number_that_was_set_since_the_last_round() {
         scaled.set_replicas(by_hand, ReplicasWriter::Person);
         scaled.memory.resume(Some(by_hand));
         let decision = scaled.step(&rule, 420.0, after(15));
-        assert_eq!((decision.to, decision.reason.cause), (expected, Cause::Limits), "{decision}");
+        assert_eq!(
+            (decision.to, decision.reason.cause),
+            (expected, Cause::Limits),
+            "{decision}"
+        );
     }
 }

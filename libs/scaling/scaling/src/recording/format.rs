@@ -27,10 +27,15 @@ struct OwnedHeader {
 
 pub(super) fn encode(recording: &Recording) -> Vec<u8> {
     let queries = recording.series.keys().map(|query| &**query).collect();
-    let header = Header { queries, decisions: &recording.decisions };
+    let header = Header {
+        queries,
+        decisions: &recording.decisions,
+    };
     let header = serde_json::to_vec(&header).expect("a header has text keys only");
     let mut bytes = [&MARK[..], &[VERSION]].concat();
-    let parts = [&header[..]].into_iter().chain(recording.series.values().map(Series::as_bytes));
+    let parts = [&header[..]]
+        .into_iter()
+        .chain(recording.series.values().map(Series::as_bytes));
     for part in parts {
         encode_varint(part.len() as u64, &mut bytes);
         bytes.extend(part);
@@ -51,10 +56,19 @@ fn read_parts(mut bytes: &[u8]) -> Option<Recording> {
     let header: OwnedHeader = serde_json::from_slice(read_part(&mut bytes)?).ok()?;
     let mut series = BTreeMap::new();
     for query in header.queries {
-        series.insert(Arc::new(query), Series::from_bytes(read_part(&mut bytes)?.to_vec())?);
+        series.insert(
+            Arc::new(query),
+            Series::from_bytes(read_part(&mut bytes)?.to_vec())?,
+        );
     }
-    let mut recording = Recording { series, ..Recording::default() };
-    header.decisions.into_iter().for_each(|decision| recording.add_decision(decision));
+    let mut recording = Recording {
+        series,
+        ..Recording::default()
+    };
+    header
+        .decisions
+        .into_iter()
+        .for_each(|decision| recording.add_decision(decision));
     Some(recording)
 }
 

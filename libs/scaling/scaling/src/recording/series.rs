@@ -38,7 +38,10 @@ struct Position {
 impl Series {
     /// Reads a series from its bytes; `None` if they are damaged.
     pub(super) fn from_bytes(bytes: Vec<u8>) -> Option<Self> {
-        let mut series = Self { bytes, last: Position::default() };
+        let mut series = Self {
+            bytes,
+            last: Position::default(),
+        };
         let mut samples = series.iter();
         samples.by_ref().for_each(drop);
         let is_complete = samples.bytes.is_empty();
@@ -62,7 +65,10 @@ impl Series {
 
     /// Adds a sample unless it is older than the last one.
     pub(super) fn push(&mut self, seconds: i64, measurement: &Measurement) {
-        let Some(elapsed) = u64::try_from(seconds - self.last.seconds).ok().filter(|elapsed| *elapsed > 0) else {
+        let Some(elapsed) = u64::try_from(seconds - self.last.seconds)
+            .ok()
+            .filter(|elapsed| *elapsed > 0)
+        else {
             return;
         };
         let (kind, content) = match measurement {
@@ -76,16 +82,23 @@ impl Series {
             Measurement::Missing(MissingReason::Empty | MissingReason::Simulated) => (EMPTY, None),
             Measurement::Missing(MissingReason::NotANumber) => (NOT_A_NUMBER, None),
             Measurement::Missing(MissingReason::Stale { seconds }) => (STALE, Some(*seconds)),
-            Measurement::Missing(MissingReason::ManySeries { count }) => (MANY_SERIES, Some(*count as u64)),
+            Measurement::Missing(MissingReason::ManySeries { count }) => {
+                (MANY_SERIES, Some(*count as u64))
+            }
         };
         self.last.seconds = seconds;
         encode_varint(elapsed * KINDS + kind, &mut self.bytes);
-        content.into_iter().for_each(|content| encode_varint(content, &mut self.bytes));
+        content
+            .into_iter()
+            .for_each(|content| encode_varint(content, &mut self.bytes));
     }
 
     /// Iterates over the samples with their seconds since 1970.
     pub(super) fn iter(&self) -> Samples<'_> {
-        Samples { bytes: &self.bytes, last: Position::default() }
+        Samples {
+            bytes: &self.bytes,
+            last: Position::default(),
+        }
     }
 }
 
@@ -107,10 +120,14 @@ impl Iterator for Samples<'_> {
                 self.last.value ^= decode_varint(&mut rest).ok()?;
                 Measurement::of(f64::from_bits(self.last.value.checked_shl(DROPPED_BITS)?))
             }
-            ERROR => Measurement::Missing(MissingReason::Error("recorded without a message".to_owned())),
+            ERROR => Measurement::Missing(MissingReason::Error(
+                "recorded without a message".to_owned(),
+            )),
             EMPTY => Measurement::Missing(MissingReason::Empty),
             NOT_A_NUMBER => Measurement::Missing(MissingReason::NotANumber),
-            STALE => Measurement::Missing(MissingReason::Stale { seconds: decode_varint(&mut rest).ok()? }),
+            STALE => Measurement::Missing(MissingReason::Stale {
+                seconds: decode_varint(&mut rest).ok()?,
+            }),
             MANY_SERIES => {
                 let count = usize::try_from(decode_varint(&mut rest).ok()?).ok()?;
                 Measurement::Missing(MissingReason::ManySeries { count })
@@ -129,5 +146,9 @@ fn round_value(value: f64) -> u64 {
     let rounded = value.to_bits().saturating_add(half) >> DROPPED_BITS;
     // Rounding up the greatest numbers would make them infinite.
     let is_finite = f64::from_bits(rounded << DROPPED_BITS).is_finite();
-    if is_finite { rounded } else { value.to_bits() >> DROPPED_BITS }
+    if is_finite {
+        rounded
+    } else {
+        value.to_bits() >> DROPPED_BITS
+    }
 }

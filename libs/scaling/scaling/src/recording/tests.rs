@@ -5,14 +5,34 @@ use crate::{Cause, MissingReason, Reason, ReplicaLimits, WorkloadKind, tests::su
 
 fn query(text: &str) -> Arc<Query> {
     let settings = BTreeMap::from([("query".to_owned(), text.to_owned())]);
-    Arc::new(Query { source: "metrics".into(), settings, workload: None })
+    Arc::new(Query {
+        source: "metrics".into(),
+        settings,
+        workload: None,
+    })
 }
 
 fn decision(seconds: u64, from: u32, to: u32, cause: Cause) -> RecordedDecision {
-    let workload = WorkloadRef { kind: WorkloadKind::Deployment, namespace: "shop".into(), name: "gateway".into() };
+    let workload = WorkloadRef {
+        kind: WorkloadKind::Deployment,
+        namespace: "shop".into(),
+        name: "gateway".into(),
+    };
     let reason = Reason::new(cause, format!("measured after {seconds} s"));
-    let decision = Decision { from, to, reason, limits: ReplicaLimits { min: 2, max: 20 }, metrics: vec![] };
-    RecordedDecision { at: after(seconds), rule: "gateway".into(), workload, applied: true, decision }
+    let decision = Decision {
+        from,
+        to,
+        reason,
+        limits: ReplicaLimits { min: 2, max: 20 },
+        metrics: vec![],
+    };
+    RecordedDecision {
+        at: after(seconds),
+        rule: "gateway".into(),
+        workload,
+        applied: true,
+        decision,
+    }
 }
 
 #[test]
@@ -34,7 +54,13 @@ fn a_block_survives_encoding() {
     let read = Recording::decode(&block.encode()).expect("a block");
     assert_eq!(read, block);
     let samples: Vec<_> = read.measurements(&query("a")).collect();
-    assert_eq!(samples.iter().map(|(_, measurement)| measurement.clone()).collect::<Vec<_>>(), kinds);
+    assert_eq!(
+        samples
+            .iter()
+            .map(|(_, measurement)| measurement.clone())
+            .collect::<Vec<_>>(),
+        kinds
+    );
     assert_eq!(samples[1].0, after(15));
 }
 
@@ -53,7 +79,10 @@ fn a_decision_that_repeats_the_previous_one_is_left_out() {
     let mut later = Recording::default();
     later.add_decision(decision(75, 9, 9, Cause::Waiting));
     block.append(later);
-    assert_eq!(block.decisions().map(|one| one.at).collect::<Vec<_>>(), [after(0), after(30), after(45)]);
+    assert_eq!(
+        block.decisions().map(|one| one.at).collect::<Vec<_>>(),
+        [after(0), after(30), after(45)]
+    );
 }
 
 #[test]
@@ -61,7 +90,11 @@ fn a_day_of_a_noisy_metric_takes_less_than_five_bytes_per_value() {
     let mut block = Recording::default();
     for round in 0..5_760_u32 {
         let value = 420.0 + f64::from(round.wrapping_mul(2_654_435_761) >> 8) / 1e5;
-        block.add_measurement(&query("a"), after(u64::from(round) * 15), &Measurement::of(value));
+        block.add_measurement(
+            &query("a"),
+            after(u64::from(round) * 15),
+            &Measurement::of(value),
+        );
     }
     let bytes = block.encode().len();
     assert!(bytes < 5_760 * 5, "{bytes} bytes");
@@ -73,10 +106,17 @@ fn damaged_and_newer_blocks_are_refused() {
     block.add_measurement(&query("a"), after(0), &Measurement::of(1.5));
     let mut bytes = block.encode();
     for length in 0..bytes.len() {
-        assert_eq!(Recording::decode(&bytes[..length]), Err(InvalidRecording::Damaged), "{length}");
+        assert_eq!(
+            Recording::decode(&bytes[..length]),
+            Err(InvalidRecording::Damaged),
+            "{length}"
+        );
     }
     bytes[3] = 9;
-    assert_eq!(Recording::decode(&bytes), Err(InvalidRecording::UnknownFormat(9)));
+    assert_eq!(
+        Recording::decode(&bytes),
+        Err(InvalidRecording::UnknownFormat(9))
+    );
 }
 
 proptest! {

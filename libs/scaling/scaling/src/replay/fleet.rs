@@ -17,7 +17,12 @@ pub(super) struct Fleet {
 
 impl Fleet {
     pub(super) fn new(replicas: u32, start_up: Duration) -> Self {
-        Self { replicas, starting: vec![], start_up, usage: Usage::default() }
+        Self {
+            replicas,
+            starting: vec![],
+            start_up,
+            usage: Usage::default(),
+        }
     }
 
     pub(super) fn scale_to(&mut self, replicas: u32, now: Timestamp) {
@@ -31,17 +36,23 @@ impl Fleet {
         }
         // Kubernetes removes replicas that are not ready first.
         let removed = usize::try_from(self.replicas.saturating_sub(replicas)).unwrap_or(usize::MAX);
-        self.starting.truncate(self.starting.len().saturating_sub(removed));
+        self.starting
+            .truncate(self.starting.len().saturating_sub(removed));
         self.replicas = replicas;
     }
 
     pub(super) fn count_ready(&self, now: Timestamp) -> u32 {
         let starting = self.starting.iter().filter(|ready| **ready > now).count();
-        self.replicas.saturating_sub(u32::try_from(starting).unwrap_or(u32::MAX))
+        self.replicas
+            .saturating_sub(u32::try_from(starting).unwrap_or(u32::MAX))
     }
 
     pub(super) fn state(&self, now: Timestamp) -> WorkloadState {
-        WorkloadState { replicas: self.replicas, ready: self.count_ready(now), writer: ReplicasWriter::Autoscaler }
+        WorkloadState {
+            replicas: self.replicas,
+            ready: self.count_ready(now),
+            writer: ReplicasWriter::Autoscaler,
+        }
     }
 
     pub(super) fn add_usage(&mut self, elapsed: Duration, is_above_limit: bool) {

@@ -53,9 +53,18 @@ impl LoadEstimates {
     }
 }
 
-fn share_load(metric: &MetricRule, measured: &Measurements, estimated: &mut Measurements, ready: ReadyReplicas) {
-    let Some(input) = metric.inputs.first() else { return };
-    let Some(Measurement::Value(average)) = measured.get(&input.query) else { return };
+fn share_load(
+    metric: &MetricRule,
+    measured: &Measurements,
+    estimated: &mut Measurements,
+    ready: ReadyReplicas,
+) {
+    let Some(input) = metric.inputs.first() else {
+        return;
+    };
+    let Some(Measurement::Value(average)) = measured.get(&input.query) else {
+        return;
+    };
     let share = match ready.simulated {
         0 => Measurement::Missing(MissingReason::Empty),
         simulated => Measurement::of(average * f64::from(ready.recorded) / f64::from(simulated)),
@@ -79,7 +88,9 @@ impl Queue {
             Some(Measurement::Value(value)) => Some(*value),
             _ => None,
         };
-        let (Some(length), Some(processed)) = (value_of(""), value_of(PROCESSED)) else { return };
+        let (Some(length), Some(processed)) = (value_of(""), value_of(PROCESSED)) else {
+            return;
+        };
         let seconds = elapsed.as_secs_f64().max(1.0);
         let before = self.recorded.replace(length);
         if before.is_none() {
@@ -90,7 +101,11 @@ impl Queue {
         if ready.recorded > 0 && processed > 0.0 {
             let rate = processed / f64::from(ready.recorded);
             // Replicas that wait for work process less than they could.
-            self.throughput = if length >= f64::from(ready.recorded) { rate } else { self.throughput.max(rate) };
+            self.throughput = if length >= f64::from(ready.recorded) {
+                rate
+            } else {
+                self.throughput.max(rate)
+            };
         }
         let possible = self.throughput * f64::from(ready.simulated);
         let done = possible.min(arrivals + self.simulated / seconds);

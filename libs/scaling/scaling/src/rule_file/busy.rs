@@ -7,7 +7,13 @@ use document::{Node, YamlMap, YamlValue};
 use super::{FileReader, sources::NamedSource};
 use crate::{BusyPodsRule, BusyPolicy, WorkloadRef, read_duration};
 
-const KEYS: [&str; 5] = ["source", "pod_label", "policy", "wait_at_most", "when_empty"];
+const KEYS: [&str; 5] = [
+    "source",
+    "pod_label",
+    "policy",
+    "wait_at_most",
+    "when_empty",
+];
 const DEFAULT_WAIT_AT_MOST: Duration = Duration::from_secs(3_600);
 
 impl FileReader<'_> {
@@ -19,26 +25,47 @@ impl FileReader<'_> {
         let map = self.reader.open_map(value)?;
         let source = match map.get("source") {
             Some(value) => self.find_source(value)?,
-            None => return self.reader.report_missing(&map, "source", "the name of a source"),
+            None => {
+                return self
+                    .reader
+                    .report_missing(&map, "source", "the name of a source");
+            }
         };
         let known: Vec<_> = KEYS.into_iter().chain(source.query_keys()).collect();
         self.reader.check_keys(&map, &known);
-        if let Some(value) = map.get("source").filter(|_| !source.source_type.has_pod_values) {
+        if let Some(value) = map
+            .get("source")
+            .filter(|_| !source.source_type.has_pod_values)
+        {
             let name = source.source_type.name;
             let message = format!("a source of type {name} has no value per pod; use another one");
             self.reader.report_problem(value, "contradiction", message);
         }
         self.warn_about_missing_pod_values(&map, &source);
         let query = self.read_query(&map, &source, workload);
-        let pod_label = map.get("pod_label").and_then(|value| self.reader.text(value)).unwrap_or("pod").to_owned();
-        let policy = map.get("policy").and_then(|value| self.reader.word(value, &["wait", "idle_first"]));
-        let wait_at_most = map.get("wait_at_most").and_then(|value| read_duration(&mut self.reader, value));
-        let when_empty = map.get("when_empty").and_then(|value| self.reader.integer(value, 0, 0));
+        let pod_label = map
+            .get("pod_label")
+            .and_then(|value| self.reader.text(value))
+            .unwrap_or("pod")
+            .to_owned();
+        let policy = map
+            .get("policy")
+            .and_then(|value| self.reader.word(value, &["wait", "idle_first"]));
+        let wait_at_most = map
+            .get("wait_at_most")
+            .and_then(|value| read_duration(&mut self.reader, value));
+        let when_empty = map
+            .get("when_empty")
+            .and_then(|value| self.reader.integer(value, 0, 0));
         Some(BusyPodsRule {
             query: Arc::new(query?),
             place: map.value.describe_place(),
             pod_label,
-            policy: if policy == Some(1) { BusyPolicy::IdleFirst } else { BusyPolicy::Wait },
+            policy: if policy == Some(1) {
+                BusyPolicy::IdleFirst
+            } else {
+                BusyPolicy::Wait
+            },
             wait_at_most: wait_at_most.unwrap_or(DEFAULT_WAIT_AT_MOST),
             idle_when_empty: when_empty.is_some(),
         })
@@ -48,7 +75,9 @@ impl FileReader<'_> {
     /// need such values.
     fn warn_about_missing_pod_values(&mut self, map: &YamlMap<'_>, source: &NamedSource) {
         for key in source.source_type.query_keys {
-            let Some(value) = map.get(key.name) else { continue };
+            let Some(value) = map.get(key.name) else {
+                continue;
+            };
             if let Node::Text(chosen) = value.node
                 && key.without_pod_values.contains(&chosen.as_str())
             {

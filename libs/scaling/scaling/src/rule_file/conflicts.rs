@@ -15,14 +15,17 @@ impl FileReader<'_> {
         for (rule, value) in rules.iter().zip(values) {
             self.reader.object = format!("rule/{}", rule.name);
             if !names.insert(&rule.name) {
-                self.reader.report_problem(value, "duplicate", "another rule has the same name");
+                self.reader
+                    .report_problem(value, "duplicate", "another rule has the same name");
             }
             if rule.mode != Mode::Active {
                 continue;
             }
             if let Some(other) = workloads.insert(&rule.workload, &rule.name) {
-                let message =
-                    format!("the rule `{other}` already scales {}; set `mode: observe` in one of them", rule.workload);
+                let message = format!(
+                    "the rule `{other}` already scales {}; set `mode: observe` in one of them",
+                    rule.workload
+                );
                 self.reader.report_problem(value, "conflict", message);
             }
         }

@@ -6,29 +6,56 @@ use document::{Node, YamlMap, YamlValue};
 
 use super::{FileReader, settings::report_at, sources::NamedSource};
 use crate::{
-    MetricInput, MetricRule, Query, WorkloadRef, parse_quantity, quantity::read_quantity, strategy::StrategyType,
+    MetricInput, MetricRule, Query, WorkloadRef, parse_quantity, quantity::read_quantity,
+    strategy::StrategyType,
 };
 
 /// Keys that every metric may have.
-const COMMON_KEYS: [&str; 6] = ["strategy", "source", "name", "unit", "when_empty", "active_above"];
+const COMMON_KEYS: [&str; 6] = [
+    "strategy",
+    "source",
+    "name",
+    "unit",
+    "when_empty",
+    "active_above",
+];
 /// Keys whose numbers have the unit of the metric.
-const VALUE_KEYS: [&str; 5] = ["target", "scale_up_above", "scale_down_below", "active_above", "when_empty"];
+const VALUE_KEYS: [&str; 5] = [
+    "target",
+    "scale_up_above",
+    "scale_down_below",
+    "active_above",
+    "when_empty",
+];
 /// Maximum number of metrics of a rule, because each is asked in every round.
 const MAX_METRICS: usize = 16;
 
 impl FileReader<'_> {
-    pub(super) fn read_metrics(&mut self, map: &YamlMap<'_>, workload: Option<&WorkloadRef>) -> Vec<MetricRule> {
-        let has_windows =
-            map.get("schedule").is_some_and(|value| !matches!(value.node, Node::List(items) if items.is_empty()));
+    pub(super) fn read_metrics(
+        &mut self,
+        map: &YamlMap<'_>,
+        workload: Option<&WorkloadRef>,
+    ) -> Vec<MetricRule> {
+        let has_windows = map
+            .get("schedule")
+            .is_some_and(|value| !matches!(value.node, Node::List(items) if items.is_empty()));
         let Some(value) = map.get("metrics") else {
             if !has_windows {
-                self.reader.report_missing::<()>(map, "metrics", "a list of metrics, or a `schedule`");
+                self.reader.report_missing::<()>(
+                    map,
+                    "metrics",
+                    "a list of metrics, or a `schedule`",
+                );
             }
             return vec![];
         };
         let items = self.reader.list(value).unwrap_or_default();
         if (items.is_empty() && !has_windows) || items.len() > MAX_METRICS {
-            self.reader.report_problem(value, "out_of_range", format!("expected 1 to {MAX_METRICS} metrics"));
+            self.reader.report_problem(
+                value,
+                "out_of_range",
+                format!("expected 1 to {MAX_METRICS} metrics"),
+            );
         }
         let mut metrics: Vec<MetricRule> = Vec::new();
         for item in &items {
@@ -48,13 +75,23 @@ impl FileReader<'_> {
         let strategy_type = self.read_strategy_type(&map);
         let source = match map.get("source") {
             Some(value) => self.find_source(value),
-            None => self.reader.report_missing(&map, "source", "the name of a source"),
+            None => self
+                .reader
+                .report_missing(&map, "source", "the name of a source"),
         };
         // Without both, the allowed keys are unknown.
         let strategy_type = strategy_type?;
         let source = source?;
-        let strategy_keys = strategy_type.keys.iter().chain(strategy_type.queries).copied();
-        let known: Vec<_> = COMMON_KEYS.into_iter().chain(strategy_keys).chain(source.query_keys()).collect();
+        let strategy_keys = strategy_type
+            .keys
+            .iter()
+            .chain(strategy_type.queries)
+            .copied();
+        let known: Vec<_> = COMMON_KEYS
+            .into_iter()
+            .chain(strategy_keys)
+            .chain(source.query_keys())
+            .collect();
         self.reader.check_keys(&map, &known);
         let mut inputs = vec![self.read_input(&map, "", &source, workload)];
         for key in strategy_type.queries.iter().copied() {
@@ -64,17 +101,30 @@ impl FileReader<'_> {
         }
         let strategy = (strategy_type.parse)(&mut self.reader, &map);
         let name = self.read_metric_name(&map, strategy_type.name, taken);
-        let unit = map.get("unit").and_then(|value| self.reader.text(value)).unwrap_or_default().to_owned();
-        let active_above = map.get("active_above").and_then(|value| self.read_active_above(value));
+        let unit = map
+            .get("unit")
+            .and_then(|value| self.reader.text(value))
+            .unwrap_or_default()
+            .to_owned();
+        let active_above = map
+            .get("active_above")
+            .and_then(|value| self.read_active_above(value));
         let inputs: Vec<MetricInput> = inputs.into_iter().collect::<Option<_>>()?;
         self.check_quantities(&map, &source, &inputs.first()?.query);
-        Some(MetricRule { name, unit, inputs, strategy: strategy?, active_above })
+        Some(MetricRule {
+            name,
+            unit,
+            inputs,
+            strategy: strategy?,
+            active_above,
+        })
     }
 
     fn read_active_above(&mut self, value: &YamlValue<'_>) -> Option<f64> {
         let number = read_quantity(&mut self.reader, value)?;
         if number < 0.0 {
-            self.reader.report_problem(value, "out_of_range", "expected 0 or a greater number");
+            self.reader
+                .report_problem(value, "out_of_range", "expected 0 or a greater number");
         }
         Some(number)
     }
@@ -85,7 +135,8 @@ impl FileReader<'_> {
             if let Node::Text(text) = value.node
                 && text.trim().parse::<f64>().is_err()
                 && parse_quantity(text).is_some()
-                && let Some(problem) = (self.catalog.check_quantity)(source.source_type.name, query, text.trim())
+                && let Some(problem) =
+                    (self.catalog.check_quantity)(source.source_type.name, query, text.trim())
             {
                 report_at(&mut self.reader, value, &problem);
             }
@@ -93,9 +144,18 @@ impl FileReader<'_> {
     }
 
     fn read_strategy_type(&mut self, map: &YamlMap<'_>) -> Option<StrategyType> {
-        let names: Vec<_> = self.catalog.strategies.iter().map(|known| known.name).collect();
+        let names: Vec<_> = self
+            .catalog
+            .strategies
+            .iter()
+            .map(|known| known.name)
+            .collect();
         let Some(value) = map.get("strategy") else {
-            return self.reader.report_missing(map, "strategy", &format!("one of {}", names.join(", ")));
+            return self.reader.report_missing(
+                map,
+                "strategy",
+                &format!("one of {}", names.join(", ")),
+            );
         };
         let position = self.reader.word(value, &names)?;
         self.catalog.strategies.get(position).copied()
@@ -116,7 +176,11 @@ impl FileReader<'_> {
             return name;
         }
         let numbered = (2..).map(|number| format!("{strategy}-{number}"));
-        [strategy.to_owned()].into_iter().chain(numbered).find(is_free).unwrap_or_default()
+        [strategy.to_owned()]
+            .into_iter()
+            .chain(numbered)
+            .find(is_free)
+            .unwrap_or_default()
     }
 
     /// Reads an additional query, by default to the source of its metric.
@@ -132,7 +196,10 @@ impl FileReader<'_> {
             Some(value) => self.find_source(value)?,
             None => metric_source.clone(),
         };
-        let known: Vec<_> = ["source", "when_empty"].into_iter().chain(source.query_keys()).collect();
+        let known: Vec<_> = ["source", "when_empty"]
+            .into_iter()
+            .chain(source.query_keys())
+            .collect();
         self.reader.check_keys(&map, &known);
         self.read_input(&map, key, &source, workload)
     }
@@ -144,9 +211,16 @@ impl FileReader<'_> {
         source: &NamedSource,
         workload: Option<&WorkloadRef>,
     ) -> Option<MetricInput> {
-        let when_empty = map.get("when_empty").and_then(|value| read_quantity(&mut self.reader, value));
+        let when_empty = map
+            .get("when_empty")
+            .and_then(|value| read_quantity(&mut self.reader, value));
         let query = self.read_query(map, source, workload)?;
-        Some(MetricInput { key, place: map.value.describe_place(), query: Arc::new(query), when_empty })
+        Some(MetricInput {
+            key,
+            place: map.value.describe_place(),
+            query: Arc::new(query),
+            when_empty,
+        })
     }
 
     /// Reads the query keys of a source from a map.
@@ -156,14 +230,28 @@ impl FileReader<'_> {
         source: &NamedSource,
         workload: Option<&WorkloadRef>,
     ) -> Option<Query> {
-        let settings = self.read_settings(map, source.source_type.query_keys)?.texts;
-        let workload = workload.filter(|_| source.source_type.per_workload).cloned();
-        Some(Query { source: source.name.clone(), settings, workload })
+        let settings = self
+            .read_settings(map, source.source_type.query_keys)?
+            .texts;
+        let workload = workload
+            .filter(|_| source.source_type.per_workload)
+            .cloned();
+        Some(Query {
+            source: source.name.clone(),
+            settings,
+            workload,
+        })
     }
 
     /// Returns true if the metric has a value while the workload has no pods.
     pub(super) fn exists_without_pods(&self, metric: &MetricRule) -> bool {
-        let source = metric.inputs.first().and_then(|input| self.sources.get(&input.query.source));
-        source.copied().flatten().is_none_or(|source_type| source_type.exists_without_pods)
+        let source = metric
+            .inputs
+            .first()
+            .and_then(|input| self.sources.get(&input.query.source));
+        source
+            .copied()
+            .flatten()
+            .is_none_or(|source_type| source_type.exists_without_pods)
     }
 }

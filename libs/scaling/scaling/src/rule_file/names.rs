@@ -6,7 +6,11 @@ use document::{Reader, YamlValue};
 pub(super) fn read_label<'n>(reader: &mut Reader, value: &YamlValue<'n>) -> Option<&'n str> {
     let text = reader.text(value)?;
     if text.len() > 63 || !is_dns_label(text) {
-        reader.report_problem(value, "not_a_name", "expected 1 to 63 lower case letters, digits and inner hyphens");
+        reader.report_problem(
+            value,
+            "not_a_name",
+            "expected 1 to 63 lower case letters, digits and inner hyphens",
+        );
         return None;
     }
     Some(text)
@@ -16,7 +20,11 @@ pub(super) fn read_label<'n>(reader: &mut Reader, value: &YamlValue<'n>) -> Opti
 pub(super) fn read_object_name<'n>(reader: &mut Reader, value: &YamlValue<'n>) -> Option<&'n str> {
     let text = reader.text(value)?;
     if text.len() > 253 || !text.split('.').all(is_dns_label) {
-        reader.report_problem(value, "not_a_name", "expected lower case letters, digits, inner hyphens and inner dots");
+        reader.report_problem(
+            value,
+            "not_a_name",
+            "expected lower case letters, digits, inner hyphens and inner dots",
+        );
         return None;
     }
     Some(text)

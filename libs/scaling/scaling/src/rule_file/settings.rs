@@ -44,7 +44,9 @@ impl FileReader<'_> {
             if is_reference(key.value, value.node) {
                 let credential = self.read_credential(value);
                 is_valid &= credential.is_some();
-                settings.credentials.extend(credential.map(|credential| (key.name.to_owned(), credential)));
+                settings
+                    .credentials
+                    .extend(credential.map(|credential| (key.name.to_owned(), credential)));
             } else {
                 let text = match key.value {
                     ValueType::Headers => self.read_headers(value),
@@ -54,7 +56,9 @@ impl FileReader<'_> {
                     other => read_setting(&mut self.reader, value, other),
                 };
                 is_valid &= text.is_some();
-                settings.texts.extend(text.map(|text| (key.name.to_owned(), text)));
+                settings
+                    .texts
+                    .extend(text.map(|text| (key.name.to_owned(), text)));
             }
         }
         is_valid.then_some(settings)
@@ -90,7 +94,10 @@ impl FileReader<'_> {
         let mut is_valid = true;
         for (name, header) in headers.iter() {
             is_valid &= self.reader.text(header).is_some();
-            if !LOGIN_HEADERS.iter().any(|login| name.eq_ignore_ascii_case(login)) {
+            if !LOGIN_HEADERS
+                .iter()
+                .any(|login| name.eq_ignore_ascii_case(login))
+            {
                 continue;
             }
             let message = format!(
@@ -98,8 +105,12 @@ impl FileReader<'_> {
                  refer to it"
             );
             match self.scope {
-                Some(_) => self.reader.report_problem(header, "credential_in_file", message),
-                None => self.reader.report_warning(header, "credential_in_file", message),
+                Some(_) => self
+                    .reader
+                    .report_problem(header, "credential_in_file", message),
+                None => self
+                    .reader
+                    .report_warning(header, "credential_in_file", message),
             }
         }
         is_valid.then(|| to_json(value.node).to_string())
@@ -107,24 +118,33 @@ impl FileReader<'_> {
 
     fn read_credential(&mut self, value: &YamlValue<'_>) -> Option<CredentialRef> {
         if !matches!(value.node, Node::Map(_)) {
-            let message =
-                "expected a reference to the credential, not the credential itself: {env: …}, {file: …} or {secret: …}";
-            self.reader.report_problem(value, "not_a_credential", message);
+            let message = "expected a reference to the credential, not the credential itself: {env: …}, {file: …} or {secret: …}";
+            self.reader
+                .report_problem(value, "not_a_credential", message);
             return None;
         }
         let map = self.reader.map(value, &["env", "file", "secret"])?;
         let [(kind, reference)] = &map.iter().collect::<Vec<_>>()[..] else {
-            return self.reader.report_wrong_type(value, "exactly one of `env`, `file` and `secret`");
+            return self
+                .reader
+                .report_wrong_type(value, "exactly one of `env`, `file` and `secret`");
         };
         match *kind {
             "secret" => self.read_secret(reference),
             "env" | "file" if self.scope.is_some() => {
                 let message = "only `secret` is allowed here, because `env` and `file` belong to the autoscaler";
-                self.reader.report_problem(reference, "not_allowed", message);
+                self.reader
+                    .report_problem(reference, "not_allowed", message);
                 None
             }
-            "env" => self.reader.text(reference).map(|name| CredentialRef::Env(name.to_owned())),
-            _ => self.reader.text(reference).map(|path| CredentialRef::File(path.to_owned())),
+            "env" => self
+                .reader
+                .text(reference)
+                .map(|name| CredentialRef::Env(name.to_owned())),
+            _ => self
+                .reader
+                .text(reference)
+                .map(|path| CredentialRef::File(path.to_owned())),
         }
     }
 
@@ -136,13 +156,21 @@ impl FileReader<'_> {
         };
         let name = match map.get("name") {
             Some(value) => read_object_name(&mut self.reader, value),
-            None => self.reader.report_missing(&map, "name", "the name of a Secret"),
+            None => self
+                .reader
+                .report_missing(&map, "name", "the name of a Secret"),
         };
         let key = match map.get("key") {
             Some(value) => self.reader.text(value),
-            None => self.reader.report_missing(&map, "key", "a key of the Secret"),
+            None => self
+                .reader
+                .report_missing(&map, "key", "a key of the Secret"),
         };
-        Some(CredentialRef::Secret { namespace, name: name?.to_owned(), key: key?.to_owned() })
+        Some(CredentialRef::Secret {
+            namespace,
+            name: name?.to_owned(),
+            key: key?.to_owned(),
+        })
     }
 
     /// Reads a namespace, which a tenant cannot choose.
@@ -167,7 +195,11 @@ fn is_reference(value_type: ValueType, node: &Node) -> bool {
 }
 
 /// Reads a value and returns its text form.
-fn read_setting(reader: &mut Reader, value: &YamlValue<'_>, value_type: ValueType) -> Option<String> {
+fn read_setting(
+    reader: &mut Reader,
+    value: &YamlValue<'_>,
+    value_type: ValueType,
+) -> Option<String> {
     match value_type {
         ValueType::Text => read_text(reader, value).map(str::to_owned),
         ValueType::CheckedText(check) => {
@@ -178,17 +210,23 @@ fn read_setting(reader: &mut Reader, value: &YamlValue<'_>, value_type: ValueTyp
             Some(text.to_owned())
         }
         ValueType::Url(schemes) => read_url(reader, value, schemes),
-        ValueType::Integer { min, max } => reader.integer(value, min, max).map(|number| number.to_string()),
+        ValueType::Integer { min, max } => reader
+            .integer(value, min, max)
+            .map(|number| number.to_string()),
         ValueType::Number => read_quantity(reader, value).map(|number| number.to_string()),
         ValueType::Bool => reader.bool(value).map(|flag| flag.to_string()),
         ValueType::Duration => read_duration(reader, value).map(duration::format),
-        ValueType::DurationUpTo(max) => read_duration_up_to(reader, value, max).map(duration::format),
+        ValueType::DurationUpTo(max) => {
+            read_duration_up_to(reader, value, max).map(duration::format)
+        }
         ValueType::OneOf(words) => {
             let position = reader.word(value, words)?;
             words.get(position).map(|word| (*word).to_owned())
         }
         ValueType::Json => Some(to_json(value.node).to_string()),
-        ValueType::Map | ValueType::Headers => reader.open_map(value).map(|_| to_json(value.node).to_string()),
+        ValueType::Map | ValueType::Headers => reader
+            .open_map(value)
+            .map(|_| to_json(value.node).to_string()),
         ValueType::Credential => reader.report_wrong_type(value, "a setting without a credential"),
     }
 }
@@ -229,7 +267,9 @@ fn to_json(node: &Node) -> Value {
         Node::Text(text) => text.as_str().into(),
         Node::List(items) => items.iter().map(|item| to_json(&item.value)).collect(),
         Node::Map(entries) => {
-            let entries = entries.iter().map(|(key, value)| (key.value.clone(), to_json(&value.value)));
+            let entries = entries
+                .iter()
+                .map(|(key, value)| (key.value.clone(), to_json(&value.value)));
             Value::Object(entries.collect::<Map<_, _>>())
         }
     }

@@ -29,12 +29,22 @@ impl NamedSource {
 impl FileReader<'_> {
     /// Reads the sources of a document and makes them known to the rules.
     pub(super) fn read_sources(&mut self, document: &YamlMap<'_>) -> Vec<SourceDefinition> {
-        let map = document.get("sources").and_then(|value| self.reader.open_map(value));
+        let map = document
+            .get("sources")
+            .and_then(|value| self.reader.open_map(value));
         let mut definitions = Vec::new();
         for (name, value) in map.iter().flat_map(YamlMap::iter) {
             let known = self.reader.problems.len();
-            let read = self.within(format!("source/{name}"), |this| this.read_source(name, value));
-            let is_left_out = self.keeps_sound_parts && self.reader.problems.iter().skip(known).any(Problem::is_error);
+            let read = self.within(format!("source/{name}"), |this| {
+                this.read_source(name, value)
+            });
+            let is_left_out = self.keeps_sound_parts
+                && self
+                    .reader
+                    .problems
+                    .iter()
+                    .skip(known)
+                    .any(Problem::is_error);
             let source_type = match read {
                 Some((definition, source_type)) if !is_left_out => {
                     definitions.push(definition);
@@ -47,22 +57,41 @@ impl FileReader<'_> {
         definitions
     }
 
-    fn read_source(&mut self, name: &str, value: &YamlValue<'_>) -> Option<(SourceDefinition, SourceType)> {
+    fn read_source(
+        &mut self,
+        name: &str,
+        value: &YamlValue<'_>,
+    ) -> Option<(SourceDefinition, SourceType)> {
         if !is_dns_label(name) || name.len() > 63 {
             let message = "expected a name of 1 to 63 lower case letters, digits and inner hyphens";
             self.reader.report_problem(value, "not_a_name", message);
         }
         if self.sources.contains_key(name) {
-            self.reader.report_problem(value, "duplicate", format!("there is already a source `{name}`"));
+            self.reader.report_problem(
+                value,
+                "duplicate",
+                format!("there is already a source `{name}`"),
+            );
             return None;
         }
         let map = self.reader.open_map(value)?;
         let source_type = self.read_source_type(&map)?;
         // Tenants cannot share sources.
-        let common: &[_] = if self.scope.is_some() { &["type"] } else { &["type", "share_with"] };
-        let known: Vec<_> = common.iter().copied().chain(source_type.setting_keys.iter().map(|key| key.name)).collect();
+        let common: &[_] = if self.scope.is_some() {
+            &["type"]
+        } else {
+            &["type", "share_with"]
+        };
+        let known: Vec<_> = common
+            .iter()
+            .copied()
+            .chain(source_type.setting_keys.iter().map(|key| key.name))
+            .collect();
         self.reader.check_keys(&map, &known);
-        let shared_with = map.get("share_with").map(|value| self.read_namespaces(value)).unwrap_or_default();
+        let shared_with = map
+            .get("share_with")
+            .map(|value| self.read_namespaces(value))
+            .unwrap_or_default();
         let settings = self.read_settings(&map, source_type.setting_keys)?;
         let definition = SourceDefinition {
             name: name.to_owned(),
@@ -78,20 +107,37 @@ impl FileReader<'_> {
     /// Reports a setting that the source cannot use.
     fn check_source(&mut self, map: &YamlMap<'_>, definition: &SourceDefinition) {
         let tenant = self.scope.map(|scope| scope.namespace.as_str());
-        if let Err(InvalidSetting { key, reason }) = (self.catalog.check_source)(definition, tenant) {
-            self.reader.report_problem(map.get(&key).unwrap_or(&map.value), INVALID_SETTING, reason);
+        if let Err(InvalidSetting { key, reason }) = (self.catalog.check_source)(definition, tenant)
+        {
+            self.reader.report_problem(
+                map.get(&key).unwrap_or(&map.value),
+                INVALID_SETTING,
+                reason,
+            );
         }
     }
 
     fn read_namespaces(&mut self, value: &YamlValue<'_>) -> Vec<String> {
         let items = self.reader.list(value).unwrap_or_default();
-        items.iter().filter_map(|item| read_label(&mut self.reader, item).map(str::to_owned)).collect()
+        items
+            .iter()
+            .filter_map(|item| read_label(&mut self.reader, item).map(str::to_owned))
+            .collect()
     }
 
     fn read_source_type(&mut self, map: &YamlMap<'_>) -> Option<SourceType> {
-        let names: Vec<_> = self.catalog.sources.iter().map(|known| known.name).collect();
+        let names: Vec<_> = self
+            .catalog
+            .sources
+            .iter()
+            .map(|known| known.name)
+            .collect();
         let Some(value) = map.get("type") else {
-            return self.reader.report_missing(map, "type", &format!("one of {}", names.join(", ")));
+            return self.reader.report_missing(
+                map,
+                "type",
+                &format!("one of {}", names.join(", ")),
+            );
         };
         let position = self.reader.word(value, &names)?;
         self.catalog.sources.get(position).copied()
@@ -103,10 +149,15 @@ impl FileReader<'_> {
         let name = self.reader.text(value)?;
         if let Some(found) = self.sources.get(name) {
             if found.is_none() && self.keeps_sound_parts {
-                let message = format!("the source `{name}` has a problem, so this rule is not applied");
-                self.reader.report_problem(value, "unusable_source", message);
+                let message =
+                    format!("the source `{name}` has a problem, so this rule is not applied");
+                self.reader
+                    .report_problem(value, "unusable_source", message);
             }
-            return found.map(|source_type| NamedSource { name: name.to_owned(), source_type });
+            return found.map(|source_type| NamedSource {
+                name: name.to_owned(),
+                source_type,
+            });
         }
         let known = self.sources.keys().map(String::as_str);
         let suggestion = match find_nearest(name, known.clone()) {
@@ -114,10 +165,16 @@ impl FileReader<'_> {
             None if !self.sources.is_empty() => {
                 format!("expected one of {}", known.collect::<Vec<_>>().join(", "))
             }
-            None if self.scope.is_some() => "define it below `sources:`, or let an administrator share it".to_owned(),
+            None if self.scope.is_some() => {
+                "define it below `sources:`, or let an administrator share it".to_owned()
+            }
             None => "define it below `sources:`".to_owned(),
         };
-        self.reader.report_problem(value, "unknown_source", format!("there is no source `{name}`; {suggestion}"));
+        self.reader.report_problem(
+            value,
+            "unknown_source",
+            format!("there is no source `{name}`; {suggestion}"),
+        );
         None
     }
 }

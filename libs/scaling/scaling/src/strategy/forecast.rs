@@ -11,8 +11,12 @@ use super::{
 use crate::durations::read_duration_up_to;
 
 /// Entry in the list of strategies.
-pub const FORECAST: StrategyType =
-    StrategyType { name: "forecast", keys: &["target", "per_replica", "tolerance", "start_up"], queries: &[], parse };
+pub const FORECAST: StrategyType = StrategyType {
+    name: "forecast",
+    keys: &["target", "per_replica", "tolerance", "start_up"],
+    queries: &[],
+    parse,
+};
 
 /// Minimum growth that matters. Less is noise, which the metric's tolerance covers.
 const MIN_GROWTH: f64 = 1.05;
@@ -31,17 +35,26 @@ struct Forecast {
 impl Strategy for Forecast {
     fn desired_replicas(&self, input: &StrategyInput<'_>) -> Proposal {
         let current = self.current.desired_replicas(input);
-        let growth = input.pattern.and_then(|pattern| pattern.expected_growth(input.now, self.start_up));
+        let growth = input
+            .pattern
+            .and_then(|pattern| pattern.expected_growth(input.now, self.start_up));
         let growth = growth.unwrap_or(1.0).min(MAX_GROWTH);
         if growth < MIN_GROWTH {
             return current;
         }
-        let expected = self.current.desired_replicas(&StrategyInput { value: input.value * growth, ..*input });
+        let expected = self.current.desired_replicas(&StrategyInput {
+            value: input.value * growth,
+            ..*input
+        });
         if expected.replicas <= current.replicas {
             return current;
         }
         let more = (growth - 1.0) * 100.0;
-        let text = format!("{}; {more:.0}% more expected within {}", current.text, duration::format(self.start_up));
+        let text = format!(
+            "{}; {more:.0}% more expected within {}",
+            current.text,
+            duration::format(self.start_up)
+        );
         Proposal::new(expected.replicas, text)
     }
 
@@ -64,5 +77,8 @@ fn parse(reader: &mut Reader, map: &YamlMap<'_>) -> Option<Arc<dyn Strategy>> {
             "the time that a new replica needs until it takes load, for example 90s",
         ),
     };
-    Some(Arc::new(Forecast { current: current?, start_up: start_up? }))
+    Some(Arc::new(Forecast {
+        current: current?,
+        start_up: start_up?,
+    }))
 }

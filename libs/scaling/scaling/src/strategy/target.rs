@@ -4,12 +4,19 @@ use std::sync::Arc;
 
 use document::{Reader, YamlMap};
 
-use super::{LoadModel, Proposal, Strategy, StrategyInput, StrategyType, describe_value, divide_up, read_positive};
+use super::{
+    LoadModel, Proposal, Strategy, StrategyInput, StrategyType, describe_value, divide_up,
+    read_positive,
+};
 use crate::read_percent;
 
 /// Entry in the list of strategies.
-pub const TARGET: StrategyType =
-    StrategyType { name: "target", keys: &["target", "per_replica", "tolerance"], queries: &[], parse };
+pub const TARGET: StrategyType = StrategyType {
+    name: "target",
+    keys: &["target", "per_replica", "tolerance"],
+    queries: &[],
+    parse,
+};
 
 /// Deviation from the target that changes nothing, in percent.
 const DEFAULT_TOLERANCE: u32 = 10;
@@ -29,7 +36,12 @@ impl Target {
     /// Returns the number of replicas for an average over the ready ones. Replicas that are starting, and the extra
     /// pods of a rollout, can prevent a step or make it smaller, but never cause one.
     fn follow_average(&self, input: &StrategyInput<'_>) -> u32 {
-        let StrategyInput { value, replicas, ready, .. } = *input;
+        let StrategyInput {
+            value,
+            replicas,
+            ready,
+            ..
+        } = *input;
         // For a step up, starting replicas count as idle, and extra pods do not count.
         let load = value * f64::from(ready.min(replicas));
         if load / f64::from(replicas.max(1)) / self.target - 1.0 > self.tolerance {
@@ -37,15 +49,25 @@ impl Target {
         }
         // For a step down, starting replicas count as needed, and the load of extra pods returns to the others.
         let needed = divide_up(value * f64::from(ready), self.target);
-        needed.saturating_add(replicas.saturating_sub(ready)).min(replicas)
+        needed
+            .saturating_add(replicas.saturating_sub(ready))
+            .min(replicas)
     }
 }
 
 impl Strategy for Target {
     fn desired_replicas(&self, input: &StrategyInput<'_>) -> Proposal {
         let replicas = input.replicas;
-        let value = if self.per_replica { input.value / f64::from(replicas.max(1)) } else { input.value };
-        let text = format!("{}, target {}", describe_value(value, input.unit, self.per_replica), self.target);
+        let value = if self.per_replica {
+            input.value / f64::from(replicas.max(1))
+        } else {
+            input.value
+        };
+        let text = format!(
+            "{}, target {}",
+            describe_value(value, input.unit, self.per_replica),
+            self.target
+        );
         if replicas > 0 && (value / self.target - 1.0).abs() <= self.tolerance {
             return Proposal::new(replicas, text);
         }
@@ -60,7 +82,11 @@ impl Strategy for Target {
     }
 
     fn load_model(&self) -> LoadModel {
-        if self.per_replica { LoadModel::Total } else { LoadModel::Average }
+        if self.per_replica {
+            LoadModel::Total
+        } else {
+            LoadModel::Average
+        }
     }
 }
 
@@ -70,9 +96,19 @@ pub(super) fn read_target(reader: &mut Reader, map: &YamlMap<'_>) -> Option<Targ
         Some(value) => read_positive(reader, value),
         None => reader.report_missing(map, "target", "the value per replica to aim at"),
     };
-    let per_replica = map.get("per_replica").is_some_and(|value| reader.bool(value).unwrap_or_default());
-    let tolerance = map.get("tolerance").map_or(Some(DEFAULT_TOLERANCE), |value| read_percent(reader, value, 100));
-    Some(Target { target: target?, per_replica, tolerance: f64::from(tolerance?) / 100.0 })
+    let per_replica = map
+        .get("per_replica")
+        .is_some_and(|value| reader.bool(value).unwrap_or_default());
+    let tolerance = map
+        .get("tolerance")
+        .map_or(Some(DEFAULT_TOLERANCE), |value| {
+            read_percent(reader, value, 100)
+        });
+    Some(Target {
+        target: target?,
+        per_replica,
+        tolerance: f64::from(tolerance?) / 100.0,
+    })
 }
 
 fn parse(reader: &mut Reader, map: &YamlMap<'_>) -> Option<Arc<dyn Strategy>> {

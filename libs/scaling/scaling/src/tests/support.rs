@@ -5,8 +5,8 @@ use std::sync::Arc;
 use jiff::Timestamp;
 
 use crate::{
-    Catalog, Decision, DecisionInput, Measurement, Measurements, Patterns, ReplicasWriter, Rule, RuleFile, RuleMemory,
-    WorkloadState,
+    Catalog, Decision, DecisionInput, Measurement, Measurements, Patterns, ReplicasWriter, Rule,
+    RuleFile, RuleMemory, WorkloadState,
     catalog::{Key, SourceType, ValueType},
     decide,
 };
@@ -28,7 +28,10 @@ const PROMETHEUS: SourceType = SourceType {
 const USAGE: SourceType = SourceType {
     name: "usage",
     setting_keys: &[],
-    query_keys: &[Key::required("resource", ValueType::OneOf(&["cpu", "memory"]))],
+    query_keys: &[Key::required(
+        "resource",
+        ValueType::OneOf(&["cpu", "memory"]),
+    )],
     per_workload: true,
     exists_without_pods: false,
     has_pod_values: false,
@@ -51,21 +54,27 @@ pub(crate) fn file(more: &str) -> String {
 
 pub(crate) fn parse_rule(more: &str) -> Rule {
     let parsed = RuleFile::parse(&file(more), &catalog());
-    parsed.unwrap_or_else(|problems| panic!("{problems:#?}")).rules.remove(0)
+    parsed
+        .unwrap_or_else(|problems| panic!("{problems:#?}"))
+        .rules
+        .remove(0)
 }
 
 /// Returns a rule with a metric of this strategy, followed by other keys.
 pub(crate) fn rule_with(strategy: &str, more: &str) -> Rule {
-    parse_rule(&format!("  metrics: [{{source: metrics, query: load, {strategy}}}]\n{more}"))
+    parse_rule(&format!(
+        "  metrics: [{{source: metrics, query: load, {strategy}}}]\n{more}"
+    ))
 }
 
 /// The rule of the reference page: a band of 40 to 80 requests per second and replica.
 pub(crate) fn band_rule(more: &str) -> Rule {
-    let band =
-        "strategy: threshold, unit: requests/s, per_replica: true, scale_up_above: 80, scale_down_below: 40, step: 2";
+    let band = "strategy: threshold, unit: requests/s, per_replica: true, scale_up_above: 80, scale_down_below: 40, step: 2";
     rule_with(
         band,
-        &format!("  scale_up: {{wait: 60s, at_most: 100%}}\n  scale_down: {{wait: 2m, at_most: 2}}\n{more}"),
+        &format!(
+            "  scale_up: {{wait: 60s, at_most: 100%}}\n  scale_down: {{wait: 2m, at_most: 2}}\n{more}"
+        ),
     )
 }
 
@@ -86,17 +95,34 @@ pub(crate) struct ScaledWorkload {
 
 impl ScaledWorkload {
     pub(crate) fn new(replicas: u32) -> Self {
-        let workload = WorkloadState { replicas, ready: replicas, writer: ReplicasWriter::Autoscaler };
-        Self { workload, memory: RuleMemory::default(), patterns: Patterns::default() }
+        let workload = WorkloadState {
+            replicas,
+            ready: replicas,
+            writer: ReplicasWriter::Autoscaler,
+        };
+        Self {
+            workload,
+            memory: RuleMemory::default(),
+            patterns: Patterns::default(),
+        }
     }
 
     /// Decides with the same measurement for every query, without acting on it.
-    pub(crate) fn decide(&mut self, rule: &Rule, measurement: &Measurement, now: Timestamp) -> Decision {
+    pub(crate) fn decide(
+        &mut self,
+        rule: &Rule,
+        measurement: &Measurement,
+        now: Timestamp,
+    ) -> Decision {
         let mut measurements = Measurements::default();
         for query in rule.queries() {
             measurements.insert(Arc::clone(query), measurement.clone());
         }
-        let input = DecisionInput { workload: self.workload, measurements: &measurements, patterns: &self.patterns };
+        let input = DecisionInput {
+            workload: self.workload,
+            measurements: &measurements,
+            patterns: &self.patterns,
+        };
         let (decision, memory) = decide(rule, &input, &self.memory, now);
         self.memory = memory;
         decision
@@ -113,6 +139,10 @@ impl ScaledWorkload {
     }
 
     pub(crate) fn set_replicas(&mut self, replicas: u32, writer: ReplicasWriter) {
-        self.workload = WorkloadState { replicas, ready: replicas, writer };
+        self.workload = WorkloadState {
+            replicas,
+            ready: replicas,
+            writer,
+        };
     }
 }

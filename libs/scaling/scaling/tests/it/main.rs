@@ -5,7 +5,8 @@ mod slots;
 use std::sync::Arc;
 
 use scaling::{
-    Catalog, DecisionInput, Measurement, Measurements, Patterns, ReplicasWriter, RuleFile, RuleMemory, WorkloadState,
+    Catalog, DecisionInput, Measurement, Measurements, Patterns, ReplicasWriter, RuleFile,
+    RuleMemory, WorkloadState,
     catalog::{Key, SourceType, ValueType},
     decide,
 };
@@ -31,11 +32,25 @@ rules:
 #[test]
 fn rules_can_use_a_strategy_of_another_crate() {
     let catalog = Catalog::new([METRICS]).with_strategy(slots::SLOTS);
-    let rule = RuleFile::parse(RULES, &catalog).expect("valid rules").rules.remove(0);
+    let rule = RuleFile::parse(RULES, &catalog)
+        .expect("valid rules")
+        .rules
+        .remove(0);
     let mut measurements = Measurements::default();
-    measurements.insert(Arc::clone(rule.queries().next().expect("a query")), Measurement::of(190.0));
-    let workload = WorkloadState { replicas: 2, ready: 2, writer: ReplicasWriter::Autoscaler };
-    let input = DecisionInput { workload, measurements: &measurements, patterns: &Patterns::default() };
+    measurements.insert(
+        Arc::clone(rule.queries().next().expect("a query")),
+        Measurement::of(190.0),
+    );
+    let workload = WorkloadState {
+        replicas: 2,
+        ready: 2,
+        writer: ReplicasWriter::Autoscaler,
+    };
+    let input = DecisionInput {
+        workload,
+        measurements: &measurements,
+        patterns: &Patterns::default(),
+    };
     let now = "2026-07-01T10:00:00Z".parse().expect("a time");
     let (decision, _) = decide(&rule, &input, &RuleMemory::default(), now);
     assert_eq!(decision.to_string(), "2 → 5: 190 slots taken, 20 to spare");
@@ -44,7 +59,8 @@ fn rules_can_use_a_strategy_of_another_crate() {
 #[test]
 fn problems_of_such_a_strategy_have_line_and_field() {
     let catalog = Catalog::new([METRICS]).with_strategy(slots::SLOTS);
-    let problems = RuleFile::parse(&RULES.replace("slots: 50", "slots: 0"), &catalog).expect_err("no slots");
+    let problems =
+        RuleFile::parse(&RULES.replace("slots: 50", "slots: 0"), &catalog).expect_err("no slots");
     assert_eq!(
         problems[0].to_string(),
         "error: rule/games: rules[0].metrics[0].slots: expected a whole number from 1 to 1000 [out_of_range]"

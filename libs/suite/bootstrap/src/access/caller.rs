@@ -31,25 +31,40 @@ impl Caller {
             return Ok(());
         }
         let word = serde_json::to_string(&scope).unwrap_or_default();
-        let detail = format!("the token lacks the scope {word}; ask an administrator for one that has it");
+        let detail =
+            format!("the token lacks the scope {word}; ask an administrator for one that has it");
         let problem = Problem::error("missing_scope", detail.clone());
-        Err(HttpError::new(StatusCode::FORBIDDEN, "missing-scope", detail).with_problems(vec![problem]))
+        Err(
+            HttpError::new(StatusCode::FORBIDDEN, "missing-scope", detail)
+                .with_problems(vec![problem]),
+        )
     }
 
     /// Returns a 403 unless the caller may create contests.
     pub fn require_organizer(&self) -> Result<(), HttpError> {
-        self.require_scope(Scope::Admin).or_else(|_| self.require_scope(Scope::Contests))
+        self.require_scope(Scope::Admin)
+            .or_else(|_| self.require_scope(Scope::Contests))
     }
 
     /// Returns a 403 unless the caller may read contests, their standings and their ballots.
     pub fn require_contest_reader(&self) -> Result<(), HttpError> {
-        self.require_scope(Scope::Read).or_else(|refusal| self.require_organizer().map_err(|_| refusal))
+        self.require_scope(Scope::Read)
+            .or_else(|refusal| self.require_organizer().map_err(|_| refusal))
     }
 
     /// Adds a change that the caller has made to the audit log. The change has happened, so a failure is only logged,
     /// with the whole entry.
-    pub async fn record_change(&self, records: &Records, action: &str, subject: &str, detail: &str) {
-        if let Err(error) = records.add_audit_entry(&self.describe_change(action, subject, detail)).await {
+    pub async fn record_change(
+        &self,
+        records: &Records,
+        action: &str,
+        subject: &str,
+        detail: &str,
+    ) {
+        if let Err(error) = records
+            .add_audit_entry(&self.describe_change(action, subject, detail))
+            .await
+        {
             tracing::error!(%error, actor = self.actor, action, subject, detail, "change missing in the audit log");
         }
     }
@@ -77,7 +92,11 @@ impl<S: Send + Sync> FromRequestParts<S> for Caller {
     type Rejection = HttpError;
 
     async fn from_request_parts(parts: &mut Parts, _: &S) -> Result<Self, HttpError> {
-        let access = parts.extensions.get::<Access>().expect("every router is surrounded by `http::app`").clone();
+        let access = parts
+            .extensions
+            .get::<Access>()
+            .expect("every router is surrounded by `http::app`")
+            .clone();
         let header = single_header(&parts.headers, header::AUTHORIZATION.as_str())?;
         // An invalid header must not count as a missing one, which may be allowed.
         let header = header.map(|value| value.to_str().unwrap_or("not text"));

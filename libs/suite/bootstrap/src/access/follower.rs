@@ -46,17 +46,26 @@ impl ReadHistory {
     /// Returns true if a value that was read at this time may be used while blob storage does not answer. Values from
     /// before the last complete read are not trusted, because that read confirmed or replaced every valid one.
     pub(super) fn trusts(&self, at: Instant) -> bool {
-        self.state.lock().last_complete.is_some_and(|complete| at >= complete && complete.elapsed() < TRUST_PERIOD)
+        self.state
+            .lock()
+            .last_complete
+            .is_some_and(|complete| at >= complete && complete.elapsed() < TRUST_PERIOD)
     }
 
     /// Returns true if blob storage has recently failed to answer.
     pub(super) fn has_failed_recently(&self) -> bool {
-        self.state.lock().last_failure.is_some_and(|at| at.elapsed() < RECENT_FAILURE_AGE)
+        self.state
+            .lock()
+            .last_failure
+            .is_some_and(|at| at.elapsed() < RECENT_FAILURE_AGE)
     }
 
     #[cfg(test)]
     pub(super) fn is_complete_since(&self, then: Instant) -> bool {
-        self.state.lock().last_complete.is_some_and(|complete| complete >= then)
+        self.state
+            .lock()
+            .last_complete
+            .is_some_and(|complete| complete >= then)
     }
 
     /// Requests a read at once.
@@ -69,7 +78,9 @@ impl ReadHistory {
         match result {
             Ok(()) => {
                 if state.last_failure.take().is_some() {
-                    tracing::info!("blob storage answers again; revoked tokens are refused within seconds");
+                    tracing::info!(
+                        "blob storage answers again; revoked tokens are refused within seconds"
+                    );
                 }
                 state.last_complete = Some(started);
             }
@@ -88,8 +99,9 @@ impl Access {
     pub async fn follow_records(&self, shutdown: &CancellationToken) {
         let read_history = &self.0.read_history;
         let watch = ChangeWatch::new(self.0.records.blobs(), ACCESS_CHANGES);
-        let schedule =
-            Periodic::every("access", READ_INTERVAL).retry_within(READ_INTERVAL).woken_by(&read_history.changed);
+        let schedule = Periodic::every("access", READ_INTERVAL)
+            .retry_within(READ_INTERVAL)
+            .woken_by(&read_history.changed);
 
         schedule
             .run(shutdown, || async {
@@ -125,16 +137,26 @@ impl Inner {
 
     async fn read_all(&self, started: Instant) -> Result<(), Error> {
         let records = &self.records;
-        let lists = async { tokio::try_join!(records.list_token_changes(), records.list_tenant_changes()) };
+        let lists =
+            async { tokio::try_join!(records.list_token_changes(), records.list_tenant_changes()) };
         let (tokens, tenants) = with_timeout(lists).await?;
-        self.tokens.update(tokens, started, |id| async move { with_timeout(records.read_token(&id)).await }).await?;
+        self.tokens
+            .update(tokens, started, |id| async move {
+                with_timeout(records.read_token(&id)).await
+            })
+            .await?;
         self.tenants
-            .update(tenants, started, |name| async move { with_timeout(records.read_tenant(&name)).await })
+            .update(tenants, started, |name| async move {
+                with_timeout(records.read_tenant(&name)).await
+            })
             .await
     }
 }
 
 async fn with_timeout<T>(answer: impl Future<Output = Result<T, Error>>) -> Result<T, Error> {
-    let late = |_elapsed| Error::Unavailable(format!("no answer within {} s", READ_TIMEOUT.as_secs()));
-    tokio::time::timeout(READ_TIMEOUT, answer).await.map_err(late)?
+    let late =
+        |_elapsed| Error::Unavailable(format!("no answer within {} s", READ_TIMEOUT.as_secs()));
+    tokio::time::timeout(READ_TIMEOUT, answer)
+        .await
+        .map_err(late)?
 }

@@ -55,7 +55,13 @@ struct CachedValue<V> {
 impl<K, V> Default for RecordCache<K, V> {
     fn default() -> Self {
         let (present, absent, invalid, reads, outdated_before) = Default::default();
-        Self(Mutex::new(CacheEntries { present, absent, invalid, reads, outdated_before }))
+        Self(Mutex::new(CacheEntries {
+            present,
+            absent,
+            invalid,
+            reads,
+            outdated_before,
+        }))
     }
 }
 
@@ -72,7 +78,9 @@ impl<K: Hash + Eq + Clone, V> RecordCache<K, V> {
         F: Future<Output = Result<Option<V>, Error>>,
     {
         let cached = self.find_cached(key);
-        let trusted = cached.as_ref().is_some_and(|(at, _)| read_history.trusts(*at));
+        let trusted = cached
+            .as_ref()
+            .is_some_and(|(at, _)| read_history.trusts(*at));
         if let Some((at, value)) = &cached
             && (at.elapsed() < FRESH_TIME || (trusted && read_history.has_failed_recently()))
         {
@@ -80,7 +88,11 @@ impl<K: Hash + Eq + Clone, V> RecordCache<K, V> {
         }
 
         let shared = self.join_read(key);
-        match shared.get_or_init(|| Box::pin(self.read_value(key, read()))).await.clone() {
+        match shared
+            .get_or_init(|| Box::pin(self.read_value(key, read())))
+            .await
+            .clone()
+        {
             Err(error @ Error::Unavailable(_)) => match cached {
                 Some((_, value)) if trusted => Ok(value),
                 _ => Err(error),
@@ -122,8 +134,14 @@ impl<K: Hash + Eq + Clone, V> RecordCache<K, V> {
 
     /// Marks the entries that were valid at `since` as valid at `now`, because no record has changed in between.
     pub(super) fn confirm_since(&self, since: Instant, now: Instant) {
-        let CacheEntries { present, absent, .. } = &mut *self.0.lock();
-        for at in present.values_mut().map(|entry| &mut entry.at).chain(absent.values_mut()) {
+        let CacheEntries {
+            present, absent, ..
+        } = &mut *self.0.lock();
+        for at in present
+            .values_mut()
+            .map(|entry| &mut entry.at)
+            .chain(absent.values_mut())
+        {
             if (since..now).contains(at) {
                 *at = now;
             }
@@ -188,21 +206,35 @@ impl<K: Hash + Eq + Clone, V> RecordCache<K, V> {
     }
 
     /// Marks unchanged and missing records as fresh, and returns the others.
-    fn confirm_unchanged(&self, listed: &[(K, Timestamp)], started: Instant) -> Vec<(K, Timestamp)> {
+    fn confirm_unchanged(
+        &self,
+        listed: &[(K, Timestamp)],
+        started: Instant,
+    ) -> Vec<(K, Timestamp)> {
         let mut entries = self.0.lock();
         let mut previous = std::mem::take(&mut entries.present);
         for (key, _) in listed {
             entries.absent.remove(key);
         }
-        entries.absent.values_mut().for_each(|at| *at = started.max(*at));
+        entries
+            .absent
+            .values_mut()
+            .for_each(|at| *at = started.max(*at));
         let mut changed = Vec::new();
         for (key, written) in listed {
             let cached = previous.remove_entry(key);
-            if cached.as_ref().is_none_or(|(_, entry)| entry.written != Some(*written)) {
+            if cached
+                .as_ref()
+                .is_none_or(|(_, entry)| entry.written != Some(*written))
+            {
                 changed.push((key.clone(), *written));
             }
             entries.present.extend(cached.map(|(key, entry)| {
-                let at = if entry.written == Some(*written) { entry.at.max(started) } else { entry.at };
+                let at = if entry.written == Some(*written) {
+                    entry.at.max(started)
+                } else {
+                    entry.at
+                };
                 (key, CachedValue { at, ..entry })
             }));
         }
@@ -219,7 +251,10 @@ impl<K: Hash + Eq + Clone, V> RecordCache<K, V> {
 
     fn find_cached(&self, key: &K) -> Option<(Instant, Option<Arc<V>>)> {
         let entries = self.0.lock();
-        let present = entries.present.get(key).map(|entry| (entry.at, Some(entry.value.clone())));
+        let present = entries
+            .present
+            .get(key)
+            .map(|entry| (entry.at, Some(entry.value.clone())));
         let cached = present.or_else(|| entries.absent.get(key).map(|at| (*at, None)));
         cached.filter(|(at, _)| entries.outdated_before.is_none_or(|changed| *at > changed))
     }
@@ -230,7 +265,14 @@ impl<K: Hash + Eq + Clone, V> RecordCache<K, V> {
         match &value {
             Some(value) => {
                 entries.absent.remove(key);
-                entries.present.insert(key.clone(), CachedValue { value: value.clone(), at, written: None });
+                entries.present.insert(
+                    key.clone(),
+                    CachedValue {
+                        value: value.clone(),
+                        at,
+                        written: None,
+                    },
+                );
             }
             None => {
                 entries.present.remove(key);

@@ -19,13 +19,21 @@ use super::*;
 
 async fn create_records() -> Records {
     let database = Database::open_temporary().expect("a database in memory");
-    Records::new(Arc::new(EmbeddedBlobs::open(database).await.expect("tables")))
+    Records::new(Arc::new(
+        EmbeddedBlobs::open(database).await.expect("tables"),
+    ))
 }
 
 async fn records_with_tenant() -> (Records, TenantName) {
     let records = create_records().await;
     let name: TenantName = "acme".parse().expect("label");
-    records.put_tenant(&Tenant { name: name.clone(), ..Tenant::local() }).await.expect("stored");
+    records
+        .put_tenant(&Tenant {
+            name: name.clone(),
+            ..Tenant::local()
+        })
+        .await
+        .expect("stored");
     (records, name)
 }
 
@@ -39,10 +47,20 @@ async fn a_token_acts_for_its_tenant() {
     let (token, secret) = issue_token(tenant.clone(), [Scope::Read], None, String::new());
     records.put_token(&token).await.expect("stored");
     let access = Access::require_tokens(records, &Secret::default());
-    let caller = access.authenticate(Some(&bearer(&secret))).await.expect("known");
+    let caller = access
+        .authenticate(Some(&bearer(&secret)))
+        .await
+        .expect("known");
     assert_eq!((&caller.tenant.name, &caller.actor), (&tenant, &token.id));
     assert!(caller.require_scope(Scope::Read).is_ok());
-    assert_eq!(caller.require_scope(Scope::Write).expect_err("refused").status().as_u16(), 403);
+    assert_eq!(
+        caller
+            .require_scope(Scope::Write)
+            .expect_err("refused")
+            .status()
+            .as_u16(),
+        403
+    );
 }
 
 #[tokio::test]
@@ -52,13 +70,26 @@ async fn a_wrong_or_expired_token_is_refused() {
     let past = Timestamp::now().checked_sub(1.second()).expect("a time");
     let (ended, ended_secret) = issue_token(tenant, [Scope::Read], Some(past), String::new());
     records.put_token(&ended).await.expect("stored");
-    let swapped = unknown.expose().replacen(&unknown.expose()[4..16], &ended.id, 1);
+    let swapped = unknown
+        .expose()
+        .replacen(&unknown.expose()[4..16], &ended.id, 1);
     let access = Access::require_tokens(records, &Secret::default());
-    for wrong in [bearer(&unknown), bearer(&ended_secret), format!("Bearer {swapped}"), "Basic x".into()] {
-        assert!(matches!(access.authenticate(Some(&wrong)).await, Err(AccessError::Unknown)));
+    for wrong in [
+        bearer(&unknown),
+        bearer(&ended_secret),
+        format!("Bearer {swapped}"),
+        "Basic x".into(),
+    ] {
+        assert!(matches!(
+            access.authenticate(Some(&wrong)).await,
+            Err(AccessError::Unknown)
+        ));
     }
     for missing in [None, Some("Bearer"), Some("Bearer ")] {
-        assert!(matches!(access.authenticate(missing).await, Err(AccessError::Missing)));
+        assert!(matches!(
+            access.authenticate(missing).await,
+            Err(AccessError::Missing)
+        ));
     }
 }
 
@@ -69,19 +100,36 @@ async fn an_open_stream_loses_access_when_its_token_is_revoked() {
     records.put_token(&token).await.expect("stored");
     let access = Access::require_tokens(records.clone(), &Secret::default());
     let header = HeaderValue::try_from(bearer(&secret)).expect("text");
-    assert!(access.recheck_token(Some(&header), Scope::Read).await.is_ok());
-    assert!(matches!(access.recheck_token(Some(&header), Scope::Write).await, Err(AccessError::Unknown)));
+    assert!(
+        access
+            .recheck_token(Some(&header), Scope::Read)
+            .await
+            .is_ok()
+    );
+    assert!(matches!(
+        access.recheck_token(Some(&header), Scope::Write).await,
+        Err(AccessError::Unknown)
+    ));
     records.delete_token(&token.id).await.expect("deleted");
     access.refresh();
-    assert!(matches!(access.recheck_token(Some(&header), Scope::Read).await, Err(AccessError::Unknown)));
+    assert!(matches!(
+        access.recheck_token(Some(&header), Scope::Read).await,
+        Err(AccessError::Unknown)
+    ));
 }
 
 #[tokio::test]
 async fn without_tokens_the_caller_is_the_local_tenant_and_a_wrong_token_is_still_refused() {
     let access = Access::allow_local(create_records().await, Tenant::local());
-    let caller = access.authenticate(None).await.expect("this computer's user");
+    let caller = access
+        .authenticate(None)
+        .await
+        .expect("this computer's user");
     assert_eq!(caller.tenant.name.as_str(), "local");
-    assert!(access.authenticate(Some("Bearer")).await.is_ok(), "an empty token is none");
+    assert!(
+        access.authenticate(Some("Bearer")).await.is_ok(),
+        "an empty token is none"
+    );
     assert!(access.authenticate(Some("Bearer mrt_0_1")).await.is_err());
 }
 
@@ -89,8 +137,13 @@ async fn without_tokens_the_caller_is_the_local_tenant_and_a_wrong_token_is_stil
 async fn the_configured_administrator_cannot_run_tasks() {
     let (_, secret) = issue_token("any".parse().expect("label"), [], None, String::new());
     let access = Access::require_tokens(create_records().await, &secret);
-    let caller = access.authenticate(Some(&bearer(&secret))).await.expect("configured");
-    assert!(caller.require_scope(Scope::Admin).is_ok() && caller.require_scope(Scope::Write).is_err());
+    let caller = access
+        .authenticate(Some(&bearer(&secret)))
+        .await
+        .expect("configured");
+    assert!(
+        caller.require_scope(Scope::Admin).is_ok() && caller.require_scope(Scope::Write).is_err()
+    );
     assert!(!caller.tenant.owns_namespace("default"));
 }
 
@@ -98,7 +151,11 @@ async fn the_configured_administrator_cannot_run_tasks() {
 fn text_in_another_format_is_not_a_token() {
     let (_, secret) = issue_token("any".parse().expect("label"), [], None, String::new());
     assert!(is_token(&secret));
-    assert!(!is_token(&"mrt_0_1".into()) && !is_token(&"secret".into()) && !is_token(&Secret::default()));
+    assert!(
+        !is_token(&"mrt_0_1".into())
+            && !is_token(&"secret".into())
+            && !is_token(&Secret::default())
+    );
 }
 
 /// Store that can be switched off.
@@ -154,7 +211,12 @@ impl Blobs for SwitchableStore {
         self.store()?.get(key).await
     }
 
-    async fn list(&self, prefix: &str, after: Option<&str>, limit: usize) -> Result<Vec<BlobEntry>, blobs::Error> {
+    async fn list(
+        &self,
+        prefix: &str,
+        after: Option<&str>,
+        limit: usize,
+    ) -> Result<Vec<BlobEntry>, blobs::Error> {
         self.lists.fetch_add(1, Ordering::SeqCst);
         self.store()?.list(prefix, after, limit).await
     }
@@ -180,9 +242,13 @@ async fn wait_for_read(access: &Access) {
 async fn tokens_stay_valid_and_revoked_ones_stay_refused_while_blob_storage_is_down() {
     let store = SwitchableStore::open().await;
     let records = Records::new(store.clone());
-    let tenant = Tenant { name: "acme".parse().expect("label"), ..Tenant::local() };
+    let tenant = Tenant {
+        name: "acme".parse().expect("label"),
+        ..Tenant::local()
+    };
     records.put_tenant(&tenant).await.expect("stored");
-    let issued = [(); 2].map(|()| issue_token(tenant.name.clone(), [Scope::Ballots], None, String::new()));
+    let issued =
+        [(); 2].map(|()| issue_token(tenant.name.clone(), [Scope::Ballots], None, String::new()));
     for (token, _) in &issued {
         records.put_token(token).await.expect("stored");
     }
@@ -194,17 +260,37 @@ async fn tokens_stay_valid_and_revoked_ones_stay_refused_while_blob_storage_is_d
         async move { access.follow_records(&stop).await }
     });
     assert!(access.authenticate(Some(&bearer(revoked))).await.is_ok());
-    records.delete_token(&revoked_token.id).await.expect("deleted");
+    records
+        .delete_token(&revoked_token.id)
+        .await
+        .expect("deleted");
     wait_for_read(&access).await;
     store.is_off.store(true, Ordering::SeqCst);
-    assert_eq!(access.authenticate(Some(&bearer(unused))).await.expect("known").tenant.name, tenant.name);
-    assert!(matches!(access.authenticate(Some(&bearer(revoked))).await, Err(AccessError::Unknown)));
+    assert_eq!(
+        access
+            .authenticate(Some(&bearer(unused)))
+            .await
+            .expect("known")
+            .tenant
+            .name,
+        tenant.name
+    );
+    assert!(matches!(
+        access.authenticate(Some(&bearer(revoked))).await,
+        Err(AccessError::Unknown)
+    ));
     // Nobody can know whether this new token exists.
     let (_, new) = issue_token(tenant.name.clone(), [Scope::Ballots], None, String::new());
-    assert!(matches!(access.authenticate(Some(&bearer(&new))).await, Err(AccessError::Records(_))));
+    assert!(matches!(
+        access.authenticate(Some(&bearer(&new))).await,
+        Err(AccessError::Records(_))
+    ));
     // Values that this process has changed itself must be read again.
     access.refresh();
-    assert!(matches!(access.authenticate(Some(&bearer(unused))).await, Err(AccessError::Records(_))));
+    assert!(matches!(
+        access.authenticate(Some(&bearer(unused))).await,
+        Err(AccessError::Records(_))
+    ));
     store.is_off.store(false, Ordering::SeqCst);
     assert!(access.authenticate(Some(&bearer(unused))).await.is_ok());
     stop.cancel();
@@ -215,7 +301,10 @@ async fn tokens_stay_valid_and_revoked_ones_stay_refused_while_blob_storage_is_d
 async fn a_followed_log_ends_when_its_token_is_revoked_but_not_in_an_outage() {
     let store = SwitchableStore::open().await;
     let records = Records::new(store.clone());
-    let tenant = Tenant { name: "acme".parse().expect("label"), ..Tenant::local() };
+    let tenant = Tenant {
+        name: "acme".parse().expect("label"),
+        ..Tenant::local()
+    };
     records.put_tenant(&tenant).await.expect("stored");
     let (token, secret) = issue_token(tenant.name, [Scope::Read], None, String::new());
     records.put_token(&token).await.expect("stored");
@@ -232,7 +321,12 @@ async fn a_followed_log_ends_when_its_token_is_revoked_but_not_in_an_outage() {
         () = two_checks => {}
     }
     store.is_off.store(false, Ordering::SeqCst);
-    assert!(access.recheck_token(Some(&header), Scope::Read).await.is_ok());
+    assert!(
+        access
+            .recheck_token(Some(&header), Scope::Read)
+            .await
+            .is_ok()
+    );
     records.delete_token(&token.id).await.expect("deleted");
     access.refresh();
     let refusal = access.wait_for_refusal(Some(&header), Scope::Read);
@@ -243,7 +337,11 @@ async fn a_followed_log_ends_when_its_token_is_revoked_but_not_in_an_outage() {
 async fn an_invalid_record_does_not_prevent_a_complete_read() {
     let records = create_records().await;
     for key in ["_access/tokens/broken", "_access/tenants/broken"] {
-        records.blobs().put(key, Bytes::from_static(b"{}")).await.expect("stored");
+        records
+            .blobs()
+            .put(key, Bytes::from_static(b"{}"))
+            .await
+            .expect("stored");
     }
     let access = Access::require_tokens(records, &Secret::default());
     let stop = CancellationToken::new();
@@ -265,10 +363,18 @@ async fn a_changed_tenant_takes_effect_after_the_next_read() {
     let changing = async {
         for namespace in ["one", "two", "three"] {
             let (name, namespaces) = (name.clone(), vec![namespace.into()]);
-            let changed = Tenant { name, namespaces, every_namespace: false, ..Tenant::local() };
+            let changed = Tenant {
+                name,
+                namespaces,
+                every_namespace: false,
+                ..Tenant::local()
+            };
             records.put_tenant(&changed).await.expect("stored");
             wait_for_read(&access).await;
-            let caller = access.authenticate(Some(&bearer(&secret))).await.expect("known");
+            let caller = access
+                .authenticate(Some(&bearer(&secret)))
+                .await
+                .expect("known");
             assert!(caller.tenant.owns_namespace(namespace), "{namespace}");
         }
         stop.cancel();
@@ -284,7 +390,13 @@ async fn open_store_with_token() -> (Arc<SwitchableStore>, Token, String) {
     records.put_tenant(&Tenant::local()).await.expect("stored");
     records.put_token(&token).await.expect("stored");
 
-    store.put(task_records::ACCESS_CHANGES.key, blobs::json::encode(&Timestamp::UNIX_EPOCH)).await.expect("stored");
+    store
+        .put(
+            task_records::ACCESS_CHANGES.key,
+            blobs::json::encode(&Timestamp::UNIX_EPOCH),
+        )
+        .await
+        .expect("stored");
     store.reads.store(0, Ordering::SeqCst);
     (store, token, bearer(&secret))
 }
@@ -294,7 +406,9 @@ async fn concurrent_requests_share_the_reads_of_their_token_and_tenant() {
     let (store, _, header) = open_store_with_token().await;
     let access = Access::require_tokens(Records::new(store.clone()), &Secret::default());
 
-    futures::future::try_join_all((0..20).map(|_| access.authenticate(Some(&header)))).await.expect("known");
+    futures::future::try_join_all((0..20).map(|_| access.authenticate(Some(&header))))
+        .await
+        .expect("known");
     assert_eq!(store.reads.load(Ordering::SeqCst), 2);
 }
 
@@ -331,7 +445,10 @@ async fn an_idle_follower_lists_nothing_and_still_notices_a_revocation() {
 
     records.delete_token(&token.id).await.expect("deleted");
     wait_for_read(&access).await;
-    assert!(matches!(access.authenticate(Some(&header)).await, Err(AccessError::Unknown)));
+    assert!(matches!(
+        access.authenticate(Some(&header)).await,
+        Err(AccessError::Unknown)
+    ));
 }
 
 #[tokio::test]
@@ -345,5 +462,8 @@ async fn every_revocation_takes_effect_while_the_store_is_full() {
 
     records.delete_token(&token.id).await.expect("deleted");
     wait_for_read(&access).await;
-    assert!(matches!(access.authenticate(Some(&header)).await, Err(AccessError::Unknown)));
+    assert!(matches!(
+        access.authenticate(Some(&header)).await,
+        Err(AccessError::Unknown)
+    ));
 }

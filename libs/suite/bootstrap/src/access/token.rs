@@ -44,7 +44,8 @@ pub fn issue_token(
 /// Splits a token into its public and its secret part.
 pub(super) fn parse_token(presented: &str) -> Option<(&str, &str)> {
     let (id, secret) = presented.strip_prefix("mrt_")?.split_once('_')?;
-    let hexadecimal = |part: &str, bytes| part.len() == 2 * bytes && part.bytes().all(|b| b.is_ascii_hexdigit());
+    let hexadecimal =
+        |part: &str, bytes| part.len() == 2 * bytes && part.bytes().all(|b| b.is_ascii_hexdigit());
     (hexadecimal(id, ID_BYTES) && hexadecimal(secret, SECRET_BYTES)).then_some((id, secret))
 }
 
@@ -52,7 +53,10 @@ pub(super) fn parse_token(presented: &str) -> Option<(&str, &str)> {
 pub(super) fn verify_secret(token: Option<&Token>, secret: &str) -> bool {
     // An unknown id must take as long as a known one.
     let expected = token.map_or("", |t| t.hash.as_str());
-    hash_secret(secret).as_bytes().ct_eq(expected.as_bytes()).into()
+    hash_secret(secret)
+        .as_bytes()
+        .ct_eq(expected.as_bytes())
+        .into()
 }
 
 fn hash_secret(secret: &str) -> String {
@@ -60,8 +64,7 @@ fn hash_secret(secret: &str) -> String {
 }
 
 /// Format of tokens, and a command that creates one without a server.
-pub const TOKEN_HINT: &str =
-    "expected mrt_<12 hexadecimal digits>_<64>, made by: echo mrt_$(openssl rand -hex 6)_$(openssl rand -hex 32)";
+pub const TOKEN_HINT: &str = "expected mrt_<12 hexadecimal digits>_<64>, made by: echo mrt_$(openssl rand -hex 6)_$(openssl rand -hex 32)";
 
 /// Returns true if a text has the format of a token.
 pub fn is_token(token: &Secret) -> bool {

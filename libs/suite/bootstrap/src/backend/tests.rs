@@ -18,11 +18,15 @@ async fn an_unavailable_server_is_retried_until_it_answers() {
 
 #[tokio::test]
 async fn a_refusal_ends_the_start_and_names_the_server_without_its_password() {
-    let refused = backend().connect(async || Err::<(), _>(AttemptError::Refused("WRONGPASS".to_owned()))).await;
+    let refused = backend()
+        .connect(async || Err::<(), _>(AttemptError::Refused("WRONGPASS".to_owned())))
+        .await;
     let refused = refused.expect_err("refused");
     assert_eq!(refused.to_string(), "Redis at store:6379: WRONGPASS");
     assert!(!refused.is_configuration());
-    let invalid = backend().connect(async || Err::<(), _>(AttemptError::Setting("not a URL".to_owned()))).await;
+    let invalid = backend()
+        .connect(async || Err::<(), _>(AttemptError::Setting("not a URL".to_owned())))
+        .await;
     let invalid = invalid.expect_err("refused");
     assert_eq!(invalid.to_string(), "the setting `redis`: not a URL");
     assert!(invalid.is_configuration());

@@ -9,7 +9,9 @@ use tokio::time::advance;
 use super::*;
 
 async fn open_watch() -> ChangeWatch {
-    let blobs = EmbeddedBlobs::open(Database::open_temporary().expect("opens")).await.expect("tables");
+    let blobs = EmbeddedBlobs::open(Database::open_temporary().expect("opens"))
+        .await
+        .expect("tables");
     ChangeWatch::new(Arc::new(blobs), MARK)
 }
 
@@ -38,16 +40,33 @@ async fn a_reader_misses_no_change_through_slow_writers_and_failed_reads() {
 
     for step in 0..3_000 {
         advance(Duration::from_secs(random.random_range(0..20))).await;
-        let stored = changes.iter().filter(|time| **time <= Instant::now()).count();
+        let stored = changes
+            .iter()
+            .filter(|time| **time <= Instant::now())
+            .count();
 
         match random.random_range(0..20) {
             0 => {
-                watch.blobs.put(MARK.key, step.to_string().into()).await.expect("stored");
-                changes.push(Instant::now() + ChangeMark::CHANGE_TIME.mul_f64(random.random_range(0.0..1.0)));
+                watch
+                    .blobs
+                    .put(MARK.key, step.to_string().into())
+                    .await
+                    .expect("stored");
+                changes.push(
+                    Instant::now() + ChangeMark::CHANGE_TIME.mul_f64(random.random_range(0.0..1.0)),
+                );
             }
-            1..8 => drop(watch.read_if_changed::<()>(async { Err(Error::Unavailable(String::new())) }).await),
+            1..8 => drop(
+                watch
+                    .read_if_changed::<()>(async { Err(Error::Unavailable(String::new())) })
+                    .await,
+            ),
             _ => {
-                match watch.read_if_changed(async { Ok(stored) }).await.expect("answered") {
+                match watch
+                    .read_if_changed(async { Ok(stored) })
+                    .await
+                    .expect("answered")
+                {
                     Some(read) => known = read,
                     None => skipped_reads += 1,
                 }

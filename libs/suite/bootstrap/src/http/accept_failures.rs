@@ -32,7 +32,10 @@ impl AcceptFailures {
     /// Counts a failure. Returns the number of failures to log, if a line is due.
     fn count_failure(&mut self, now: Instant) -> Option<u64> {
         self.unlogged += 1;
-        if self.logged_at.is_some_and(|logged_at| now.duration_since(logged_at) < LOG_INTERVAL) {
+        if self
+            .logged_at
+            .is_some_and(|logged_at| now.duration_since(logged_at) < LOG_INTERVAL)
+        {
             return None;
         }
         self.logged_at = Some(now);

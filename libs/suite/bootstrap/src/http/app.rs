@@ -42,7 +42,11 @@ pub struct App {
 /// Adds limits, probes and documentation to the routes of a service. Does not authenticate requests: handlers do,
 /// usually with the extractor [`crate::Caller`].
 pub fn app<B>(context: &CoreContext<B>, routes: OpenApiRouter) -> Router {
-    App { guard: context.guard.clone(), ..App::default() }.build(context, routes)
+    App {
+        guard: context.guard.clone(),
+        ..App::default()
+    }
+    .build(context, routes)
 }
 
 /// Adds limits and probes to the routes of a service that connects to no broker and no store. Their handlers must not
@@ -52,14 +56,29 @@ pub fn app_without_servers(process: &ProcessContext, router: Router) -> Router {
     let router = router.fallback(|| async { HttpError::not_found("no such path") });
     add_limits(
         router.merge(probe_routes(process.clone(), false)),
-        MiddlewareState { access: None, guard, bodies, in_flight, meters },
+        MiddlewareState {
+            access: None,
+            guard,
+            bodies,
+            in_flight,
+            meters,
+        },
     )
 }
 
 /// Adds limits to pages that everybody may see, and nothing else: no probes, no metrics, and no [`crate::Caller`].
 pub fn public_app(router: Router) -> Router {
     let (guard, bodies, in_flight, meters) = Default::default();
-    add_limits(router, MiddlewareState { access: None, guard, bodies, in_flight, meters })
+    add_limits(
+        router,
+        MiddlewareState {
+            access: None,
+            guard,
+            bodies,
+            in_flight,
+            meters,
+        },
+    )
 }
 
 impl App {
@@ -68,13 +87,25 @@ impl App {
         let (router, mut api) = routes.split_for_parts();
         docs::add_metadata(&mut api);
         add_error_bodies(&mut api);
-        let Self { guard, bodies, has_private_metrics, documented_routes } = self;
+        let Self {
+            guard,
+            bodies,
+            has_private_metrics,
+            documented_routes,
+        } = self;
         let router = router.merge(docs::create_routes(api, documented_routes));
-        let router = router.fallback(|| async { HttpError::not_found("no such path; /docs lists all") });
+        let router =
+            router.fallback(|| async { HttpError::not_found("no such path; /docs lists all") });
         let access = Some(context.access.clone());
         add_limits(
             router.merge(probe_routes(context.into(), has_private_metrics)),
-            MiddlewareState { access, guard, bodies, in_flight: BodyMemory::default(), meters: Meters::default() },
+            MiddlewareState {
+                access,
+                guard,
+                bodies,
+                in_flight: BodyMemory::default(),
+                meters: Meters::default(),
+            },
         )
     }
 }
@@ -88,12 +119,17 @@ fn add_limits(router: Router, state: MiddlewareState) -> Router {
 }
 
 async fn method_not_allowed() -> HttpError {
-    let detail = "this path does not support the method; the header `allow` lists those it supports";
+    let detail =
+        "this path does not support the method; the header `allow` lists those it supports";
     HttpError::new(StatusCode::METHOD_NOT_ALLOWED, "method-not-allowed", detail)
 }
 
 fn probe_routes(process: ProcessContext, has_private_metrics: bool) -> Router {
-    let metrics = if has_private_metrics { get(render_private_metrics) } else { get(render_metrics) };
+    let metrics = if has_private_metrics {
+        get(render_private_metrics)
+    } else {
+        get(render_metrics)
+    };
     Router::new()
         .route("/livez", get(|| async { "ok\n" }))
         .route("/metrics", metrics)
@@ -106,20 +142,33 @@ async fn render_metrics(State(process): State<Arc<ProcessContext>>) -> String {
     telemetry::render_metrics()
 }
 
-async fn render_private_metrics(process: State<Arc<ProcessContext>>, mut head: Parts) -> Result<String, HttpError> {
+async fn render_private_metrics(
+    process: State<Arc<ProcessContext>>,
+    mut head: Parts,
+) -> Result<String, HttpError> {
     if !is_from_this_computer(&head) {
-        Caller::from_request_parts(&mut head, &()).await?.require_scope(Scope::Admin)?;
+        Caller::from_request_parts(&mut head, &())
+            .await?
+            .require_scope(Scope::Admin)?;
     }
     Ok(render_metrics(process).await)
 }
 
 async fn report_readiness(State(process): State<Arc<ProcessContext>>) -> Response {
-    let ReadinessReport { mut missing, tolerated, refusing } = process.readiness.check_all().await;
+    let ReadinessReport {
+        mut missing,
+        tolerated,
+        refusing,
+    } = process.readiness.check_all().await;
     if process.stopping.is_cancelled() {
         missing.insert("process", "the process is stopping".to_owned());
     }
     let ready = missing.is_empty();
-    let status = if ready { StatusCode::OK } else { StatusCode::SERVICE_UNAVAILABLE };
+    let status = if ready {
+        StatusCode::OK
+    } else {
+        StatusCode::SERVICE_UNAVAILABLE
+    };
     missing.extend(tolerated);
     let mut body = json!({ "service": process.service, "ready": ready, "not_ready": missing });
     if !refusing.is_empty() {

@@ -36,7 +36,11 @@ impl Default for BodyLimits {
         // 8 MiB in 2 minutes is 70 kB/s: slow, but faster than attackers that hold memory by sending single bytes.
         let idle = Duration::from_secs(10);
         let total = Duration::from_secs(120);
-        Self { bytes: task_model::limits::MAX_BODY_BYTES, idle, total }
+        Self {
+            bytes: task_model::limits::MAX_BODY_BYTES,
+            idle,
+            total,
+        }
     }
 }
 
@@ -75,20 +79,29 @@ struct ReservedMemory {
 
 impl RequestMemory {
     pub(crate) fn new(all: &BodyMemory) -> Self {
-        Self(Arc::new(ReservedMemory { all: all.clone(), bytes: AtomicUsize::new(0) }))
+        Self(Arc::new(ReservedMemory {
+            all: all.clone(),
+            bytes: AtomicUsize::new(0),
+        }))
     }
 
     fn reserve(&self, bytes: usize) -> Result<(), BodyError> {
         let ReservedMemory { all, bytes: own } = &*self.0;
         own.fetch_add(bytes, Ordering::Relaxed);
         let before = all.0.fetch_add(bytes, Ordering::Relaxed);
-        if before + bytes > BODIES_IN_FLIGHT_BYTES { Err(BodyError::Overloaded) } else { Ok(()) }
+        if before + bytes > BODIES_IN_FLIGHT_BYTES {
+            Err(BodyError::Overloaded)
+        } else {
+            Ok(())
+        }
     }
 }
 
 impl Drop for ReservedMemory {
     fn drop(&mut self) {
-        self.all.0.fetch_sub(self.bytes.load(Ordering::Relaxed), Ordering::Relaxed);
+        self.all
+            .0
+            .fetch_sub(self.bytes.load(Ordering::Relaxed), Ordering::Relaxed);
     }
 }
 
@@ -105,11 +118,21 @@ pub(crate) struct LimitedBody {
 
 impl LimitedBody {
     pub(crate) fn new(inner: RequestBody, limits: BodyLimits, memory: RequestMemory) -> Self {
-        Self { inner, limits, memory, read_bytes: 0, began: Instant::now(), timer: None }
+        Self {
+            inner,
+            limits,
+            memory,
+            read_bytes: 0,
+            began: Instant::now(),
+            timer: None,
+        }
     }
 
     fn poll_timeout(&mut self, context: &mut Context<'_>) -> bool {
-        let idle = self.limits.idle.min(self.limits.total.saturating_sub(self.began.elapsed()));
+        let idle = self
+            .limits
+            .idle
+            .min(self.limits.total.saturating_sub(self.began.elapsed()));
         let timer = self.timer.get_or_insert_with(|| Box::pin(sleep(idle)));
         timer.as_mut().poll(context).is_ready()
     }
@@ -122,7 +145,11 @@ impl LimitedBody {
         self.read_bytes += bytes;
         if self.read_bytes > self.limits.bytes {
             let stop = self.read_bytes > self.limits.bytes + MAX_DISCARDED_BYTES;
-            return if stop { Err(BodyError::TooLarge(self.limits.bytes)) } else { Ok(false) };
+            return if stop {
+                Err(BodyError::TooLarge(self.limits.bytes))
+            } else {
+                Ok(false)
+            };
         }
         self.memory.reserve(bytes).map(|()| true)
     }
@@ -146,7 +173,9 @@ impl HttpBody for LimitedBody {
             if polled.is_pending() && self.poll_timeout(context) {
                 return Poll::Ready(Some(Err(axum::Error::new(BodyError::TooSlow))));
             }
-            let Some(frame) = ready!(polled) else { return Poll::Ready(self.size_error()) };
+            let Some(frame) = ready!(polled) else {
+                return Poll::Ready(self.size_error());
+            };
             let frame = match frame {
                 Ok(frame) => frame,
                 Err(error) => return Poll::Ready(Some(Err(error))),

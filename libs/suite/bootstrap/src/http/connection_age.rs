@@ -29,7 +29,9 @@ pub(super) struct AgeLimit(Duration);
 impl AgeLimit {
     /// Chooses the limit of a new connection.
     pub(super) fn choose(max_age: Option<Duration>) -> Self {
-        Self(max_age.map_or(Duration::MAX, |age| age.mul_f64(rand::random_range(MIN_AGE_SHARE..1.0))))
+        Self(max_age.map_or(Duration::MAX, |age| {
+            age.mul_f64(rand::random_range(MIN_AGE_SHARE..1.0))
+        }))
     }
 
     /// Decides about a connection of this age, on which a request has arrived.
@@ -49,8 +51,11 @@ impl AgeLimit {
 impl ConnectionFate {
     /// Adds `Connection: close` to the last response of a connection. hyper then closes it after the body.
     pub(super) fn mark_response(self, mut response: Response) -> Response {
-        if self == Self::CloseAfterResponse && response.status() != StatusCode::SWITCHING_PROTOCOLS {
-            response.headers_mut().insert(header::CONNECTION, HeaderValue::from_static("close"));
+        if self == Self::CloseAfterResponse && response.status() != StatusCode::SWITCHING_PROTOCOLS
+        {
+            response
+                .headers_mut()
+                .insert(header::CONNECTION, HeaderValue::from_static("close"));
         }
         response
     }
@@ -59,6 +64,8 @@ impl ConnectionFate {
 /// Returns true for tonic without a proxy. It cancels the calls that begin after a GOAWAY, while other gRPC clients send
 /// them over a new connection.
 fn fails_at_goaway(headers: &HeaderMap) -> bool {
-    let agent = headers.get(header::USER_AGENT).and_then(|agent| agent.to_str().ok());
+    let agent = headers
+        .get(header::USER_AGENT)
+        .and_then(|agent| agent.to_str().ok());
     agent.is_some_and(|agent| agent.contains("tonic/")) && !headers.contains_key("x-forwarded-for")
 }

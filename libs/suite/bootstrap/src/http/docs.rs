@@ -17,8 +17,9 @@ const DOCUMENT_PATH: &str = "/openapi.json";
 const ASSETS_PATH: &str = "/docs/assets";
 /// First segments of the paths that the document begins with, in the order in which a new user needs them. The other
 /// paths follow alphabetically. The page orders its groups by their first path.
-const FIRST_SEGMENTS: [&str; 9] =
-    ["yaml", "status", "votes", "scores", "contests", "swj", "result", "scaling", "versions"];
+const FIRST_SEGMENTS: [&str; 9] = [
+    "yaml", "status", "votes", "scores", "contests", "swj", "result", "scaling", "versions",
+];
 
 /// The page starts Swagger UI on the document. Requests can be sent from it; the token stays in the browser.
 const PAGE: &str = r##"<!doctype html>
@@ -67,26 +68,41 @@ pub(super) fn add_metadata(api: &mut OpenApi) {
     let bearer = SecurityScheme::Http(
         HttpBuilder::new()
             .scheme(HttpAuthScheme::Bearer)
-            .description(Some("A token, `mrt_<id>_<secret>`. Not needed on a `marea up` without tokens."))
+            .description(Some(
+                "A token, `mrt_<id>_<secret>`. Not needed on a `marea up` without tokens.",
+            ))
             .build(),
     );
-    let mut components = api.components.take().unwrap_or_else(|| ComponentsBuilder::new().build());
-    components.security_schemes.insert("bearer".to_owned(), bearer.into());
+    let mut components = api
+        .components
+        .take()
+        .unwrap_or_else(|| ComponentsBuilder::new().build());
+    components
+        .security_schemes
+        .insert("bearer".to_owned(), bearer.into());
     api.components = Some(components);
     let none = SecurityRequirement::default();
-    api.security = Some(vec![SecurityRequirement::new("bearer", Vec::<String>::new()), none]);
+    api.security = Some(vec![
+        SecurityRequirement::new("bearer", Vec::<String>::new()),
+        none,
+    ]);
 }
 
 /// Serves the document and its page. `documented_routes` replace the routes of `api`.
 pub(super) fn create_routes(api: OpenApi, documented_routes: Option<&str>) -> Router {
-    let json = Bytes::from(render_document(api, documented_routes).expect("the routes are generated JSON"));
+    let json = Bytes::from(
+        render_document(api, documented_routes).expect("the routes are generated JSON"),
+    );
     let json = move || async move { ([(header::CONTENT_TYPE, "application/json")], json) };
     let assets = generate_routes(ApiDefinition {
         uri_prefix: ASSETS_PATH,
         api_definition: OpenApiSource::Uri(DOCUMENT_PATH),
         title: Some("Marea: API"),
     });
-    Router::new().route(DOCUMENT_PATH, get(json)).route("/docs", get(|| async { Html(PAGE) })).merge(assets)
+    Router::new()
+        .route(DOCUMENT_PATH, get(json))
+        .route("/docs", get(|| async { Html(PAGE) }))
+        .merge(assets)
 }
 
 fn render_document(api: OpenApi, documented_routes: Option<&str>) -> serde_json::Result<String> {
@@ -99,14 +115,26 @@ fn render_document(api: OpenApi, documented_routes: Option<&str>) -> serde_json:
 
     let DocumentedRoutes { paths, components } = serde_json::from_str(&routes)?;
     let (openapi, info, security) = (&api.openapi, &api.info, &api.security);
-    serde_json::to_string(&OrderedDocument { openapi, info, paths, components, security })
+    serde_json::to_string(&OrderedDocument {
+        openapi,
+        info,
+        paths,
+        components,
+        security,
+    })
 }
 
-fn serialize_paths<S: Serializer>(paths: &BTreeMap<String, Box<RawValue>>, serializer: S) -> Result<S::Ok, S::Error> {
+fn serialize_paths<S: Serializer>(
+    paths: &BTreeMap<String, Box<RawValue>>,
+    serializer: S,
+) -> Result<S::Ok, S::Error> {
     let mut paths: Vec<_> = paths.iter().collect();
     paths.sort_by_key(|(path, _)| {
         let segment = path.split('/').nth(1).unwrap_or_default();
-        FIRST_SEGMENTS.iter().position(|first| *first == segment).unwrap_or(FIRST_SEGMENTS.len())
+        FIRST_SEGMENTS
+            .iter()
+            .position(|first| *first == segment)
+            .unwrap_or(FIRST_SEGMENTS.len())
     });
 
     serializer.collect_map(paths)

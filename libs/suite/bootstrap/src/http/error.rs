@@ -32,7 +32,13 @@ impl HttpError {
     /// Creates an error with a status, a stable kebab-case code and an explanation.
     pub fn new(status: StatusCode, code: &'static str, detail: impl Into<String>) -> Self {
         debug_assert!(is_listed(code), "{code} is missing in `ERROR_CODES`");
-        Self(Box::new(ErrorFields { status, code, detail: detail.into(), errors: vec![], id: None }))
+        Self(Box::new(ErrorFields {
+            status,
+            code,
+            detail: detail.into(),
+            errors: vec![],
+            id: None,
+        }))
     }
 
     /// 400: the request is malformed.
@@ -99,18 +105,40 @@ impl HttpError {
 
 impl IntoResponse for HttpError {
     fn into_response(self) -> Response {
-        let ErrorFields { status, code, detail, errors, id } = *self.0;
+        let ErrorFields {
+            status,
+            code,
+            detail,
+            errors,
+            id,
+        } = *self.0;
         let title = status.canonical_reason().unwrap_or_default().to_owned();
         let kind = format!("urn:marea:problem:{code}");
-        let body = ProblemDetails { kind, title, status: status.as_u16(), detail, id, errors };
+        let body = ProblemDetails {
+            kind,
+            title,
+            status: status.as_u16(),
+            detail,
+            id,
+            errors,
+        };
         let mut response = (status, Json(body)).into_response();
         let headers = response.headers_mut();
-        headers.insert(header::CONTENT_TYPE, HeaderValue::from_static("application/problem+json"));
-        if matches!(status, StatusCode::SERVICE_UNAVAILABLE | StatusCode::TOO_MANY_REQUESTS) {
+        headers.insert(
+            header::CONTENT_TYPE,
+            HeaderValue::from_static("application/problem+json"),
+        );
+        if matches!(
+            status,
+            StatusCode::SERVICE_UNAVAILABLE | StatusCode::TOO_MANY_REQUESTS
+        ) {
             headers.insert(header::RETRY_AFTER, RETRY_AFTER);
         }
         if status == StatusCode::UNAUTHORIZED {
-            headers.insert(header::WWW_AUTHENTICATE, HeaderValue::from_static("Bearer realm=\"marea\""));
+            headers.insert(
+                header::WWW_AUTHENTICATE,
+                HeaderValue::from_static("Bearer realm=\"marea\""),
+            );
         }
         response
     }
@@ -120,11 +148,17 @@ impl From<blobs::Error> for HttpError {
     fn from(error: blobs::Error) -> Self {
         if let blobs::Error::Corrupt { key, .. } = &error {
             tracing::error!(%error, "request failed: a stored record is invalid");
-            let detail = format!("the stored record `{key}` is invalid; an administrator must replace or restore it");
+            let detail = format!(
+                "the stored record `{key}` is invalid; an administrator must replace or restore it"
+            );
             return Self::new(StatusCode::INTERNAL_SERVER_ERROR, "invalid-record", detail);
         }
         tracing::warn!(error = %error, "request failed: blob storage does not answer");
-        Self::unavailable(error.describe_folder_fault().unwrap_or("blob storage does not answer; try again"))
+        Self::unavailable(
+            error
+                .describe_folder_fault()
+                .unwrap_or("blob storage does not answer; try again"),
+        )
     }
 }
 

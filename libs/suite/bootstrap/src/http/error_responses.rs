@@ -56,14 +56,28 @@ error_responses! {
 
 /// Returns responses with these statuses and descriptions.
 pub fn describe_errors(errors: &[(u16, &str)]) -> Responses {
-    errors.iter().map(|&(status, description)| (status.to_string(), RefOr::T(Response::new(description)))).collect()
+    errors
+        .iter()
+        .map(|&(status, description)| (status.to_string(), RefOr::T(Response::new(description))))
+        .collect()
 }
 
 /// Adds [`ProblemDetails`] as the body of every error response that names no other.
 pub fn add_error_bodies(api: &mut OpenApi) {
     let operations = api.paths.paths.values_mut().flat_map(|path| {
-        let PathItem { get, put, post, delete, options, head, patch, .. } = path;
-        [get, put, post, delete, options, head, patch].into_iter().flatten()
+        let PathItem {
+            get,
+            put,
+            post,
+            delete,
+            options,
+            head,
+            patch,
+            ..
+        } = path;
+        [get, put, post, delete, options, head, patch]
+            .into_iter()
+            .flatten()
     });
     let mut is_used = false;
     for (status, response) in operations.flat_map(|operation| &mut operation.responses.responses) {
@@ -72,13 +86,21 @@ pub fn add_error_bodies(api: &mut OpenApi) {
             && response.content.is_empty()
         {
             let body = Content::new(Some(Ref::from_schema_name(ProblemDetails::name())));
-            response.content.insert("application/problem+json".to_owned(), RefOr::T(body));
+            response
+                .content
+                .insert("application/problem+json".to_owned(), RefOr::T(body));
             is_used = true;
         }
     }
     if is_used {
-        let mut schemas = vec![(ProblemDetails::name().into_owned(), ProblemDetails::schema())];
+        let mut schemas = vec![(
+            ProblemDetails::name().into_owned(),
+            ProblemDetails::schema(),
+        )];
         ProblemDetails::schemas(&mut schemas);
-        api.components.get_or_insert_default().schemas.extend(schemas);
+        api.components
+            .get_or_insert_default()
+            .schemas
+            .extend(schemas);
     }
 }

@@ -33,7 +33,11 @@ where
         };
         Some((Ok::<_, Infallible>(next), events))
     });
-    let headers = [("content-type", "text/event-stream"), ("cache-control", "no-cache"), ("x-accel-buffering", "no")];
+    let headers = [
+        ("content-type", "text/event-stream"),
+        ("cache-control", "no-cache"),
+        ("x-accel-buffering", "no"),
+    ];
     (headers, Body::from_stream(beating)).into_response()
 }
 

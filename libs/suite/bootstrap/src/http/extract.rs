@@ -17,7 +17,8 @@ use super::{BodyError, HttpError};
 mod tests;
 
 /// Hint for a file that was probably sent with `curl -d`.
-pub const CURL_HINT: &str = "with curl, send a file with `--data-binary @FILE`, because `-d` removes its line breaks";
+pub const CURL_HINT: &str =
+    "with curl, send a file with `--data-binary @FILE`, because `-d` removes its line breaks";
 
 /// Maximum size of a JSON body, in bytes. Tenants and tokens are small.
 const MAX_JSON_BYTES: usize = 64 << 10;
@@ -31,13 +32,20 @@ impl<S: Send + Sync, T: DeserializeOwned> FromRequestParts<S> for Query<T> {
 
     async fn from_request_parts(parts: &mut Parts, _: &S) -> Result<Self, HttpError> {
         let query = parts.uri.query().unwrap_or_default();
-        let pairs = query.split('&').map(|pair| pair.split('=').next().unwrap_or_default());
+        let pairs = query
+            .split('&')
+            .map(|pair| pair.split('=').next().unwrap_or_default());
         match axum::extract::Query::try_from_uri(&parts.uri) {
             Ok(axum::extract::Query(value)) => Ok(Self(value)),
             Err(rejection) => {
                 let message = innermost_message(&rejection);
-                let named = pairs.filter(|name| !name.is_empty()).find(|name| message.contains(*name));
-                Err(HttpError::invalid_parameter(named.unwrap_or("query"), explain_number(message)))
+                let named = pairs
+                    .filter(|name| !name.is_empty())
+                    .find(|name| message.contains(*name));
+                Err(HttpError::invalid_parameter(
+                    named.unwrap_or("query"),
+                    explain_number(message),
+                ))
             }
         }
     }
@@ -57,7 +65,8 @@ impl<S: Send + Sync, T: DeserializeOwned + Send> FromRequestParts<S> for Path<T>
 
     async fn from_request_parts(parts: &mut Parts, state: &S) -> Result<Self, HttpError> {
         let path = axum::extract::Path::from_request_parts(parts, state).await;
-        path.map(|p| Self(p.0)).map_err(|e| HttpError::not_found(format!("no such resource: {}", e.body_text())))
+        path.map(|p| Self(p.0))
+            .map_err(|e| HttpError::not_found(format!("no such resource: {}", e.body_text())))
     }
 }
 
@@ -71,7 +80,11 @@ impl<S: Send + Sync, T: DeserializeOwned> FromRequest<S> for Json<T> {
     async fn from_request(request: Request, _: &S) -> Result<Self, HttpError> {
         if !has_media_type(request.headers(), &["application/json"]) {
             let detail = "expected `Content-Type: application/json`";
-            return Err(HttpError::new(StatusCode::UNSUPPORTED_MEDIA_TYPE, "unsupported-media-type", detail));
+            return Err(HttpError::new(
+                StatusCode::UNSUPPORTED_MEDIA_TYPE,
+                "unsupported-media-type",
+                detail,
+            ));
         }
         let body = read_body(request).await?;
         if body.len() > MAX_JSON_BYTES {
@@ -79,17 +92,24 @@ impl<S: Send + Sync, T: DeserializeOwned> FromRequest<S> for Json<T> {
         }
         let mut reader = serde_json::Deserializer::from_slice(&body);
         let value = serde_path_to_error::deserialize(&mut reader).map_err(|e| {
-            let problem = Problem::error("invalid_json", e.inner().to_string()).at(e.path().to_string());
-            HttpError::bad_request("invalid-json", format!("the body is not valid: {e}")).with_problems(vec![problem])
+            let problem =
+                Problem::error("invalid_json", e.inner().to_string()).at(e.path().to_string());
+            HttpError::bad_request("invalid-json", format!("the body is not valid: {e}"))
+                .with_problems(vec![problem])
         })?;
         let ended = reader.end().map(|()| Self(value));
-        ended.map_err(|e| HttpError::bad_request("invalid-json", format!("the body is not valid: {e}")))
+        ended.map_err(|e| {
+            HttpError::bad_request("invalid-json", format!("the body is not valid: {e}"))
+        })
     }
 }
 
 /// Returns true if the request has one of these media types. Ignores parameters of the type.
 pub fn has_media_type(headers: &HeaderMap, types: &[&str]) -> bool {
-    let value = headers.get(header::CONTENT_TYPE).and_then(|v| v.to_str().ok()).unwrap_or_default();
+    let value = headers
+        .get(header::CONTENT_TYPE)
+        .and_then(|v| v.to_str().ok())
+        .unwrap_or_default();
     let essence = value.split(';').next().unwrap_or_default().trim();
     types.iter().any(|t| t.eq_ignore_ascii_case(essence))
 }
@@ -106,20 +126,31 @@ pub fn lacks_line_breaks(yaml: &str) -> bool {
 
 /// Returns true if the header `Accept` names this media type. Wildcards such as `*/*` do not count.
 pub fn accepts(headers: &HeaderMap, media_type: &str) -> bool {
-    headers.get(header::ACCEPT).and_then(|v| v.to_str().ok()).is_some_and(|accept| accept.contains(media_type))
+    headers
+        .get(header::ACCEPT)
+        .and_then(|v| v.to_str().ok())
+        .is_some_and(|accept| accept.contains(media_type))
 }
 
 /// Reads the body of a request. Answers 413, 408 or 503 if it exceeds a limit.
 pub async fn read_body(request: Request) -> Result<Bytes, HttpError> {
     let read = request.into_body().collect().await;
-    read.map(|body| body.to_bytes()).map_err(|error| match find_body_error(&error) {
-        Some(BodyError::TooLarge(bytes)) => too_large(bytes),
-        Some(BodyError::TooSlow) => {
-            HttpError::new(StatusCode::REQUEST_TIMEOUT, "request-timeout", "the body arrived too slowly; send it again")
-        }
-        Some(BodyError::Overloaded) => HttpError::unavailable("too many requests with large bodies; try again"),
-        None => HttpError::bad_request("incomplete-body", "the body is incomplete or does not match its headers"),
-    })
+    read.map(|body| body.to_bytes())
+        .map_err(|error| match find_body_error(&error) {
+            Some(BodyError::TooLarge(bytes)) => too_large(bytes),
+            Some(BodyError::TooSlow) => HttpError::new(
+                StatusCode::REQUEST_TIMEOUT,
+                "request-timeout",
+                "the body arrived too slowly; send it again",
+            ),
+            Some(BodyError::Overloaded) => {
+                HttpError::unavailable("too many requests with large bodies; try again")
+            }
+            None => HttpError::bad_request(
+                "incomplete-body",
+                "the body is incomplete or does not match its headers",
+            ),
+        })
 }
 
 pub(super) fn too_large(bytes: usize) -> HttpError {
@@ -145,11 +176,22 @@ fn explain_number(message: String) -> String {
     let known = [
         ("invalid digit found in string", whole),
         ("cannot parse integer from empty string", whole),
-        ("number too large to fit in target type", "the number is too large"),
-        ("number too small to fit in target type", "the number is too small"),
-        ("provided string was not `true` or `false`", "expected true or false"),
+        (
+            "number too large to fit in target type",
+            "the number is too large",
+        ),
+        (
+            "number too small to fit in target type",
+            "the number is too small",
+        ),
+        (
+            "provided string was not `true` or `false`",
+            "expected true or false",
+        ),
     ];
-    known.iter().fold(message, |message, (said, meant)| message.replace(said, meant))
+    known.iter().fold(message, |message, (said, meant)| {
+        message.replace(said, meant)
+    })
 }
 
 /// Returns the innermost error. The outer errors only say that the query is invalid.

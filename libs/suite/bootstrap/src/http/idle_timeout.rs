@@ -30,7 +30,14 @@ pub(crate) struct IdleTimeout<T> {
 impl<T> IdleTimeout<T> {
     pub(crate) fn new(inner: T, idle: Duration, idle_suspensions: IdleSuspensions) -> Self {
         let timer = Box::pin(sleep(idle));
-        Self { inner, idle, timer, last_progress: Instant::now(), idle_suspensions, has_unwritten_data: false }
+        Self {
+            inner,
+            idle,
+            timer,
+            last_progress: Instant::now(),
+            idle_suspensions,
+            has_unwritten_data: false,
+        }
     }
 
     fn check_write_progress<R>(
@@ -42,7 +49,11 @@ impl<T> IdleTimeout<T> {
         self.check_progress(context, polled)
     }
 
-    fn check_progress<R>(&mut self, context: &mut Context<'_>, polled: Poll<io::Result<R>>) -> Poll<io::Result<R>> {
+    fn check_progress<R>(
+        &mut self,
+        context: &mut Context<'_>,
+        polled: Poll<io::Result<R>>,
+    ) -> Poll<io::Result<R>> {
         if polled.is_ready() {
             self.last_progress = Instant::now();
             return polled;
@@ -64,14 +75,22 @@ impl<T> IdleTimeout<T> {
 }
 
 impl<T: AsyncRead + Unpin> AsyncRead for IdleTimeout<T> {
-    fn poll_read(mut self: Pin<&mut Self>, cx: &mut Context<'_>, buffer: &mut ReadBuf<'_>) -> Poll<io::Result<()>> {
+    fn poll_read(
+        mut self: Pin<&mut Self>,
+        cx: &mut Context<'_>,
+        buffer: &mut ReadBuf<'_>,
+    ) -> Poll<io::Result<()>> {
         let polled = Pin::new(&mut self.inner).poll_read(cx, buffer);
         self.check_progress(cx, polled)
     }
 }
 
 impl<T: AsyncWrite + Unpin> AsyncWrite for IdleTimeout<T> {
-    fn poll_write(mut self: Pin<&mut Self>, cx: &mut Context<'_>, bytes: &[u8]) -> Poll<io::Result<usize>> {
+    fn poll_write(
+        mut self: Pin<&mut Self>,
+        cx: &mut Context<'_>,
+        bytes: &[u8],
+    ) -> Poll<io::Result<usize>> {
         let polled = Pin::new(&mut self.inner).poll_write(cx, bytes);
         self.check_write_progress(cx, polled)
     }

@@ -31,7 +31,10 @@ pub fn interrupt_on_revocation(body: Body, access: Access, request_headers: &Hea
 }
 
 /// Interrupts a body when `interruption` returns the reason.
-fn interrupt_after(body: Body, interruption: impl Future<Output = &'static str> + Send + 'static) -> Body {
+fn interrupt_after(
+    body: Body,
+    interruption: impl Future<Output = &'static str> + Send + 'static,
+) -> Body {
     let source = Some((body.into_data_stream(), Box::pin(interruption)));
     let parts = stream::unfold(source, |source| async move {
         let (mut parts, mut interruption) = source?;

@@ -29,9 +29,20 @@ impl std::fmt::Debug for Meter {
 
 impl Meters {
     /// Counts a request to a route.
-    pub(crate) fn record(&self, method: &Method, path: &str, status: StatusCode, duration: Duration) {
+    pub(crate) fn record(
+        &self,
+        method: &Method,
+        path: &str,
+        status: StatusCode,
+        duration: Duration,
+    ) {
         let labels = (method_label(method), status.as_u16());
-        let existing = self.0.read().get(path).and_then(|meters| meters.get(&labels)).cloned();
+        let existing = self
+            .0
+            .read()
+            .get(path)
+            .and_then(|meters| meters.get(&labels))
+            .cloned();
         let meter = existing.unwrap_or_else(|| self.add_meter(path, labels));
         meter.requests.increment(1);
         meter.seconds.record(duration);
@@ -41,14 +52,22 @@ impl Meters {
         // Meters registered before the recorder exists would never count.
         telemetry::install_metrics();
         let meter = Meter::new(path, labels);
-        self.0.write().entry(path.to_owned()).or_default().insert(labels, meter.clone());
+        self.0
+            .write()
+            .entry(path.to_owned())
+            .or_default()
+            .insert(labels, meter.clone());
         meter
     }
 }
 
 impl Meter {
     fn new(path: &str, (method, status): Labels) -> Self {
-        let labels = [("method", method.to_owned()), ("path", path.to_owned()), ("status", status.to_string())];
+        let labels = [
+            ("method", method.to_owned()),
+            ("path", path.to_owned()),
+            ("status", status.to_string()),
+        ];
         Self {
             requests: metrics::counter!("http_requests_total", &labels),
             seconds: metrics::histogram!("http_request_duration_seconds", &labels),
@@ -59,5 +78,8 @@ impl Meter {
 /// Returns the method as a label. Clients may send any word, but the number of labels must stay limited.
 fn method_label(method: &Method) -> &'static str {
     const KNOWN_METHODS: [&str; 7] = ["GET", "HEAD", "POST", "PUT", "DELETE", "OPTIONS", "PATCH"];
-    KNOWN_METHODS.into_iter().find(|known| method.as_str() == *known).unwrap_or("other")
+    KNOWN_METHODS
+        .into_iter()
+        .find(|known| method.as_str() == *known)
+        .unwrap_or("other")
 }

@@ -43,19 +43,31 @@ pub(crate) async fn handle_request(
     let method = request.method().clone();
     let matched = request.extensions().get::<MatchedPath>().cloned();
     let path = matched.as_ref().map_or("unmatched", MatchedPath::as_str);
-    let origin = state.find_allowed_origin(request.headers(), request.uri().path()).cloned();
+    let origin = state
+        .find_allowed_origin(request.headers(), request.uri().path())
+        .cloned();
     let span = create_span(&method, path, request.headers());
-    let handled = AssertUnwindSafe(state.answer_request(request, next)).catch_unwind().instrument(span.clone()).await;
+    let handled = AssertUnwindSafe(state.answer_request(request, next))
+        .catch_unwind()
+        .instrument(span.clone())
+        .await;
     let mut response = handled.unwrap_or_else(|_| panic_response(path));
     state.allow_reading(origin, response.headers_mut());
-    response.headers_mut().insert(header::X_CONTENT_TYPE_OPTIONS, HeaderValue::from_static("nosniff"));
-    response.headers_mut().insert(VERSION_HEADER, HeaderValue::from_static(VERSION));
+    response.headers_mut().insert(
+        header::X_CONTENT_TYPE_OPTIONS,
+        HeaderValue::from_static("nosniff"),
+    );
+    response
+        .headers_mut()
+        .insert(VERSION_HEADER, HeaderValue::from_static(VERSION));
     // Only for traces: no line is logged in this span afterwards, and recording the status for logs would cost more
     // than the rest of this function.
     if telemetry::sends_traces() {
         span.record("http.status", response.status().as_u16());
     }
-    state.meters.record(&method, path, response.status(), began.elapsed());
+    state
+        .meters
+        .record(&method, path, response.status(), began.elapsed());
     response
 }
 
@@ -74,7 +86,8 @@ impl MiddlewareState {
             return too_large(self.bodies.bytes).into_response();
         }
         if !self.in_flight.fits(length) {
-            return HttpError::unavailable("too many requests with large bodies; try again").into_response();
+            return HttpError::unavailable("too many requests with large bodies; try again")
+                .into_response();
         }
         let memory = RequestMemory::new(&self.in_flight);
         if let Some(access) = &self.access {
@@ -93,20 +106,29 @@ impl MiddlewareState {
         }
 
         match &self.access {
-            Some(access) if access.allows_missing_tokens() => self.guard.check(&head.method, &head.uri, &head.headers),
+            Some(access) if access.allows_missing_tokens() => {
+                self.guard.check(&head.method, &head.uri, &head.headers)
+            }
             _ => Ok(()),
         }
     }
 
     fn answer_preflight(&self, head: &Parts) -> Option<Response> {
-        let asked = head.headers.contains_key(header::ACCESS_CONTROL_REQUEST_METHOD);
+        let asked = head
+            .headers
+            .contains_key(header::ACCESS_CONTROL_REQUEST_METHOD);
         let preflight = asked
             && head.method == Method::OPTIONS
-            && self.find_allowed_origin(&head.headers, head.uri.path()).is_some();
+            && self
+                .find_allowed_origin(&head.headers, head.uri.path())
+                .is_some();
         preflight.then(|| {
             let headers: [(HeaderName, &str); 3] = [
                 (header::ACCESS_CONTROL_ALLOW_METHODS, "GET, HEAD"),
-                (header::ACCESS_CONTROL_ALLOW_HEADERS, "authorization, if-none-match, last-event-id"),
+                (
+                    header::ACCESS_CONTROL_ALLOW_HEADERS,
+                    "authorization, if-none-match, last-event-id",
+                ),
                 (header::ACCESS_CONTROL_MAX_AGE, "600"),
             ];
             (StatusCode::NO_CONTENT, headers).into_response()
@@ -114,10 +136,16 @@ impl MiddlewareState {
     }
 
     /// Returns the origin of a request if its pages may read this path.
-    fn find_allowed_origin<'a>(&self, headers: &'a HeaderMap, path: &str) -> Option<&'a HeaderValue> {
-        headers
-            .get(header::ORIGIN)
-            .filter(|origin| origin.to_str().is_ok_and(|text| self.guard.may_read_path(text, path)))
+    fn find_allowed_origin<'a>(
+        &self,
+        headers: &'a HeaderMap,
+        path: &str,
+    ) -> Option<&'a HeaderValue> {
+        headers.get(header::ORIGIN).filter(|origin| {
+            origin
+                .to_str()
+                .is_ok_and(|text| self.guard.may_read_path(text, path))
+        })
     }
 
     fn allow_reading(&self, origin: Option<HeaderValue>, headers: &mut HeaderMap) {
@@ -127,14 +155,16 @@ impl MiddlewareState {
         headers.append(header::VARY, HeaderValue::from_static("origin"));
         if let Some(origin) = origin {
             headers.insert(header::ACCESS_CONTROL_ALLOW_ORIGIN, origin);
-            headers.insert(header::ACCESS_CONTROL_EXPOSE_HEADERS, HeaderValue::from_static("etag, location"));
+            headers.insert(
+                header::ACCESS_CONTROL_EXPOSE_HEADERS,
+                HeaderValue::from_static("etag, location"),
+            );
         }
     }
 }
 
 fn create_span(method: &Method, path: &str, headers: &HeaderMap) -> Span {
-    let span =
-        tracing::info_span!("http", http.method = %method, http.path = path, http.status = Empty, task.id = Empty);
+    let span = tracing::info_span!("http", http.method = %method, http.path = path, http.status = Empty, task.id = Empty);
     trace::continue_trace(&span, trace::received_traceparent(headers));
     span
 }
@@ -146,6 +176,8 @@ fn panic_response(path: &str) -> Response {
 }
 
 fn content_length(headers: &HeaderMap) -> usize {
-    let value = headers.get(header::CONTENT_LENGTH).and_then(|v| v.to_str().ok());
+    let value = headers
+        .get(header::CONTENT_LENGTH)
+        .and_then(|v| v.to_str().ok());
     value.and_then(|v| v.parse().ok()).unwrap_or(0)
 }

@@ -70,10 +70,19 @@ pub(super) struct OpenConnections {
 impl OpenConnections {
     /// Allows `limit` connections, or fewer if the process may not open as many files.
     pub(super) fn new(limit: usize) -> Self {
-        let files = read_open_files_limit().map(|files| files.saturating_sub(RESERVED_FILES).max(files / 2));
-        let capacity = files.and_then(|files| usize::try_from(files).ok()).map_or(limit, |files| files.min(limit));
+        let files = read_open_files_limit()
+            .map(|files| files.saturating_sub(RESERVED_FILES).max(files / 2));
+        let capacity = files
+            .and_then(|files| usize::try_from(files).ok())
+            .map_or(limit, |files| files.min(limit));
         let failures = AcceptFailures::default();
-        Self { capacity, running: JoinSet::new(), kept: HashMap::new(), next_search: Instant::now(), failures }
+        Self {
+            capacity,
+            running: JoinSet::new(),
+            kept: HashMap::new(),
+            next_search: Instant::now(),
+            failures,
+        }
     }
 
     /// Returns the next connection, once there is room for it.
@@ -107,21 +116,36 @@ impl OpenConnections {
         serve: impl FnOnce(Arc<ConnectionUse>) -> F,
     ) {
         let closing = CancellationToken::new();
-        let usage = Arc::new(ConnectionUse { accepted_at: Instant::now(), last_request: AtomicU64::new(0), closing });
+        let usage = Arc::new(ConnectionUse {
+            accepted_at: Instant::now(),
+            last_request: AtomicU64::new(0),
+            closing,
+        });
         let task = self.running.spawn(serve(usage.clone()));
         self.kept.insert(task.id(), (usage, task));
     }
 
     /// Lets all connections finish their requests, for at most `limit`.
     pub(super) async fn drain(mut self, limit: Duration) {
-        self.kept.values().for_each(|(usage, _)| usage.closing.cancel());
-        if timeout(limit, async { while self.running.join_next().await.is_some() {} }).await.is_err() {
-            tracing::warn!(connections = self.running.len(), "time limit reached; closing open connections");
+        self.kept
+            .values()
+            .for_each(|(usage, _)| usage.closing.cancel());
+        if timeout(limit, async {
+            while self.running.join_next().await.is_some() {}
+        })
+        .await
+        .is_err()
+        {
+            tracing::warn!(
+                connections = self.running.len(),
+                "time limit reached; closing open connections"
+            );
         }
     }
 
     fn forget(&mut self, ended: Result<(Id, ()), JoinError>) {
-        self.kept.remove(&ended.map_or_else(|error| error.id(), |(id, ())| id));
+        self.kept
+            .remove(&ended.map_or_else(|error| error.id(), |(id, ())| id));
     }
 
     /// Closes connections that have sent no request. If there are none, tells those whose last request is oldest to end
@@ -132,11 +156,20 @@ impl OpenConnections {
             return;
         }
         self.next_search = now + SEARCH_PAUSE;
-        let all = self.kept.iter().map(|(id, (usage, _))| (usage.has_requests(), usage.silent_since(), *id));
-        let mut silent: Vec<_> = all.filter(|(_, since, _)| *since + MIN_SILENCE <= now).collect();
+        let all = self
+            .kept
+            .iter()
+            .map(|(id, (usage, _))| (usage.has_requests(), usage.silent_since(), *id));
+        let mut silent: Vec<_> = all
+            .filter(|(_, since, _)| *since + MIN_SILENCE <= now)
+            .collect();
         silent.sort_unstable_by_key(|(has_requests, since, _)| (*has_requests, *since));
-        let Some(&(have_requests, ..)) = silent.first() else { return };
-        let chosen = silent.into_iter().take_while(|(has_requests, ..)| *has_requests == have_requests);
+        let Some(&(have_requests, ..)) = silent.first() else {
+            return;
+        };
+        let chosen = silent
+            .into_iter()
+            .take_while(|(has_requests, ..)| *has_requests == have_requests);
         for (.., id) in chosen.take(self.capacity.div_ceil(CLOSED_SHARE)) {
             match self.kept.remove(&id) {
                 Some((usage, _)) if usage.has_requests() => usage.closing.cancel(),

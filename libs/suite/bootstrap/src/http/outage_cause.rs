@@ -23,7 +23,10 @@ mod tests;
 pub fn explain_outages<S, F>(
     service: S,
     find_cause: F,
-) -> impl Service<Request<Incoming>, Response = Response, Error = Infallible, Future: Send + 'static> + Clone + Send + 'static
+) -> impl Service<Request<Incoming>, Response = Response, Error = Infallible, Future: Send + 'static>
++ Clone
++ Send
++ 'static
 where
     S: Service<Request<Incoming>, Response = Response, Error = Infallible> + Clone + Send + 'static,
     S::Future: Send + 'static,
@@ -37,7 +40,9 @@ where
             let is_outage = response.status() == StatusCode::SERVICE_UNAVAILABLE
                 && has_media_type(response.headers(), &["application/problem+json"]);
             let cause = if is_outage { find_cause() } else { None };
-            let Some(cause) = cause else { return Ok::<_, Infallible>(response) };
+            let Some(cause) = cause else {
+                return Ok::<_, Infallible>(response);
+            };
             // Boxed, because the future of every request has the size of its largest case.
             Ok(Box::pin(add_cause(response, cause)).await)
         }

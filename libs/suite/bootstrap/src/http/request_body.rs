@@ -58,7 +58,10 @@ pub(crate) struct RequestBody {
 
 impl RequestBody {
     pub(crate) fn new(head: &Parts, inner: Body) -> Self {
-        Self { inner, rest: Rest::from_head(head) }
+        Self {
+            inner,
+            rest: Rest::from_head(head),
+        }
     }
 }
 
@@ -136,7 +139,9 @@ where
     let mut bytes = 0;
     while bytes <= MAX_DISCARDED_BYTES && !body.is_end_stream() {
         let deadline = end.min(Instant::now() + DISCARD_IDLE_TIMEOUT);
-        let Ok(Some(Ok(frame))) = timeout_at(deadline, body.frame()).await else { return };
+        let Ok(Some(Ok(frame))) = timeout_at(deadline, body.frame()).await else {
+            return;
+        };
         bytes += frame.data_ref().map_or(0, Bytes::len);
     }
 }

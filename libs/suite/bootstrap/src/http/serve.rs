@@ -76,13 +76,20 @@ impl Default for Limits {
 
 /// Binds an address. If requests need no token, refuses addresses that other computers can reach: the check of `Host`
 /// does not protect against them.
-pub async fn listen<B>(context: &CoreContext<B>, address: SocketAddr) -> anyhow::Result<TcpListener> {
-    if context.access.allows_missing_tokens() && !context.guard.any_host && !address.ip().is_loopback() {
+pub async fn listen<B>(
+    context: &CoreContext<B>,
+    address: SocketAddr,
+) -> anyhow::Result<TcpListener> {
+    if context.access.allows_missing_tokens()
+        && !context.guard.any_host
+        && !address.ip().is_loopback()
+    {
         anyhow::bail!(
             "without tokens, only this computer may connect: listen on 127.0.0.1, or set `access` to `tokens`"
         );
     }
-    let listener = bind(address).map_err(|error| anyhow::anyhow!("cannot listen on {address}: {error}"))?;
+    let listener =
+        bind(address).map_err(|error| anyhow::anyhow!("cannot listen on {address}: {error}"))?;
     tracing::info!(address = %listener.local_addr()?, "listening");
     Ok(listener)
 }
@@ -92,7 +99,11 @@ pub async fn listen<B>(context: &CoreContext<B>, address: SocketAddr) -> anyhow:
 /// # Errors
 /// Fails if the address is in use or does not belong to this computer.
 pub fn bind(address: SocketAddr) -> io::Result<TcpListener> {
-    let socket = if address.is_ipv4() { TcpSocket::new_v4() } else { TcpSocket::new_v6() }?;
+    let socket = if address.is_ipv4() {
+        TcpSocket::new_v4()
+    } else {
+        TcpSocket::new_v6()
+    }?;
     // Like `TcpListener::bind`: a restarted server can use the address of the previous process at once.
     #[cfg(unix)]
     socket.set_reuseaddr(true)?;
@@ -101,8 +112,16 @@ pub fn bind(address: SocketAddr) -> io::Result<TcpListener> {
 }
 
 /// Serves with the default limits and this [`Limits::max_age`] until `shutdown`, then ends connections gracefully.
-pub async fn serve(listener: TcpListener, router: Router, max_age: Option<Duration>, shutdown: CancellationToken) {
-    let limits = Limits { max_age, ..Limits::default() };
+pub async fn serve(
+    listener: TcpListener,
+    router: Router,
+    max_age: Option<Duration>,
+    shutdown: CancellationToken,
+) {
+    let limits = Limits {
+        max_age,
+        ..Limits::default()
+    };
     Server { limits }.serve(listener, router, shutdown).await;
 }
 
@@ -117,7 +136,9 @@ tokio::task_local! {
 /// Returns the address of the client while a [`Server`] calls its service, but not in the future of that call. Unlike
 /// an extension, it costs a request nothing.
 pub fn find_calling_peer() -> Option<SocketAddr> {
-    PEER.try_with(|peer| peer.map(|Peer(address)| address)).ok().flatten()
+    PEER.try_with(|peer| peer.map(|Peer(address)| address))
+        .ok()
+        .flatten()
 }
 
 /// HTTP server with limits.
@@ -130,25 +151,40 @@ pub struct Server {
 impl Server {
     /// Serves until `shutdown`, then waits for open connections for [`Limits::drain`].
     pub async fn serve(self, listener: TcpListener, router: Router, shutdown: CancellationToken) {
-        self.serve_service(listener, TowerToHyperService::new(router), shutdown).await;
+        self.serve_service(listener, TowerToHyperService::new(router), shutdown)
+            .await;
     }
 
     /// Like [`Server::serve`], for any service, for example one in front of a router.
-    pub async fn serve_service<S>(self, listener: TcpListener, service: S, shutdown: CancellationToken)
-    where
-        S: Service<Request<Incoming>, Response = Response, Error = Infallible> + Clone + Send + 'static,
+    pub async fn serve_service<S>(
+        self,
+        listener: TcpListener,
+        service: S,
+        shutdown: CancellationToken,
+    ) where
+        S: Service<Request<Incoming>, Response = Response, Error = Infallible>
+            + Clone
+            + Send
+            + 'static,
         S::Future: Send + 'static,
     {
         let builder = self.create_builder();
         let mut connections = OpenConnections::new(self.limits.connections);
-        while let Some(stream) = shutdown.run_until_cancelled(connections.accept(&listener)).await {
+        while let Some(stream) = shutdown
+            .run_until_cancelled(connections.accept(&listener))
+            .await
+        {
             // Responses are written as a whole, so waiting for more data would only delay them.
             let _ = stream.set_nodelay(true);
             // Only silent responses need keep-alive, and even these work without.
             let _ = SockRef::from(&stream).set_tcp_keepalive(&keep_alive_options());
             let idle_suspensions = IdleSuspensions::default();
             let peer = stream.peer_addr().ok().map(Peer);
-            let io = TokioIo::new(IdleTimeout::new(stream, self.limits.idle, idle_suspensions.clone()));
+            let io = TokioIo::new(IdleTimeout::new(
+                stream,
+                self.limits.idle,
+                idle_suspensions.clone(),
+            ));
             let service = service.clone();
             let age_limit = AgeLimit::choose(self.limits.max_age);
 
@@ -166,9 +202,13 @@ impl Server {
                         request.extensions_mut().insert(idle_suspensions.clone());
                         request.extensions_mut().insert(peer);
                     }
-                    service.call(request).map_ok(move |response| fate.mark_response(response))
+                    service
+                        .call(request)
+                        .map_ok(move |response| fate.mark_response(response))
                 });
-                let connection = builder.serve_connection_with_upgrades(io, limited_service).into_owned();
+                let connection = builder
+                    .serve_connection_with_upgrades(io, limited_service)
+                    .into_owned();
                 PEER.scope(peer, async move {
                     let mut connection = pin!(connection);
                     let ended = tokio::select! {
@@ -216,7 +256,9 @@ fn remove_trailing_slashes(uri: &mut Uri) {
     if path.is_empty() || path.len() == uri.path().len() {
         return;
     }
-    let trimmed = uri.query().map_or_else(|| path.to_owned(), |query| format!("{path}?{query}"));
+    let trimmed = uri
+        .query()
+        .map_or_else(|| path.to_owned(), |query| format!("{path}?{query}"));
     let mut parts = uri.clone().into_parts();
     parts.path_and_query = trimmed.parse().ok();
     if let Ok(trimmed) = Uri::from_parts(parts) {

@@ -10,10 +10,17 @@ const DEFAULTS: &str = "lapin::channel=off,lapin::io_loop=off";
 
 /// Parses a filter such as `info,apply_engine=debug`.
 pub(super) fn parse_filter(filter: &str) -> Result<EnvFilter, ConfigError> {
-    let renamed = filter.split(',').filter_map(replace_hyphens).map(|directive| directive + ",");
+    let renamed = filter
+        .split(',')
+        .filter_map(replace_hyphens)
+        .map(|directive| directive + ",");
     // Of two directives for one target, the later one applies. No filter hides the warning about itself.
-    EnvFilter::try_new(format!("{DEFAULTS},{}=warn,{}{filter}", module_path!(), renamed.collect::<String>()))
-        .map_err(|e| ConfigError(format!("the setting `log`: {e}")))
+    EnvFilter::try_new(format!(
+        "{DEFAULTS},{}=warn,{}{filter}",
+        module_path!(),
+        renamed.collect::<String>()
+    ))
+    .map_err(|e| ConfigError(format!("the setting `log`: {e}")))
 }
 
 /// Warns if the filter is one word that is no level. A misspelled level counts as a crate, and so turns all logs off.
@@ -30,7 +37,8 @@ pub(super) fn warn_about_unknown_level(filter: &str) {
 /// Returns a directive with the name that its crate has in logs, if that name has hyphens.
 fn replace_hyphens(directive: &str) -> Option<String> {
     let directive = directive.trim();
-    let (name, rest) = directive.split_at(directive.find([':', '[', '=']).unwrap_or(directive.len()));
+    let (name, rest) =
+        directive.split_at(directive.find([':', '[', '=']).unwrap_or(directive.len()));
     name.contains('-').then(|| name.replace('-', "_") + rest)
 }
 
@@ -42,7 +50,8 @@ mod tests {
     use super::*;
 
     fn list_debug_targets(filter: &str) -> [bool; 4] {
-        let subscriber = tracing_subscriber::registry().with(parse_filter(filter).expect("a filter"));
+        let subscriber =
+            tracing_subscriber::registry().with(parse_filter(filter).expect("a filter"));
         tracing::subscriber::with_default(subscriber, || {
             [
                 enabled!(target: "apply_engine::apply", Level::DEBUG),
@@ -55,7 +64,10 @@ mod tests {
 
     #[test]
     fn the_name_of_a_crate_may_have_hyphens() {
-        assert_eq!(list_debug_targets("apply-engine::prune=debug,task-records"), [false, true, false, true]);
+        assert_eq!(
+            list_debug_targets("apply-engine::prune=debug,task-records"),
+            [false, true, false, true]
+        );
     }
 
     #[test]
@@ -63,11 +75,18 @@ mod tests {
         let warns = |filter| {
             let (mut lines, writer) = std::io::pipe().expect("a pipe");
             let logs = tracing_subscriber::fmt::layer().with_writer(std::sync::Arc::new(writer));
-            let subscriber = tracing_subscriber::registry().with(logs).with(parse_filter(filter).expect("a filter"));
+            let subscriber = tracing_subscriber::registry()
+                .with(logs)
+                .with(parse_filter(filter).expect("a filter"));
             tracing::subscriber::with_default(subscriber, || warn_about_unknown_level(filter));
-            std::io::read_to_string(&mut lines).expect("text").contains("names no level")
+            std::io::read_to_string(&mut lines)
+                .expect("text")
+                .contains("names no level")
         };
         assert_eq!(["warning", "degub"].map(warns), [true; 2]);
-        assert_eq!(["", "off", "WARN", "ingest=debug", "warn,ingest"].map(warns), [false; 5]);
+        assert_eq!(
+            ["", "off", "WARN", "ingest=debug", "warn,ingest"].map(warns),
+            [false; 5]
+        );
     }
 }

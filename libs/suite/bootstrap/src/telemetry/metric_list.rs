@@ -38,43 +38,138 @@ pub struct Metric {
     pub help: &'static str,
 }
 
-const fn metric(name: &'static str, kind: MetricType, labels: &'static [&'static str], help: &'static str) -> Metric {
-    Metric { name, kind, labels, help }
+const fn metric(
+    name: &'static str,
+    kind: MetricType,
+    labels: &'static [&'static str],
+    help: &'static str,
+) -> Metric {
+    Metric {
+        name,
+        kind,
+        labels,
+        help,
+    }
 }
 
 /// All metrics, by name.
 pub const METRICS: &[Metric] = {
     use MetricType::{Counter, Gauge, Histogram, Summary};
     &[
-        metric("autoscaler_leading", Gauge, &[], "1 if this replica scales, else 0"),
-        metric("autoscaler_metric_value", Gauge, &["rule", "metric"], "Last value of a rule's metric"),
-        metric("autoscaler_round_seconds", Histogram, &[], "Time to measure, decide and scale for one rule"),
-        metric("autoscaler_rule_file_problems", Gauge, &[], "Problems in the scaling rules"),
-        metric("autoscaler_rule_max_replicas", Gauge, &["rule"], "Most replicas that a rule allows now"),
-        metric("autoscaler_rule_min_replicas", Gauge, &["rule"], "Fewest replicas that a rule allows now"),
-        metric("autoscaler_rule_missing_metrics", Gauge, &["rule"], "Metrics of a rule that have no value"),
-        metric("autoscaler_rule_problem", Gauge, &["rule"], "1 if a rule cannot scale its workload, else 0"),
-        metric("autoscaler_rule_replicas", Gauge, &["rule"], "Replicas that a rule decided on"),
+        metric(
+            "autoscaler_leading",
+            Gauge,
+            &[],
+            "1 if this replica scales, else 0",
+        ),
+        metric(
+            "autoscaler_metric_value",
+            Gauge,
+            &["rule", "metric"],
+            "Last value of a rule's metric",
+        ),
+        metric(
+            "autoscaler_round_seconds",
+            Histogram,
+            &[],
+            "Time to measure, decide and scale for one rule",
+        ),
+        metric(
+            "autoscaler_rule_file_problems",
+            Gauge,
+            &[],
+            "Problems in the scaling rules",
+        ),
+        metric(
+            "autoscaler_rule_max_replicas",
+            Gauge,
+            &["rule"],
+            "Most replicas that a rule allows now",
+        ),
+        metric(
+            "autoscaler_rule_min_replicas",
+            Gauge,
+            &["rule"],
+            "Fewest replicas that a rule allows now",
+        ),
+        metric(
+            "autoscaler_rule_missing_metrics",
+            Gauge,
+            &["rule"],
+            "Metrics of a rule that have no value",
+        ),
+        metric(
+            "autoscaler_rule_problem",
+            Gauge,
+            &["rule"],
+            "1 if a rule cannot scale its workload, else 0",
+        ),
+        metric(
+            "autoscaler_rule_replicas",
+            Gauge,
+            &["rule"],
+            "Replicas that a rule decided on",
+        ),
         metric(
             "autoscaler_source_query_seconds",
             Histogram,
             &["source_type", "outcome"],
             "Duration of a query to a data source",
         ),
-        metric("autoscaler_steps_total", Counter, &["rule", "direction"], "Changes of a workload's replicas"),
-        metric("embedded_commit_batch_size", Histogram, &[], "Writes per commit of the embedded database"),
-        metric("embedded_commit_seconds", Histogram, &[], "Duration of a commit of the embedded database"),
-        metric("entrypoint_confirm_duration_seconds", Histogram, &[], "Time until the broker confirmed a new command"),
-        metric("entrypoint_notifications_total", Counter, &["outcome"], "Attempts to post an event to a receiver"),
-        metric("http_request_duration_seconds", Histogram, &["method", "path", "status"], "Time to answer a request"),
-        metric("http_requests_total", Counter, &["method", "path", "status"], "Requests over HTTP and gRPC"),
+        metric(
+            "autoscaler_steps_total",
+            Counter,
+            &["rule", "direction"],
+            "Changes of a workload's replicas",
+        ),
+        metric(
+            "embedded_commit_batch_size",
+            Histogram,
+            &[],
+            "Writes per commit of the embedded database",
+        ),
+        metric(
+            "embedded_commit_seconds",
+            Histogram,
+            &[],
+            "Duration of a commit of the embedded database",
+        ),
+        metric(
+            "entrypoint_confirm_duration_seconds",
+            Histogram,
+            &[],
+            "Time until the broker confirmed a new command",
+        ),
+        metric(
+            "entrypoint_notifications_total",
+            Counter,
+            &["outcome"],
+            "Attempts to post an event to a receiver",
+        ),
+        metric(
+            "http_request_duration_seconds",
+            Histogram,
+            &["method", "path", "status"],
+            "Time to answer a request",
+        ),
+        metric(
+            "http_requests_total",
+            Counter,
+            &["method", "path", "status"],
+            "Requests over HTTP and gRPC",
+        ),
         metric(
             "ingest_accepted_count_lag_seconds",
             Gauge,
             &[],
             "Age of the oldest accepted ballot that the counts in object storage lack",
         ),
-        metric("ingest_arriving_bytes", Gauge, &[], "Memory of requests whose body is still arriving"),
+        metric(
+            "ingest_arriving_bytes",
+            Gauge,
+            &[],
+            "Memory of requests whose body is still arriving",
+        ),
         metric(
             "ingest_ballots_total",
             Counter,
@@ -82,29 +177,54 @@ pub const METRICS: &[Metric] = {
             "Valid ballots by outcome: accepted, not_accepted (could not be published in time), unknown (published, but \
              not confirmed in time)",
         ),
-        metric("ingest_batch_bytes_total", Counter, &[], "Bytes of published batches"),
+        metric(
+            "ingest_batch_bytes_total",
+            Counter,
+            &[],
+            "Bytes of published batches",
+        ),
         metric(
             "ingest_batch_messages_total",
             Counter,
             &[],
             "Messages sent to the ballot queues: batches, their copies for other queues, and beats",
         ),
-        metric("ingest_batch_size", Histogram, &[], "Ballots per published batch"),
+        metric(
+            "ingest_batch_size",
+            Histogram,
+            &[],
+            "Ballots per published batch",
+        ),
         metric(
             "ingest_batches_republished_total",
             Counter,
             &[],
             "Batches sent to a second queue because the first did not confirm in time",
         ),
-        metric("ingest_confirm_seconds", Histogram, &[], "Time until the broker confirmed a batch"),
-        metric("ingest_contest_errors", Gauge, &[], "Contest files that cannot be used"),
+        metric(
+            "ingest_confirm_seconds",
+            Histogram,
+            &[],
+            "Time until the broker confirmed a batch",
+        ),
+        metric(
+            "ingest_contest_errors",
+            Gauge,
+            &[],
+            "Contest files that cannot be used",
+        ),
         metric(
             "ingest_gates_age_seconds",
             Gauge,
             &[],
             "Longest time since the openings and closings of any contest were last read",
         ),
-        metric("ingest_in_flight_bytes", Gauge, &[], "Memory of ballots that wait for the broker's confirm"),
+        metric(
+            "ingest_in_flight_bytes",
+            Gauge,
+            &[],
+            "Memory of ballots that wait for the broker's confirm",
+        ),
         metric(
             "ingest_overdue_batches",
             Gauge,
@@ -117,7 +237,12 @@ pub const METRICS: &[Metric] = {
             &["reason"],
             "Problems of refused ballots and requests, by error code",
         ),
-        metric("ingest_unconfirmed_batches", Gauge, &[], "Batches that the broker has not confirmed yet"),
+        metric(
+            "ingest_unconfirmed_batches",
+            Gauge,
+            &[],
+            "Batches that the broker has not confirmed yet",
+        ),
         metric(
             "kafka_bridge_deleted_records_total",
             Counter,
@@ -149,7 +274,12 @@ pub const METRICS: &[Metric] = {
             "1 while records wait for this reason, else 0: unavailable (Marea is), upcoming, closed (the contest is), \
              refused (for example, the token is), missing (the topic is)",
         ),
-        metric("log_lines_total", Counter, &["level"], "Logged warnings and errors"),
+        metric(
+            "log_lines_total",
+            Counter,
+            &["level"],
+            "Logged warnings and errors",
+        ),
         metric(
             "marea_ballots_operation_seconds",
             Histogram,
@@ -168,7 +298,12 @@ pub const METRICS: &[Metric] = {
             &["verb"],
             "Duration of a request to a Kubernetes API server",
         ),
-        metric("marea_cluster_retries_total", Counter, &[], "Requests to Kubernetes API servers that were sent again"),
+        metric(
+            "marea_cluster_retries_total",
+            Counter,
+            &[],
+            "Requests to Kubernetes API servers that were sent again",
+        ),
         metric(
             "marea_dependency_refuses_writes",
             Gauge,
@@ -181,9 +316,24 @@ pub const METRICS: &[Metric] = {
             &["dependency"],
             "1 if a part in `/readyz` answered its last check, else 0",
         ),
-        metric("marea_periodic_last_run_seconds", Gauge, &["work"], "Duration of the last run of background work"),
-        metric("marea_periodic_runs_total", Counter, &["work", "outcome"], "Runs of background work: `ok` or `error`"),
-        metric("marea_state_operation_seconds", Histogram, &["operation", "outcome"], "Duration of a call to Redis"),
+        metric(
+            "marea_periodic_last_run_seconds",
+            Gauge,
+            &["work"],
+            "Duration of the last run of background work",
+        ),
+        metric(
+            "marea_periodic_runs_total",
+            Counter,
+            &["work", "outcome"],
+            "Runs of background work: `ok` or `error`",
+        ),
+        metric(
+            "marea_state_operation_seconds",
+            Histogram,
+            &["operation", "outcome"],
+            "Duration of a call to Redis",
+        ),
         metric(
             "marea_task_step_duration_seconds",
             Histogram,
@@ -196,16 +346,36 @@ pub const METRICS: &[Metric] = {
             &["queue", "outcome"],
             "Deliveries by outcome: handled, retried (postponed), dead",
         ),
-        metric("messaging_event_age_seconds", Histogram, &["queue"], "Age of a message when it is handled"),
-        metric("messaging_handle_seconds", Histogram, &["queue"], "Time to handle a message"),
+        metric(
+            "messaging_event_age_seconds",
+            Histogram,
+            &["queue"],
+            "Age of a message when it is handled",
+        ),
+        metric(
+            "messaging_handle_seconds",
+            Histogram,
+            &["queue"],
+            "Time to handle a message",
+        ),
         metric(
             "messaging_publish_confirm_seconds",
             Histogram,
             &["outcome"],
             "Time until the broker confirmed a message",
         ),
-        metric("panics_total", Counter, &[], "Panics, each of which is a bug"),
-        metric("status_worker_batch_size", Histogram, &[], "Facts that are stored together"),
+        metric(
+            "panics_total",
+            Counter,
+            &[],
+            "Panics, each of which is a bug",
+        ),
+        metric(
+            "status_worker_batch_size",
+            Histogram,
+            &[],
+            "Facts that are stored together",
+        ),
         metric(
             "tally_ballots_total",
             Counter,
@@ -213,29 +383,54 @@ pub const METRICS: &[Metric] = {
             "Handled ballots by outcome: counted, duplicate, conflicting (a known id with other content), over_limit, \
              dead",
         ),
-        metric("tally_batch_ballots", Summary, &[], "Ballots per counted batch"),
+        metric(
+            "tally_batch_ballots",
+            Summary,
+            &[],
+            "Ballots per counted batch",
+        ),
         metric(
             "tally_finished_ballots_total",
             Counter,
             &["outcome"],
             "Ballots whose batch has reached the counters, by outcome: counted, other. Includes repeated deliveries",
         ),
-        metric("tally_lag_seconds", Histogram, &["contest"], "Time from building a batch to counting it"),
-        metric("tally_ledger_backlog_entries", Gauge, &["contest"], "Ledger entries that Redis may not hold yet"),
+        metric(
+            "tally_lag_seconds",
+            Histogram,
+            &["contest"],
+            "Time from building a batch to counting it",
+        ),
+        metric(
+            "tally_ledger_backlog_entries",
+            Gauge,
+            &["contest"],
+            "Ledger entries that Redis may not hold yet",
+        ),
         metric(
             "tally_lost_ballots",
             Gauge,
             &["contest"],
             "Accepted ballots that the last audit found lost; 0 once an organizer has accepted the loss",
         ),
-        metric("tally_rebuilds_total", Counter, &["contest"], "Rebuilds of a contest's counters from its ledger"),
+        metric(
+            "tally_rebuilds_total",
+            Counter,
+            &["contest"],
+            "Rebuilds of a contest's counters from its ledger",
+        ),
         metric(
             "tally_restored_entries_total",
             Counter,
             &[],
             "Ledger entries that were counted again because the counters had lost them",
         ),
-        metric("tally_round_batches", Summary, &[], "Batches that are counted together"),
+        metric(
+            "tally_round_batches",
+            Summary,
+            &[],
+            "Batches that are counted together",
+        ),
         metric(
             "tally_settled",
             Gauge,
@@ -254,14 +449,24 @@ pub const METRICS: &[Metric] = {
             &["tenant", "service", "environment"],
             "1 while a deployment has failed or passed its deadline, else 0",
         ),
-        metric("versions_reports_total", Counter, &["outcome"], "Reports of deployments: current, late, repeated"),
+        metric(
+            "versions_reports_total",
+            Counter,
+            &["outcome"],
+            "Reports of deployments: current, late, repeated",
+        ),
         metric(
             "versions_watch_failing",
             Gauge,
             &["environment"],
             "1 while the cluster of an environment does not answer, else 0",
         ),
-        metric("yaml_manager_revisions_total", Counter, &["result"], "Checked revisions by resulting event"),
+        metric(
+            "yaml_manager_revisions_total",
+            Counter,
+            &["result"],
+            "Checked revisions by resulting event",
+        ),
     ]
 };
 
@@ -271,7 +476,9 @@ pub(super) fn register_help_texts() {
         match metric.kind {
             MetricType::Counter => metrics::describe_counter!(metric.name, metric.help),
             MetricType::Gauge => metrics::describe_gauge!(metric.name, metric.help),
-            MetricType::Histogram | MetricType::Summary => metrics::describe_histogram!(metric.name, metric.help),
+            MetricType::Histogram | MetricType::Summary => {
+                metrics::describe_histogram!(metric.name, metric.help)
+            }
         }
     }
 }

@@ -17,5 +17,7 @@ const LIMITS: [(&str, LevelFilter); 3] = [
 
 /// Filters out logs that may contain a message.
 pub(super) fn without_payloads() -> Targets {
-    Targets::new().with_default(LevelFilter::TRACE).with_targets(LIMITS)
+    Targets::new()
+        .with_default(LevelFilter::TRACE)
+        .with_targets(LIMITS)
 }

@@ -28,7 +28,8 @@ impl Visit for ReadableVisitor<'_> {
         if field.name() == "message" {
             self.0.record_str(field, value);
         } else {
-            self.0.record_debug(field, &format_args!("\"{}\"", escape_text(value)));
+            self.0
+                .record_debug(field, &format_args!("\"{}\"", escape_text(value)));
         }
     }
 
@@ -45,7 +46,11 @@ impl Visit for ReadableVisitor<'_> {
 fn escape_text(text: &str) -> String {
     let mut escaped = String::with_capacity(text.len());
     for c in text.chars() {
-        if is_disruptive(c) || matches!(c, '"' | '\\') { escaped.extend(c.escape_debug()) } else { escaped.push(c) }
+        if is_disruptive(c) || matches!(c, '"' | '\\') {
+            escaped.extend(c.escape_debug())
+        } else {
+            escaped.push(c)
+        }
     }
     escaped
 }

@@ -38,69 +38,119 @@ enum Destination {
 
 /// Returns the value of an environment variable.
 pub(super) fn read_variable(name: &str) -> Option<String> {
-    std::env::var(name).ok().filter(|value| !value.trim().is_empty())
+    std::env::var(name)
+        .ok()
+        .filter(|value| !value.trim().is_empty())
 }
 
 impl ExportPlan {
     /// Creates the plan. The setting `otlp` overrides the standard endpoints.
     pub(super) fn new(otlp: &str, variable: Variable<'_>) -> Self {
         let mut warnings = vec![];
-        let is_disabled = match variable("OTEL_SDK_DISABLED").map(|value| value.trim().to_ascii_lowercase()).as_deref()
+        let is_disabled = match variable("OTEL_SDK_DISABLED")
+            .map(|value| value.trim().to_ascii_lowercase())
+            .as_deref()
         {
             Some("true") => true,
             None | Some("false") => false,
             Some(other) => {
-                warnings.push(format!("OTEL_SDK_DISABLED is `{other}` and is ignored; expected true or false"));
+                warnings.push(format!(
+                    "OTEL_SDK_DISABLED is `{other}` and is ignored; expected true or false"
+                ));
                 false
             }
         };
         let exporters = variable("OTEL_TRACES_EXPORTER").unwrap_or_default();
-        let mut exporters: Vec<&str> = exporters.split(',').map(str::trim).filter(|name| !name.is_empty()).collect();
+        let mut exporters: Vec<&str> = exporters
+            .split(',')
+            .map(str::trim)
+            .filter(|name| !name.is_empty())
+            .collect();
         exporters.retain(|name| {
             let known = matches!(*name, "otlp" | "none");
             if !known {
-                warnings.push(format!("OTEL_TRACES_EXPORTER names `{name}`, which is ignored; expected otlp or none"));
+                warnings.push(format!(
+                    "OTEL_TRACES_EXPORTER names `{name}`, which is ignored; expected otlp or none"
+                ));
             }
             known
         });
-        let endpoints = ["OTEL_EXPORTER_OTLP_TRACES_ENDPOINT", "OTEL_EXPORTER_OTLP_ENDPOINT"];
-        let is_wanted = exporters.contains(&"otlp") || endpoints.iter().any(|name| variable(name).is_some());
+        let endpoints = [
+            "OTEL_EXPORTER_OTLP_TRACES_ENDPOINT",
+            "OTEL_EXPORTER_OTLP_ENDPOINT",
+        ];
+        let is_wanted =
+            exporters.contains(&"otlp") || endpoints.iter().any(|name| variable(name).is_some());
         let destination = if is_disabled || exporters == ["none"] {
             None
         } else if !otlp.is_empty() {
-            Some(Destination::Url(format!("{}/v1/traces", otlp.trim_end_matches('/'))))
+            Some(Destination::Url(format!(
+                "{}/v1/traces",
+                otlp.trim_end_matches('/')
+            )))
         } else {
             is_wanted.then_some(Destination::Standard)
         };
-        Self { destination, warnings }
+        Self {
+            destination,
+            warnings,
+        }
     }
 
     /// Starts to export, unless traces are off.
-    pub(super) fn start(self, resource: Resource) -> Result<Option<SdkTracerProvider>, ConfigError> {
-        let Some(destination) = self.destination else { return Ok(None) };
-        let exporter = SpanExporter::builder().with_http().with_timeout(EXPORT_TIMEOUT);
+    pub(super) fn start(
+        self,
+        resource: Resource,
+    ) -> Result<Option<SdkTracerProvider>, ConfigError> {
+        let Some(destination) = self.destination else {
+            return Ok(None);
+        };
+        let exporter = SpanExporter::builder()
+            .with_http()
+            .with_timeout(EXPORT_TIMEOUT);
         let exporter = exporter.with_http_client(reqwest::Client::new());
         let (exporter, origin) = match destination {
             Destination::Url(url) => (exporter.with_endpoint(url), "the setting `otlp`"),
             Destination::Standard => (exporter, "the variables OTEL_EXPORTER_OTLP_*"),
         };
-        let exporter = exporter.build().map_err(|error| ConfigError(format!("{origin}: {error}")))?;
+        let exporter = exporter
+            .build()
+            .map_err(|error| ConfigError(format!("{origin}: {error}")))?;
         let processor = BatchSpanProcessor::builder(exporter, runtime::Tokio).build();
-        Ok(Some(SdkTracerProvider::builder().with_span_processor(processor).with_resource(resource).build()))
+        Ok(Some(
+            SdkTracerProvider::builder()
+                .with_span_processor(processor)
+                .with_resource(resource)
+                .build(),
+        ))
     }
 }
 
 /// Describes this process. `OTEL_SERVICE_NAME` overrides `OTEL_RESOURCE_ATTRIBUTES`, which overrides the defaults.
-pub(super) fn describe_process(service: &'static str, version: &'static str, variable: Variable<'_>) -> Resource {
-    let own = [KeyValue::new(SERVICE_NAME, service), KeyValue::new("service.version", version)];
+pub(super) fn describe_process(
+    service: &'static str,
+    version: &'static str,
+    variable: Variable<'_>,
+) -> Resource {
+    let own = [
+        KeyValue::new(SERVICE_NAME, service),
+        KeyValue::new("service.version", version),
+    ];
     let given = variable("OTEL_RESOURCE_ATTRIBUTES").unwrap_or_default();
     let given = given.split(',').filter_map(|pair| {
         let (key, value) = pair.split_once('=')?;
-        let value = percent_decode_str(value.trim()).decode_utf8().ok()?.into_owned();
+        let value = percent_decode_str(value.trim())
+            .decode_utf8()
+            .ok()?
+            .into_owned();
         Some(KeyValue::new(key.trim().to_owned(), value))
     });
     let name = variable("OTEL_SERVICE_NAME").map(|name| KeyValue::new(SERVICE_NAME, name));
-    Resource::builder().with_attributes(own).with_attributes(given).with_attributes(name).build()
+    Resource::builder()
+        .with_attributes(own)
+        .with_attributes(given)
+        .with_attributes(name)
+        .build()
 }
 
 #[cfg(test)]

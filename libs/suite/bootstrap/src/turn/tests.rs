@@ -13,11 +13,21 @@ struct Replicas {
 
 impl Replicas {
     async fn new() -> Self {
-        let states = EmbeddedStateStore::open(Database::open_temporary().expect("opens")).await.expect("tables");
-        Self { states: Arc::new(states), runs: Arc::default() }
+        let states = EmbeddedStateStore::open(Database::open_temporary().expect("opens"))
+            .await
+            .expect("tables");
+        Self {
+            states: Arc::new(states),
+            runs: Arc::default(),
+        }
     }
 
-    fn start(&self, holder: &'static str, result: Result<(), &'static str>, stop: CancellationToken) -> JoinHandle<()> {
+    fn start(
+        &self,
+        holder: &'static str,
+        result: Result<(), &'static str>,
+        stop: CancellationToken,
+    ) -> JoinHandle<()> {
         let turn = Turn {
             states: self.states.clone(),
             holder,

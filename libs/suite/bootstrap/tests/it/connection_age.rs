@@ -40,7 +40,12 @@ impl Replicas {
             addresses.push(listener.local_addr().expect("bound"));
             let router = Router::new().route("/name", post(move |_: Bytes| async move { name }));
             let router = router.route("/echo", post(async |body: Body| body));
-            tokio::spawn(bootstrap::serve(listener, router, max_age, CancellationToken::new()));
+            tokio::spawn(bootstrap::serve(
+                listener,
+                router,
+                max_age,
+                CancellationToken::new(),
+            ));
         }
 
         let listener = TcpListener::bind("127.0.0.1:0").await.expect("bound");
@@ -50,30 +55,56 @@ impl Replicas {
             while let Ok((mut client, _)) = listener.accept().await {
                 let address = addresses[*choice.borrow()];
                 let mut replica = TcpStream::connect(address).await.expect("connected");
-                tokio::spawn(async move { tokio::io::copy_bidirectional(&mut client, &mut replica).await });
+                tokio::spawn(async move {
+                    tokio::io::copy_bidirectional(&mut client, &mut replica).await
+                });
             }
         });
 
         // With HTTP/1, not even a request that was never sent may need a second attempt.
-        let client =
-            Client::builder(TokioExecutor::new()).http2_only(is_http2).retry_canceled_requests(is_http2).build_http();
-        Self { url, chosen, client }
+        let client = Client::builder(TokioExecutor::new())
+            .http2_only(is_http2)
+            .retry_canceled_requests(is_http2)
+            .build_http();
+        Self {
+            url,
+            chosen,
+            client,
+        }
     }
 
     async fn post(&self, path: &str, body: Body) -> Body {
-        let request = Request::post(format!("{}{path}", self.url)).body(body).expect("a request");
-        Body::new(self.client.request(request).await.expect("no request fails").into_body())
+        let request = Request::post(format!("{}{path}", self.url))
+            .body(body)
+            .expect("a request");
+        Body::new(
+            self.client
+                .request(request)
+                .await
+                .expect("no request fails")
+                .into_body(),
+        )
     }
 
     async fn ask_name(&self) -> Bytes {
-        self.post("/name", "a vote".into()).await.collect().await.expect("a whole response").to_bytes()
+        self.post("/name", "a vote".into())
+            .await
+            .collect()
+            .await
+            .expect("a whole response")
+            .to_bytes()
     }
 
     /// Sends new connections to a replica, and keeps several callers busy until each has reached it.
     async fn move_callers_to(&self, index: usize) {
         self.chosen.send_replace(index);
         let callers = (0..4).map(async |_| while self.ask_name().await != REPLICAS[index] {});
-        await_within("requests at the new replica", HANG_TIMEOUT, join_all(callers)).await;
+        await_within(
+            "requests at the new replica",
+            HANG_TIMEOUT,
+            join_all(callers),
+        )
+        .await;
     }
 }
 
@@ -86,16 +117,31 @@ async fn busy_clients_reach_a_new_replica_without_a_failed_request_or_a_broken_s
 
         // This request ends its connection, and lasts for many times the maximum age.
         let (lines, sent) = mpsc::unbounded::<Result<&str, Infallible>>();
-        let mut echoes = replicas.post("/echo", Body::from_stream(sent)).await.into_data_stream();
+        let mut echoes = replicas
+            .post("/echo", Body::from_stream(sent))
+            .await
+            .into_data_stream();
 
         for round in 0..10 {
             replicas.move_callers_to(round % 2).await;
-            lines.unbounded_send(Ok("line")).expect("the stream is open");
-            assert_eq!(echoes.next().await.expect("an echo").expect("the stream is whole"), "line");
+            lines
+                .unbounded_send(Ok("line"))
+                .expect("the stream is open");
+            assert_eq!(
+                echoes
+                    .next()
+                    .await
+                    .expect("an echo")
+                    .expect("the stream is whole"),
+                "line"
+            );
         }
 
         drop(lines);
-        Body::from_stream(echoes).collect().await.expect("the stream ends in order");
+        Body::from_stream(echoes)
+            .collect()
+            .await
+            .expect("the stream ends in order");
     }
 }
 

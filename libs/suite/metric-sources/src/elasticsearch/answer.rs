@@ -45,9 +45,20 @@ impl SearchAnswer {
     pub(super) fn check_complete(self) -> Result<Self, SourceError> {
         let count_clusters = |state: &str| self.clusters[state].as_u64().unwrap_or_default();
         let reason = if self.shards.failed > 0 {
-            let message = self.shards.failures.pointer("/0/reason/reason").and_then(Value::as_str);
-            format!("{} shards failed{}", self.shards.failed, message.map_or(String::new(), |text| format!(": {text}")))
-        } else if ["skipped", "partial", "failed"].into_iter().any(|state| count_clusters(state) > 0) {
+            let message = self
+                .shards
+                .failures
+                .pointer("/0/reason/reason")
+                .and_then(Value::as_str);
+            format!(
+                "{} shards failed{}",
+                self.shards.failed,
+                message.map_or(String::new(), |text| format!(": {text}"))
+            )
+        } else if ["skipped", "partial", "failed"]
+            .into_iter()
+            .any(|state| count_clusters(state) > 0)
+        {
             "a cluster was skipped or did not answer in full".to_owned()
         } else if self.timed_out {
             "the search timed out".to_owned()
@@ -73,31 +84,57 @@ impl SearchAnswer {
     }
 
     /// Returns the values per pod. `field` holds the pod's name.
-    pub(super) fn read_pods(&self, search: &Search<'_>, field: &str) -> Result<PodValues, SourceError> {
+    pub(super) fn read_pods(
+        &self,
+        search: &Search<'_>,
+        field: &str,
+    ) -> Result<PodValues, SourceError> {
         let pods = &self.aggregations["pods"];
-        if pods["sum_other_doc_count"].as_u64().is_some_and(|others| others > 0) {
-            return Err(SourceError::UnexpectedAnswer(format!("more than {MAX_PODS} pods")));
+        if pods["sum_other_doc_count"]
+            .as_u64()
+            .is_some_and(|others| others > 0)
+        {
+            return Err(SourceError::UnexpectedAnswer(format!(
+                "more than {MAX_PODS} pods"
+            )));
         }
         let read = |bucket: &Value| {
             let pod = bucket["key"].as_str().ok_or_else(|| {
-                SourceError::UnexpectedAnswer("a pod's name is not text; choose a keyword field".to_owned())
+                SourceError::UnexpectedAnswer(
+                    "a pod's name is not text; choose a keyword field".to_owned(),
+                )
             })?;
             let documents = bucket["doc_count"].as_u64().unwrap_or_default();
-            Ok((pod.to_owned(), search.read_value(documents, find_aggregation(bucket)).unwrap_or(f64::NAN)))
+            Ok((
+                pod.to_owned(),
+                search
+                    .read_value(documents, find_aggregation(bucket))
+                    .unwrap_or(f64::NAN),
+            ))
         };
-        let buckets = pods["buckets"].as_array().map(Vec::as_slice).unwrap_or_default();
+        let buckets = pods["buckets"]
+            .as_array()
+            .map(Vec::as_slice)
+            .unwrap_or_default();
         // The server accepts an unknown field. With `when_empty`, all working pods would then look idle.
         if buckets.is_empty() && self.documents() > 0 {
             return Err(SourceError::UnexpectedAnswer(format!(
                 "no document has the field `{field}`; check `pod_label`"
             )));
         }
-        Ok(add_up_pods(buckets.iter().map(read).collect::<Result<Vec<_>, SourceError>>()?))
+        Ok(add_up_pods(
+            buckets
+                .iter()
+                .map(read)
+                .collect::<Result<Vec<_>, SourceError>>()?,
+        ))
     }
 }
 
 /// Returns the answer of the measure's aggregation. Returns `None` if no document has the field, because `sum` and
 /// `cardinality` answer 0 then.
 pub(super) fn find_aggregation(aggregations: &Value) -> Option<&Value> {
-    aggregations.get("value").filter(|_| aggregations["counted"]["value"].as_u64() != Some(0))
+    aggregations
+        .get("value")
+        .filter(|_| aggregations["counted"]["value"].as_u64() != Some(0))
 }

@@ -53,10 +53,25 @@ impl Channels {
         let port = url.port_or_known_default().unwrap_or_default();
         let address = format!("{}:{port}", url.host_str().unwrap_or_default());
         let is_encrypted = url.scheme() == "https";
-        let encryption = if is_encrypted { Encryption::Tls { protocol: "h2" } } else { Encryption::None };
+        let encryption = if is_encrypted {
+            Encryption::Tls { protocol: "h2" }
+        } else {
+            Encryption::None
+        };
         let endpoint = create_endpoint(url.scheme(), &address)?;
-        let target = Arc::new(Target { settings, host, port, encryption, address });
-        Ok(Self { target, endpoint, calls: OnceLock::new(), streams: OnceLock::new() })
+        let target = Arc::new(Target {
+            settings,
+            host,
+            port,
+            encryption,
+            address,
+        });
+        Ok(Self {
+            target,
+            endpoint,
+            calls: OnceLock::new(),
+            streams: OnceLock::new(),
+        })
     }
 
     /// Returns a client for single calls.
@@ -75,7 +90,9 @@ impl Channels {
     }
 
     fn create_client(&self, channel: &OnceLock<Channel>) -> ExternalScalerClient<Channel> {
-        let channel = channel.get_or_init(|| open_channel(&self.endpoint, &self.target)).clone();
+        let channel = channel
+            .get_or_init(|| open_channel(&self.endpoint, &self.target))
+            .clone();
         ExternalScalerClient::new(channel).max_decoding_message_size(MAX_ANSWER_BYTES)
     }
 }
@@ -84,8 +101,12 @@ fn create_endpoint(scheme: &str, address: &str) -> Result<Endpoint, SourceError>
     let invalid = |error: &dyn std::fmt::Display| SourceError::setting("url", error.to_string());
     let origin = Uri::try_from(format!("{scheme}://{address}")).map_err(|error| invalid(&error))?;
     // The sockets encrypt by themselves, so the library sees a plain connection.
-    let endpoint = Endpoint::from_shared(format!("http://{address}")).map_err(|error| invalid(&error))?;
-    Ok(endpoint.origin(origin).connect_timeout(CONNECT_TIMEOUT).http2_keep_alive_interval(PING_INTERVAL))
+    let endpoint =
+        Endpoint::from_shared(format!("http://{address}")).map_err(|error| invalid(&error))?;
+    Ok(endpoint
+        .origin(origin)
+        .connect_timeout(CONNECT_TIMEOUT)
+        .http2_keep_alive_interval(PING_INTERVAL))
 }
 
 /// Creates a channel that connects when it is used, and again after a failure.
@@ -94,8 +115,16 @@ fn open_channel(endpoint: &Endpoint, target: &Arc<Target>) -> Channel {
     endpoint.connect_with_connector_lazy(service_fn(move |_: Uri| {
         let target = target.clone();
         async move {
-            let Target { settings, host, port, encryption, .. } = &*target;
-            open_socket(settings, host, *port, *encryption).await.map(TokioIo::new)
+            let Target {
+                settings,
+                host,
+                port,
+                encryption,
+                ..
+            } = &*target;
+            open_socket(settings, host, *port, *encryption)
+                .await
+                .map(TokioIo::new)
         }
     }))
 }

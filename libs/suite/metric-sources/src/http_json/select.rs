@@ -36,17 +36,32 @@ pub(super) fn check_path(path: &str) -> Result<(), Box<Problem>> {
         return Err(refuse(TOO_COMPLEX));
     }
     // The parser's own error names rules of its grammar.
-    parse_json_path(path).map(drop).map_err(|_| refuse("expected a JSONPath such as $.requests"))
+    parse_json_path(path)
+        .map(drop)
+        .map_err(|_| refuse("expected a JSONPath such as $.requests"))
 }
 
 /// Returns the values that a JSONPath (RFC 9535) selects. `key` names it in errors.
-pub(super) fn find_values<'a>(answer: &'a Value, key: &str, path: &str) -> Result<Vec<&'a Value>, SourceError> {
-    let Some(code) = mask_path(path) else { return Err(SourceError::setting(key, TOO_COMPLEX)) };
+pub(super) fn find_values<'a>(
+    answer: &'a Value,
+    key: &str,
+    path: &str,
+) -> Result<Vec<&'a Value>, SourceError> {
+    let Some(code) = mask_path(path) else {
+        return Err(SourceError::setting(key, TOO_COMPLEX));
+    };
     let size = AnswerSize::measure(answer);
-    if size.estimate_visits(&code) > MAX_VISITS || size.estimate_selected_bytes(&code) > MAX_SELECTED_BYTES {
-        return Err(SourceError::setting(key, "may select too many values of this answer"));
+    if size.estimate_visits(&code) > MAX_VISITS
+        || size.estimate_selected_bytes(&code) > MAX_SELECTED_BYTES
+    {
+        return Err(SourceError::setting(
+            key,
+            "may select too many values of this answer",
+        ));
     }
-    answer.query(path).map_err(|error| SourceError::setting(key, format!("is not a JSONPath: {error}")))
+    answer
+        .query(path)
+        .map_err(|error| SourceError::setting(key, format!("is not a JSONPath: {error}")))
 }
 
 /// Returns a path without its texts; `None` if the parser could take hours to read it.
@@ -56,7 +71,9 @@ fn mask_path(path: &str) -> Option<String> {
 }
 
 fn count_functions(code: &str) -> usize {
-    code.match_indices('(').filter(|(at, _)| code[..*at].trim_end().ends_with(char::is_alphanumeric)).count()
+    code.match_indices('(')
+        .filter(|(at, _)| code[..*at].trim_end().ends_with(char::is_alphanumeric))
+        .count()
 }
 
 /// Size of an answer, for estimates of the work that a masked path causes.
@@ -81,7 +98,9 @@ impl AnswerSize {
         self.selected_bytes += VALUE_BYTES + outer;
         match value {
             Value::Array(items) => items.iter().for_each(|item| self.add(item, outer + 8)),
-            Value::Object(entries) => entries.iter().for_each(|(name, item)| self.add(item, outer + name.len() + 4)),
+            Value::Object(entries) => entries
+                .iter()
+                .for_each(|(name, item)| self.add(item, outer + name.len() + 4)),
             _ => {}
         }
     }
@@ -99,7 +118,8 @@ impl AnswerSize {
         if !code.contains(['*', '?', ':', ',']) && !code.contains("..") {
             return 0;
         }
-        code.matches(',').fold(self.selected_bytes, |bytes, _| bytes.saturating_mul(2))
+        code.matches(',')
+            .fold(self.selected_bytes, |bytes, _| bytes.saturating_mul(2))
     }
 }
 
@@ -125,9 +145,14 @@ pub(super) fn find_age(answer: &Value, path: &str) -> Result<Duration, SourceErr
     if path.is_empty() {
         return Ok(Duration::ZERO);
     }
-    let time = find_values(answer, "time_path", path)?.first().and_then(|value| parse_time(value));
+    let time = find_values(answer, "time_path", path)?
+        .first()
+        .and_then(|value| parse_time(value));
     let time = time.ok_or_else(|| {
-        SourceError::setting("time_path", "selects no time; expected RFC 3339 text or a Unix time in the answer")
+        SourceError::setting(
+            "time_path",
+            "selects no time; expected RFC 3339 text or a Unix time in the answer",
+        )
     })?;
     Ok(Duration::try_from(Timestamp::now().duration_since(time)).unwrap_or_default())
 }
@@ -137,7 +162,11 @@ fn parse_time(value: &Value) -> Option<Timestamp> {
         return text.parse().ok();
     }
     let number = value.as_f64()?;
-    let seconds = if number > MAX_UNIX_SECONDS { number / 1e3 } else { number };
+    let seconds = if number > MAX_UNIX_SECONDS {
+        number / 1e3
+    } else {
+        number
+    };
     Timestamp::from_second(seconds as i64).ok()
 }
 
@@ -147,12 +176,24 @@ pub(super) fn read_pods(found: &[&Value], pod_label: &str) -> Result<PodValues, 
     if let [Value::Object(pods)] = found
         && !pods.contains_key(pod_label)
     {
-        let read = |(pod, number): (&String, &Value)| (pod.clone(), parse_number(number).unwrap_or(f64::NAN));
+        let read = |(pod, number): (&String, &Value)| {
+            (pod.clone(), parse_number(number).unwrap_or(f64::NAN))
+        };
         return Ok(pods.iter().map(read).collect());
     }
     let read = |entry: &&Value| match entry.get(pod_label).and_then(Value::as_str) {
-        Some(pod) => Ok((pod.to_owned(), parse_number(&entry["value"]).unwrap_or(f64::NAN))),
-        None => Err(SourceError::UnexpectedAnswer(format!("an entry has no text in `{pod_label}`"))),
+        Some(pod) => Ok((
+            pod.to_owned(),
+            parse_number(&entry["value"]).unwrap_or(f64::NAN),
+        )),
+        None => Err(SourceError::UnexpectedAnswer(format!(
+            "an entry has no text in `{pod_label}`"
+        ))),
     };
-    Ok(add_up_pods(found.iter().map(read).collect::<Result<Vec<_>, SourceError>>()?))
+    Ok(add_up_pods(
+        found
+            .iter()
+            .map(read)
+            .collect::<Result<Vec<_>, SourceError>>()?,
+    ))
 }

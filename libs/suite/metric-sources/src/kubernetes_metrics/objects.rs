@@ -83,7 +83,11 @@ struct Requirement {
 impl Resource {
     /// Parses a value of the key `resource`.
     pub(super) fn parse(text: &str) -> Self {
-        if text == "memory" { Self::Memory } else { Self::Cpu }
+        if text == "memory" {
+            Self::Memory
+        } else {
+            Self::Cpu
+        }
     }
 
     /// Returns the name that Kubernetes uses.
@@ -123,12 +127,20 @@ impl PodMetrics {
 
     /// Adds up the use of all containers.
     pub(super) fn usage(&self, resource: Resource) -> Result<f64, SourceError> {
-        let used = self.containers.iter().map(|container| container.usage.get(resource)).sum::<Option<f64>>();
+        let used = self
+            .containers
+            .iter()
+            .map(|container| container.usage.get(resource))
+            .sum::<Option<f64>>();
         match used {
             // An empty list adds up to zero.
             Some(used) if !self.containers.is_empty() => Ok(used),
             _ => {
-                let reason = format!("the pod `{}` has no numbers for {}", self.name(), resource.name());
+                let reason = format!(
+                    "the pod `{}` has no numbers for {}",
+                    self.name(),
+                    resource.name()
+                );
                 Err(SourceError::UnexpectedAnswer(reason))
             }
         }
@@ -138,18 +150,31 @@ impl PodMetrics {
 impl Workload {
     /// Returns the label selector of the pods in the form of a query parameter.
     pub(super) fn selector(&self) -> Result<String, SourceError> {
-        let Selector { match_labels, match_expressions } = &self.spec.selector;
-        let labels = match_labels.iter().map(|(key, value)| Ok(format!("{key}={value}")));
-        let expressions =
-            match_expressions.iter().map(|Requirement { key, operator, values }| match operator.as_str() {
+        let Selector {
+            match_labels,
+            match_expressions,
+        } = &self.spec.selector;
+        let labels = match_labels
+            .iter()
+            .map(|(key, value)| Ok(format!("{key}={value}")));
+        let expressions = match_expressions.iter().map(
+            |Requirement {
+                 key,
+                 operator,
+                 values,
+             }| match operator.as_str() {
                 "In" => Ok(format!("{key} in ({})", values.join(","))),
                 "NotIn" => Ok(format!("{key} notin ({})", values.join(","))),
                 "Exists" => Ok(key.clone()),
                 "DoesNotExist" => Ok(format!("!{key}")),
-                other => {
-                    Err(SourceError::UnexpectedAnswer(format!("the workload's selector has the operator `{other}`")))
-                }
-            });
-        Ok(labels.chain(expressions).collect::<Result<Vec<_>, _>>()?.join(","))
+                other => Err(SourceError::UnexpectedAnswer(format!(
+                    "the workload's selector has the operator `{other}`"
+                ))),
+            },
+        );
+        Ok(labels
+            .chain(expressions)
+            .collect::<Result<Vec<_>, _>>()?
+            .join(","))
     }
 }

@@ -84,18 +84,26 @@ impl Pod {
     }
 
     pub(super) fn is_ready(&self) -> bool {
-        self.readiness().is_some_and(|readiness| readiness.status == "True")
+        self.readiness()
+            .is_some_and(|readiness| readiness.status == "True")
     }
 
     fn readiness(&self) -> Option<&Condition> {
-        self.status.conditions.iter().find(|condition| condition.name == "Ready")
+        self.status
+            .conditions
+            .iter()
+            .find(|condition| condition.name == "Ready")
     }
 
     /// Returns true if the metrics include the start of the pod. An older pod that has lost its readiness still counts,
     /// because too much load may be the cause.
     pub(super) fn was_starting(&self, metrics: &PodMetrics, now: Timestamp) -> bool {
-        let changed = self.readiness().and_then(|readiness| readiness.last_transition_time);
-        let Some((started, changed)) = self.status.start_time.zip(changed) else { return true };
+        let changed = self
+            .readiness()
+            .and_then(|readiness| readiness.last_transition_time);
+        let Some((started, changed)) = self.status.start_time.zip(changed) else {
+            return true;
+        };
         if now.duration_since(started) < START_UP_PERIOD {
             return !self.is_ready() || metrics.begins_before(changed);
         }
@@ -105,18 +113,35 @@ impl Pod {
     /// Returns the request of the pod, including its sidecars.
     pub(super) fn request(&self, resource: Resource) -> Result<f64, SourceError> {
         let refuse = |owner: String| {
-            let reason = format!("{owner} requests no {}; add a request, or choose `average`", resource.name());
+            let reason = format!(
+                "{owner} requests no {}; add a request, or choose `average`",
+                resource.name()
+            );
             SourceError::setting("measure", reason)
         };
         let request_of = |container: &Container| {
             let request = container.resources.requests.get(resource);
             request.ok_or_else(|| refuse(format!("the container `{}`", container.name)))
         };
-        let sidecars = self.spec.init_containers.iter().filter(|container| container.restart_policy == "Always");
+        let sidecars = self
+            .spec
+            .init_containers
+            .iter()
+            .filter(|container| container.restart_policy == "Always");
         let request = match self.spec.resources.requests.get(resource) {
             Some(request) => request,
-            None => self.spec.containers.iter().chain(sidecars).map(request_of).sum::<Result<f64, _>>()?,
+            None => self
+                .spec
+                .containers
+                .iter()
+                .chain(sidecars)
+                .map(request_of)
+                .sum::<Result<f64, _>>()?,
         };
-        if request > 0.0 { Ok(request) } else { Err(refuse(format!("the pod `{}`", self.name()))) }
+        if request > 0.0 {
+            Ok(request)
+        } else {
+            Err(refuse(format!("the pod `{}`", self.name())))
+        }
     }
 }

@@ -19,11 +19,26 @@ const STACK_BYTES: usize = 16 * 1024 * 1024;
 /// Message of the parser about an error that it cannot describe.
 const UNEXPLAINED: &str = "invalid promql query";
 /// Beginnings of the parser's messages about syntax. The others are about functions, types and numbers.
-const SYNTAX_ERRORS: [&str; 7] =
-    [UNEXPLAINED, "invalid label matcher", "missing", "no expression", "unclosed", "unexpected", "unterminated"];
+const SYNTAX_ERRORS: [&str; 7] = [
+    UNEXPLAINED,
+    "invalid label matcher",
+    "missing",
+    "no expression",
+    "unclosed",
+    "unexpected",
+    "unterminated",
+];
 /// Keywords of VictoriaMetrics, and of experimental features of Prometheus.
-const OTHER_KEYWORDS: [&str; 8] =
-    ["anchored", "default", "if", "ifnot", "keep_metric_names", "limit", "smoothed", "with"];
+const OTHER_KEYWORDS: [&str; 8] = [
+    "anchored",
+    "default",
+    "if",
+    "ifnot",
+    "keep_metric_names",
+    "limit",
+    "smoothed",
+    "with",
+];
 
 /// Checks a query. Its problem has no location.
 pub(super) fn check_query(query: &str) -> Result<(), Box<Problem>> {
@@ -34,17 +49,28 @@ pub(super) fn check_query(query: &str) -> Result<(), Box<Problem>> {
     let reason = match parse_type(code.clone()) {
         Ok(ValueType::Vector | ValueType::Scalar) => return Ok(()),
         Ok(other) => {
-            let message = format!("the query returns a {other}; expected an instant vector or a scalar");
+            let message =
+                format!("the query returns a {other}; expected an instant vector or a scalar");
             return Err(Box::new(Problem::error(INVALID_SETTING, message)));
         }
         Err(reason) => reason,
     };
-    let detail = if reason == UNEXPLAINED { String::new() } else { format!(": {reason}") };
+    let detail = if reason == UNEXPLAINED {
+        String::new()
+    } else {
+        format!(": {reason}")
+    };
     let is_syntax_error = SYNTAX_ERRORS.iter().any(|start| reason.starts_with(start));
     Err(Box::new(if is_syntax_error && !has_extensions(&code) {
-        Problem::error(INVALID_SETTING, format!("the query has a syntax error{detail}"))
+        Problem::error(
+            INVALID_SETTING,
+            format!("the query has a syntax error{detail}"),
+        )
     } else {
-        Problem::warning("unknown_promql", format!("not every server accepts this query{detail}"))
+        Problem::warning(
+            "unknown_promql",
+            format!("not every server accepts this query{detail}"),
+        )
     }))
 }
 
@@ -57,18 +83,29 @@ fn parse_type(code: String) -> Result<ValueType, String> {
     }
     let parse = move || parser::parse(&code).map(|expression| expression.value_type());
     let thread = thread::Builder::new().stack_size(STACK_BYTES).spawn(parse);
-    thread.ok().and_then(|thread| thread.join().ok()).unwrap_or_else(unchecked)
+    thread
+        .ok()
+        .and_then(|thread| thread.join().ok())
+        .unwrap_or_else(unchecked)
 }
 
 /// Returns true if a range, step or offset of a masked query is a number that is no length of time, for example
 /// `[1e30]`. The parser panics there, and each panic causes an alert.
 fn has_impossible_length(code: &str) -> bool {
     let code = code.to_ascii_lowercase().replace("e+", "e");
-    let ranges = code.split('[').skip(1).filter_map(|rest| rest.split_once(']'));
-    let mut lengths = ranges.flat_map(|(range, _)| range.split(':')).chain(code.split("offset").skip(1));
+    let ranges = code
+        .split('[')
+        .skip(1)
+        .filter_map(|rest| rest.split_once(']'));
+    let mut lengths = ranges
+        .flat_map(|(range, _)| range.split(':'))
+        .chain(code.split("offset").skip(1));
     lengths.any(|length| {
-        let length = length.trim_start_matches(|character: char| character.is_whitespace() || "+-".contains(character));
-        let end = length.find(|character: char| !character.is_ascii_alphanumeric() && character != '.');
+        let length = length.trim_start_matches(|character: char| {
+            character.is_whitespace() || "+-".contains(character)
+        });
+        let end =
+            length.find(|character: char| !character.is_ascii_alphanumeric() && character != '.');
         let number = length[..end.unwrap_or(length.len())].parse::<f64>();
         number.is_ok_and(|seconds| Duration::try_from_secs_f64(seconds).is_err())
     })
@@ -77,15 +114,25 @@ fn has_impossible_length(code: &str) -> bool {
 /// Returns true if a masked query contains what only some servers know: their keywords, names with dots, with escapes
 /// or in other scripts, or a computed range.
 fn has_extensions(code: &str) -> bool {
-    let is_foreign = |character: char| character == '\\' || (character.is_alphabetic() && !character.is_ascii());
+    let is_foreign =
+        |character: char| character == '\\' || (character.is_alphabetic() && !character.is_ascii());
     let mut words = code.split(|character: char| !character.is_alphanumeric() && character != '_');
-    let mut ranges = code.split('[').skip(1).filter_map(|rest| rest.split_once(']'));
-    let mut names = code.split(|character: char| !character.is_alphanumeric() && !"_:.".contains(character));
-    let has_dot =
-        |name: &str| name.starts_with(|first: char| first.is_alphabetic() || first == '_') && name.contains('.');
+    let mut ranges = code
+        .split('[')
+        .skip(1)
+        .filter_map(|rest| rest.split_once(']'));
+    let mut names =
+        code.split(|character: char| !character.is_alphanumeric() && !"_:.".contains(character));
+    let has_dot = |name: &str| {
+        name.starts_with(|first: char| first.is_alphabetic() || first == '_') && name.contains('.')
+    };
     code.contains(is_foreign)
         || names.any(has_dot)
-        || words.any(|word| OTHER_KEYWORDS.iter().any(|keyword| keyword.eq_ignore_ascii_case(word)))
+        || words.any(|word| {
+            OTHER_KEYWORDS
+                .iter()
+                .any(|keyword| keyword.eq_ignore_ascii_case(word))
+        })
         || ranges.any(|(range, _)| range.contains(['+', '-', '*', '/', '%', '^', '(']))
 }
 

@@ -4,7 +4,14 @@
 /// Maximum number of selectors that are returned. The server reads a long range of each.
 const MAX_SELECTORS: usize = 8;
 /// Keywords that may be followed by a list of labels.
-const LABEL_KEYWORDS: [&str; 6] = ["by", "without", "on", "ignoring", "group_left", "group_right"];
+const LABEL_KEYWORDS: [&str; 6] = [
+    "by",
+    "without",
+    "on",
+    "ignoring",
+    "group_left",
+    "group_right",
+];
 /// Other words that are no names of metrics, including those of VictoriaMetrics.
 const KEYWORDS: [&str; 16] = [
     "and",
@@ -44,7 +51,11 @@ pub(super) fn find_selectors(query: &str) -> Vec<String> {
         } else if token == "{" {
             selector = format!("{{{}", read_through(&mut tokens, "}"));
         } else if is_metric_name(token) && !is_call {
-            let labels = if next == "{" { read_through(&mut tokens, "}") } else { String::new() };
+            let labels = if next == "{" {
+                read_through(&mut tokens, "}")
+            } else {
+                String::new()
+            };
             selector = format!("{token}{labels}");
         }
         if !selector.is_empty() && !selectors.contains(&selector) {
@@ -90,9 +101,13 @@ fn split_tokens(query: &str) -> Vec<&str> {
             '#' => rest.find(['\n', '\r']).unwrap_or(rest.len()),
             // Backquotes allow no escapes.
             '`' => rest[1..].find('`').map_or(rest.len(), |end| end + 2),
-            '"' | '\'' => find_unescaped(&rest[1..], |next| next == first).map_or(rest.len(), |end| end + 2),
+            '"' | '\'' => {
+                find_unescaped(&rest[1..], |next| next == first).map_or(rest.len(), |end| end + 2)
+            }
             _ => {
-                let end = find_unescaped(rest, |next| !next.is_alphanumeric() && !"_:.".contains(next));
+                let end = find_unescaped(rest, |next| {
+                    !next.is_alphanumeric() && !"_:.".contains(next)
+                });
                 end.unwrap_or(rest.len()).max(first.len_utf8())
             }
         };

@@ -6,8 +6,14 @@ use serde_json::Value;
 use crate::{SourceError, http_source::HttpAnswer};
 
 /// Accepted values of `measure`.
-pub(super) const MEASURES: &[&str] =
-    &["messages", "ready", "unacknowledged", "publish_rate", "deliver_rate", "acknowledge_rate"];
+pub(super) const MEASURES: &[&str] = &[
+    "messages",
+    "ready",
+    "unacknowledged",
+    "publish_rate",
+    "deliver_rate",
+    "acknowledge_rate",
+];
 
 /// Queue as the broker lists it. Numbers that it does not know are absent or an empty text.
 #[derive(Debug, Deserialize)]
@@ -44,13 +50,17 @@ pub(super) fn parameters(with_rates: bool) -> &'static [(&'static str, &'static 
     &[
         ("disable_stats", "true"),
         ("enable_queue_totals", "true"),
-        ("columns", "name,type,messages_ready,messages_unacknowledged"),
+        (
+            "columns",
+            "name,type,messages_ready,messages_unacknowledged",
+        ),
     ]
 }
 
 /// Parses a list of queues. RabbitMQ 4.1 repeats the key `type` of a quorum queue, which only a [`Value`] accepts.
 pub(super) fn parse_list(answer: &HttpAnswer) -> Result<Vec<Queue>, SourceError> {
-    serde_json::from_value(answer.json()?).map_err(|error| SourceError::UnexpectedAnswer(error.to_string()))
+    serde_json::from_value(answer.json()?)
+        .map_err(|error| SourceError::UnexpectedAnswer(error.to_string()))
 }
 
 impl Queue {
@@ -71,7 +81,11 @@ impl Queue {
 
     /// Returns true if a consumer may hold a message. If the numbers are late, a ready one may have been taken since.
     pub(super) fn may_have_held_messages(&self) -> Result<bool, SourceError> {
-        let property = if self.reports_late() { QueueProperty::Messages } else { QueueProperty::Unacknowledged };
+        let property = if self.reports_late() {
+            QueueProperty::Messages
+        } else {
+            QueueProperty::Unacknowledged
+        };
         Ok(property.read(self)? > 0.0)
     }
 }
@@ -96,19 +110,27 @@ impl QueueProperty {
     /// Returns the number of a queue.
     pub(super) fn read(self, queue: &Queue) -> Result<f64, SourceError> {
         let unknown = || {
-            let reason = format!("the queue `{}` has no number of messages; its node may be down", queue.name);
+            let reason = format!(
+                "the queue `{}` has no number of messages; its node may be down",
+                queue.name
+            );
             SourceError::UnexpectedAnswer(reason)
         };
         let ready = &queue.messages_ready;
         let unacknowledged = &queue.messages_unacknowledged;
         match self {
-            Self::Messages => ready.as_f64().zip(unacknowledged.as_f64()).map(|(a, b)| a + b).ok_or_else(unknown),
+            Self::Messages => ready
+                .as_f64()
+                .zip(unacknowledged.as_f64())
+                .map(|(a, b)| a + b)
+                .ok_or_else(unknown),
             Self::Ready => ready.as_f64().ok_or_else(unknown),
             Self::Unacknowledged => unacknowledged.as_f64().ok_or_else(unknown),
             // The statistics list only events that have happened.
-            Self::Rate(event) => {
-                Ok(queue.message_stats.as_ref().map_or(0.0, |all| all[event]["rate"].as_f64().unwrap_or(0.0)))
-            }
+            Self::Rate(event) => Ok(queue
+                .message_stats
+                .as_ref()
+                .map_or(0.0, |all| all[event]["rate"].as_f64().unwrap_or(0.0))),
         }
     }
 }
@@ -122,11 +144,16 @@ pub(super) fn select_queues<'q>(
     pattern: &str,
     with_streams: bool,
 ) -> Result<Vec<&'q Queue>, SourceError> {
-    let matching = queues.iter().filter(|queue| matches_pattern(pattern, &queue.name));
+    let matching = queues
+        .iter()
+        .filter(|queue| matches_pattern(pattern, &queue.name));
     let (selected, streams): (Vec<&Queue>, Vec<&Queue>) =
         matching.partition(|queue| with_streams || !queue.is_stream());
     if let Some(stream) = streams.first().filter(|_| selected.is_empty()) {
-        let reason = format!("`{}` is a stream, which has no number of waiting messages", stream.name);
+        let reason = format!(
+            "`{}` is a stream, which has no number of waiting messages",
+            stream.name
+        );
         return Err(SourceError::setting("queue", reason));
     }
     Ok(selected)
@@ -134,12 +161,18 @@ pub(super) fn select_queues<'q>(
 
 /// Checks a name against a pattern, in which `*` stands for any text.
 pub(super) fn matches_pattern(pattern: &str, name: &str) -> bool {
-    let Some((start, rest)) = pattern.split_once('*') else { return pattern == name };
-    let Some(mut name) = name.strip_prefix(start) else { return false };
+    let Some((start, rest)) = pattern.split_once('*') else {
+        return pattern == name;
+    };
+    let Some(mut name) = name.strip_prefix(start) else {
+        return false;
+    };
     let mut parts: Vec<&str> = rest.split('*').collect();
     let end = parts.pop().unwrap_or_default();
     for part in parts {
-        let Some(found) = name.find(part) else { return false };
+        let Some(found) = name.find(part) else {
+            return false;
+        };
         name = &name[found + part.len()..];
     }
     name.ends_with(end)

@@ -37,12 +37,26 @@ impl RedisClient {
         // If one server is silent, another one can still answer in time.
         let server_timeout = settings.timeout() / 2;
         let connector = SourceConnector::new(settings, &url, server_timeout)?;
-        Ok(Self::with_connector(parse_seeds(&url)?, Arc::new(connector), server_timeout))
+        Ok(Self::with_connector(
+            parse_seeds(&url)?,
+            Arc::new(connector),
+            server_timeout,
+        ))
     }
 
     /// Creates the client of these servers.
-    pub(super) fn with_connector(seeds: Vec<Address>, connector: Arc<dyn Connector>, server_timeout: Duration) -> Self {
-        Self { seeds, connector, server_timeout, nodes: Mutex::default(), routes: Mutex::default() }
+    pub(super) fn with_connector(
+        seeds: Vec<Address>,
+        connector: Arc<dyn Connector>,
+        server_timeout: Duration,
+    ) -> Self {
+        Self {
+            seeds,
+            connector,
+            server_timeout,
+            nodes: Mutex::default(),
+            routes: Mutex::default(),
+        }
     }
 
     /// Runs a command that only reads `key`, so that it may be repeated.
@@ -65,13 +79,20 @@ impl RedisClient {
     /// asked first again if it fails.
     fn take_route(&self, key: &str) -> Vec<Address> {
         let known = self.routes.lock().remove(key);
-        let others = self.seeds.iter().filter(|seed| Some(*seed) != known.as_ref());
+        let others = self
+            .seeds
+            .iter()
+            .filter(|seed| Some(*seed) != known.as_ref());
         // The known server may have lost only its connection, so it gets a second attempt at the end.
         known.iter().chain(others).chain(&known).cloned().collect()
     }
 
     /// Returns the answer with the server that gave it.
-    async fn follow_redirects(&self, start: Address, command: &Cmd) -> Result<(Address, Value), CommandError> {
+    async fn follow_redirects(
+        &self,
+        start: Address,
+        command: &Cmd,
+    ) -> Result<(Address, Value), CommandError> {
         let mut address = start;
         let mut asking = false;
         let mut redirects = 0;
@@ -80,7 +101,9 @@ impl RedisClient {
                 Ok(value) => return Ok((address, value)),
                 Err(error) => error,
             };
-            let next = error.redirect_address().filter(|_| redirects < MAX_REDIRECTS);
+            let next = error
+                .redirect_address()
+                .filter(|_| redirects < MAX_REDIRECTS);
             let Some(next) = next else { return Err(error) };
             (address, asking) = (next, error.refusal() == Some(ServerErrorKind::Ask));
             redirects += 1;
@@ -89,7 +112,13 @@ impl RedisClient {
 
     fn find_node(&self, address: &Address) -> Arc<Node> {
         let mut nodes = self.nodes.lock();
-        let create = || Arc::new(Node::new(address.clone(), self.connector.clone(), self.server_timeout));
+        let create = || {
+            Arc::new(Node::new(
+                address.clone(),
+                self.connector.clone(),
+                self.server_timeout,
+            ))
+        };
         nodes.entry(address.clone()).or_insert_with(create).clone()
     }
 }
@@ -97,8 +126,13 @@ impl RedisClient {
 /// Returns true if another server, or a new connection to the same one, may have the answer.
 fn may_succeed_elsewhere(error: &CommandError) -> bool {
     use ServerErrorKind::{BusyLoading, ClusterDown, MasterDown};
-    matches!(error, CommandError::Unreachable { .. } | CommandError::Unanswered { .. })
-        || matches!(error.refusal(), Some(BusyLoading | ClusterDown | MasterDown))
+    matches!(
+        error,
+        CommandError::Unreachable { .. } | CommandError::Unanswered { .. }
+    ) || matches!(
+        error.refusal(),
+        Some(BusyLoading | ClusterDown | MasterDown)
+    )
 }
 
 impl From<CommandError> for SourceError {
@@ -106,10 +140,16 @@ impl From<CommandError> for SourceError {
         let is_redirect = error.redirect_address().is_some();
         match error {
             // The commands only read, so a lost answer is like a lost connection.
-            CommandError::Unreachable { address, reason } | CommandError::Unanswered { address, reason } => {
-                Self::Unreachable { address: address.to_string(), reason }
+            CommandError::Unreachable { address, reason }
+            | CommandError::Unanswered { address, reason } => Self::Unreachable {
+                address: address.to_string(),
+                reason,
+            },
+            CommandError::NoLogin { reason, .. } => CredentialError {
+                key: "password".to_owned(),
+                reason,
             }
-            CommandError::NoLogin { reason, .. } => CredentialError { key: "password".to_owned(), reason }.into(),
+            .into(),
             // The client follows all redirects but the last one.
             CommandError::Refused { address, .. } if is_redirect => {
                 Self::refused(&address.to_string(), "the cluster redirects without end")
@@ -118,7 +158,9 @@ impl From<CommandError> for SourceError {
             CommandError::Refused { error, .. } if error.detail() == Some("no such key") => {
                 Self::Missing(MissingReason::Empty)
             }
-            CommandError::Refused { address, error } => Self::refused(&address.to_string(), &error.to_string()),
+            CommandError::Refused { address, error } => {
+                Self::refused(&address.to_string(), &error.to_string())
+            }
             CommandError::Unassigned(_) => Self::UnexpectedAnswer(error.to_string()),
         }
     }
@@ -131,10 +173,17 @@ pub(super) fn parse_seeds(url: &Url) -> Result<Vec<Address>, SourceError> {
         Some(host) => host.to_string(),
         None => return Err(SourceError::setting("url", "has no host")),
     };
-    let mut seeds = vec![Address { host, port: url.port().unwrap_or(DEFAULT_PORT) }];
+    let mut seeds = vec![Address {
+        host,
+        port: url.port().unwrap_or(DEFAULT_PORT),
+    }];
     for (_, node) in url.query_pairs().filter(|(key, _)| key == "node") {
         let seed = Address::parse(&node);
-        seeds.push(seed.ok_or_else(|| SourceError::setting("url", format!("node={node} is not host:port")))?);
+        seeds.push(
+            seed.ok_or_else(|| {
+                SourceError::setting("url", format!("node={node} is not host:port"))
+            })?,
+        );
     }
     Ok(seeds)
 }

@@ -28,11 +28,28 @@ pub(super) struct SourceConnector {
 
 impl SourceConnector {
     /// Creates the connector of the source with this URL.
-    pub(super) fn new(settings: SourceSettings, url: &Url, socket_timeout: Duration) -> Result<Self, SourceError> {
+    pub(super) fn new(
+        settings: SourceSettings,
+        url: &Url,
+        socket_timeout: Duration,
+    ) -> Result<Self, SourceError> {
         let encrypted = url.scheme().starts_with("rediss");
-        let encryption = if encrypted { Encryption::Tls { protocol: "" } } else { Encryption::None };
-        let username = settings.text("username").map(str::to_owned).or_else(|| parse_username(url));
-        Ok(Self { encryption, username, database: parse_database(url)?, socket_timeout, settings })
+        let encryption = if encrypted {
+            Encryption::Tls { protocol: "" }
+        } else {
+            Encryption::None
+        };
+        let username = settings
+            .text("username")
+            .map(str::to_owned)
+            .or_else(|| parse_username(url));
+        Ok(Self {
+            encryption,
+            username,
+            database: parse_database(url)?,
+            socket_timeout,
+            settings,
+        })
     }
 }
 
@@ -44,7 +61,12 @@ impl Connector for SourceConnector {
     }
 
     async fn read_login(&self) -> Result<Login, String> {
-        let password = self.settings.credentials().read("password").await.map_err(|error| error.reason)?;
+        let password = self
+            .settings
+            .credentials()
+            .read("password")
+            .await
+            .map_err(|error| error.reason)?;
         Ok(Login {
             username: self.username.clone(),
             password: password.map(|password| password.expose().to_owned()),
@@ -62,6 +84,8 @@ fn parse_username(url: &Url) -> Option<String> {
 pub(super) fn parse_database(url: &Url) -> Result<u8, SourceError> {
     match url.path().trim_start_matches('/') {
         "" => Ok(0),
-        number => number.parse().map_err(|_| SourceError::setting("url", "its path is not the number of a database")),
+        number => number
+            .parse()
+            .map_err(|_| SourceError::setting("url", "its path is not the number of a database")),
     }
 }

@@ -11,22 +11,44 @@ pub(super) type Entry = BTreeMap<String, Value>;
 
 /// Returns the entries that a group has not read yet (`stream_lag`), or those that it has read but not acknowledged
 /// (`stream_pending`).
-pub(super) fn read_group(groups: Vec<Entry>, name: &str, measure: &str) -> Result<f64, SourceError> {
-    let group = groups.into_iter().find(|group| read::<String>(group, "name").as_deref() == Some(name));
-    let group = group.ok_or_else(|| SourceError::setting("group", format!("the stream has no group `{name}`")))?;
+pub(super) fn read_group(
+    groups: Vec<Entry>,
+    name: &str,
+    measure: &str,
+) -> Result<f64, SourceError> {
+    let group = groups
+        .into_iter()
+        .find(|group| read::<String>(group, "name").as_deref() == Some(name));
+    let group = group.ok_or_else(|| {
+        SourceError::setting("group", format!("the stream has no group `{name}`"))
+    })?;
     if measure == "stream_pending" {
-        return read::<u64>(&group, "pending").map(|count| count as f64).ok_or_else(unexpected);
+        return read::<u64>(&group, "pending")
+            .map(|count| count as f64)
+            .ok_or_else(unexpected);
     }
     // Redis 6 has no lag, and later versions cannot compute it after some entries were deleted.
     let lag = read::<Option<u64>>(&group, "lag").flatten();
-    let unknown = || SourceError::UnexpectedAnswer(format!("the server does not know the lag of the group `{name}`"));
+    let unknown = || {
+        SourceError::UnexpectedAnswer(format!(
+            "the server does not know the lag of the group `{name}`"
+        ))
+    };
     lag.map(|count| count as f64).ok_or_else(unknown)
 }
 
 /// Returns the pending entries by consumer.
 pub(super) fn read_consumers(consumers: Vec<Entry>) -> Result<PodValues, SourceError> {
-    let read_one = |consumer: &Entry| Some((read(consumer, "name")?, read::<u64>(consumer, "pending")? as f64));
-    consumers.iter().map(|consumer| read_one(consumer).ok_or_else(unexpected)).collect()
+    let read_one = |consumer: &Entry| {
+        Some((
+            read(consumer, "name")?,
+            read::<u64>(consumer, "pending")? as f64,
+        ))
+    };
+    consumers
+        .iter()
+        .map(|consumer| read_one(consumer).ok_or_else(unexpected))
+        .collect()
 }
 
 fn read<T: FromRedisValue>(entry: &Entry, field: &str) -> Option<T> {

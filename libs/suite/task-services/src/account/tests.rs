@@ -15,7 +15,10 @@ fn a_password_depends_on_the_secret_the_generation_and_the_server() {
         password("secret", 2, TaskServer::Redis),
         password("secret", 1, TaskServer::Rabbitmq),
     ];
-    assert!(others.iter().all(|other| *other != first), "{first} {others:?}");
+    assert!(
+        others.iter().all(|other| *other != first),
+        "{first} {others:?}"
+    );
 }
 
 #[test]

@@ -38,18 +38,27 @@ impl Management {
     pub fn new(mut url: Url) -> Result<Self, SettingsError> {
         let certificates = find_certificate_files(SETTING, &url);
         url.set_query(None);
-        let http = create_client(&certificates).map_err(|error| SettingsError::new(SETTING, error.to_string()))?;
-        Ok(Self { url, certificates, http })
+        let http = create_client(&certificates)
+            .map_err(|error| SettingsError::new(SETTING, error.to_string()))?;
+        Ok(Self {
+            url,
+            certificates,
+            http,
+        })
     }
 
     pub async fn put(&self, path: &str, body: &Value) -> Result<(), Error> {
-        let response = self.send(self.http.put(self.resource(path)).json(body)).await?;
+        let response = self
+            .send(self.http.put(self.resource(path)).json(body))
+            .await?;
         self.check_written(path, response).await
     }
 
     /// Returns false if the server refuses the content, for example because its version does not know a setting.
     pub async fn put_if_valid(&self, path: &str, body: &Value) -> Result<bool, Error> {
-        let response = self.send(self.http.put(self.resource(path)).json(body)).await?;
+        let response = self
+            .send(self.http.put(self.resource(path)).json(body))
+            .await?;
         if response.status() == StatusCode::BAD_REQUEST {
             return Ok(false);
         }
@@ -60,7 +69,11 @@ impl Management {
     pub async fn get<T: DeserializeOwned>(&self, path: &str) -> Result<Option<T>, Error> {
         let response = self.send(self.http.get(self.resource(path))).await?;
         match self.check_response(response).await? {
-            Some(response) => response.json().await.map(Some).map_err(|error| self.fail_request(&error)),
+            Some(response) => response
+                .json()
+                .await
+                .map(Some)
+                .map_err(|error| self.fail_request(&error)),
             None => Ok(None),
         }
     }
@@ -72,7 +85,12 @@ impl Management {
     }
 
     pub fn url_without_login(&self) -> String {
-        let base = format!("{}://{}{}", self.url.scheme(), host_of(&self.url), self.url.path());
+        let base = format!(
+            "{}://{}{}",
+            self.url.scheme(),
+            host_of(&self.url),
+            self.url.path()
+        );
         base.trim_end_matches('/').to_owned()
     }
 
@@ -89,7 +107,9 @@ impl Management {
             create_client(&self.certificates).map_err(|error| self.fail(error))?
         };
         let request = request.build().map_err(|error| self.fail_request(&error))?;
-        http.execute(request).await.map_err(|error| self.fail_request(&error))
+        http.execute(request)
+            .await
+            .map_err(|error| self.fail_request(&error))
     }
 
     async fn check_written(&self, path: &str, response: Response) -> Result<(), Error> {
@@ -106,14 +126,19 @@ impl Management {
             status if status.is_success() => Ok(Some(response)),
             status => {
                 let refusal = response.json::<Refusal>().await;
-                let reason = refusal.map(|refusal| format!(": {}", refusal.reason.trim())).unwrap_or_default();
+                let reason = refusal
+                    .map(|refusal| format!(": {}", refusal.reason.trim()))
+                    .unwrap_or_default();
                 Err(self.fail(format_args!("status {status}{reason}")))
             }
         }
     }
 
     fn fail(&self, reason: impl std::fmt::Display) -> Error {
-        Error::failed(TaskServer::Rabbitmq, format_args!("{}: {reason}", host_of(&self.url)))
+        Error::failed(
+            TaskServer::Rabbitmq,
+            format_args!("{}: {reason}", host_of(&self.url)),
+        )
     }
 
     fn fail_request(&self, error: &reqwest::Error) -> Error {
@@ -123,10 +148,16 @@ impl Management {
 
 fn create_client(certificates: &CertificateFiles) -> io::Result<Client> {
     tls::install_tls();
-    let mut client = Client::builder().no_proxy().connect_timeout(CONNECT_TIMEOUT).timeout(REQUEST_TIMEOUT);
+    let mut client = Client::builder()
+        .no_proxy()
+        .connect_timeout(CONNECT_TIMEOUT)
+        .timeout(REQUEST_TIMEOUT);
     if !certificates.is_empty() {
         client = client.tls_backend_preconfigured(certificates.read()?.create_config()?);
     }
     // A redirect would repeat the login elsewhere.
-    client.redirect(Policy::none()).build().map_err(io::Error::other)
+    client
+        .redirect(Policy::none())
+        .build()
+        .map_err(io::Error::other)
 }

@@ -13,6 +13,9 @@ const SALT_BYTES: usize = 4;
 pub(super) fn hash_password(password: &str) -> String {
     let digest = Sha256::digest(password);
     let salt = &digest[..SALT_BYTES];
-    let salted = Sha256::new().chain_update(salt).chain_update(password).finalize();
+    let salted = Sha256::new()
+        .chain_update(salt)
+        .chain_update(password)
+        .finalize();
     STANDARD.encode([salt, &salted[..]].concat())
 }

@@ -65,7 +65,9 @@ impl CommandRules {
 
     fn select(known: &[String]) -> Self {
         let known: HashSet<&str> = known.iter().map(String::as_str).collect();
-        let allowed = ALLOWED.split_whitespace().filter(|name| known.contains(name));
+        let allowed = ALLOWED
+            .split_whitespace()
+            .filter(|name| known.contains(name));
         Self(allowed.map(|name| format!("+{name}")).collect())
     }
 

@@ -31,11 +31,17 @@ pub(super) async fn delete_keys(master: &ClusterNode, task: TaskId) -> Result<()
     Ok(())
 }
 
-async fn delete_keys_of_database(master: &ClusterNode, pattern: &str, database: &str) -> Result<(), Error> {
+async fn delete_keys_of_database(
+    master: &ClusterNode,
+    pattern: &str,
+    database: &str,
+) -> Result<(), Error> {
     let mut cursor = START.to_owned();
     loop {
         let arguments = [cursor.as_str(), pattern, database];
-        cursor = master.run(cmd("EVAL").arg(DELETE_NEXT_KEYS).arg(0).arg(&arguments)).await?;
+        cursor = master
+            .run(cmd("EVAL").arg(DELETE_NEXT_KEYS).arg(0).arg(&arguments))
+            .await?;
         if cursor == START {
             return Ok(());
         }
@@ -44,6 +50,8 @@ async fn delete_keys_of_database(master: &ClusterNode, pattern: &str, database: 
 
 /// Returns the numbers of the databases with keys, from lines such as `db3:keys=1,expires=0,avg_ttl=0`.
 fn list_databases(keyspace: &str) -> Vec<&str> {
-    let databases = keyspace.lines().filter_map(|line| line.strip_prefix("db")?.split_once(':'));
+    let databases = keyspace
+        .lines()
+        .filter_map(|line| line.strip_prefix("db")?.split_once(':'));
     databases.map(|(number, _)| number).collect()
 }

@@ -22,7 +22,11 @@ impl ClusterNode {
     /// Connects with the first command.
     pub fn new(address: Address, is_master: bool, connector: Arc<dyn Connector>) -> Self {
         let connection = Node::new(address.clone(), connector, ANSWER_TIMEOUT);
-        Self { address, is_master, connection }
+        Self {
+            address,
+            is_master,
+            connection,
+        }
     }
 
     /// Runs a command on this server.

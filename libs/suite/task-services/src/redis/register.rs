@@ -20,7 +20,8 @@ const DELETED_LIFETIME: SignedDuration = SignedDuration::from_hours(7 * 24);
 const DELETED: &str = "deleted ";
 /// Script that sets a field with the command in its first argument, even if the memory is full. Otherwise a full Redis
 /// would block the deletion that frees it. An entry takes about 100 bytes.
-const WRITE_ENTRY: &str = "#!lua flags=allow-oom\nreturn redis.call(ARGV[1], KEYS[1], ARGV[2], ARGV[3])";
+const WRITE_ENTRY: &str =
+    "#!lua flags=allow-oom\nreturn redis.call(ARGV[1], KEYS[1], ARGV[2], ARGV[3])";
 
 /// State of a user.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -44,8 +45,12 @@ impl UserEntry {
     }
 
     fn parse(text: &str) -> Option<Self> {
-        let Some(seconds) = text.strip_prefix(DELETED) else { return Some(Self::Active(text.to_owned())) };
-        Timestamp::from_second(seconds.parse().ok()?).ok().map(Self::Deleted)
+        let Some(seconds) = text.strip_prefix(DELETED) else {
+            return Some(Self::Active(text.to_owned()));
+        };
+        Timestamp::from_second(seconds.parse().ok()?)
+            .ok()
+            .map(Self::Deleted)
     }
 
     fn is_expired(&self, now: Timestamp) -> bool {
@@ -71,12 +76,15 @@ impl<'a> Register<'a> {
     /// Reads all entries, and deletes expired ones.
     pub async fn read(&self) -> Result<BTreeMap<TaskId, UserEntry>, Error> {
         let fields: BTreeMap<String, String> = self.run(cmd("HGETALL").arg(KEY)).await?;
-        let entries = fields.iter().filter_map(|(task, text)| Some((task.parse().ok()?, UserEntry::parse(text)?)));
+        let entries = fields
+            .iter()
+            .filter_map(|(task, text)| Some((task.parse().ok()?, UserEntry::parse(text)?)));
         let now = Timestamp::now();
         let (expired, current): (BTreeMap<TaskId, UserEntry>, _) =
             entries.partition(|(_, entry)| entry.is_expired(now));
         for task in expired.keys() {
-            self.run::<()>(cmd("HDEL").arg(KEY).arg(task.to_string())).await?;
+            self.run::<()>(cmd("HDEL").arg(KEY).arg(task.to_string()))
+                .await?;
         }
         Ok(current)
     }
@@ -94,7 +102,11 @@ impl<'a> Register<'a> {
                 continue;
             }
             let was_deleted = is_missing_on_most_nodes(*task, lists);
-            let entry = if was_deleted { UserEntry::deleted_now() } else { UserEntry::Active(user.hash.clone()) };
+            let entry = if was_deleted {
+                UserEntry::deleted_now()
+            } else {
+                UserEntry::Active(user.hash.clone())
+            };
             self.write("HSETNX", *task, &entry).await?;
             entries.insert(*task, entry);
         }
@@ -103,7 +115,13 @@ impl<'a> Register<'a> {
 
     async fn write(&self, command: &str, task: TaskId, entry: &UserEntry) -> Result<(), Error> {
         let mut script = cmd("EVAL");
-        script.arg(WRITE_ENTRY).arg(1).arg(KEY).arg(command).arg(task.to_string()).arg(entry.encode());
+        script
+            .arg(WRITE_ENTRY)
+            .arg(1)
+            .arg(KEY)
+            .arg(command)
+            .arg(task.to_string())
+            .arg(entry.encode());
         self.run(&script).await
     }
 
@@ -114,6 +132,10 @@ impl<'a> Register<'a> {
 
 /// Counts nodes that did not answer as if they had the user.
 fn is_missing_on_most_nodes(task: TaskId, lists: &[Result<UserList, Error>]) -> bool {
-    let missing = lists.iter().flatten().filter(|users| !users.contains_key(&task)).count();
+    let missing = lists
+        .iter()
+        .flatten()
+        .filter(|users| !users.contains_key(&task))
+        .count();
     missing * 2 > lists.len()
 }

@@ -23,7 +23,11 @@ pub(super) struct Member {
 ///
 /// # Errors
 /// If slots have no working master, because their keys cannot be deleted now.
-pub(super) fn parse_shards(shards: Vec<Fields>, tls: bool, queried: &str) -> Result<Vec<Member>, String> {
+pub(super) fn parse_shards(
+    shards: Vec<Fields>,
+    tls: bool,
+    queried: &str,
+) -> Result<Vec<Member>, String> {
     let mut members = Vec::new();
     for mut shard in shards {
         let slots: Vec<u16> = take(&mut shard, "slots")?;
@@ -35,7 +39,10 @@ pub(super) fn parse_shards(shards: Vec<Fields>, tls: bool, queried: &str) -> Res
             }
         }
         if !slots.is_empty() && !working.iter().any(|member| member.is_master) {
-            return Err(format!("no working master serves the hash slots from {}", slots[0]));
+            return Err(format!(
+                "no working master serves the hash slots from {}",
+                slots[0]
+            ));
         }
         members.extend(working);
     }
@@ -43,13 +50,22 @@ pub(super) fn parse_shards(shards: Vec<Fields>, tls: bool, queried: &str) -> Res
 }
 
 fn parse_member(node: &mut Fields, tls: bool, queried: &str) -> Result<Member, String> {
-    let host = take::<Option<String>>(node, "endpoint")?.filter(|host| !host.is_empty() && host != "?");
+    let host =
+        take::<Option<String>>(node, "endpoint")?.filter(|host| !host.is_empty() && host != "?");
     let port = take(node, if tls { "tls-port" } else { "port" })?;
-    let address = Address { host: host.unwrap_or_else(|| queried.to_owned()), port };
-    Ok(Member { address, is_master: take::<String>(node, "role")? == "master" })
+    let address = Address {
+        host: host.unwrap_or_else(|| queried.to_owned()),
+        port,
+    };
+    Ok(Member {
+        address,
+        is_master: take::<String>(node, "role")? == "master",
+    })
 }
 
 fn take<T: FromRedisValue>(fields: &mut Fields, name: &str) -> Result<T, String> {
-    let value = fields.remove(name).ok_or_else(|| format!("CLUSTER SHARDS lacks the field `{name}`"))?;
+    let value = fields
+        .remove(name)
+        .ok_or_else(|| format!("CLUSTER SHARDS lacks the field `{name}`"))?;
     from_redis_value(value).map_err(|error| error.to_string())
 }

@@ -38,7 +38,12 @@ pub(super) fn hash_password(password: &str) -> String {
 }
 
 /// Creates or updates the user. Connections with another password are closed.
-pub(super) async fn set_user(node: &ClusterNode, task: TaskId, hash: &str, rules: &CommandRules) -> Result<(), Error> {
+pub(super) async fn set_user(
+    node: &ClusterNode,
+    task: TaskId,
+    hash: &str,
+    rules: &CommandRules,
+) -> Result<(), Error> {
     let name = account_name(task);
     let hashes = read_field(node, &name, "passwords").await?;
     if hashes.is_some_and(|hashes| !hashes.iter().any(|old| old == hash)) {
@@ -48,7 +53,12 @@ pub(super) async fn set_user(node: &ClusterNode, task: TaskId, hash: &str, rules
     }
     let mut command = cmd("ACL");
     // One command, so that the user never lacks a rule.
-    command.arg("SETUSER").arg(&name).arg("reset").arg("on").arg(format!("#{hash}"));
+    command
+        .arg("SETUSER")
+        .arg(&name)
+        .arg("reset")
+        .arg("on")
+        .arg(format!("#{hash}"));
     command
         .arg(format!("~{name}:*"))
         .arg(format!("&{name}:*"))
@@ -58,15 +68,23 @@ pub(super) async fn set_user(node: &ClusterNode, task: TaskId, hash: &str, rules
 }
 
 /// Returns the values of a field of a user; `None` if there is no such user.
-async fn read_field(node: &ClusterNode, name: &str, field: &str) -> Result<Option<Vec<String>>, Error> {
-    let user: Option<HashMap<String, Value>> = node.run(cmd("ACL").arg("GETUSER").arg(name)).await?;
+async fn read_field(
+    node: &ClusterNode,
+    name: &str,
+    field: &str,
+) -> Result<Option<Vec<String>>, Error> {
+    let user: Option<HashMap<String, Value>> =
+        node.run(cmd("ACL").arg("GETUSER").arg(name)).await?;
     let values = user.and_then(|mut user| user.remove(field));
-    values.map(|values| from_redis_value(values).map_err(failed)).transpose()
+    values
+        .map(|values| from_redis_value(values).map_err(failed))
+        .transpose()
 }
 
 /// Deletes the user and closes its connections. Succeeds if there is no such user.
 pub(super) async fn delete_user(node: &ClusterNode, task: TaskId) -> Result<(), Error> {
-    node.run(cmd("ACL").arg("DELUSER").arg(account_name(task))).await
+    node.run(cmd("ACL").arg("DELUSER").arg(account_name(task)))
+        .await
 }
 
 /// Returns the users of all tasks.
@@ -80,12 +98,24 @@ fn parse_user(line: &str) -> Option<(TaskId, ListedUser)> {
     let mut words = line.split(' ').skip(1);
     let task = parse_account_name(words.next()?)?;
     let hash = words.find_map(|word| word.strip_prefix('#'))?.to_owned();
-    let fingerprint = words.find_map(|word| word.split_once(RULES_MARK)).map_or("", |(_, fingerprint)| fingerprint);
-    Some((task, ListedUser { hash, fingerprint: fingerprint.to_owned() }))
+    let fingerprint = words
+        .find_map(|word| word.split_once(RULES_MARK))
+        .map_or("", |(_, fingerprint)| fingerprint);
+    Some((
+        task,
+        ListedUser {
+            hash,
+            fingerprint: fingerprint.to_owned(),
+        },
+    ))
 }
 
 /// Returns true if the default user needs no password.
 pub(super) async fn is_open_to_everybody(node: &ClusterNode) -> Result<bool, Error> {
-    let flags = read_field(node, "default", "flags").await?.unwrap_or_default();
-    Ok(["on", "nopass"].iter().all(|wanted| flags.iter().any(|flag| flag == wanted)))
+    let flags = read_field(node, "default", "flags")
+        .await?
+        .unwrap_or_default();
+    Ok(["on", "nopass"]
+        .iter()
+        .all(|wanted| flags.iter().any(|flag| flag == wanted)))
 }

@@ -20,7 +20,11 @@ use super::{
 use crate::Error;
 
 /// Characters that S3 expects to be escaped in a query.
-const QUERY: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_').remove(b'~');
+const QUERY: &AsciiSet = &NON_ALPHANUMERIC
+    .remove(b'-')
+    .remove(b'.')
+    .remove(b'_')
+    .remove(b'~');
 const PATH: &AsciiSet = &QUERY.remove(b'/');
 /// Maximum number of concurrent deletions of single objects.
 const MAX_DELETIONS: usize = 32;
@@ -36,16 +40,31 @@ pub(super) struct Bucket {
 
 impl Bucket {
     pub fn new(url: String, region: String, client: Arc<SignedClient>) -> Self {
-        Self { url, region, client }
+        Self {
+            url,
+            region,
+            client,
+        }
     }
 
     /// Returns the first thousand objects whose keys begin with `prefix`, sorted by key. With a `delimiter`, leaves out
     /// keys that contain it after the prefix.
-    pub async fn list_objects(&self, prefix: &str, delimiter: Option<&str>) -> Result<Vec<ListedObject>, Error> {
-        let mut query = vec![("list-type", "2"), ("max-keys", MAX_KEYS), ("prefix", prefix)];
+    pub async fn list_objects(
+        &self,
+        prefix: &str,
+        delimiter: Option<&str>,
+    ) -> Result<Vec<ListedObject>, Error> {
+        let mut query = vec![
+            ("list-type", "2"),
+            ("max-keys", MAX_KEYS),
+            ("prefix", prefix),
+        ];
         query.extend(delimiter.map(|delimiter| ("delimiter", delimiter)));
         let response = self.send(Method::GET, "", &query, Bytes::new()).await?;
-        let body = Answer::read(response).await?.accept(&[])?.unwrap_or_default();
+        let body = Answer::read(response)
+            .await?
+            .accept(&[])?
+            .unwrap_or_default();
         Ok(xml::parse::<ObjectList>(&body)?.objects)
     }
 
@@ -59,7 +78,10 @@ impl Bucket {
                 return Ok(());
             }
             if keys == last {
-                return Err(failed(format_args!("`{}` still exists after it was deleted", keys[0])));
+                return Err(failed(format_args!(
+                    "`{}` still exists after it was deleted",
+                    keys[0]
+                )));
             }
             self.delete_keys(&keys).await?;
             last = keys;
@@ -67,7 +89,14 @@ impl Bucket {
     }
 
     async fn delete_keys(&self, keys: &[String]) -> Result<(), Error> {
-        let response = self.send(Method::POST, "", &[("delete", "")], xml::encode_deletion(keys).into()).await?;
+        let response = self
+            .send(
+                Method::POST,
+                "",
+                &[("delete", "")],
+                xml::encode_deletion(keys).into(),
+            )
+            .await?;
         // Google may refuse the request for many keys.
         if matches!(
             response.status(),
@@ -75,7 +104,10 @@ impl Bucket {
         ) {
             return self.delete_each(keys).await;
         }
-        let body = Answer::read(response).await?.accept(&[])?.unwrap_or_default();
+        let body = Answer::read(response)
+            .await?
+            .accept(&[])?
+            .unwrap_or_default();
         match xml::parse::<DeleteResult>(&body)?.errors.into_iter().next() {
             Some(refusal) => Err(failed(format_args!("cannot delete a file: {refusal}"))),
             None => Ok(()),
@@ -102,11 +134,16 @@ impl Bucket {
                 return Ok(());
             }
             if uploads == last {
-                return Err(failed(format_args!("an upload to `{}` cannot be aborted", uploads[0].key)));
+                return Err(failed(format_args!(
+                    "an upload to `{}` cannot be aborted",
+                    uploads[0].key
+                )));
             }
             for upload in &uploads {
                 let query = [("uploadId", upload.upload_id.as_str())];
-                let response = self.send(Method::DELETE, &upload.key, &query, Bytes::new()).await?;
+                let response = self
+                    .send(Method::DELETE, &upload.key, &query, Bytes::new())
+                    .await?;
                 Answer::read(response).await?.accept(&["NoSuchUpload"])?;
             }
             last = uploads;
@@ -114,10 +151,20 @@ impl Bucket {
     }
 
     async fn list_uploads(&self, prefix: &str) -> Result<Vec<Upload>, Error> {
-        let response = self.send(Method::GET, "", &[("prefix", prefix), ("uploads", "")], Bytes::new()).await?;
+        let response = self
+            .send(
+                Method::GET,
+                "",
+                &[("prefix", prefix), ("uploads", "")],
+                Bytes::new(),
+            )
+            .await?;
         // Stores without multipart uploads do not know the request.
         let body = Answer::read(response).await?.accept(&["NotImplemented"])?;
-        body.map_or_else(|| Ok(vec![]), |body| Ok(xml::parse::<UploadList>(&body)?.uploads))
+        body.map_or_else(
+            || Ok(vec![]),
+            |body| Ok(xml::parse::<UploadList>(&body)?.uploads),
+        )
     }
 
     /// Opens an object; `None` if it does not exist.
@@ -130,14 +177,26 @@ impl Bucket {
         }
     }
 
-    async fn send(&self, method: Method, key: &str, query: &[(&str, &str)], body: Bytes) -> Result<Response, Error> {
-        let mut request = Request::builder().method(method).uri(self.resource(key, query));
+    async fn send(
+        &self,
+        method: Method,
+        key: &str,
+        query: &[(&str, &str)],
+        body: Bytes,
+    ) -> Result<Response, Error> {
+        let mut request = Request::builder()
+            .method(method)
+            .uri(self.resource(key, query));
         if !body.is_empty() {
             // Some stores accept `DeleteObjects` only with this digest.
             let digest = STANDARD.encode(Md5::digest(&body));
-            request = request.header(CONTENT_TYPE, "application/xml").header("content-md5", digest);
+            request = request
+                .header(CONTENT_TYPE, "application/xml")
+                .header("content-md5", digest);
         }
-        self.client.send("s3", &self.region, request.body(body).map_err(failed)?).await
+        self.client
+            .send("s3", &self.region, request.body(body).map_err(failed)?)
+            .await
     }
 
     /// Returns the URL of an object, or of the bucket if `key` is empty.

@@ -71,20 +71,51 @@ struct AccessKeyList {
 }
 
 impl Iam {
-    pub fn new(url: &str, boundary: Option<String>, client: Arc<SignedClient>) -> Result<Self, SettingsError> {
-        Ok(Self { url: parse_url("task_storage_iam", url, &["http", "https"])?, boundary, client })
+    pub fn new(
+        url: &str,
+        boundary: Option<String>,
+        client: Arc<SignedClient>,
+    ) -> Result<Self, SettingsError> {
+        Ok(Self {
+            url: parse_url("task_storage_iam", url, &["http", "https"])?,
+            boundary,
+            client,
+        })
     }
 
     /// Creates the user, or replaces its policy. Returns the `known` key if it is still valid. Otherwise deletes all
     /// keys and creates a new one, because IAM shows the secret of a key only once.
-    pub async fn create_user(&self, name: &str, policy: &str, known: Option<AccessKey>) -> Result<AccessKey, Error> {
-        let boundary = self.boundary.as_deref().map(|policy| ("PermissionsBoundary", policy));
-        self.call("CreateUser", name, boundary.as_slice(), &["EntityAlreadyExists"]).await?;
-        self.call("PutUserPolicy", name, &[("PolicyName", POLICY), ("PolicyDocument", policy)], &[]).await?;
+    pub async fn create_user(
+        &self,
+        name: &str,
+        policy: &str,
+        known: Option<AccessKey>,
+    ) -> Result<AccessKey, Error> {
+        let boundary = self
+            .boundary
+            .as_deref()
+            .map(|policy| ("PermissionsBoundary", policy));
+        self.call(
+            "CreateUser",
+            name,
+            boundary.as_slice(),
+            &["EntityAlreadyExists"],
+        )
+        .await?;
+        self.call(
+            "PutUserPolicy",
+            name,
+            &[("PolicyName", POLICY), ("PolicyDocument", policy)],
+            &[],
+        )
+        .await?;
 
         let keys = self.list_keys(name).await?;
         let known = known.filter(|known| keys.contains(&known.id));
-        for key in keys.iter().filter(|key| known.as_ref().is_none_or(|known| known.id != **key)) {
+        for key in keys
+            .iter()
+            .filter(|key| known.as_ref().is_none_or(|known| known.id != **key))
+        {
             self.delete_key(name, key).await?;
         }
         match known {
@@ -98,25 +129,55 @@ impl Iam {
         for key in self.list_keys(name).await? {
             self.delete_key(name, &key).await?;
         }
-        self.call("DeleteUserPolicy", name, &[("PolicyName", POLICY)], &["NoSuchEntity"]).await?;
-        self.call("DeleteUser", name, &[], &["NoSuchEntity"]).await.map(drop)
+        self.call(
+            "DeleteUserPolicy",
+            name,
+            &[("PolicyName", POLICY)],
+            &["NoSuchEntity"],
+        )
+        .await?;
+        self.call("DeleteUser", name, &[], &["NoSuchEntity"])
+            .await
+            .map(drop)
     }
 
     async fn create_key(&self, name: &str) -> Result<AccessKey, Error> {
-        let body = self.call("CreateAccessKey", name, &[], &[]).await?.unwrap_or_default();
+        let body = self
+            .call("CreateAccessKey", name, &[], &[])
+            .await?
+            .unwrap_or_default();
         let key = xml::parse::<CreateAccessKeyResponse>(&body)?.result.key;
-        Ok(AccessKey { id: key.access_key_id, secret: key.secret_access_key })
+        Ok(AccessKey {
+            id: key.access_key_id,
+            secret: key.secret_access_key,
+        })
     }
 
     /// Returns the ids of the user's keys; AWS allows two.
     async fn list_keys(&self, name: &str) -> Result<Vec<String>, Error> {
-        let Some(body) = self.call("ListAccessKeys", name, &[], &["NoSuchEntity"]).await? else { return Ok(vec![]) };
+        let Some(body) = self
+            .call("ListAccessKeys", name, &[], &["NoSuchEntity"])
+            .await?
+        else {
+            return Ok(vec![]);
+        };
         let keys = xml::parse::<ListAccessKeysResponse>(&body)?.result.keys;
-        Ok(keys.members.into_iter().map(|key| key.access_key_id).collect())
+        Ok(keys
+            .members
+            .into_iter()
+            .map(|key| key.access_key_id)
+            .collect())
     }
 
     async fn delete_key(&self, name: &str, key: &str) -> Result<(), Error> {
-        self.call("DeleteAccessKey", name, &[("AccessKeyId", key)], &["NoSuchEntity"]).await.map(drop)
+        self.call(
+            "DeleteAccessKey",
+            name,
+            &[("AccessKeyId", key)],
+            &["NoSuchEntity"],
+        )
+        .await
+        .map(drop)
     }
 
     /// Runs an action on a user. Returns `None` if it was refused with one of the `accepted` codes.
@@ -127,14 +188,21 @@ impl Iam {
         parameters: &[(&str, &str)],
         accepted: &[&str],
     ) -> Result<Option<String>, Error> {
-        let request = Request::post(self.url.as_str()).header(CONTENT_TYPE, "application/x-www-form-urlencoded");
-        let request = request.body(Bytes::from(encode_form(action, user, parameters))).map_err(failed)?;
-        Answer::read(self.client.send("iam", REGION, request).await?).await?.accept(accepted)
+        let request = Request::post(self.url.as_str())
+            .header(CONTENT_TYPE, "application/x-www-form-urlencoded");
+        let request = request
+            .body(Bytes::from(encode_form(action, user, parameters)))
+            .map_err(failed)?;
+        Answer::read(self.client.send("iam", REGION, request).await?)
+            .await?
+            .accept(accepted)
     }
 }
 
 fn encode_form(action: &str, user: &str, parameters: &[(&str, &str)]) -> String {
     let mut form = Serializer::new(String::new());
-    form.append_pair("Action", action).append_pair("Version", API_VERSION).append_pair("UserName", user);
+    form.append_pair("Action", action)
+        .append_pair("Version", API_VERSION)
+        .append_pair("UserName", user);
     form.extend_pairs(parameters).finish()
 }

@@ -65,19 +65,29 @@ impl Location {
         });
         if let Some(statements) = policy["Statement"].as_array_mut() {
             let files = readable.map(|folder| format!("{bucket}/{}*", self.folder(folder)));
-            statements
-                .extend(files.map(|files| json!({ "Effect": "Allow", "Action": "s3:GetObject", "Resource": files })));
+            statements.extend(files.map(
+                |files| json!({ "Effect": "Allow", "Action": "s3:GetObject", "Resource": files }),
+            ));
         }
         policy.to_string()
     }
 }
 
 /// Reads the location from `s3://bucket/prefix` and the options.
-pub(super) fn read_location(url: &str, options: &StorageOptions) -> Result<Location, SettingsError> {
+pub(super) fn read_location(
+    url: &str,
+    options: &StorageOptions,
+) -> Result<Location, SettingsError> {
     let url = parse_url(URL, url, &["s3"])?;
     let prefix = parse_prefix(url.path())?;
-    if options.find(&[AmazonS3ConfigKey::VirtualHostedStyleRequest]).is_some_and(|value| value == "true") {
-        return Err(SettingsError::new(OPTIONS, "an endpoint with the name of the bucket is not supported"));
+    if options
+        .find(&[AmazonS3ConfigKey::VirtualHostedStyleRequest])
+        .is_some_and(|value| value == "true")
+    {
+        return Err(SettingsError::new(
+            OPTIONS,
+            "an endpoint with the name of the bucket is not supported",
+        ));
     }
 
     let region = options.find(&[AmazonS3ConfigKey::Region, AmazonS3ConfigKey::DefaultRegion]);
@@ -95,15 +105,24 @@ fn parse_prefix(path: &str) -> Result<String, SettingsError> {
     // Other characters have a meaning in policies or need escapes.
     let is_plain = |c: char| c.is_ascii_alphanumeric() || "-._/".contains(c);
     if !prefix.chars().all(is_plain) {
-        return Err(SettingsError::new(URL, "expected a prefix of letters, digits, `-`, `.`, `_` and `/`"));
+        return Err(SettingsError::new(
+            URL,
+            "expected a prefix of letters, digits, `-`, `.`, `_` and `/`",
+        ));
     }
-    Ok(if prefix.is_empty() { String::new() } else { format!("{prefix}/") })
+    Ok(if prefix.is_empty() {
+        String::new()
+    } else {
+        format!("{prefix}/")
+    })
 }
 
 /// Returns the address of the store, without a slash at the end; `None` for AWS.
 fn read_endpoint(options: &StorageOptions) -> Result<Option<String>, SettingsError> {
     let endpoint = options.find(&[AmazonS3ConfigKey::S3Endpoint, AmazonS3ConfigKey::Endpoint]);
-    let Some(endpoint) = endpoint else { return Ok(None) };
+    let Some(endpoint) = endpoint else {
+        return Ok(None);
+    };
     parse_url(OPTIONS, &endpoint, &["http", "https"])?;
     Ok(Some(endpoint.trim_end_matches('/').to_owned()))
 }

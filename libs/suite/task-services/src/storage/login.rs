@@ -60,12 +60,26 @@ impl StorageSettings {
 impl StorageOptions {
     pub fn new(settings: &StorageSettings) -> Self {
         let variables = std::env::vars_os();
-        Self::with_variables(settings, variables.filter_map(|(k, v)| k.into_string().ok().zip(v.into_string().ok())))
+        Self::with_variables(
+            settings,
+            variables.filter_map(|(k, v)| k.into_string().ok().zip(v.into_string().ok())),
+        )
     }
 
-    fn with_variables(settings: &StorageSettings, variables: impl Iterator<Item = (String, String)>) -> Self {
-        let mut options = Self { layers: vec![settings.options.clone()] };
-        if options.find(&[AmazonS3ConfigKey::AccessKeyId, AmazonS3ConfigKey::SecretAccessKey]).is_some() {
+    fn with_variables(
+        settings: &StorageSettings,
+        variables: impl Iterator<Item = (String, String)>,
+    ) -> Self {
+        let mut options = Self {
+            layers: vec![settings.options.clone()],
+        };
+        if options
+            .find(&[
+                AmazonS3ConfigKey::AccessKeyId,
+                AmazonS3ConfigKey::SecretAccessKey,
+            ])
+            .is_some()
+        {
             return options;
         }
 
@@ -73,7 +87,10 @@ impl StorageOptions {
         let mut layer = BTreeMap::new();
         for (name, value) in variables.filter(|(name, _)| name.starts_with("AWS_")) {
             let name = name.to_ascii_lowercase();
-            if !matches!(name.parse(), Ok(AmazonS3ConfigKey::AccessKeyId | AmazonS3ConfigKey::SecretAccessKey)) {
+            if !matches!(
+                name.parse(),
+                Ok(AmazonS3ConfigKey::AccessKeyId | AmazonS3ConfigKey::SecretAccessKey)
+            ) {
                 layer.insert(name, value);
             }
         }
@@ -85,8 +102,14 @@ impl StorageOptions {
     pub fn find(&self, keys: &[AmazonS3ConfigKey]) -> Option<String> {
         for layer in &self.layers {
             for key in keys {
-                let is_wanted = |name: &str| name.parse::<AmazonS3ConfigKey>().is_ok_and(|named| named == *key);
-                if let Some((_, value)) = layer.iter().find(|(name, value)| is_wanted(name) && !value.is_empty()) {
+                let is_wanted = |name: &str| {
+                    name.parse::<AmazonS3ConfigKey>()
+                        .is_ok_and(|named| named == *key)
+                };
+                if let Some((_, value)) = layer
+                    .iter()
+                    .find(|(name, value)| is_wanted(name) && !value.is_empty())
+                {
                     return Some(value.clone());
                 }
             }
@@ -97,26 +120,43 @@ impl StorageOptions {
     /// Returns the key in the settings. It is the only login that tasks may share.
     pub fn find_key(&self) -> Option<AccessKey> {
         let id = self.find(&[AmazonS3ConfigKey::AccessKeyId])?;
-        Some(AccessKey { id, secret: self.find(&[AmazonS3ConfigKey::SecretAccessKey])? })
+        Some(AccessKey {
+            id,
+            secret: self.find(&[AmazonS3ConfigKey::SecretAccessKey])?,
+        })
     }
 
     fn has_role(&self) -> bool {
-        let has_part_of_key =
-            self.find(&[AmazonS3ConfigKey::AccessKeyId, AmazonS3ConfigKey::SecretAccessKey]).is_some();
+        let has_part_of_key = self
+            .find(&[
+                AmazonS3ConfigKey::AccessKeyId,
+                AmazonS3ConfigKey::SecretAccessKey,
+            ])
+            .is_some();
         !has_part_of_key && self.find(&ROLE_SOURCES).is_some()
     }
 
     /// Returns the source of Marea's own credentials. Those of a role are renewed before they expire.
     pub fn open_credentials(&self, region: &str) -> Result<AwsCredentialProvider, SettingsError> {
         if let Some(AccessKey { id, secret }) = self.find_key() {
-            let credential = AwsCredential { key_id: id, secret_key: secret, token: None };
+            let credential = AwsCredential {
+                key_id: id,
+                secret_key: secret,
+                token: None,
+            };
             return Ok(Arc::new(StaticCredentialProvider::new(credential)));
         }
         self.check_role()?;
 
         // object_store offers its providers only as part of a store.
-        let retry = RetryConfig { retry_timeout: RETRY_TIME, ..RetryConfig::default() };
-        let mut builder = AmazonS3Builder::new().with_bucket_name("unused").with_region(region).with_retry(retry);
+        let retry = RetryConfig {
+            retry_timeout: RETRY_TIME,
+            ..RetryConfig::default()
+        };
+        let mut builder = AmazonS3Builder::new()
+            .with_bucket_name("unused")
+            .with_region(region)
+            .with_retry(retry);
         for key in ROLE_SOURCES.into_iter().chain(ROLE_DETAILS) {
             if let Some(value) = self.find(&[key]) {
                 builder = builder.with_config(key, value);
@@ -124,7 +164,9 @@ impl StorageOptions {
         }
 
         tls::install_tls();
-        let store = builder.build().map_err(|error| SettingsError::new(OPTIONS, error.to_string()))?;
+        let store = builder
+            .build()
+            .map_err(|error| SettingsError::new(OPTIONS, error.to_string()))?;
         Ok(store.credentials().clone())
     }
 
@@ -136,11 +178,21 @@ impl StorageOptions {
         }
 
         for (source, detail) in [
-            (AmazonS3ConfigKey::WebIdentityTokenFile, AmazonS3ConfigKey::RoleArn),
-            (AmazonS3ConfigKey::ContainerCredentialsFullUri, AmazonS3ConfigKey::ContainerAuthorizationTokenFile),
+            (
+                AmazonS3ConfigKey::WebIdentityTokenFile,
+                AmazonS3ConfigKey::RoleArn,
+            ),
+            (
+                AmazonS3ConfigKey::ContainerCredentialsFullUri,
+                AmazonS3ConfigKey::ContainerAuthorizationTokenFile,
+            ),
         ] {
             if self.find(&[source]).is_some() && self.find(&[detail]).is_none() {
-                let reason = format!("`{}` is required with `{}`", detail.as_ref(), source.as_ref());
+                let reason = format!(
+                    "`{}` is required with `{}`",
+                    detail.as_ref(),
+                    source.as_ref()
+                );
                 return Err(SettingsError::new(OPTIONS, reason));
             }
         }

@@ -41,21 +41,41 @@ pub struct TaskResult {
 
 impl fmt::Debug for TaskResult {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("TaskResult").field("name", &self.name).field("bytes", &self.bytes).finish_non_exhaustive()
+        f.debug_struct("TaskResult")
+            .field("name", &self.name)
+            .field("bytes", &self.bytes)
+            .finish_non_exhaustive()
     }
 }
 
 impl TaskResult {
     pub(super) fn new(name: &str, response: Response) -> Self {
-        let header = response.headers().get(CONTENT_TYPE).and_then(|value| value.to_str().ok());
-        let content_type = guess_type(name).or(header).unwrap_or("application/octet-stream").to_owned();
+        let header = response
+            .headers()
+            .get(CONTENT_TYPE)
+            .and_then(|value| value.to_str().ok());
+        let content_type = guess_type(name)
+            .or(header)
+            .unwrap_or("application/octet-stream")
+            .to_owned();
         let bytes = response.content_length();
-        let content = response.bytes_stream().map_err(|error| failed(error.without_url())).boxed();
-        Self { name: name.to_owned(), bytes, content_type, content }
+        let content = response
+            .bytes_stream()
+            .map_err(|error| failed(error.without_url()))
+            .boxed();
+        Self {
+            name: name.to_owned(),
+            bytes,
+            content_type,
+            content,
+        }
     }
 }
 
 fn guess_type(name: &str) -> Option<&'static str> {
     let name = name.to_ascii_lowercase();
-    TYPES.iter().find(|(end, _)| name.ends_with(end)).map(|(_, content_type)| *content_type)
+    TYPES
+        .iter()
+        .find(|(end, _)| name.ends_with(end))
+        .map(|(_, content_type)| *content_type)
 }

@@ -41,8 +41,15 @@ pub(super) enum Answer {
 impl Answer {
     pub async fn read(response: Response) -> Result<Self, Error> {
         let status = response.status();
-        let body = response.text().await.map_err(|error| failed(error.without_url()))?;
-        if status.is_success() { Ok(Self::Done(body)) } else { Ok(Self::Refused(status, parse_refusal(&body))) }
+        let body = response
+            .text()
+            .await
+            .map_err(|error| failed(error.without_url()))?;
+        if status.is_success() {
+            Ok(Self::Done(body))
+        } else {
+            Ok(Self::Refused(status, parse_refusal(&body)))
+        }
     }
 
     /// Returns the body, or `None` if the request was refused with one of these codes.
@@ -50,7 +57,9 @@ impl Answer {
         match self {
             Self::Done(body) => Ok(Some(body)),
             Self::Refused(_, refusal) if codes.contains(&refusal.code.as_str()) => Ok(None),
-            Self::Refused(status, refusal) => Err(failed(format_args!("status {status}: {refusal}"))),
+            Self::Refused(status, refusal) => {
+                Err(failed(format_args!("status {status}: {refusal}")))
+            }
         }
     }
 }
@@ -62,7 +71,8 @@ fn parse_refusal(body: &str) -> Refusal {
 }
 
 pub(super) fn parse<T: DeserializeOwned>(body: &str) -> Result<T, Error> {
-    quick_xml::de::from_str(body).map_err(|error| failed(format_args!("an unexpected response: {error}")))
+    quick_xml::de::from_str(body)
+        .map_err(|error| failed(format_args!("an unexpected response: {error}")))
 }
 
 /// Answer to `ListObjectsV2`.
@@ -113,6 +123,9 @@ pub(super) struct Upload {
 pub(super) fn encode_deletion(keys: &[String]) -> String {
     // Parsers read an unescaped carriage return as a line feed.
     let escape_key = |key: &String| escape(key.as_str()).replace('\r', "&#13;");
-    let objects: String = keys.iter().map(|key| format!("<Object><Key>{}</Key></Object>", escape_key(key))).collect();
+    let objects: String = keys
+        .iter()
+        .map(|key| format!("<Object><Key>{}</Key></Object>", escape_key(key)))
+        .collect();
     format!(r#"<Delete xmlns="http://s3.amazonaws.com/doc/2006-03-01/">{objects}</Delete>"#)
 }

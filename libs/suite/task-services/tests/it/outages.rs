@@ -17,15 +17,26 @@ const FAILOVER_TIMEOUT: Duration = Duration::from_secs(60);
 
 async fn create_task(services: &TaskServers) -> Task {
     let (id, needs) = (TaskId::new(), BTreeSet::from(TaskServer::ALL));
-    let provided = services.provide(id, &needs, 1, &LIMITS, &Default::default()).await.unwrap();
-    Task { id, variables: provided.variables }
+    let provided = services
+        .provide(id, &needs, 1, &LIMITS, &Default::default())
+        .await
+        .unwrap();
+    Task {
+        id,
+        variables: provided.variables,
+    }
 }
 
 #[tokio::test]
 #[ignore = "servers"]
 async fn a_task_is_removed_once_all_servers_answer_again() {
-    let (Some(broker), Some(cluster)) = (RabbitMq::shared().await, RedisCluster::start().await) else { return };
-    let Some(s3) = S3::start_with_iam().await else { return };
+    let (Some(broker), Some(cluster)) = (RabbitMq::shared().await, RedisCluster::start().await)
+    else {
+        return;
+    };
+    let Some(s3) = S3::start_with_iam().await else {
+        return;
+    };
     let management = broker.management(0).replace("guest:guest@", "");
     let gateway = Gateway::start(&[("/", vec![management.clone()])]).await;
     let rabbitmq = RabbitMqSettings {
@@ -39,7 +50,10 @@ async fn a_task_is_removed_once_all_servers_answer_again() {
         ..Settings::default()
     });
     let task = create_task(&services).await;
-    open_as(&task.variables).put(&path_in(&task, "file"), "text".into()).await.unwrap();
+    open_as(&task.variables)
+        .put(&path_in(&task, "file"), "text".into())
+        .await
+        .unwrap();
 
     gateway.set_routes(&[]);
     s3.kill();
@@ -47,10 +61,21 @@ async fn a_task_is_removed_once_all_servers_answer_again() {
     services.remove(task.id).await.expect_err("no server works");
     gateway.set_routes(&[("/", vec![management])]);
     s3.restart().await;
-    until("the removal after a fail-over", FAILOVER_TIMEOUT, || services.remove(task.id)).await.unwrap();
+    until("the removal after a fail-over", FAILOVER_TIMEOUT, || {
+        services.remove(task.id)
+    })
+    .await
+    .unwrap();
 
     assert_eq!(find_files(&s3.data().join(BUCKET)).len(), 0);
-    let users = http().get(format!("{}/api/users", broker.management(0))).send().await.unwrap().text().await.unwrap();
+    let users = http()
+        .get(format!("{}/api/users", broker.management(0)))
+        .send()
+        .await
+        .unwrap()
+        .text()
+        .await
+        .unwrap();
     assert!(!users.contains(task.get("RABBITMQ_USERNAME")), "{users}");
     for node in 1..6 {
         let users = cluster.ask(node, &["ACL", "USERS"]).await.unwrap();

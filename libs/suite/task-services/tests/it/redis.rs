@@ -13,7 +13,10 @@ async fn start() -> Option<(&'static RedisCluster, TaskServers)> {
 }
 
 pub fn redis_services(cluster: &RedisCluster) -> TaskServers {
-    connect(Settings { redis: Some(redis_settings(cluster)), ..Settings::default() })
+    connect(Settings {
+        redis: Some(redis_settings(cluster)),
+        ..Settings::default()
+    })
 }
 
 /// Logs in to a node as a task.
@@ -23,7 +26,10 @@ pub async fn log_in(
     variables: &BTreeMap<String, String>,
 ) -> Result<MultiplexedConnection, RedisError> {
     let (user, password) = (&variables["REDIS_USERNAME"], &variables["REDIS_PASSWORD"]);
-    let client = Client::open(format!("redis://{user}:{password}@127.0.0.1:{}", cluster.port(node)))?;
+    let client = Client::open(format!(
+        "redis://{user}:{password}@127.0.0.1:{}",
+        cluster.port(node)
+    ))?;
     client.get_multiplexed_async_connection().await
 }
 
@@ -39,31 +45,64 @@ async fn ask(connection: &mut MultiplexedConnection, line: &str) -> Result<Value
 
 async fn assert_denied(connection: &mut MultiplexedConnection, line: &str) {
     let answer = ask(connection, line).await;
-    let is_denied = answer.as_ref().is_err_and(|error| error.to_string().contains("permission"));
+    let is_denied = answer
+        .as_ref()
+        .is_err_and(|error| error.to_string().contains("permission"));
     assert!(is_denied, "{line}: {answer:?}");
 }
 
 #[tokio::test]
 #[ignore = "servers"]
 async fn a_task_uses_its_own_keys_and_no_others() {
-    let Some((cluster, services)) = start().await else { return };
+    let Some((cluster, services)) = start().await else {
+        return;
+    };
     let own = Task::create(&services, TaskServer::Redis).await;
     let other = Task::create(&services, TaskServer::Redis).await;
     let own_key = format!("{}a", own.get("REDIS_PREFIX"));
-    let mut connection = log_in(cluster, cluster.master_of(&own_key).await.unwrap(), &own.variables).await.unwrap();
-    ask(&mut connection, &format!("SET {own_key} 1")).await.unwrap();
-    ask(&mut connection, &format!("PUBLISH {own_key} 1")).await.unwrap();
+    let mut connection = log_in(
+        cluster,
+        cluster.master_of(&own_key).await.unwrap(),
+        &own.variables,
+    )
+    .await
+    .unwrap();
+    ask(&mut connection, &format!("SET {own_key} 1"))
+        .await
+        .unwrap();
+    ask(&mut connection, &format!("PUBLISH {own_key} 1"))
+        .await
+        .unwrap();
     let script = Script::new("return redis.call('GET', KEYS[1])");
-    assert_eq!(script.key(&own_key).invoke_async::<i64>(&mut connection).await.unwrap(), 1);
+    assert_eq!(
+        script
+            .key(&own_key)
+            .invoke_async::<i64>(&mut connection)
+            .await
+            .unwrap(),
+        1
+    );
 
     let other_key = format!("{}a", other.get("REDIS_PREFIX"));
-    let mut connection = log_in(cluster, cluster.master_of(&other_key).await.unwrap(), &own.variables).await.unwrap();
+    let mut connection = log_in(
+        cluster,
+        cluster.master_of(&other_key).await.unwrap(),
+        &own.variables,
+    )
+    .await
+    .unwrap();
     for command in ["GET", "DEL", "DUMP", "SUBSCRIBE"] {
         assert_denied(&mut connection, &format!("{command} {other_key}")).await;
     }
     assert_denied(&mut connection, &format!("SET {other_key} 1")).await;
     assert_denied(&mut connection, &format!("PUBLISH {other_key} 1")).await;
-    assert!(script.key(&other_key).invoke_async::<Value>(&mut connection).await.is_err());
+    assert!(
+        script
+            .key(&other_key)
+            .invoke_async::<Value>(&mut connection)
+            .await
+            .is_err()
+    );
     for task in [own, other] {
         services.remove(task.id).await.unwrap();
     }
@@ -72,7 +111,9 @@ async fn a_task_uses_its_own_keys_and_no_others() {
 #[tokio::test]
 #[ignore = "servers"]
 async fn a_task_cannot_use_commands_for_all_keys() {
-    let Some((cluster, services)) = start().await else { return };
+    let Some((cluster, services)) = start().await else {
+        return;
+    };
     let task = Task::create(&services, TaskServer::Redis).await;
     let mut connection = log_in(cluster, 0, &task.variables).await.unwrap();
     for line in [
@@ -99,7 +140,9 @@ async fn a_task_cannot_use_commands_for_all_keys() {
 #[tokio::test]
 #[ignore = "servers"]
 async fn client_libraries_can_connect_as_a_task() {
-    let Some((cluster, services)) = start().await else { return };
+    let Some((cluster, services)) = start().await else {
+        return;
+    };
     let task = Task::create(&services, TaskServer::Redis).await;
     let mut connection = log_in(cluster, 0, &task.variables).await.unwrap();
     for line in [
@@ -114,7 +157,9 @@ async fn client_libraries_can_connect_as_a_task() {
         "SCRIPT EXISTS 0",
         "READONLY",
     ] {
-        ask(&mut connection, line).await.unwrap_or_else(|e| panic!("{line}: {e}"));
+        ask(&mut connection, line)
+            .await
+            .unwrap_or_else(|e| panic!("{line}: {e}"));
     }
     services.remove(task.id).await.unwrap();
 }
@@ -122,13 +167,19 @@ async fn client_libraries_can_connect_as_a_task() {
 #[tokio::test]
 #[ignore = "servers"]
 async fn a_new_generation_closes_connections_with_the_old_password() {
-    let Some((cluster, services)) = start().await else { return };
+    let Some((cluster, services)) = start().await else {
+        return;
+    };
     let task = Task::create(&services, TaskServer::Redis).await;
     let mut connection = log_in(cluster, 0, &task.variables).await.unwrap();
     provide(&services, task.id, TaskServer::Redis, 1, &BTreeMap::new()).await;
-    ask(&mut connection, "PING").await.expect("the same generation changes nothing");
+    ask(&mut connection, "PING")
+        .await
+        .expect("the same generation changes nothing");
 
-    let renewed = provide(&services, task.id, TaskServer::Redis, 2, &BTreeMap::new()).await.variables;
+    let renewed = provide(&services, task.id, TaskServer::Redis, 2, &BTreeMap::new())
+        .await
+        .variables;
     assert!(ask(&mut connection, "PING").await.is_err());
     assert!(log_in(cluster, 0, &task.variables).await.is_err());
     log_in(cluster, 0, &renewed).await.unwrap();
@@ -138,14 +189,22 @@ async fn a_new_generation_closes_connections_with_the_old_password() {
 #[tokio::test]
 #[ignore = "servers"]
 async fn nothing_of_a_removed_task_is_left_on_any_node() {
-    let Some((cluster, services)) = start().await else { return };
+    let Some((cluster, services)) = start().await else {
+        return;
+    };
     let task = Task::create(&services, TaskServer::Redis).await;
     for number in 0..50 {
         let key = format!("{}{number}", task.get("REDIS_PREFIX"));
-        cluster.ask(cluster.master_of(&key).await.unwrap(), &["SET", &key, "1"]).await.unwrap();
+        cluster
+            .ask(cluster.master_of(&key).await.unwrap(), &["SET", &key, "1"])
+            .await
+            .unwrap();
     }
     for _ in 0..2 {
-        services.remove(task.id).await.expect("also if nothing is left");
+        services
+            .remove(task.id)
+            .await
+            .expect("also if nothing is left");
     }
     for node in 0..6 {
         let users = cluster.ask(node, &["ACL", "USERS"]).await.unwrap();
@@ -160,10 +219,21 @@ async fn nothing_of_a_removed_task_is_left_on_any_node() {
 #[tokio::test]
 #[ignore = "servers"]
 async fn the_redis_of_mareas_own_state_is_refused() {
-    let Some((cluster, services)) = start().await else { return };
+    let Some((cluster, services)) = start().await else {
+        return;
+    };
     let info = cluster.ask(1, &["INFO", "server"]).await.unwrap();
-    let run_id = info.lines().find_map(|line| line.strip_prefix("run_id:")).unwrap().trim();
+    let run_id = info
+        .lines()
+        .find_map(|line| line.strip_prefix("run_id:"))
+        .unwrap()
+        .trim();
     let own = format!("127.0.0.1:{} {run_id}", cluster.port(1));
     assert_eq!(services.check_redis(&own).await, Err(Error::SharedRedis));
-    assert_eq!(services.check_redis("127.0.0.1:6379 0123456789abcdef").await, Ok(()));
+    assert_eq!(
+        services
+            .check_redis("127.0.0.1:6379 0123456789abcdef")
+            .await,
+        Ok(())
+    );
 }

@@ -3,13 +3,20 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use task_model::{Revision, TaskId, TaskServer};
-use task_services::{Limits, RabbitMqSettings, RedisSettings, ServerAccess, Settings, StorageSettings, TaskServers};
+use task_services::{
+    Limits, RabbitMqSettings, RedisSettings, ServerAccess, Settings, StorageSettings, TaskServers,
+};
 use testkit::{RabbitMq, RedisCluster, S3};
 
 /// Bucket of all tasks.
 pub const BUCKET: &str = "tasks";
 /// Limits that a test reaches soon.
-pub const LIMITS: Limits = Limits { max_queues: 2, max_queue_bytes: 1_000, uploads_of: None, outputs_of: None };
+pub const LIMITS: Limits = Limits {
+    max_queues: 2,
+    max_queue_bytes: 1_000,
+    uploads_of: None,
+    outputs_of: None,
+};
 
 /// A task with the variables of its pods.
 pub struct Task {
@@ -21,7 +28,12 @@ impl Task {
     /// Creates a task that needs one server.
     pub async fn create(services: &TaskServers, need: TaskServer) -> Self {
         let id = TaskId::new();
-        Self { id, variables: provide(services, id, need, 1, &BTreeMap::new()).await.variables }
+        Self {
+            id,
+            variables: provide(services, id, need, 1, &BTreeMap::new())
+                .await
+                .variables,
+        }
     }
 
     /// Returns a variable of the pods.
@@ -37,19 +49,32 @@ pub async fn provide(
     generation: Revision,
     known: &BTreeMap<String, String>,
 ) -> ServerAccess {
-    services.provide(task, &BTreeSet::from([need]), generation, &LIMITS, known).await.expect("the server answers")
+    services
+        .provide(task, &BTreeSet::from([need]), generation, &LIMITS, known)
+        .await
+        .expect("the server answers")
 }
 
 pub fn connect(settings: Settings) -> TaskServers {
-    TaskServers::new(Settings { secret: "a secret for tests only ".repeat(2), ..settings }).expect("valid settings")
+    TaskServers::new(Settings {
+        secret: "a secret for tests only ".repeat(2),
+        ..settings
+    })
+    .expect("valid settings")
 }
 
 pub fn rabbitmq_settings(broker: &RabbitMq) -> RabbitMqSettings {
-    RabbitMqSettings { address: broker.authorities()[0].clone(), management: broker.management(0).to_owned() }
+    RabbitMqSettings {
+        address: broker.authorities()[0].clone(),
+        management: broker.management(0).to_owned(),
+    }
 }
 
 pub fn redis_settings(cluster: &RedisCluster) -> RedisSettings {
-    RedisSettings { address: format!("redis-cluster://127.0.0.1:{}", cluster.port(0)), admin: cluster.url() }
+    RedisSettings {
+        address: format!("redis-cluster://127.0.0.1:{}", cluster.port(0)),
+        admin: cluster.url(),
+    }
 }
 
 /// Creates the bucket.
@@ -62,5 +87,10 @@ pub fn storage_settings(s3: &S3, iam: Option<&str>) -> StorageSettings {
     ];
     let options = options.map(|(name, value)| (name.to_owned(), value.to_owned()));
     let url = format!("{}/of/marea", s3.create_bucket(BUCKET));
-    StorageSettings { url, options: BTreeMap::from(options), iam: iam.map(str::to_owned), iam_boundary: None }
+    StorageSettings {
+        url,
+        options: BTreeMap::from(options),
+        iam: iam.map(str::to_owned),
+        iam_boundary: None,
+    }
 }

@@ -23,7 +23,9 @@ impl Accept {
         match self {
             Self::Object => "application/json",
             Self::Metadata => "application/json;as=PartialObjectMetadata;g=meta.k8s.io;v=v1",
-            Self::MetadataList => "application/json;as=PartialObjectMetadataList;g=meta.k8s.io;v=v1",
+            Self::MetadataList => {
+                "application/json;as=PartialObjectMetadataList;g=meta.k8s.io;v=v1"
+            }
             Self::Discovery => {
                 "application/json;g=apidiscovery.k8s.io;v=v2;as=APIGroupDiscoveryList,\
                  application/json;g=apidiscovery.k8s.io;v=v2beta1;as=APIGroupDiscoveryList"
@@ -61,7 +63,11 @@ pub(crate) struct Call {
     at_most_once: bool,
 }
 
-const QUERY_ENCODING: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'_').remove(b'.').remove(b'~');
+const QUERY_ENCODING: &AsciiSet = &NON_ALPHANUMERIC
+    .remove(b'-')
+    .remove(b'_')
+    .remove(b'.')
+    .remove(b'~');
 
 /// Returns the path of a kind's objects in a namespace.
 pub(crate) fn collection_path(kind: &AllowedKind, namespace: &str) -> String {
@@ -86,7 +92,9 @@ fn api_root(kind: &AllowedKind) -> String {
 }
 
 fn with_query(path: &str, query: &[(&str, &str)]) -> String {
-    let encoded = query.iter().map(|(key, value)| format!("{key}={}", utf8_percent_encode(value, QUERY_ENCODING)));
+    let encoded = query
+        .iter()
+        .map(|(key, value)| format!("{key}={}", utf8_percent_encode(value, QUERY_ENCODING)));
     match encoded.collect::<Vec<_>>().join("&") {
         query if query.is_empty() => path.to_owned(),
         query => format!("{path}?{query}"),
@@ -107,7 +115,13 @@ impl Call {
     }
 
     /// Server-side apply.
-    pub(crate) fn apply(path: &str, manager: &str, conflicts: Conflicts, mode: WriteMode, object: &Value) -> Self {
+    pub(crate) fn apply(
+        path: &str,
+        manager: &str,
+        conflicts: Conflicts,
+        mode: WriteMode,
+        object: &Value,
+    ) -> Self {
         // Server-side apply refuses unknown fields even with `Ignore`. `Strict` would only parse the manifest a second
         // time, to find duplicate keys, and a `Value` has none.
         let mut query = vec![("fieldManager", manager), ("fieldValidation", "Ignore")];
@@ -168,13 +182,19 @@ impl Call {
     /// Requests only the metadata of the written object.
     #[must_use]
     pub(crate) fn returning_metadata(self) -> Self {
-        Self { accept: Accept::Metadata, ..self }
+        Self {
+            accept: Accept::Metadata,
+            ..self
+        }
     }
 
     /// Forbids a retry once the request may have had an effect.
     #[must_use]
     pub(crate) fn at_most_once(self, at_most_once: bool) -> Self {
-        Self { at_most_once, ..self }
+        Self {
+            at_most_once,
+            ..self
+        }
     }
 
     pub(crate) fn is_at_most_once(&self) -> bool {
@@ -183,12 +203,16 @@ impl Call {
 
     /// Builds the HTTP request. The client adds the host.
     pub(crate) fn to_request(&self) -> Request<Body> {
-        let mut request =
-            Request::builder().method(&self.method).uri(&self.uri).header(header::ACCEPT, self.accept.header());
+        let mut request = Request::builder()
+            .method(&self.method)
+            .uri(&self.uri)
+            .header(header::ACCEPT, self.accept.header());
         if !self.content_type.is_empty() {
             request = request.header(header::CONTENT_TYPE, self.content_type);
         }
-        request.body(Body::from(self.body.clone())).expect("paths hold DNS names, queries are percent-encoded")
+        request
+            .body(Body::from(self.body.clone()))
+            .expect("paths hold DNS names, queries are percent-encoded")
     }
 
     /// Returns the verb for metrics.
@@ -204,6 +228,10 @@ impl Call {
 
 /// Extracts the text of a `Warning` header: `299 - "text"`.
 pub(super) fn warning_text(header: &str) -> String {
-    let quoted = header.split_once('"').and_then(|(_, rest)| rest.rsplit_once('"'));
-    quoted.map_or(header, |(text, _)| text).replace("\\\"", "\"")
+    let quoted = header
+        .split_once('"')
+        .and_then(|(_, rest)| rest.rsplit_once('"'));
+    quoted
+        .map_or(header, |(text, _)| text)
+        .replace("\\\"", "\"")
 }

@@ -15,7 +15,10 @@ pub(crate) struct WatchEvents {
 
 impl WatchEvents {
     pub(crate) fn from_body(body: Body) -> Self {
-        Self { chunks: body.into_data_stream(), rest: vec![] }
+        Self {
+            chunks: body.into_data_stream(),
+            rest: vec![],
+        }
     }
 
     /// Returns the next event, or `None` at the end of the stream.
@@ -29,11 +32,15 @@ impl WatchEvents {
         loop {
             if let Some(end) = self.rest[searched..].iter().position(|byte| *byte == b'\n') {
                 let line: Vec<u8> = self.rest.drain(..=searched + end).collect();
-                return serde_json::from_slice(&line).map(Some).map_err(|e| Error::Later(format!("not an event: {e}")));
+                return serde_json::from_slice(&line)
+                    .map(Some)
+                    .map_err(|e| Error::Later(format!("not an event: {e}")));
             }
             searched = self.rest.len();
             match self.chunks.next().await {
-                Some(chunk) => self.rest.extend_from_slice(&chunk.map_err(|e| Error::Later(e.to_string()))?),
+                Some(chunk) => self
+                    .rest
+                    .extend_from_slice(&chunk.map_err(|e| Error::Later(e.to_string()))?),
                 None => return Ok(None),
             }
         }

@@ -62,7 +62,9 @@ impl Refusal {
 
     /// Adds the pause from the `Retry-After` header. Proxies and load balancers send no `Status` that could contain it.
     pub(super) fn with_retry_after(mut self, header: Option<Duration>) -> Self {
-        let seconds = header.and_then(|wait| i64::try_from(wait.as_secs()).ok()).unwrap_or(0);
+        let seconds = header
+            .and_then(|wait| i64::try_from(wait.as_secs()).ok())
+            .unwrap_or(0);
         self.retry_after_seconds = self.retry_after_seconds.max(seconds);
         self
     }
@@ -89,7 +91,10 @@ impl Refusal {
 
     /// Returns the pause that the API server asked for, at most 5 s.
     pub(crate) fn requested_pause(&self) -> Option<Duration> {
-        u64::try_from(self.retry_after_seconds).ok().filter(|s| *s > 0).map(|s| Duration::from_secs(s.min(5)))
+        u64::try_from(self.retry_after_seconds)
+            .ok()
+            .filter(|s| *s > 0)
+            .map(|s| Duration::from_secs(s.min(5)))
     }
 
     /// Returns true for a 409 without a conflicting manager: the object was changed, created or deleted in the
@@ -100,21 +105,36 @@ impl Refusal {
 
     /// Returns true for a 409 between field managers.
     pub(crate) fn is_conflict(&self) -> bool {
-        self.code == 409 && self.causes.iter().any(|c| c.reason == "FieldManagerConflict")
+        self.code == 409
+            && self
+                .causes
+                .iter()
+                .any(|c| c.reason == "FieldManagerConflict")
     }
 
     /// Returns conflicting managers and their fields. The message of a cause is `conflict with "kubectl" using v1`.
     pub(crate) fn conflicts(&self) -> impl Iterator<Item = (&str, &str)> {
-        let conflicts = self.causes.iter().filter(|c| c.reason == "FieldManagerConflict");
-        conflicts.map(|c| (c.message.split('"').nth(1).unwrap_or_default(), c.field.as_str()))
+        let conflicts = self
+            .causes
+            .iter()
+            .filter(|c| c.reason == "FieldManagerConflict");
+        conflicts.map(|c| {
+            (
+                c.message.split('"').nth(1).unwrap_or_default(),
+                c.field.as_str(),
+            )
+        })
     }
 
     /// Returns true if the apply may be forced: every conflict is with a manager of this task, or about a field in
     /// `takeovers`.
     pub(crate) fn may_be_forced(&self, manager: &str, takeovers: &[String]) -> bool {
-        let is_ours = |other: &str| other == manager || other.strip_prefix(manager) == Some("-state");
+        let is_ours =
+            |other: &str| other == manager || other.strip_prefix(manager) == Some("-state");
         self.is_conflict()
-            && self.conflicts().all(|(other, field)| is_ours(other) || takeovers.iter().any(|f| f == field))
+            && self
+                .conflicts()
+                .all(|(other, field)| is_ours(other) || takeovers.iter().any(|f| f == field))
     }
 
     pub(crate) fn lacks_namespace(&self) -> bool {
@@ -122,6 +142,10 @@ impl Refusal {
     }
 
     pub(crate) fn namespace_terminates(&self) -> bool {
-        self.code == 403 && self.causes.iter().any(|c| c.reason == "NamespaceTerminating")
+        self.code == 403
+            && self
+                .causes
+                .iter()
+                .any(|c| c.reason == "NamespaceTerminating")
     }
 }

@@ -44,7 +44,11 @@ pub(super) struct RequestSlot<'a> {
 impl TenantRequests {
     fn new(part_size: usize) -> Arc<Self> {
         let part = Semaphore::new(part_size);
-        Arc::new(Self { turn: tokio::sync::Mutex::default(), part, busy_until: Mutex::new(Instant::now()) })
+        Arc::new(Self {
+            turn: tokio::sync::Mutex::default(),
+            part,
+            busy_until: Mutex::new(Instant::now()),
+        })
     }
 
     fn is_busy(&self) -> bool {
@@ -55,23 +59,48 @@ impl TenantRequests {
 impl RequestSlots {
     pub(super) fn new(count: usize) -> Self {
         let slots = Arc::new(Semaphore::new(count));
-        Self { slots, part_size: count.div_ceil(PARTS), tenants: Arc::default(), own: TenantRequests::new(count) }
+        Self {
+            slots,
+            part_size: count.div_ceil(PARTS),
+            tenants: Arc::default(),
+            own: TenantRequests::new(count),
+        }
     }
 
     pub(super) fn for_tenant(&self, tenant: &TenantName) -> Self {
         let mut tenants = self.tenants.lock();
         tenants.retain(|_, requests| Arc::strong_count(requests) > 1 || requests.is_busy());
-        let own = tenants.entry(tenant.clone()).or_insert_with(|| TenantRequests::new(self.part_size));
-        Self { own: own.clone(), ..self.clone() }
+        let own = tenants
+            .entry(tenant.clone())
+            .or_insert_with(|| TenantRequests::new(self.part_size));
+        Self {
+            own: own.clone(),
+            ..self.clone()
+        }
     }
 
     pub(super) async fn acquire(&self) -> RequestSlot<'_> {
         let _turn = self.own.turn.lock().await;
         *self.own.busy_until.lock() = Instant::now() + BUSY_TIME;
 
-        let has_rival = self.tenants.lock().values().any(|other| !Arc::ptr_eq(other, &self.own) && other.is_busy());
-        let part = if has_rival { self.own.part.acquire().await.ok() } else { None };
-        let slot = self.slots.acquire().await.expect("the semaphore is never closed");
-        RequestSlot { _slot: slot, _part: part }
+        let has_rival = self
+            .tenants
+            .lock()
+            .values()
+            .any(|other| !Arc::ptr_eq(other, &self.own) && other.is_busy());
+        let part = if has_rival {
+            self.own.part.acquire().await.ok()
+        } else {
+            None
+        };
+        let slot = self
+            .slots
+            .acquire()
+            .await
+            .expect("the semaphore is never closed");
+        RequestSlot {
+            _slot: slot,
+            _part: part,
+        }
     }
 }

@@ -36,15 +36,31 @@ impl ExtraObjectCheck {
         if !problems.is_empty() {
             return Err(StepError::Failed(problems));
         }
-        let checks = pairs.iter().filter(|(desired, _)| desired.kind.is_extra).map(async |(desired, live)| {
-            let out = self.writer.prepare_outgoing(desired, live.as_ref(), &Replicas::FromManifest, None);
-            match send_object(&self.cluster, desired, out, WriteMode::DryRun).await {
-                // Says nothing about the manifest: the object changed in the meantime, and the write will decide again.
-                Err(Error::Refused(refusal)) if refusal.is_race() => Ok(()),
-                other => other.map(drop).map_err(|error| object_error(desired, error)),
-            }
-        });
-        combine_errors(join_all(checks).await.into_iter().filter_map(Result::err).collect())
+        let checks = pairs
+            .iter()
+            .filter(|(desired, _)| desired.kind.is_extra)
+            .map(async |(desired, live)| {
+                let out = self.writer.prepare_outgoing(
+                    desired,
+                    live.as_ref(),
+                    &Replicas::FromManifest,
+                    None,
+                );
+                match send_object(&self.cluster, desired, out, WriteMode::DryRun).await {
+                    // Says nothing about the manifest: the object changed in the meantime, and the write will decide again.
+                    Err(Error::Refused(refusal)) if refusal.is_race() => Ok(()),
+                    other => other
+                        .map(drop)
+                        .map_err(|error| object_error(desired, error)),
+                }
+            });
+        combine_errors(
+            join_all(checks)
+                .await
+                .into_iter()
+                .filter_map(Result::err)
+                .collect(),
+        )
     }
 
     /// Returns a problem for each namespace with objects of extra kinds that does not enforce `pod_security`.
@@ -53,10 +69,14 @@ impl ExtraObjectCheck {
         pairs: &[ObjectPair],
         pod_security: Option<Policy>,
     ) -> Result<Vec<Problem>, Error> {
-        let Some(policy) = pod_security else { return Ok(vec![]) };
+        let Some(policy) = pod_security else {
+            return Ok(vec![]);
+        };
         let mut first_objects = BTreeMap::<&str, &DesiredObject>::new();
         for (desired, _) in pairs.iter().filter(|(desired, _)| desired.kind.is_extra) {
-            first_objects.entry(&desired.object.namespace).or_insert(desired);
+            first_objects
+                .entry(&desired.object.namespace)
+                .or_insert(desired);
         }
         let checks = first_objects.into_iter().map(async |(namespace, first)| {
             let problem = find_pod_security_problem(&self.cluster.api, namespace, policy).await?;

@@ -32,11 +32,17 @@ pub(crate) async fn send_object(
 ) -> Result<ApiResponse, Error> {
     let manager = cluster.task.manager();
     let path = desired.path();
-    let Outgoing { manifest, creates, takeovers, mut conflicts } = out;
+    let Outgoing {
+        manifest,
+        creates,
+        takeovers,
+        mut conflicts,
+    } = out;
     let at_most_once = creates && mode == WriteMode::Persist && is_created_at_most_once(desired);
     let mut claimed_defaults = false;
     loop {
-        let call = Call::apply(&path, &manager, conflicts, mode, &manifest).at_most_once(at_most_once);
+        let call =
+            Call::apply(&path, &manager, conflicts, mode, &manifest).at_most_once(at_most_once);
         let refusal = match cluster.api.send(&call).await {
             Err(Error::Refused(refusal)) => refusal,
             other => return other,
@@ -50,9 +56,21 @@ pub(crate) async fn send_object(
             };
             if mode == WriteMode::DryRun {
                 let patch = fields::patch(&claiming, &manifest);
-                return cluster.api.send(&Call::merge_patch(&path, &manager, mode, &patch)).await;
+                return cluster
+                    .api
+                    .send(&Call::merge_patch(&path, &manager, mode, &patch))
+                    .await;
             }
-            cluster.api.send(&Call::apply(&path, &manager, Conflicts::Refuse, mode, &claiming)).await?;
+            cluster
+                .api
+                .send(&Call::apply(
+                    &path,
+                    &manager,
+                    Conflicts::Refuse,
+                    mode,
+                    &claiming,
+                ))
+                .await?;
         } else {
             return Err(Error::Refused(refusal));
         }
@@ -66,12 +84,18 @@ async fn build_claiming_manifest(
     desired: &DesiredObject,
     manifest: &Value,
 ) -> Result<Option<Value>, Error> {
-    let Some(schema) = desired.kind.schema() else { return Ok(None) };
-    let Some(live) = cluster.get_object(&desired.path(), Accept::Object).await? else { return Ok(None) };
+    let Some(schema) = desired.kind.schema() else {
+        return Ok(None);
+    };
+    let Some(live) = cluster.get_object(&desired.path(), Accept::Object).await? else {
+        return Ok(None);
+    };
     let manager = cluster.task.manager();
     let stale = exclusive_fields::stale_fields(schema, &live, &manager, manifest);
     let mut owned = fields::applied_by(&live, &manager);
-    stale.iter().for_each(|path| fields::insert(&mut owned, path));
+    stale
+        .iter()
+        .for_each(|path| fields::insert(&mut owned, path));
     Ok((!stale.is_empty()).then(|| fields::extract_manifest(&owned, &live)))
 }
 
@@ -92,12 +116,19 @@ pub(super) async fn remove_unowned_keys(
             "uid": live["metadata"]["uid"], "resourceVersion": live["metadata"]["resourceVersion"],
         }});
         keys.iter().for_each(|key| patch["data"][key] = Value::Null);
-        let call = Call::merge_patch(&desired.path(), &cluster.task.manager(), WriteMode::Persist, &patch);
+        let call = Call::merge_patch(
+            &desired.path(),
+            &cluster.task.manager(),
+            WriteMode::Persist,
+            &patch,
+        );
         match cluster.api.send(&call).await {
             Ok(response) => return Ok((response.body, None)),
             Err(Error::Refused(refusal)) if refusal.is_race() => {
                 cluster.api.pause_after_race(attempt, &refusal).await?;
-                let Some(now) = cluster.get_object(&desired.path(), Accept::Object).await? else { break };
+                let Some(now) = cluster.get_object(&desired.path(), Accept::Object).await? else {
+                    break;
+                };
                 live = now;
             }
             // For example an immutable Secret. The revision is applied all the same.

@@ -23,22 +23,39 @@ pub(super) async fn dismiss_other_managers(
 ) -> Result<Value, Error> {
     let manager = cluster.task.manager();
     for attempt in 0.. {
-        let Some(patch) = build_patch(&live, &manager, take_over) else { break };
-        match cluster.api.send(&Call::merge_patch(&desired.path(), &manager, WriteMode::Persist, &patch)).await {
+        let Some(patch) = build_patch(&live, &manager, take_over) else {
+            break;
+        };
+        match cluster
+            .api
+            .send(&Call::merge_patch(
+                &desired.path(),
+                &manager,
+                WriteMode::Persist,
+                &patch,
+            ))
+            .await
+        {
             Err(Error::Refused(refusal)) if refusal.is_race() => {
                 cluster.api.pause_after_race(attempt, &refusal).await?
             }
             other => return Ok(other?.body),
         }
         let now = cluster.get_object(&desired.path(), Accept::Object).await?;
-        let Some(now) = now.filter(|now| now["metadata"]["uid"] == live["metadata"]["uid"]) else { break };
+        let Some(now) = now.filter(|now| now["metadata"]["uid"] == live["metadata"]["uid"]) else {
+            break;
+        };
         live = now;
     }
     Ok(live)
 }
 
 /// Returns the `managedFields` after that; `None` if they stay as they are.
-pub(crate) fn reduce_other_managers(live: &Value, manager: &str, take_over: bool) -> Option<Vec<Value>> {
+pub(crate) fn reduce_other_managers(
+    live: &Value,
+    manager: &str,
+    take_over: bool,
+) -> Option<Vec<Value>> {
     let is_dismissed = |entry: &Value| match take_over {
         true => entry["manager"] != manager && view::text(entry, "/subresource").is_empty(),
         false => is_manual(entry),
@@ -56,7 +73,9 @@ pub(crate) fn reduce_other_managers(live: &Value, manager: &str, take_over: bool
         let keeps_items = is_manual(entry);
         // Helm and kubectl also own the defaults in the spec, which would keep removed containers and ports alive.
         if let Some(theirs) = entry["fieldsV1"].as_object_mut().filter(|_| take_over) {
-            theirs.retain(|name, spec| name != "f:spec" || (keeps_items && keep_other_items(spec, &own["f:spec"])));
+            theirs.retain(|name, spec| {
+                name != "f:spec" || (keeps_items && keep_other_items(spec, &own["f:spec"]))
+            });
         }
         subtract_fields(&mut entry["fieldsV1"], &own)
     });
@@ -65,7 +84,9 @@ pub(crate) fn reduce_other_managers(live: &Value, manager: &str, take_over: bool
 
 /// Keeps only the list items that the task does not have, so that a warning can name them. Returns true if any remain.
 fn keep_other_items(fields: &mut Value, own: &Value) -> bool {
-    let Some(members) = fields.as_object_mut() else { return false };
+    let Some(members) = fields.as_object_mut() else {
+        return false;
+    };
     members.retain(|name, below| {
         (name.starts_with("k:") && own.get(name).is_none()) || keep_other_items(below, &own[name])
     });
@@ -76,10 +97,16 @@ fn build_patch(live: &Value, manager: &str, take_over: bool) -> Option<Value> {
     let reduced = reduce_other_managers(live, manager, take_over);
     let is_other_parent = |owner: &Value| {
         let name = view::text(owner, "/name");
-        name != manager && name.strip_prefix("marea-").is_some_and(|id| id.parse::<TaskId>().is_ok())
+        name != manager
+            && name
+                .strip_prefix("marea-")
+                .is_some_and(|id| id.parse::<TaskId>().is_ok())
     };
     let owners = view::list(live, "/metadata/ownerReferences");
-    let remaining: Vec<_> = owners.iter().filter(|owner| !take_over || !is_other_parent(owner)).collect();
+    let remaining: Vec<_> = owners
+        .iter()
+        .filter(|owner| !take_over || !is_other_parent(owner))
+        .collect();
     (reduced.is_some() || remaining.len() < owners.len()).then(|| {
         let entries = reduced.as_deref().unwrap_or(view::list(live, "/metadata/managedFields"));
         let version = &live["metadata"]["resourceVersion"];
@@ -89,8 +116,14 @@ fn build_patch(live: &Value, manager: &str, take_over: bool) -> Option<Value> {
 
 /// Returns true if any field remains.
 fn subtract_fields(fields: &mut Value, taken: &Value) -> bool {
-    let Some(members) = fields.as_object_mut() else { return false };
-    members.retain(|name, below| taken.get(name).is_none_or(|taken| subtract_fields(below, taken)));
+    let Some(members) = fields.as_object_mut() else {
+        return false;
+    };
+    members.retain(|name, below| {
+        taken
+            .get(name)
+            .is_none_or(|taken| subtract_fields(below, taken))
+    });
     // The member `.` is the ownership of the map or the list itself.
     members.keys().any(|name| name != ".")
 }

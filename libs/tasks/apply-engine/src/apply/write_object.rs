@@ -52,13 +52,20 @@ pub(super) struct WriteError {
 
 impl From<StepError> for WriteError {
     fn from(error: StepError) -> Self {
-        Self { error, unconfirmed: false }
+        Self {
+            error,
+            unconfirmed: false,
+        }
     }
 }
 
 impl WriteResult {
     fn unchanged(live: Option<Value>) -> Self {
-        Self { live, deleted_job: None, warnings: vec![] }
+        Self {
+            live,
+            deleted_job: None,
+            warnings: vec![],
+        }
     }
 }
 
@@ -82,20 +89,35 @@ impl ObjectWriter {
         let mut updated = None;
         for attempt in 0.. {
             let desired = updated.as_ref().unwrap_or(desired);
-            let job_before = live.as_ref().filter(|_| desired.is_job()).map(JobRecord::from_live);
+            let job_before = live
+                .as_ref()
+                .filter(|_| desired.is_job())
+                .map(JobRecord::from_live);
             // Kept to name the changed field if the write is refused.
-            let stateful_set = live.as_ref().filter(|_| desired.kind.id == Kind::StatefulSet).cloned();
+            let stateful_set = live
+                .as_ref()
+                .filter(|_| desired.kind.id == Kind::StatefulSet)
+                .cloned();
             let (uid, refusal) = match self.attempt_write(desired, live, task_namespace).await? {
                 WriteAttempt::Skipped(live) => return Ok(WriteResult::unchanged(live)),
-                WriteAttempt::Sent { response: Ok(response), uid, warnings } => {
-                    return Ok(self.accept_response(desired, response, uid, warnings).await?);
+                WriteAttempt::Sent {
+                    response: Ok(response),
+                    uid,
+                    warnings,
+                } => {
+                    return Ok(self
+                        .accept_response(desired, response, uid, warnings)
+                        .await?);
                 }
-                WriteAttempt::Sent { response: Err(Error::Refused(refusal)), uid, .. }
-                    if should_reread(desired, &refusal) =>
-                {
-                    (uid, refusal)
-                }
-                WriteAttempt::Sent { response: Err(error), .. } => {
+                WriteAttempt::Sent {
+                    response: Err(Error::Refused(refusal)),
+                    uid,
+                    ..
+                } if should_reread(desired, &refusal) => (uid, refusal),
+                WriteAttempt::Sent {
+                    response: Err(error),
+                    ..
+                } => {
                     let unconfirmed = matches!(error, Error::NoResponse(_));
                     return Err(WriteError {
                         error: object_error_with_live(desired, stateful_set.as_ref(), error),
@@ -105,11 +127,21 @@ impl ObjectWriter {
             };
             let object = &desired.object;
             tracing::debug!(%object, uid, "another write interfered; reading the object again");
-            self.cluster.api.pause_after_race(attempt, &refusal).await.map_err(|e| object_error(desired, e))?;
-            let (desired_now, live_now) = self.reread_object(desired).await.map_err(|e| object_error(desired, e))?;
+            self.cluster
+                .api
+                .pause_after_race(attempt, &refusal)
+                .await
+                .map_err(|e| object_error(desired, e))?;
+            let (desired_now, live_now) = self
+                .reread_object(desired)
+                .await
+                .map_err(|e| object_error(desired, e))?;
             if desired.is_job() && live_now.is_none() && uid.is_some() {
                 // A Job with this spec existed, so it ran. `job_ttl` finds out how it ended.
-                return Ok(WriteResult { deleted_job: job_before, ..WriteResult::unchanged(None) });
+                return Ok(WriteResult {
+                    deleted_job: job_before,
+                    ..WriteResult::unchanged(None)
+                });
             }
             (updated, live) = (Some(desired_now), live_now);
         }
@@ -119,7 +151,10 @@ impl ObjectWriter {
     /// Reads an object again after somebody else wrote it. Looks up autoscalers again, because the other writer may be
     /// one.
     async fn reread_object(&self, desired: &DesiredObject) -> Result<ObjectPair, Error> {
-        let mut pair = [(desired.clone(), self.cluster.read_live_object(desired).await?)];
+        let mut pair = [(
+            desired.clone(),
+            self.cluster.read_live_object(desired).await?,
+        )];
         if desired.is_scalable() {
             find_autoscalers(&self.cluster, &mut pair, &[]).await?;
         }
@@ -136,7 +171,9 @@ impl ObjectWriter {
     ) -> Result<WriteAttempt, StepError> {
         let mut uid = self.find_own_uid(desired, live.as_ref())?;
         if desired.is_job() {
-            let record = task_namespace.records.job(&desired.object.name, &desired.spec_hash());
+            let record = task_namespace
+                .records
+                .job(&desired.object.name, &desired.spec_hash());
             match jobs::decide(desired, live.as_ref(), record) {
                 jobs::JobAction::Apply => {}
                 jobs::JobAction::Keep => return Ok(WriteAttempt::Skipped(live)),
@@ -156,19 +193,37 @@ impl ObjectWriter {
             }
         }
         let replicas = replicas::decide(desired, live.as_ref(), &self.cluster.task.manager());
-        let warnings = replicas.warning(desired, live.as_ref()).into_iter().collect();
-        let mut out =
-            self.prepare_outgoing(desired, live.as_ref(), &replicas, Some(&owner_reference(&task_namespace.parent)));
-        if let Some(queue) = self.queue.as_ref().filter(|_| live.is_none() && fair_share::is_coordinator(desired))
-            && let Some(name) = find_coordinator_queue(&self.cluster.api, queue, &desired.object.namespace).await?
+        let warnings = replicas
+            .warning(desired, live.as_ref())
+            .into_iter()
+            .collect();
+        let mut out = self.prepare_outgoing(
+            desired,
+            live.as_ref(),
+            &replicas,
+            Some(&owner_reference(&task_namespace.parent)),
+        );
+        if let Some(queue) = self
+            .queue
+            .as_ref()
+            .filter(|_| live.is_none() && fair_share::is_coordinator(desired))
+            && let Some(name) =
+                find_coordinator_queue(&self.cluster.api, queue, &desired.object.namespace).await?
         {
             out.manifest["metadata"]["labels"][QUEUE_LABEL] = name.into();
         }
-        let response = match self.claim_dropped_fields(desired, live.as_ref(), &out.manifest).await {
+        let response = match self
+            .claim_dropped_fields(desired, live.as_ref(), &out.manifest)
+            .await
+        {
             Ok(()) => send_object(&self.cluster, desired, out, WriteMode::Persist).await,
             Err(error) => Err(error),
         };
-        Ok(WriteAttempt::Sent { response, uid, warnings })
+        Ok(WriteAttempt::Sent {
+            response,
+            uid,
+            warnings,
+        })
     }
 
     /// Takes the fields that have left the files from people's tools, so that the apply removes them.
@@ -181,23 +236,33 @@ impl ObjectWriter {
         let Some(live) = live else { return Ok(()) };
         let manager = self.cluster.task.manager();
         let manual = ManualFields::find(live, manifest, desired.earlier.as_ref(), &manager);
-        let Some(entries) = manual.claim_dropped(live, &manager) else { return Ok(()) };
-        let patch =
-            json!({"metadata": {"resourceVersion": live["metadata"]["resourceVersion"], "managedFields": entries}});
-        let call = Call::merge_patch(&desired.path(), &manager, WriteMode::Persist, &patch).returning_metadata();
+        let Some(entries) = manual.claim_dropped(live, &manager) else {
+            return Ok(());
+        };
+        let patch = json!({"metadata": {"resourceVersion": live["metadata"]["resourceVersion"], "managedFields": entries}});
+        let call = Call::merge_patch(&desired.path(), &manager, WriteMode::Persist, &patch)
+            .returning_metadata();
         self.cluster.api.send(&call).await.map(drop)
     }
 
     /// Returns the uid of the live object; `None` if there is none. Fails if the object belongs to somebody else or is
     /// being deleted.
-    fn find_own_uid(&self, desired: &DesiredObject, live: Option<&Value>) -> Result<Option<String>, StepError> {
+    fn find_own_uid(
+        &self,
+        desired: &DesiredObject,
+        live: Option<&Value>,
+    ) -> Result<Option<String>, StepError> {
         match find_owner(live, &self.cluster.task) {
             Owner::Absent => Ok(None),
             Owner::ThisTask { uid } => Ok(Some(uid)),
-            Owner::Terminating => Err(StepError::Later(vec![
-                desired.locate_problem(Problem::error("terminating", "is still being deleted")),
-            ])),
-            _ if live.map(|live| view::text(live, "/metadata/uid")) == desired.takeable_uid.as_deref() => {
+            Owner::Terminating => {
+                Err(StepError::Later(vec![desired.locate_problem(
+                    Problem::error("terminating", "is still being deleted"),
+                )]))
+            }
+            _ if live.map(|live| view::text(live, "/metadata/uid"))
+                == desired.takeable_uid.as_deref() =>
+            {
                 Ok(desired.takeable_uid.clone())
             }
             other => Err(describe_lost_race(desired, &other)),
@@ -217,7 +282,8 @@ impl ObjectWriter {
         replicas.write_to(&mut manifest);
         settings::write_numbers(desired, &mut manifest);
         jobs::write_stamp(desired, live, &mut manifest);
-        self.rules.adapt_manifest(desired, live.unwrap_or(&Value::Null), &mut manifest);
+        self.rules
+            .adapt_manifest(desired, live.unwrap_or(&Value::Null), &mut manifest);
         self.secrets.mark_template(desired, &mut manifest);
         if let Some(queue) = &self.queue {
             fair_share::add_labels(queue, desired, live, &mut manifest);
@@ -228,8 +294,17 @@ impl ObjectWriter {
             takeovers.extend(ManualFields::find(live, &manifest, None, &manager).list_shared());
             takeovers.extend(secrets::string_data_fields(live, &manager));
         }
-        let conflicts = if self.rules.takes_fields() && uid.is_some() { Conflicts::Force } else { Conflicts::Refuse };
-        Outgoing { manifest, creates: uid.is_none(), takeovers, conflicts }
+        let conflicts = if self.rules.takes_fields() && uid.is_some() {
+            Conflicts::Force
+        } else {
+            Conflicts::Refuse
+        };
+        Outgoing {
+            manifest,
+            creates: uid.is_none(),
+            takeovers,
+            conflicts,
+        }
     }
 
     /// Accepts the response to a write. If the object was to be created but already existed, releases the fields again
@@ -243,48 +318,78 @@ impl ObjectWriter {
     ) -> Result<WriteResult, StepError> {
         let manager = self.cluster.task.manager();
         if uid.is_none() && !response.created && other_writer(&response.body, &manager).is_some() {
-            let ObjectRef { namespace, api_version, kind, name } = &desired.object;
+            let ObjectRef {
+                namespace,
+                api_version,
+                kind,
+                name,
+            } = &desired.object;
             let uid = &response.body["metadata"]["uid"];
             let nothing = json!({
                 "apiVersion": api_version, "kind": kind,
                 "metadata": {"name": name, "namespace": namespace, "uid": uid},
             });
-            let out = Outgoing { manifest: nothing, creates: false, takeovers: vec![], conflicts: Conflicts::Refuse };
-            send_object(&self.cluster, desired, out, WriteMode::Persist).await.map_err(|e| object_error(desired, e))?;
+            let out = Outgoing {
+                manifest: nothing,
+                creates: false,
+                takeovers: vec![],
+                conflicts: Conflicts::Refuse,
+            };
+            send_object(&self.cluster, desired, out, WriteMode::Persist)
+                .await
+                .map_err(|e| object_error(desired, e))?;
             return Err(describe_lost_race(desired, &Owner::Foreign));
         }
         if response.repeated {
             tracing::debug!(object = %desired.object, "applied after an attempt without a response");
         }
         let cluster_warnings = response.warnings.iter().filter(|_| !desired.is_secret());
-        warnings.extend(
-            cluster_warnings.map(|text| {
-                desired.locate_problem(Problem::warning("cluster_warning", crate::problems::shorten(text)))
-            }),
-        );
-        let dismissal = dismiss_other_managers(&self.cluster, desired, response.body, self.rules.take_over);
+        warnings.extend(cluster_warnings.map(|text| {
+            desired.locate_problem(Problem::warning(
+                "cluster_warning",
+                crate::problems::shorten(text),
+            ))
+        }));
+        let dismissal =
+            dismiss_other_managers(&self.cluster, desired, response.body, self.rules.take_over);
         let mut live = dismissal.await.map_err(|e| object_error(desired, e))?;
         if desired.is_secret() {
             let remaining_keys;
-            (live, remaining_keys) =
-                remove_unowned_keys(&self.cluster, desired, live).await.map_err(|e| object_error(desired, e))?;
-            let text = |keys| format!("the cluster refused to remove {keys}, which only an earlier revision had");
-            warnings.extend(
-                remaining_keys.map(|keys| desired.locate_problem(Problem::warning("keys_left", text(keys)).at("data"))),
-            );
+            (live, remaining_keys) = remove_unowned_keys(&self.cluster, desired, live)
+                .await
+                .map_err(|e| object_error(desired, e))?;
+            let text = |keys| {
+                format!("the cluster refused to remove {keys}, which only an earlier revision had")
+            };
+            warnings.extend(remaining_keys.map(|keys| {
+                desired.locate_problem(Problem::warning("keys_left", text(keys)).at("data"))
+            }));
         }
-        Ok(WriteResult { live: Some(live), deleted_job: None, warnings })
+        Ok(WriteResult {
+            live: Some(live),
+            deleted_job: None,
+            warnings,
+        })
     }
 
     /// Deletes a Job and waits until it is gone.
     async fn remove_job(&self, desired: &DesiredObject, uid: &str) -> Result<(), StepError> {
         let to_step_error = |e| object_error(desired, e);
-        match self.cluster.api.send(&Call::delete(&desired.path(), uid, "Background")).await {
+        match self
+            .cluster
+            .api
+            .send(&Call::delete(&desired.path(), uid, "Background"))
+            .await
+        {
             Err(e) if !e.is_not_found() => return Err(to_step_error(e)),
             _ => {}
         }
         for attempt in 0.. {
-            let live = self.cluster.get_object(&desired.path(), Accept::Metadata).await.map_err(to_step_error)?;
+            let live = self
+                .cluster
+                .get_object(&desired.path(), Accept::Metadata)
+                .await
+                .map_err(to_step_error)?;
             if live.is_none_or(|l| view::text(&l, "/metadata/uid") != uid) {
                 break;
             }
@@ -311,6 +416,11 @@ enum WriteAttempt {
 
 /// Returns true if reading again may help: after a race, or if an autoscaler changed `replicas` after the read.
 fn should_reread(desired: &DesiredObject, refusal: &crate::Refusal) -> bool {
-    let scaled = || refusal.is_conflict() && refusal.conflicts().all(|(_, field)| field == ".spec.replicas");
+    let scaled = || {
+        refusal.is_conflict()
+            && refusal
+                .conflicts()
+                .all(|(_, field)| field == ".spec.replicas")
+    };
     refusal.is_race() || (desired.is_scalable() && scaled())
 }

@@ -49,21 +49,36 @@ impl TierWriter {
         task_namespaces: &BTreeMap<String, TaskNamespace>,
         writes: &mut Writes,
     ) -> Result<Vec<ObjectPair>, StepError> {
-        self.secrets.write_credentials(&pairs, task_namespaces).await?;
+        self.secrets
+            .write_credentials(&pairs, task_namespaces)
+            .await?;
         // A live object counts as ready only after this apply has written it, because it may have an older spec.
         let mut ready = ReadyObjects::new(&pairs);
         let mut waiting = pairs;
         loop {
-            let is_free = |(desired, live): &ObjectPair| need_not_wait(desired, live.as_ref(), task_namespaces);
-            let is_due = |pair: &ObjectPair| is_free(pair) || ready.find_unready(&pair.0).is_empty();
+            let is_free = |(desired, live): &ObjectPair| {
+                need_not_wait(desired, live.as_ref(), task_namespaces)
+            };
+            let is_due =
+                |pair: &ObjectPair| is_free(pair) || ready.find_unready(&pair.0).is_empty();
             // Workloads are written after the settings of their round.
-            let written = writes.completed.iter().map(|(setting, _)| (setting, setting.changes.clone()));
-            let others = waiting.iter().filter(|(desired, _)| desired.is_setting()).map(|pair @ (setting, live)| {
-                (
-                    setting,
-                    if is_due(pair) { setting.changes.clone() } else { ChangeNumbers::read(setting, live.as_ref()) },
-                )
-            });
+            let written = writes
+                .completed
+                .iter()
+                .map(|(setting, _)| (setting, setting.changes.clone()));
+            let others = waiting
+                .iter()
+                .filter(|(desired, _)| desired.is_setting())
+                .map(|pair @ (setting, live)| {
+                    (
+                        setting,
+                        if is_due(pair) {
+                            setting.changes.clone()
+                        } else {
+                            ChangeNumbers::read(setting, live.as_ref())
+                        },
+                    )
+                });
             let numbers = collect_numbers(written.chain(others));
             number_workloads(&mut waiting, &numbers);
             mark_waiting_readers(&mut waiting, &self.writer.cluster.task.manager());
@@ -79,7 +94,10 @@ impl TierWriter {
                 let job = find_job_record(desired, task_namespaces);
                 let live = written.live.as_ref();
                 let name = desired.object.to_string();
-                let is_awaited = || held.iter().any(|(other, _)| ready.find_unready(other).contains(&name));
+                let is_awaited = || {
+                    held.iter()
+                        .any(|(other, _)| ready.find_unready(other).contains(&name))
+                };
                 // The end of a deleted Job is looked up after the writes.
                 let is_known = live.is_some() || job.is_none_or(|job| !job.lacks_end());
                 if is_known
@@ -101,11 +119,15 @@ impl TierWriter {
         writes: &mut Writes,
     ) -> Result<(), StepError> {
         for tier in 0..TIER_COUNT {
-            let (now, later): (Vec<_>, Vec<_>) = pairs.into_iter().partition(|(desired, _)| desired.kind.tier == tier);
+            let (now, later): (Vec<_>, Vec<_>) = pairs
+                .into_iter()
+                .partition(|(desired, _)| desired.kind.tier == tier);
             pairs = later;
             let running = now.into_iter().map(async |(desired, live)| {
-                let written =
-                    self.writer.write_object(&desired, live, &task_namespaces[&desired.object.namespace]).await;
+                let written = self
+                    .writer
+                    .write_object(&desired, live, &task_namespaces[&desired.object.namespace])
+                    .await;
                 (desired, written)
             });
             let mut errors = vec![];
@@ -113,7 +135,9 @@ impl TierWriter {
                 match written {
                     Ok(written) => writes.completed.push((desired, written)),
                     Err(WriteError { error, unconfirmed }) => {
-                        writes.unconfirmed.extend(unconfirmed.then_some(desired.object));
+                        writes
+                            .unconfirmed
+                            .extend(unconfirmed.then_some(desired.object));
                         errors.push(error);
                     }
                 }

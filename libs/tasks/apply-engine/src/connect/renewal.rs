@@ -20,8 +20,15 @@ const MIN_RENEWAL_INTERVAL: Duration = Duration::from_secs(5);
 /// Wraps the first client so that credentials of an exec plugin are renewed.
 pub(super) fn renewing_client(source: Source, first: Client) -> Client {
     let namespace = first.default_namespace().to_owned();
-    let issued = Mutex::new(IssuedClient { client: first, at: Instant::now() });
-    let renewing = Arc::new(RenewingClient { source, issued, renewal_lock: tokio::sync::Mutex::default() });
+    let issued = Mutex::new(IssuedClient {
+        client: first,
+        at: Instant::now(),
+    });
+    let renewing = Arc::new(RenewingClient {
+        source,
+        issued,
+        renewal_lock: tokio::sync::Mutex::default(),
+    });
     let service = tower::service_fn(move |request| {
         let renewing = renewing.clone();
         async move { renewing.send(request).await }
@@ -54,10 +61,16 @@ struct RenewingClient {
 impl RenewingClient {
     async fn send(&self, request: Request<Body>) -> Result<Response<Body>, BoxError> {
         let issued = self.issued.lock().clone();
-        let issued = if issued.is_expiring() { self.renew(&issued).await } else { issued };
+        let issued = if issued.is_expiring() {
+            self.renew(&issued).await
+        } else {
+            issued
+        };
         let retry = copy_request(&request);
         let response = issued.client.send(request).await?;
-        let (StatusCode::UNAUTHORIZED, Some(retry)) = (response.status(), retry) else { return Ok(response) };
+        let (StatusCode::UNAUTHORIZED, Some(retry)) = (response.status(), retry) else {
+            return Ok(response);
+        };
         if issued.at.elapsed() < MIN_RENEWAL_INTERVAL {
             return Ok(response);
         }
@@ -80,7 +93,10 @@ impl RenewingClient {
                 current.client
             }
         };
-        let issued = IssuedClient { client, at: Instant::now() };
+        let issued = IssuedClient {
+            client,
+            at: Instant::now(),
+        };
         *self.issued.lock() = issued.clone();
         issued
     }

@@ -78,7 +78,9 @@ impl Assessment {
         let since = match self.phase {
             Phase::Current | Phase::Unbounded => changed,
             // A stuck update changes no condition of a Deployment, and StatefulSets have no conditions.
-            Phase::InProgress | Phase::Failed => changed.max(live.and_then(last_spec_change)).max(self.pods_changed),
+            Phase::InProgress | Phase::Failed => changed
+                .max(live.and_then(last_spec_change))
+                .max(self.pods_changed),
         };
         ObjectStatus {
             object: object.clone(),

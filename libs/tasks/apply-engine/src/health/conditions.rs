@@ -25,7 +25,10 @@ const FIRST_STATUS_TIMEOUT: SignedDuration = SignedDuration::from_secs(5);
 /// expected to end.
 pub(super) fn assess_conditions(live: &Value, now: Timestamp) -> Assessment {
     if lags_behind(&live["status"], live) {
-        return Assessment::progress("", "its controller has not processed the newest version yet");
+        return Assessment::progress(
+            "",
+            "its controller has not processed the newest version yet",
+        );
     }
     if live["kind"] == "Rollout" && text(live, "/apiVersion").starts_with("argoproj.io/") {
         return assess_argo_rollout(live);
@@ -47,13 +50,18 @@ fn assess_argo_rollout(live: &Value) -> Assessment {
         "Healthy" => Assessment::current("", "ready"),
         "Degraded" => Assessment::failed(phase, format!("failed: {message}")),
         "Paused" => Assessment::new(Phase::Unbounded, phase, format!("paused: {message}")),
-        _ => Assessment::progress("", format!("not ready: {message}").trim_end_matches([':', ' '])),
+        _ => Assessment::progress(
+            "",
+            format!("not ready: {message}").trim_end_matches([':', ' ']),
+        ),
     }
 }
 
 /// Assesses an object that neither failed nor is complete.
 fn assess_unfinished(live: &Value, now: Timestamp) -> Assessment {
-    let has_status = live["status"].as_object().is_some_and(|status| !status.is_empty());
+    let has_status = live["status"]
+        .as_object()
+        .is_some_and(|status| !status.is_empty());
     let wait = annotation(live, annotations::WAIT);
     if wait == "started" && has_status {
         return Assessment::current("Started", "started");
@@ -87,14 +95,21 @@ fn assess_readiness(ready: &Value, live: &Value) -> Assessment {
 /// Returns the failure that an object reports. `Succeeded` is false only after the end, for example in Tekton. Argo
 /// reports a failed Workflow as `Completed` and gives the result in the phase.
 fn find_failure(live: &Value) -> Option<Assessment> {
-    let unsuccessful = || condition(live, "Succeeded").filter(|c| c["status"] == "False" && !lags_behind(c, live));
+    let unsuccessful =
+        || condition(live, "Succeeded").filter(|c| c["status"] == "False" && !lags_behind(c, live));
     if let Some(failed) = find_true(live, &FAILED).or_else(unsuccessful) {
-        let message = format!("failed: {}", crate::problems::shorten(text(failed, "/message")));
+        let message = format!(
+            "failed: {}",
+            crate::problems::shorten(text(failed, "/message"))
+        );
         return Some(Assessment::failed(read_reason(failed), message));
     }
     let phase = text(live, "/status/phase");
     matches!(phase, "Failed" | "Error").then(|| {
-        let message = format!("failed: {}", crate::problems::shorten(text(live, "/status/message")));
+        let message = format!(
+            "failed: {}",
+            crate::problems::shorten(text(live, "/status/message"))
+        );
         Assessment::failed(phase, message)
     })
 }
@@ -102,7 +117,11 @@ fn find_failure(live: &Value) -> Option<Assessment> {
 /// Returns the reason of a condition, unless it is one by which this crate recognizes objects that are not applied yet.
 fn read_reason(condition: &Value) -> &str {
     let reason = text(condition, "/reason");
-    if [MISSING, WAITING].contains(&reason) { "" } else { reason }
+    if [MISSING, WAITING].contains(&reason) {
+        ""
+    } else {
+        reason
+    }
 }
 
 /// Returns the first condition that is true for the newest version of the object.
@@ -115,7 +134,9 @@ fn find_true<'a>(live: &'a Value, names: &[&str]) -> Option<&'a Value> {
 /// as up to date.
 fn lags_behind(report: &Value, live: &Value) -> bool {
     // Argo Rollouts writes the number as text.
-    let observed = report["observedGeneration"].as_i64().or_else(|| text(report, "/observedGeneration").parse().ok());
+    let observed = report["observedGeneration"]
+        .as_i64()
+        .or_else(|| text(report, "/observedGeneration").parse().ok());
     observed.is_some_and(|observed| observed < int(live, "/metadata/generation"))
 }
 

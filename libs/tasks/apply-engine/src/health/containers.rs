@@ -30,15 +30,33 @@ pub(super) struct Container<'a> {
 pub(super) fn list_containers(pod: &Value) -> impl Iterator<Item = Container<'_>> {
     let restarts_always = text(pod, "/spec/restartPolicy") == "Always";
     let groups = [
-        ("/spec/initContainers", "/status/initContainerStatuses", false),
-        ("/spec/containers", "/status/containerStatuses", restarts_always),
+        (
+            "/spec/initContainers",
+            "/status/initContainerStatuses",
+            false,
+        ),
+        (
+            "/spec/containers",
+            "/status/containerStatuses",
+            restarts_always,
+        ),
     ];
-    groups.into_iter().flat_map(move |(specs, statuses, is_long_running)| {
-        list(pod, statuses).iter().map(move |status| {
-            let spec = list(pod, specs).iter().find(|spec| spec["name"] == status["name"]).unwrap_or(&Value::Null);
-            Container { pod, spec, status, is_long_running: is_long_running || spec["restartPolicy"] == "Always" }
+    groups
+        .into_iter()
+        .flat_map(move |(specs, statuses, is_long_running)| {
+            list(pod, statuses).iter().map(move |status| {
+                let spec = list(pod, specs)
+                    .iter()
+                    .find(|spec| spec["name"] == status["name"])
+                    .unwrap_or(&Value::Null);
+                Container {
+                    pod,
+                    spec,
+                    status,
+                    is_long_running: is_long_running || spec["restartPolicy"] == "Always",
+                }
+            })
         })
-    })
 }
 
 impl<'a> Container<'a> {
@@ -61,10 +79,14 @@ impl<'a> Container<'a> {
 
     /// Returns the state of the last run that has ended, unless it ended as it should.
     pub(super) fn last_failure(self) -> Option<&'a Value> {
-        let end = self.status.pointer("/state/terminated").or_else(|| self.status.pointer("/lastState/terminated"))?;
+        let end = self
+            .status
+            .pointer("/state/terminated")
+            .or_else(|| self.status.pointer("/lastState/terminated"))?;
         // The kubelet stops a sidecar when the other containers of its pod have ended.
         let is_stopped_sidecar = self.spec["restartPolicy"] == "Always" && has_ended(self.pod);
-        let has_failed = int(end, "/exitCode") != 0 || self.is_long_running || end["reason"] == OUT_OF_MEMORY;
+        let has_failed =
+            int(end, "/exitCode") != 0 || self.is_long_running || end["reason"] == OUT_OF_MEMORY;
         (has_failed && !is_stopped_sidecar).then_some(end)
     }
 
@@ -75,8 +97,17 @@ impl<'a> Container<'a> {
     }
 
     /// Creates a problem of this container.
-    pub(super) fn create_problem(self, severity: Severity, reason: &str, message: &str) -> PodProblem {
-        PodProblem::new(severity, reason, format!("container `{}`: {message}", self.name()))
+    pub(super) fn create_problem(
+        self,
+        severity: Severity,
+        reason: &str,
+        message: &str,
+    ) -> PodProblem {
+        PodProblem::new(
+            severity,
+            reason,
+            format!("container `{}`: {message}", self.name()),
+        )
     }
 
     /// Returns why the container waits or, unless it is ready, why it has ended.
@@ -89,13 +120,19 @@ impl<'a> Container<'a> {
         let severity = Severity::Waiting(failure);
         Some(match failure {
             PodFailure::Crash(_) => match self.describe_failure() {
-                Some(failure) => PodProblem { severity, ..failure },
+                Some(failure) => PodProblem {
+                    severity,
+                    ..failure
+                },
                 None => self.create_problem(severity, waiting, &shorten(message)),
             },
             PodFailure::Configuration if message.contains("runAsNonRoot") => {
                 let message = "the image runs as root, but `runAsNonRoot` is set: set `runAsUser`, or use an image that \
                                does not run as root";
-                PodProblem { permanent: true, ..self.create_problem(severity, waiting, message) }
+                PodProblem {
+                    permanent: true,
+                    ..self.create_problem(severity, waiting, message)
+                }
             }
             // The message contains the output of the hook.
             PodFailure::Start if waiting == "PostStartHookError" => {
@@ -117,10 +154,17 @@ impl<'a> Container<'a> {
         let times = format_restarts(restarts);
         let (reason, message) = match PodFailure::classify(reason, "") {
             Some(PodFailure::Start) => {
-                return Some(self.describe_start_error(Severity::Ended, START_ERROR, text(end, "/message")));
+                return Some(self.describe_start_error(
+                    Severity::Ended,
+                    START_ERROR,
+                    text(end, "/message"),
+                ));
             }
             Some(PodFailure::OutOfMemory) => {
-                let limit = self.spec.pointer("/resources/limits/memory").and_then(Value::as_str);
+                let limit = self
+                    .spec
+                    .pointer("/resources/limits/memory")
+                    .and_then(Value::as_str);
                 let why = match limit {
                     Some(limit) => format!("it exceeded its memory limit of {limit}"),
                     None => "it exceeded its memory limit, or the memory of its node".to_owned(),
@@ -128,7 +172,8 @@ impl<'a> Container<'a> {
                 (OUT_OF_MEMORY, format!("killed{times} because {why}"))
             }
             _ => {
-                let is_loop = restarts > 0 || text(self.status, "/state/waiting/reason") == CRASH_LOOP;
+                let is_loop =
+                    restarts > 0 || text(self.status, "/state/waiting/reason") == CRASH_LOOP;
                 let message = format!("exited{times} with code {}", int(end, "/exitCode"));
                 (if is_loop { CRASH_LOOP } else { "Error" }, message)
             }
@@ -138,37 +183,58 @@ impl<'a> Container<'a> {
             name: self.name().to_owned(),
             is_previous: self.status.pointer("/state/terminated").is_none(),
         };
-        Some(PodProblem { ended: Some(ended), ..self.create_problem(Severity::Ended, reason, &message) })
+        Some(PodProblem {
+            ended: Some(ended),
+            ..self.create_problem(Severity::Ended, reason, &message)
+        })
     }
 
     /// Describes an error of the container runtime. A missing program is permanent, unless a volume may supply it.
     fn describe_start_error(self, severity: Severity, reason: &str, message: &str) -> PodProblem {
         // The runtime quotes the program after the kubelet has put in variables, which may hold secrets.
-        let written =
-            [text(self.spec, "/command/0"), text(self.spec, "/args/0")].into_iter().find(|word| !word.is_empty());
+        let written = [text(self.spec, "/command/0"), text(self.spec, "/args/0")]
+            .into_iter()
+            .find(|word| !word.is_empty());
         let with_variable = written.filter(|word| word.contains("$("));
-        let Some(program) = find_missing_program(message).map(|program| with_variable.unwrap_or(program)) else {
-            let why =
-                with_variable.map_or_else(|| shorten(message), |word| format!("`{}` cannot be run", shorten(word)));
+        let Some(program) =
+            find_missing_program(message).map(|program| with_variable.unwrap_or(program))
+        else {
+            let why = with_variable.map_or_else(
+                || shorten(message),
+                |word| format!("`{}` cannot be run", shorten(word)),
+            );
             return self.create_problem(severity, reason, &format!("cannot start: {why}"));
         };
-        let mut mounts = list(self.spec, "/volumeMounts").iter().map(|mount| text(mount, "/mountPath"));
+        let mut mounts = list(self.spec, "/volumeMounts")
+            .iter()
+            .map(|mount| text(mount, "/mountPath"));
         // Without a leading slash, the program is searched in the working folder or in `PATH`.
         let may_be_mounted = match program.starts_with('/') {
             _ if with_variable.is_some() => mounts.next().is_some(),
             true => mounts.any(|folder| std::path::Path::new(program).starts_with(folder)),
             false => mounts.any(|folder| program.contains('/') || folder.ends_with("bin")),
         };
-        let place = if may_be_mounted { "the image or its volumes" } else { "the image" };
-        let message = format!("the program `{}` does not exist in {place}", shorten(program));
-        PodProblem { permanent: !may_be_mounted, ..self.create_problem(severity, reason, &message) }
+        let place = if may_be_mounted {
+            "the image or its volumes"
+        } else {
+            "the image"
+        };
+        let message = format!(
+            "the program `{}` does not exist in {place}",
+            shorten(program)
+        );
+        PodProblem {
+            permanent: !may_be_mounted,
+            ..self.create_problem(severity, reason, &message)
+        }
     }
 }
 
 /// Returns the program in runc's message that it does not exist.
 fn find_missing_program(message: &str) -> Option<&str> {
     let (program, why) = message.split_once("exec: \"")?.1.split_once("\": ")?;
-    (why.contains("no such file or directory") || why.contains("executable file not found")).then_some(program)
+    (why.contains("no such file or directory") || why.contains("executable file not found"))
+        .then_some(program)
 }
 
 /// Returns the number of restarts in words. Empty for 0, because the kubelet may report that a container ended before

@@ -44,6 +44,7 @@ impl StableTime {
     }
 
     pub(super) fn covers(self, container: Container<'_>) -> bool {
-        container.is_long_running && (matches!(self, Self::All(_)) || !container.has_probe("readinessProbe"))
+        container.is_long_running
+            && (matches!(self, Self::All(_)) || !container.has_probe("readinessProbe"))
     }
 }

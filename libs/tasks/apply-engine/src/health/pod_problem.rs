@@ -46,7 +46,15 @@ pub(crate) struct EndedContainer {
 impl PodProblem {
     pub(crate) fn new(severity: Severity, reason: &str, message: String) -> Self {
         let reason = reason.to_owned();
-        Self { severity, reason, message, permanent: false, ended: None, is_outdated: false, is_queued: false }
+        Self {
+            severity,
+            reason,
+            message,
+            permanent: false,
+            ended: None,
+            is_outdated: false,
+            is_queued: false,
+        }
     }
 
     pub(crate) fn classify(&self) -> Option<PodFailure> {

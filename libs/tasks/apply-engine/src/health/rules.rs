@@ -10,7 +10,9 @@ use super::{
     conditions::assess_conditions,
     status::{failure_reason, last_spec_change},
 };
-use crate::view::{annotation, condition, int, is_terminating, is_true, job_result, kind, text, time};
+use crate::view::{
+    annotation, condition, int, is_terminating, is_true, job_result, kind, text, time,
+};
 
 type Rule = fn(&Value) -> Assessment;
 
@@ -62,10 +64,23 @@ impl KindRules {
                 is_long_running: |live| text(live, "/spec/restartPolicy") == "Always",
                 ..WITHOUT_RULES
             },
-            Kind::Job => Self { assess: Some(job), count_expected_pods: |_| 1, ..WITHOUT_RULES },
-            Kind::CronJob => Self { pod_owner: Some("Job"), ..WITHOUT_RULES },
-            Kind::PersistentVolumeClaim => Self { assess: Some(claim), ..WITHOUT_RULES },
-            Kind::Other => Self { assess: Some(extra_object), ..WITHOUT_RULES },
+            Kind::Job => Self {
+                assess: Some(job),
+                count_expected_pods: |_| 1,
+                ..WITHOUT_RULES
+            },
+            Kind::CronJob => Self {
+                pod_owner: Some("Job"),
+                ..WITHOUT_RULES
+            },
+            Kind::PersistentVolumeClaim => Self {
+                assess: Some(claim),
+                ..WITHOUT_RULES
+            },
+            Kind::Other => Self {
+                assess: Some(extra_object),
+                ..WITHOUT_RULES
+            },
             Kind::ConfigMap
             | Kind::HorizontalPodAutoscaler
             | Kind::Ingress
@@ -84,7 +99,9 @@ pub(super) fn apply_rule(live: &Value) -> Assessment {
     if is_terminating(live) {
         return Assessment::progress("Terminating", "is being deleted");
     }
-    KindRules::of(kind(live)).assess.map_or_else(|| Assessment::current("", "applied"), |assess| assess(live))
+    KindRules::of(kind(live))
+        .assess
+        .map_or_else(|| Assessment::current("", "applied"), |assess| assess(live))
 }
 
 /// Returns true if the controller has processed the newest spec.
@@ -93,11 +110,17 @@ pub(crate) fn is_observed(live: &Value) -> bool {
 }
 
 fn desired_replicas(live: &Value) -> i64 {
-    live.pointer("/spec/replicas").and_then(Value::as_i64).unwrap_or(1)
+    live.pointer("/spec/replicas")
+        .and_then(Value::as_i64)
+        .unwrap_or(1)
 }
 
 fn format_ready(live: &Value) -> String {
-    format!("ready {}/{}", int(live, "/status/readyReplicas"), desired_replicas(live))
+    format!(
+        "ready {}/{}",
+        int(live, "/status/readyReplicas"),
+        desired_replicas(live)
+    )
 }
 
 /// Label by which a ReplicaSet recognizes its pods.
@@ -139,7 +162,11 @@ fn deployment(live: &Value) -> Assessment {
     match refused.filter(|_| assessment.phase != Phase::Current) {
         Some(why) => {
             let message = crate::problems::shorten(text(why, "/message"));
-            Assessment::new(assessment.phase, text(why, "/reason"), format!("{}: {message}", assessment.message))
+            Assessment::new(
+                assessment.phase,
+                text(why, "/reason"),
+                format!("{}: {message}", assessment.message),
+            )
         }
         None => assessment,
     }
@@ -153,19 +180,27 @@ fn rollout(live: &Value) -> Assessment {
         return Assessment::progress("", format_ready(live));
     }
     if is_paused(live) {
-        let message = format!("{}, paused: new pods start after `paused` is removed", format_ready(live));
+        let message = format!(
+            "{}, paused: new pods start after `paused` is removed",
+            format_ready(live)
+        );
         return Assessment::current(PAUSED, message);
     }
     let late = condition(live, "Progressing").filter(|c| c["reason"] == DEADLINE_EXCEEDED);
     if late.is_some_and(|condition| !is_stale(condition, live)) {
-        let message = format!("{}: no progress within `progressDeadlineSeconds`", format_ready(live));
+        let message = format!(
+            "{}: no progress within `progressDeadlineSeconds`",
+            format_ready(live)
+        );
         return Assessment::failed(DEADLINE_EXCEEDED, message);
     }
     let old = count_old_pods(live);
     if old > 0 {
         return Assessment::progress("", format!("{}, {old} old to remove", format_ready(live)));
     }
-    let complete = updated >= wanted && status("availableReplicas") >= wanted && status("readyReplicas") >= wanted;
+    let complete = updated >= wanted
+        && status("availableReplicas") >= wanted
+        && status("readyReplicas") >= wanted;
     let available = wanted == 0 || is_true(condition(live, "Available"));
     if complete && available {
         Assessment::current("", format_ready(live))
@@ -178,7 +213,9 @@ fn rollout(live: &Value) -> Assessment {
 /// pods change.
 fn is_stale(condition: &Value, live: &Value) -> bool {
     let updated = time(condition, "/lastUpdateTime");
-    last_spec_change(live).zip(updated).is_some_and(|(changed, updated)| updated <= changed)
+    last_spec_change(live)
+        .zip(updated)
+        .is_some_and(|(changed, updated)| updated <= changed)
 }
 
 fn stateful_set(live: &Value) -> Assessment {
@@ -187,7 +224,10 @@ fn stateful_set(live: &Value) -> Assessment {
     let old = count_old_pods(live);
     if !is_observed(live) || status("readyReplicas") < wanted || status("replicas") != wanted {
         let message = match updates_on_delete(live) && old > 0 {
-            true => format!("{}, {old} old, which stay until you delete them (`OnDelete`)", format_ready(live)),
+            true => format!(
+                "{}, {old} old, which stay until you delete them (`OnDelete`)",
+                format_ready(live)
+            ),
             false => format_ready(live),
         };
         return Assessment::progress("", message);
@@ -205,7 +245,8 @@ fn stateful_set(live: &Value) -> Assessment {
 }
 
 fn pod(live: &Value) -> Assessment {
-    let has_to_end = annotation(live, annotations::WAIT) == "complete" && text(live, "/spec/restartPolicy") != "Always";
+    let has_to_end = annotation(live, annotations::WAIT) == "complete"
+        && text(live, "/spec/restartPolicy") != "Always";
     match text(live, "/status/phase") {
         "Succeeded" => Assessment::current("Completed", "complete"),
         "Failed" => Assessment::failed(failure_reason(live), "failed"),
@@ -221,7 +262,10 @@ fn job(live: &Value) -> Assessment {
         Some(true) => return Assessment::current("Complete", "complete"),
         Some(false) => {
             let failed = condition(live, "Failed").unwrap_or(&Value::Null);
-            return Assessment::failed(text(failed, "/reason"), format!("failed: {}", text(failed, "/message")));
+            return Assessment::failed(
+                text(failed, "/reason"),
+                format!("failed: {}", text(failed, "/message")),
+            );
         }
         None => {}
     }
@@ -235,11 +279,17 @@ fn job(live: &Value) -> Assessment {
     }
     match (active, done) {
         (0, 0) if int(live, "/status/failed") == 0 => Assessment::progress("", "starting"),
-        (0, 0) => {
-            Assessment::new(Phase::Unbounded, "Retrying", format!("{} failed, retrying", int(live, "/status/failed")))
-        }
+        (0, 0) => Assessment::new(
+            Phase::Unbounded,
+            "Retrying",
+            format!("{} failed, retrying", int(live, "/status/failed")),
+        ),
         (_, 0) => Assessment::new(Phase::Unbounded, "Running", format!("{active} running")),
-        _ => Assessment::new(Phase::Unbounded, "Running", format!("{active} running, {done} succeeded")),
+        _ => Assessment::new(
+            Phase::Unbounded,
+            "Running",
+            format!("{active} running, {done} succeeded"),
+        ),
     }
 }
 
@@ -261,8 +311,16 @@ mod tests {
 
     #[test]
     fn exactly_the_active_kinds_have_a_rule() {
-        for kind in schema::kinds::ALLOWED_KINDS.iter().map(|known| known.id).chain([Kind::Other]) {
-            assert_eq!(KindRules::of(kind).assess.is_some(), kind.is_active(), "{kind:?}");
+        for kind in schema::kinds::ALLOWED_KINDS
+            .iter()
+            .map(|known| known.id)
+            .chain([Kind::Other])
+        {
+            assert_eq!(
+                KindRules::of(kind).assess.is_some(),
+                kind.is_active(),
+                "{kind:?}"
+            );
         }
     }
 }

@@ -25,10 +25,25 @@ fn each_kind_has_its_own_health_rule() {
     let condition = |kind: &str, reason: &str| json!({"status": {"active": 0, "conditions": [{"type": kind, "status": "True", "reason": reason, "message": "m"}]}});
     let cases = [
         ("ConfigMap", json!({}), Phase::Current, "applied"),
-        ("HorizontalPodAutoscaler", json!({"status": {}}), Phase::Current, "applied"),
+        (
+            "HorizontalPodAutoscaler",
+            json!({"status": {}}),
+            Phase::Current,
+            "applied",
+        ),
         ("Deployment", rollout(3, 3, 3), Phase::Current, "ready 3/3"),
-        ("Deployment", rollout(3, 3, 2), Phase::InProgress, "ready 2/3"),
-        ("Deployment", rollout(4, 3, 3), Phase::InProgress, "ready 3/3, 1 old to remove"),
+        (
+            "Deployment",
+            rollout(3, 3, 2),
+            Phase::InProgress,
+            "ready 2/3",
+        ),
+        (
+            "Deployment",
+            rollout(4, 3, 3),
+            Phase::InProgress,
+            "ready 3/3, 1 old to remove",
+        ),
         (
             "Deployment",
             json!({"spec": {"replicas": 3}, "status": {"observedGeneration": 1}}),
@@ -36,20 +51,50 @@ fn each_kind_has_its_own_health_rule() {
             "ready 0/3",
         ),
         ("StatefulSet", rollout(3, 3, 3), Phase::Current, "ready 3/3"),
-        ("StatefulSet", rollout(3, 3, 1), Phase::InProgress, "ready 1/3"),
+        (
+            "StatefulSet",
+            rollout(3, 3, 1),
+            Phase::InProgress,
+            "ready 1/3",
+        ),
         ("Job", condition("Complete", ""), Phase::Current, "complete"),
-        ("Job", condition("Failed", "BackoffLimitExceeded"), Phase::Failed, "failed: m"),
-        ("Job", json!({"status": {"active": 2, "ready": 2}}), Phase::Unbounded, "2 running"),
+        (
+            "Job",
+            condition("Failed", "BackoffLimitExceeded"),
+            Phase::Failed,
+            "failed: m",
+        ),
+        (
+            "Job",
+            json!({"status": {"active": 2, "ready": 2}}),
+            Phase::Unbounded,
+            "2 running",
+        ),
         ("Job", json!({"status": {}}), Phase::InProgress, "starting"),
-        ("Job", json!({"spec": {"suspend": true}, "status": {}}), Phase::Unbounded, "suspended"),
+        (
+            "Job",
+            json!({"spec": {"suspend": true}, "status": {}}),
+            Phase::Unbounded,
+            "suspended",
+        ),
         (
             "PersistentVolumeClaim",
             json!({"status": {"phase": "Pending"}}),
             Phase::Current,
             "applied; will be bound when a pod uses it",
         ),
-        ("PersistentVolumeClaim", json!({"status": {"phase": "Lost"}}), Phase::Failed, "its volume no longer exists"),
-        ("Pod", json!({"status": {"phase": "Succeeded"}}), Phase::Current, "complete"),
+        (
+            "PersistentVolumeClaim",
+            json!({"status": {"phase": "Lost"}}),
+            Phase::Failed,
+            "its volume no longer exists",
+        ),
+        (
+            "Pod",
+            json!({"status": {"phase": "Succeeded"}}),
+            Phase::Current,
+            "complete",
+        ),
         (
             "Pod",
             json!({"metadata": {"annotations": {"marea.dev/wait": "complete"}}, "spec": {"restartPolicy": "Never"},
@@ -57,11 +102,20 @@ fn each_kind_has_its_own_health_rule() {
             Phase::Unbounded,
             "running",
         ),
-        ("Pod", json!({"status": {"phase": "Pending"}}), Phase::InProgress, "pending"),
+        (
+            "Pod",
+            json!({"status": {"phase": "Pending"}}),
+            Phase::InProgress,
+            "pending",
+        ),
     ];
     for (kind, more, phase, message) in cases {
         let assessment = assess(&merged(kind, &more), &[]);
-        assert_eq!((assessment.phase, assessment.message.as_str()), (phase, message), "{kind} {more}");
+        assert_eq!(
+            (assessment.phase, assessment.message.as_str()),
+            (phase, message),
+            "{kind} {more}"
+        );
     }
 }
 
@@ -75,12 +129,22 @@ fn pods_that_keep_an_earlier_template_on_purpose_only_have_to_be_ready() {
         (&on_delete, 3, 0, Phase::InProgress, "ready 0/3"),
         (&on_delete, 1, 2, Phase::InProgress, by_hand),
         (&partition, 1, 3, Phase::Current, "ready 3/3"),
-        (&partition, 0, 3, Phase::InProgress, "ready 3/3, update in progress"),
+        (
+            &partition,
+            0,
+            3,
+            Phase::InProgress,
+            "ready 3/3, update in progress",
+        ),
     ] {
         let mut set = merged("StatefulSet", &rollout(3, updated, ready));
         set["spec"]["updateStrategy"] = strategy.clone();
         let assessment = assess(&set, &[]);
-        assert_eq!((assessment.phase, assessment.message.as_str()), (phase, message), "{strategy} {updated}");
+        assert_eq!(
+            (assessment.phase, assessment.message.as_str()),
+            (phase, message),
+            "{strategy} {updated}"
+        );
     }
 }
 
@@ -93,27 +157,51 @@ fn a_started_job_is_healthy_if_its_annotation_says_so() {
 
 #[test]
 fn no_progress_within_a_deployments_own_deadline_is_a_failure() {
-    let conditions = json!([{"type": "Progressing", "status": "False", "reason": "ProgressDeadlineExceeded"}]);
-    let live = merged("Deployment", &json!({"status": {"observedGeneration": 2, "conditions": conditions}}));
+    let conditions =
+        json!([{"type": "Progressing", "status": "False", "reason": "ProgressDeadlineExceeded"}]);
+    let live = merged(
+        "Deployment",
+        &json!({"status": {"observedGeneration": 2, "conditions": conditions}}),
+    );
     let assessment = assess(&live, &[]);
-    assert_eq!((assessment.phase, assessment.reason.as_str()), (Phase::Failed, "ProgressDeadlineExceeded"));
+    assert_eq!(
+        (assessment.phase, assessment.reason.as_str()),
+        (Phase::Failed, "ProgressDeadlineExceeded")
+    );
 }
 
 #[test]
 fn a_missed_deadline_keeps_the_reason_for_which_pods_do_not_run() {
-    let late = json!({"type": "Progressing", "status": "False", "reason": "ProgressDeadlineExceeded"});
+    let late =
+        json!({"type": "Progressing", "status": "False", "reason": "ProgressDeadlineExceeded"});
     let deployment = |conditions: Value| {
-        merged("Deployment", &json!({"status": {"observedGeneration": 2, "conditions": conditions}}))
+        merged(
+            "Deployment",
+            &json!({"status": {"observedGeneration": 2, "conditions": conditions}}),
+        )
     };
     let pod = pod("web-5d4f", &waiting("ImagePullBackOff", "not found"));
     let assessment = assess(&deployment(json!([late])), &[pod]);
-    assert_eq!((assessment.phase, assessment.reason.as_str()), (Phase::Failed, "ImagePullBackOff"));
-    let message = "ready 0/1: no progress within `progressDeadlineSeconds`: container `main`: not found";
+    assert_eq!(
+        (assessment.phase, assessment.reason.as_str()),
+        (Phase::Failed, "ImagePullBackOff")
+    );
+    let message =
+        "ready 0/1: no progress within `progressDeadlineSeconds`: container `main`: not found";
     assert_eq!(assessment.message, message);
     let quota = json!({"type": "ReplicaFailure", "status": "True", "reason": "FailedCreate", "message": "quota"});
     let assessment = assess(&deployment(json!([late, quota])), &[]);
-    assert_eq!((assessment.phase, assessment.reason.as_str()), (Phase::Failed, "FailedCreate"));
-    assert!(assessment.message.ends_with("`progressDeadlineSeconds`: quota"), "{}", assessment.message);
+    assert_eq!(
+        (assessment.phase, assessment.reason.as_str()),
+        (Phase::Failed, "FailedCreate")
+    );
+    assert!(
+        assessment
+            .message
+            .ends_with("`progressDeadlineSeconds`: quota"),
+        "{}",
+        assessment.message
+    );
 }
 
 fn pod(owner: &str, status: &Value) -> Value {
@@ -134,31 +222,72 @@ fn pods_explain_why_a_workload_is_not_ready() {
     let root = "container has runAsNonRoot and image will run as root";
     let cases = [
         (unschedulable, "Unschedulable", Phase::InProgress),
-        (waiting("ImagePullBackOff", "not found"), "ImagePullBackOff", Phase::InProgress),
-        (waiting("CrashLoopBackOff", ""), "OOMKilled", Phase::InProgress),
+        (
+            waiting("ImagePullBackOff", "not found"),
+            "ImagePullBackOff",
+            Phase::InProgress,
+        ),
+        (
+            waiting("CrashLoopBackOff", ""),
+            "OOMKilled",
+            Phase::InProgress,
+        ),
         (
             waiting("CreateContainerConfigError", "secret \"x\" not found"),
             "CreateContainerConfigError",
             Phase::InProgress,
         ),
-        (waiting("CreateContainerConfigError", root), "CreateContainerConfigError", Phase::Failed),
-        (waiting("InvalidImageName", ""), "InvalidImageName", Phase::Failed),
+        (
+            waiting("CreateContainerConfigError", root),
+            "CreateContainerConfigError",
+            Phase::Failed,
+        ),
+        (
+            waiting("InvalidImageName", ""),
+            "InvalidImageName",
+            Phase::Failed,
+        ),
     ];
     for (status, reason, phase) in cases {
-        let assessment =
-            assess(&live, &[pod("web-5d4f", &status), pod("other-5d4f", &waiting("InvalidImageName", ""))]);
-        assert_eq!((assessment.reason.as_str(), assessment.phase), (reason, phase), "{status}");
-        assert!(assessment.message.starts_with("ready 2/3: "), "{}", assessment.message);
+        let assessment = assess(
+            &live,
+            &[
+                pod("web-5d4f", &status),
+                pod("other-5d4f", &waiting("InvalidImageName", "")),
+            ],
+        );
+        assert_eq!(
+            (assessment.reason.as_str(), assessment.phase),
+            (reason, phase),
+            "{status}"
+        );
+        assert!(
+            assessment.message.starts_with("ready 2/3: "),
+            "{}",
+            assessment.message
+        );
     }
-    let hint = assess(&live, &[pod("web-5d4f", &waiting("CreateContainerConfigError", root))]).message;
+    let hint = assess(
+        &live,
+        &[pod(
+            "web-5d4f",
+            &waiting("CreateContainerConfigError", root),
+        )],
+    )
+    .message;
     assert!(hint.contains("set `runAsUser`"), "{hint}");
 }
 
 #[test]
 fn an_unhealthy_object_is_so_since_the_last_change_of_its_spec_or_pods() {
-    let (created, updated, stuck) = ("2026-01-01T00:00:00Z", "2026-04-01T00:00:00Z", "2026-04-01T00:00:05Z");
+    let (created, updated, stuck) = (
+        "2026-01-01T00:00:00Z",
+        "2026-04-01T00:00:00Z",
+        "2026-04-01T00:00:05Z",
+    );
     let mut pod = pod("web-5d4f", &waiting("ImagePullBackOff", "not found"));
-    pod["status"]["conditions"] = json!([{"type": "Ready", "status": "False", "lastTransitionTime": stuck}]);
+    pod["status"]["conditions"] =
+        json!([{"type": "Ready", "status": "False", "lastTransitionTime": stuck}]);
     for (kind, ready, pods, since) in [
         ("Deployment", 3, vec![], created),
         ("Deployment", 2, vec![], updated),
@@ -173,7 +302,11 @@ fn an_unhealthy_object_is_so_since_the_last_change_of_its_spec_or_pods() {
             _ => live["status"]["conditions"] = json!([]),
         }
         let status = assess(&live, &pods).to_status(&ObjectRef::default(), Some(&live));
-        assert_eq!(status.since, since.parse::<Timestamp>().ok(), "{kind} {ready}");
+        assert_eq!(
+            status.since,
+            since.parse::<Timestamp>().ok(),
+            "{kind} {ready}"
+        );
     }
 }
 
@@ -189,8 +322,15 @@ fn a_permanent_problem_of_an_earlier_template_does_not_fail_the_corrected_one() 
     // Added by an admission webhook.
     pod["spec"]["securityContext"]["seccompProfile"] = json!({"type": "RuntimeDefault"});
     let mut live = merged("Deployment", &rollout(2, 1, 0));
-    for (user, phase) in [(json!(null), Phase::Failed), (json!(1000), Phase::InProgress)] {
+    for (user, phase) in [
+        (json!(null), Phase::Failed),
+        (json!(1000), Phase::InProgress),
+    ] {
         live["spec"]["template"]["spec"] = template(user);
-        assert_eq!(assess(&live, std::slice::from_ref(&pod)).phase, phase, "{live}");
+        assert_eq!(
+            assess(&live, std::slice::from_ref(&pod)).phase,
+            phase,
+            "{live}"
+        );
     }
 }

@@ -66,16 +66,30 @@ impl JobEndFinder {
         task_namespaces: &mut BTreeMap<String, TaskNamespace>,
         job_ends: JobEnds,
     ) -> Result<(), Error> {
-        let jobs: BTreeMap<_, _> =
-            live.iter().filter(|o| o["kind"] == "Job").map(|o| (view::object_ref(o), o)).collect();
+        let jobs: BTreeMap<_, _> = live
+            .iter()
+            .filter(|o| o["kind"] == "Job")
+            .map(|o| (view::object_ref(o), o))
+            .collect();
         for (namespace, task_namespace) in task_namespaces {
-            let here = jobs.iter().filter(|(object, _)| object.namespace == *namespace);
-            let ended = task_namespace.records.record_job_ends(here.map(|(_, live)| *live));
-            let wanted = all.iter().filter(|desired| desired.is_job() && desired.object.namespace == *namespace);
+            let here = jobs
+                .iter()
+                .filter(|(object, _)| object.namespace == *namespace);
+            let ended = task_namespace
+                .records
+                .record_job_ends(here.map(|(_, live)| *live));
+            let wanted = all
+                .iter()
+                .filter(|desired| desired.is_job() && desired.object.namespace == *namespace);
             let gone = wanted.filter(|desired| !jobs.contains_key(&desired.object));
-            let has_changed = self.record_deleted_jobs(gone, &mut task_namespace.records).await? || ended;
+            let has_changed = self
+                .record_deleted_jobs(gone, &mut task_namespace.records)
+                .await?
+                || ended;
             if has_changed && job_ends == JobEnds::Save {
-                self.parents.save_records(&task_namespace.parent, &task_namespace.records).await?;
+                self.parents
+                    .save_records(&task_namespace.parent, &task_namespace.records)
+                    .await?;
             }
         }
         Ok(())
@@ -92,30 +106,52 @@ impl JobEndFinder {
     ) -> Result<bool, Error> {
         let open = gone.filter_map(|desired| {
             let hash = desired.spec_hash();
-            let job = records.job(&desired.object.name, &hash).filter(|job| job.lacks_end())?.clone();
+            let job = records
+                .job(&desired.object.name, &hash)
+                .filter(|job| job.lacks_end())?
+                .clone();
             Some((desired, job_record_key(&desired.object.name, &hash), job))
         });
-        let (seen, open): (Vec<_>, Vec<_>) =
-            open.partition(|(_, _, job): &(_, _, JobRecord)| self.finished_jobs.get(&job.uid).is_some());
+        let (seen, open): (Vec<_>, Vec<_>) = open.partition(|(_, _, job): &(_, _, JobRecord)| {
+            self.finished_jobs.get(&job.uid).is_some()
+        });
         let found = !seen.is_empty();
         for (_, key, job) in seen {
-            records.put_job(key, JobRecord { complete: self.finished_jobs.get(&job.uid), ..job });
+            records.put_job(
+                key,
+                JobRecord {
+                    complete: self.finished_jobs.get(&job.uid),
+                    ..job
+                },
+            );
         }
-        let Some((first, ..)) = open.first() else { return Ok(found) };
-        let oldest = open.iter().map(|(_, _, job)| job.version).min().unwrap_or_default();
+        let Some((first, ..)) = open.first() else {
+            return Ok(found);
+        };
+        let oldest = open
+            .iter()
+            .map(|(_, _, job)| job.version)
+            .min()
+            .unwrap_or_default();
         let uids: BTreeSet<_> = open.iter().map(|(_, _, job)| job.uid.clone()).collect();
         let namespace = &first.object.namespace;
         // The last check is only the second choice for the start of the search. During a revert, it was a check of the
         // failed revision, and Jobs that only the live revision has may have been deleted before it.
-        let mut deleted = self.replay_deletions(namespace, uids.clone(), oldest).await?;
+        let mut deleted = self
+            .replay_deletions(namespace, uids.clone(), oldest)
+            .await?;
         if deleted.is_none() && self.jobs_version > oldest {
-            deleted = self.replay_deletions(namespace, uids, self.jobs_version).await?;
+            deleted = self
+                .replay_deletions(namespace, uids, self.jobs_version)
+                .await?;
         }
         let deleted = deleted.unwrap_or_default();
         for (desired, key, job) in open {
             let ended = match deleted.get(&job.uid) {
                 Some(last) => JobRecord {
-                    missing_end: view::job_result(last).is_none().then_some(MissingEnd::Deleted),
+                    missing_end: view::job_result(last)
+                        .is_none()
+                        .then_some(MissingEnd::Deleted),
                     ..JobRecord::from_live(last)
                 },
                 None => self.find_end_in_events(desired, job).await?,
@@ -133,16 +169,24 @@ impl JobEndFinder {
         uids: BTreeSet<String>,
         version: u64,
     ) -> Result<Option<BTreeMap<String, Value>>, Error> {
-        let Some(events) = self.watch_jobs(namespace, version).await? else { return Ok(None) };
+        let Some(events) = self.watch_jobs(namespace, version).await? else {
+            return Ok(None);
+        };
         let mut found = BTreeMap::new();
         let replay = collect_deletions(events, uids, &mut found);
         // A deletion that was not replayed by now is not in the history.
-        let is_covered = tokio::time::timeout(REPLAY_TIMEOUT, replay).await.unwrap_or(Ok(true))?;
+        let is_covered = tokio::time::timeout(REPLAY_TIMEOUT, replay)
+            .await
+            .unwrap_or(Ok(true))?;
         Ok(is_covered.then_some(found))
     }
 
     /// Watches the task's Jobs since a version. `None` if that is forbidden, or the version is unknown or too old.
-    async fn watch_jobs(&self, namespace: &str, version: u64) -> Result<Option<WatchEvents>, Error> {
+    async fn watch_jobs(
+        &self,
+        namespace: &str,
+        version: u64,
+    ) -> Result<Option<WatchEvents>, Error> {
         if version == 0 {
             return Ok(None);
         }
@@ -156,26 +200,65 @@ impl JobEndFinder {
             ("resourceVersion", &version),
             ("timeoutSeconds", &seconds),
         ];
-        match self.cluster.api.open_stream(&Call::get(&collection_path(job, namespace), &query, Accept::Object)).await {
+        match self
+            .cluster
+            .api
+            .open_stream(&Call::get(
+                &collection_path(job, namespace),
+                &query,
+                Accept::Object,
+            ))
+            .await
+        {
             Ok(body) => Ok(Some(WatchEvents::from_body(body))),
             Err(error) if error.refusal().is_some() => Ok(None),
             Err(error) => Err(error),
         }
     }
 
-    async fn find_end_in_events(&self, desired: &DesiredObject, job: JobRecord) -> Result<JobRecord, Error> {
+    async fn find_end_in_events(
+        &self,
+        desired: &DesiredObject,
+        job: JobRecord,
+    ) -> Result<JobRecord, Error> {
         let events = self.list_job_events(desired).await?;
-        let own = events.iter().filter(|event| view::text(event, "/involvedObject/uid") == job.uid);
-        let complete = own.into_iter().find_map(|event| parse_event_reason(view::text(event, "/reason")));
-        Ok(JobRecord { complete, missing_end: complete.is_none().then_some(MissingEnd::Unseen), ..job })
+        let own = events
+            .iter()
+            .filter(|event| view::text(event, "/involvedObject/uid") == job.uid);
+        let complete = own
+            .into_iter()
+            .find_map(|event| parse_event_reason(view::text(event, "/reason")));
+        Ok(JobRecord {
+            complete,
+            missing_end: complete.is_none().then_some(MissingEnd::Unseen),
+            ..job
+        })
     }
 
     /// Returns the events about any Job of that name. Empty if reading events is forbidden.
-    pub(crate) async fn list_job_events(&self, desired: &DesiredObject) -> Result<Vec<Value>, Error> {
+    pub(crate) async fn list_job_events(
+        &self,
+        desired: &DesiredObject,
+    ) -> Result<Vec<Value>, Error> {
         let path = format!("/api/v1/namespaces/{}/events", desired.object.namespace);
-        let about = format!("involvedObject.kind=Job,involvedObject.name={}", desired.object.name);
-        match self.cluster.api.send(&Call::get(&path, &[("fieldSelector", &about)], Accept::Object)).await {
-            Ok(mut response) => Ok(response.body["items"].as_array_mut().map(std::mem::take).unwrap_or_default()),
+        let about = format!(
+            "involvedObject.kind=Job,involvedObject.name={}",
+            desired.object.name
+        );
+        match self
+            .cluster
+            .api
+            .send(&Call::get(
+                &path,
+                &[("fieldSelector", &about)],
+                Accept::Object,
+            ))
+            .await
+        {
+            Ok(mut response) => Ok(response.body["items"]
+                .as_array_mut()
+                .map(std::mem::take)
+                .unwrap_or_default()),
             Err(error) if error.refusal().is_some() => Ok(vec![]),
             Err(error) => Err(error),
         }
@@ -187,7 +270,9 @@ pub(crate) fn assess_deleted_job(job: &JobRecord) -> Assessment {
     match (job.complete, job.missing_end) {
         (Some(true), _) => Assessment::new(Phase::Current, "Complete", "complete"),
         (Some(false), _) => Assessment::new(Phase::Failed, "Failed", "failed"),
-        (None, Some(MissingEnd::Deleted)) => Assessment::new(Phase::Failed, DELETED, DELETED_MESSAGE),
+        (None, Some(MissingEnd::Deleted)) => {
+            Assessment::new(Phase::Failed, DELETED, DELETED_MESSAGE)
+        }
         // The Job may have completed. So the Job is not run again, and the revision does not fail.
         (None, _) => Assessment::new(Phase::Current, END_UNKNOWN, END_UNKNOWN_MESSAGE),
     }
@@ -224,7 +309,11 @@ async fn collect_deletions(
                 }
             }
             "ERROR" if view::int(&event, "/object/code") == 410 => return Ok(false),
-            "ERROR" => return Err(Error::Later(view::text(&event, "/object/message").to_owned())),
+            "ERROR" => {
+                return Err(Error::Later(
+                    view::text(&event, "/object/message").to_owned(),
+                ));
+            }
             _ => {}
         }
     }

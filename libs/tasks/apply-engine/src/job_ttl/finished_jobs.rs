@@ -24,7 +24,11 @@ impl FinishedJobs {
     /// Records whether the Job completed or failed.
     pub(crate) fn record(&self, uid: &str, complete: bool) {
         let mut remembered = self.0.lock();
-        if remembered.complete.insert(uid.to_owned(), complete).is_some() {
+        if remembered
+            .complete
+            .insert(uid.to_owned(), complete)
+            .is_some()
+        {
             return;
         }
         remembered.oldest_first.push_back(uid.to_owned());
@@ -51,6 +55,9 @@ mod tests {
         for number in 0..=MAX_REMEMBERED {
             jobs.record(&number.to_string(), number % 2 == 0);
         }
-        assert_eq!((jobs.get("0"), jobs.get("1"), jobs.get("2")), (None, Some(false), Some(true)));
+        assert_eq!(
+            (jobs.get("0"), jobs.get("1"), jobs.get("2")),
+            (None, Some(false), Some(true))
+        );
     }
 }

@@ -73,24 +73,39 @@ impl JobIntents {
     ) -> Result<BTreeMap<String, PendingJobs>, StepError> {
         let parents = self.read_parents(pairs).await?;
         let find_problem = |(namespace, parent): (&String, &ParentRecords)| {
-            let jobs = pairs.iter().map(|(desired, _)| desired).filter(|desired| desired.is_job());
-            find_job_limit_problem(jobs.filter(|job| job.object.namespace == *namespace), &parent.records)
+            let jobs = pairs
+                .iter()
+                .map(|(desired, _)| desired)
+                .filter(|desired| desired.is_job());
+            find_job_limit_problem(
+                jobs.filter(|job| job.object.namespace == *namespace),
+                &parent.records,
+            )
         };
         let mut problems: Vec<_> = parents.iter().filter_map(find_problem).collect();
         let mut pending_jobs = BTreeMap::<String, PendingJobs>::new();
         for (desired, live) in pairs {
-            let Some(ttl) = read_ttl(desired) else { continue };
+            let Some(ttl) = read_ttl(desired) else {
+                continue;
+            };
             let namespace = &desired.object.namespace;
             let parent = &parents[namespace];
-            let record = parent.records.job(&desired.object.name, &desired.spec_hash());
+            let record = parent
+                .records
+                .job(&desired.object.name, &desired.spec_hash());
             let key = job_record_key(&desired.object.name, &desired.spec_hash());
             let intent = match record {
                 None => key.clone(),
-                Some(last) if runs_again(desired, live.as_ref(), record) => format!("{key}/{}", last.uid),
+                Some(last) if runs_again(desired, live.as_ref(), record) => {
+                    format!("{key}/{}", last.uid)
+                }
                 Some(_) => continue,
             };
             let pending = pending_jobs.entry(namespace.clone()).or_default();
-            match self.find_earlier_run(desired, live.as_ref(), ttl, parent, &intent).await? {
+            match self
+                .find_earlier_run(desired, live.as_ref(), ttl, parent, &intent)
+                .await?
+            {
                 EarlierRun::None => drop(pending.intents.insert(intent, self.cluster.now())),
                 EarlierRun::Unrecorded { began, job } => {
                     // The intent stays until the Job is recorded, because this process may crash, too.
@@ -100,19 +115,29 @@ impl JobIntents {
                 EarlierRun::Unknown(problem) => problems.push(problem),
             }
         }
-        if problems.is_empty() { Ok(pending_jobs) } else { Err(StepError::Failed(problems)) }
+        if problems.is_empty() {
+            Ok(pending_jobs)
+        } else {
+            Err(StepError::Failed(problems))
+        }
     }
 
     /// Reads the parents of the namespaces where Jobs have a TTL or may be created. Not needed for Jobs of a first
     /// revision without a TTL, because there is always room to record these.
-    async fn read_parents(&self, pairs: &[ObjectPair]) -> Result<BTreeMap<String, ParentRecords>, StepError> {
+    async fn read_parents(
+        &self,
+        pairs: &[ObjectPair],
+    ) -> Result<BTreeMap<String, ParentRecords>, StepError> {
         let mut parents = BTreeMap::new();
         for (desired, live) in pairs {
             let namespace = &desired.object.namespace;
-            let needs_parent =
-                read_ttl(desired).is_some() || !self.is_first_revision && may_create_job(desired, live.as_ref());
+            let needs_parent = read_ttl(desired).is_some()
+                || !self.is_first_revision && may_create_job(desired, live.as_ref());
             if needs_parent && !parents.contains_key(namespace) {
-                parents.insert(namespace.clone(), self.read_parent_records(namespace).await?);
+                parents.insert(
+                    namespace.clone(),
+                    self.read_parent_records(namespace).await?,
+                );
             }
         }
         Ok(parents)
@@ -122,7 +147,10 @@ impl JobIntents {
         let path = object_path(parent::kind(), namespace, &self.cluster.task.manager());
         let parent = self.cluster.get_object(&path, Accept::Object).await?;
         Ok(parent
-            .map(|p| ParentRecords { records: ApplyRecords::read(&p), intents: read_intents(&p) })
+            .map(|p| ParentRecords {
+                records: ApplyRecords::read(&p),
+                intents: read_intents(&p),
+            })
             .unwrap_or_default())
     }
 
@@ -135,21 +163,38 @@ impl JobIntents {
         intent: &str,
     ) -> Result<EarlierRun, StepError> {
         let unused = parent.records.unused_intents.get(intent);
-        let Some(began) = parent.intents.get(intent).filter(|at| unused != Some(at)).copied() else {
+        let Some(began) = parent
+            .intents
+            .get(intent)
+            .filter(|at| unused != Some(at))
+            .copied()
+        else {
             return Ok(EarlierRun::None);
         };
-        if let Some(job) = live.filter(|live| desired.has_spec_of(live)).map(JobRecord::from_live) {
+        if let Some(job) = live
+            .filter(|live| desired.has_spec_of(live))
+            .map(JobRecord::from_live)
+        {
             // The run before is deleted first.
             let is_replaced = parent.records.has_job(&job.uid);
-            return Ok(if is_replaced { EarlierRun::None } else { EarlierRun::Unrecorded { began, job } });
+            return Ok(if is_replaced {
+                EarlierRun::None
+            } else {
+                EarlierRun::Unrecorded { began, job }
+            });
         }
         if desired.may_be_replaced() || !may_have_run(began, ttl, self.cluster.now()) {
             return Ok(EarlierRun::None);
         }
-        Ok(match self.find_run_in_events(desired, began, &parent.records).await? {
-            Some(job) => EarlierRun::Unrecorded { began, job },
-            None => EarlierRun::Unknown(outcome_unknown_problem(desired, began, ttl)),
-        })
+        Ok(
+            match self
+                .find_run_in_events(desired, began, &parent.records)
+                .await?
+            {
+                Some(job) => EarlierRun::Unrecorded { began, job },
+                None => EarlierRun::Unknown(outcome_unknown_problem(desired, began, ttl)),
+            },
+        )
     }
 
     /// Finds a deleted Job in the events of the last hour.
@@ -165,15 +210,27 @@ impl JobIntents {
                 && !records.has_job(view::text(event, "/involvedObject/uid"))
         };
         let events: Vec<_> = listed.iter().filter(is_about_this_run).collect();
-        let complete = events.iter().find_map(|e| parse_event_reason(view::text(e, "/reason")));
-        let uid = events.first().map(|e| view::text(e, "/involvedObject/uid").to_owned());
-        Ok(uid.map(|uid| JobRecord { complete, stamp: desired.stamp, ..JobRecord::unfinished(uid, 0) }))
+        let complete = events
+            .iter()
+            .find_map(|e| parse_event_reason(view::text(e, "/reason")));
+        let uid = events
+            .first()
+            .map(|e| view::text(e, "/involvedObject/uid").to_owned());
+        Ok(uid.map(|uid| JobRecord {
+            complete,
+            stamp: desired.stamp,
+            ..JobRecord::unfinished(uid, 0)
+        }))
     }
 }
 
 /// Returns the seconds after which a finished `kind: Job` is deleted. `None` if the Job stays.
 fn read_ttl(desired: &DesiredObject) -> Option<u64> {
-    desired.manifest.pointer("/spec/ttlSecondsAfterFinished").and_then(Value::as_u64).filter(|_| desired.is_job())
+    desired
+        .manifest
+        .pointer("/spec/ttlSecondsAfterFinished")
+        .and_then(Value::as_u64)
+        .filter(|_| desired.is_job())
 }
 
 /// Returns true if an apply may create this object, and the object is a `kind: Job`.
@@ -195,19 +252,32 @@ pub(super) fn may_have_run(began: Timestamp, ttl: u64, now: Timestamp) -> bool {
 }
 
 /// Records the intents that had no effect: no Job was created, and no unanswered request may have created one.
-pub(crate) fn record_unused_intents(task_namespace: &mut TaskNamespace, is_unconfirmed: impl Fn(&str) -> bool) {
-    let TaskNamespace { records, intents, .. } = task_namespace;
+pub(crate) fn record_unused_intents(
+    task_namespace: &mut TaskNamespace,
+    is_unconfirmed: impl Fn(&str) -> bool,
+) {
+    let TaskNamespace {
+        records, intents, ..
+    } = task_namespace;
     let unused = intents.iter().filter(|(key, _)| {
         let (name, rest) = key.split_once('/').unwrap_or((key, ""));
         let (spec_hash, replaced) = rest.split_once('/').unwrap_or((rest, ""));
-        records.job(name, spec_hash).is_none_or(|job| job.uid == replaced) && !is_unconfirmed(name)
+        records
+            .job(name, spec_hash)
+            .is_none_or(|job| job.uid == replaced)
+            && !is_unconfirmed(name)
     });
     records.unused_intents = unused.map(|(key, at)| (key.clone(), *at)).collect();
 }
 
 /// Returns the time when an event was first seen.
 fn first_seen(event: &Value) -> Option<Timestamp> {
-    let texts = ["/firstTimestamp", "/eventTime", "/metadata/creationTimestamp"].map(|at| view::text(event, at));
+    let texts = [
+        "/firstTimestamp",
+        "/eventTime",
+        "/metadata/creationTimestamp",
+    ]
+    .map(|at| view::text(event, at));
     texts.into_iter().find_map(|text| text.parse().ok())
 }
 

@@ -16,20 +16,40 @@ const LINES: &str = "20";
 const BYTES: &str = "1048576";
 
 /// See [`Session::read_log_excerpts`](crate::Session::read_log_excerpts).
-pub(crate) async fn read_log_excerpts(cluster: &TaskApi, observation: &Observation) -> Vec<LogExcerpt> {
-    let reads = observation.crashes.iter().take(MAX_LOG_EXCERPTS).map(async |crash| {
-        let status = observation.objects.iter().find(|status| status.object == crash.object)?;
-        let (source, log) = tokio::time::timeout(TIMEOUT, read_log_end(cluster, crash)).await.ok()??;
-        LogExcerpt::from_log(status, source.pod, source.container, &log)
-    });
+pub(crate) async fn read_log_excerpts(
+    cluster: &TaskApi,
+    observation: &Observation,
+) -> Vec<LogExcerpt> {
+    let reads = observation
+        .crashes
+        .iter()
+        .take(MAX_LOG_EXCERPTS)
+        .map(async |crash| {
+            let status = observation
+                .objects
+                .iter()
+                .find(|status| status.object == crash.object)?;
+            let (source, log) = tokio::time::timeout(TIMEOUT, read_log_end(cluster, crash))
+                .await
+                .ok()??;
+            LogExcerpt::from_log(status, source.pod, source.container, &log)
+        });
     join_all(reads).await.into_iter().flatten().collect()
 }
 
 async fn read_log_end(cluster: &TaskApi, crash: &Crash) -> Option<(LogSource, String)> {
     let ended = crash.container.clone()?;
-    let source = LogSource { namespace: crash.object.namespace.clone(), pod: ended.pod, container: ended.name };
+    let source = LogSource {
+        namespace: crash.object.namespace.clone(),
+        pod: ended.pod,
+        container: ended.name,
+    };
     let previous = if ended.is_previous { "true" } else { "false" };
-    let call = source.build_call(&[("tailLines", LINES), ("limitBytes", BYTES), ("previous", previous)]);
+    let call = source.build_call(&[
+        ("tailLines", LINES),
+        ("limitBytes", BYTES),
+        ("previous", previous),
+    ]);
     let mut parts = open_log(cluster.api.clone(), call);
     let mut log = vec![];
     while let Some(part) = parts.next().await {

@@ -96,11 +96,21 @@ pub(super) fn follow_logs(
     let mut follower = LogFollower::new(cluster.api.clone(), options.clone());
     let skipped = follower.open_logs(pods, Some(options.tail));
     let log_ended = follower.log_ended.clone();
-    let lister = PodLister { cluster, checker, selection, log_ended, backoff: LIST_BACKOFF, version: 0 };
-    let lists =
-        stream::unfold(lister, |mut lister| async move { Some((Event::Listed(lister.list_pods().await), lister)) });
+    let lister = PodLister {
+        cluster,
+        checker,
+        selection,
+        log_ended,
+        backoff: LIST_BACKOFF,
+        version: 0,
+    };
+    let lists = stream::unfold(lister, |mut lister| async move {
+        Some((Event::Listed(lister.list_pods().await), lister))
+    });
     follower.events.push(lists.boxed());
-    let lines = stream::unfold(follower, |mut follower| async move { Some((follower.next_lines().await?, follower)) });
+    let lines = stream::unfold(follower, |mut follower| async move {
+        Some((follower.next_lines().await?, follower))
+    });
     stream::iter(skipped).chain(lines).boxed()
 }
 
@@ -111,7 +121,12 @@ impl PodLister {
         let rest = self.backoff.next_pause().saturating_sub(MIN_LIST_INTERVAL);
         let has_log_ended = timeout(rest, self.log_ended.notified()).await.is_ok();
         let listed = self.list_followed_pods().await?;
-        let version = listed.pods.iter().map(view::resource_version).max().unwrap_or_default();
+        let version = listed
+            .pods
+            .iter()
+            .map(view::resource_version)
+            .max()
+            .unwrap_or_default();
         if has_log_ended || version != self.version {
             self.backoff.reset();
         }
@@ -121,7 +136,8 @@ impl PodLister {
 
     async fn list_followed_pods(&self) -> Result<ListedPods, StepError> {
         let pods = find_selected_pods(&self.cluster, &self.selection).await?;
-        let has_ended = |pod: &Value| matches!(view::text(pod, "/status/phase"), "Succeeded" | "Failed");
+        let has_ended =
+            |pod: &Value| matches!(view::text(pod, "/status/phase"), "Succeeded" | "Failed");
         let are_last = pods.iter().all(has_ended) && !self.expects_pods().await?;
         Ok(ListedPods { pods, are_last })
     }
@@ -131,7 +147,10 @@ impl PodLister {
         if matches!(self.selection.filter, PodFilter::Name(_)) {
             return Ok(false);
         }
-        let objects = self.checker.read_health(self.selection.objects.clone()).await?;
+        let objects = self
+            .checker
+            .read_health(self.selection.objects.clone())
+            .await?;
         Ok(objects.is_some_and(|objects| may_get_pods(&objects)))
     }
 }
@@ -147,10 +166,16 @@ fn may_get_pods(objects: &[ObjectStatus]) -> bool {
         return true;
     }
     // After the last Job, nobody needs the other objects, such as workers with 0 replicas.
-    let mut unfinished = objects.iter().filter(|status| status.health == Health::Progressing);
-    if objects.iter().any(|status| status.health == Health::Degraded) {
+    let mut unfinished = objects
+        .iter()
+        .filter(|status| status.health == Health::Progressing);
+    if objects
+        .iter()
+        .any(|status| status.health == Health::Degraded)
+    {
         // The revision has failed. Its running Jobs continue, but no further objects are applied.
-        return unfinished.any(|status| is_job(status) && !matches!(status.reason.as_str(), MISSING | WAITING));
+        return unfinished
+            .any(|status| is_job(status) && !matches!(status.reason.as_str(), MISSING | WAITING));
     }
     unfinished.next().is_some()
 }
@@ -172,10 +197,16 @@ impl LogFollower {
     async fn next_lines(&mut self) -> Option<Bytes> {
         loop {
             let lines = match self.events.next().await? {
-                Event::Part(key, part) => self.read_container(&key, |container| container.add(part)),
+                Event::Part(key, part) => {
+                    self.read_container(&key, |container| container.add(part))
+                }
                 Event::End(key) => {
                     let rest = self.read_container(&key, FollowedContainer::close);
-                    if self.containers.get(&key).is_some_and(FollowedContainer::needs_early_list) {
+                    if self
+                        .containers
+                        .get(&key)
+                        .is_some_and(FollowedContainer::needs_early_list)
+                    {
                         self.log_ended.notify_one();
                     }
                     rest
@@ -189,7 +220,11 @@ impl LogFollower {
                 }
                 Event::Listed(Err(StepError::Failed(problems))) => {
                     self.events.clear();
-                    problems.iter().map(|problem| format!("({})\n", problem.message)).collect::<String>().into()
+                    problems
+                        .iter()
+                        .map(|problem| format!("({})\n", problem.message))
+                        .collect::<String>()
+                        .into()
                 }
                 // The API server does not respond. The next list may succeed.
                 Event::Listed(Err(StepError::Later(_) | StepError::LeaseEnds)) => continue,
@@ -201,10 +236,20 @@ impl LogFollower {
     }
 
     /// Reads lines from a container, and adds the prefix.
-    fn read_container(&mut self, key: &ContainerKey, read: impl FnOnce(&mut FollowedContainer) -> Vec<u8>) -> Bytes {
-        let Some(container) = self.containers.get_mut(key) else { return Bytes::new() };
+    fn read_container(
+        &mut self,
+        key: &ContainerKey,
+        read: impl FnOnce(&mut FollowedContainer) -> Vec<u8>,
+    ) -> Bytes {
+        let Some(container) = self.containers.get_mut(key) else {
+            return Bytes::new();
+        };
         let lines = read(container);
-        let prefix = if self.has_prefix { container.source.prefix() } else { String::new() };
+        let prefix = if self.has_prefix {
+            container.source.prefix()
+        } else {
+            String::new()
+        };
         prefix_lines(&lines, &prefix).into()
     }
 
@@ -215,13 +260,20 @@ impl LogFollower {
     /// has not started, the API server returns the reason instead of lines. Its log is opened nevertheless for the
     /// first list, and later only if its pod has a problem.
     fn open_logs(&mut self, pods: &[Value], first_tail: Option<u32>) -> Option<Bytes> {
-        let mut open = self.containers.values().filter(|container| container.is_open).count();
+        let mut open = self
+            .containers
+            .values()
+            .filter(|container| container.is_open)
+            .count();
         let mut existing = BTreeSet::new();
         let mut skipped = 0;
         for pod in pods {
             let has_problem = find_pod_problem(pod).is_some();
             for source in LogSource::list(pod, &self.options.container) {
-                let key = (view::text(pod, "/metadata/uid").to_owned(), source.container.clone());
+                let key = (
+                    view::text(pod, "/metadata/uid").to_owned(),
+                    source.container.clone(),
+                );
                 let state = ContainerState::read(pod, &source.container);
                 let tail = first_tail.filter(|_| state.has_started);
                 existing.insert(key.clone());
@@ -236,17 +288,24 @@ impl LogFollower {
                     continue;
                 }
                 open += 1;
-                self.events.push(to_events(key, container.open(self.api.clone(), state)));
+                self.events
+                    .push(to_events(key, container.open(self.api.clone(), state)));
             }
         }
         self.has_prefix |= self.containers.len() > 1;
-        self.containers.retain(|key, container| container.is_open || existing.contains(key));
+        self.containers
+            .retain(|key, container| container.is_open || existing.contains(key));
         let is_new = skipped > 0 && !std::mem::replace(&mut self.has_reported_skipped, true);
         describe_skipped(open + skipped).filter(|_| is_new)
     }
 }
 
-fn to_events(key: ContainerKey, log: BoxStream<'static, Result<Bytes, LogError>>) -> BoxStream<'static, Event> {
+fn to_events(
+    key: ContainerKey,
+    log: BoxStream<'static, Result<Bytes, LogError>>,
+) -> BoxStream<'static, Event> {
     let end = stream::once(ready(Event::End(key.clone())));
-    log.map(move |part| Event::Part(key.clone(), part)).chain(end).boxed()
+    log.map(move |part| Event::Part(key.clone(), part))
+        .chain(end)
+        .boxed()
 }

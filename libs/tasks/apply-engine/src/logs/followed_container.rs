@@ -23,11 +23,18 @@ impl ContainerState {
     pub(super) fn read(pod: &Value, container: &str) -> Self {
         let lists = ["/status/initContainerStatuses", "/status/containerStatuses"];
         let mut statuses = lists.into_iter().flat_map(|list| view::list(pod, list));
-        let status = statuses.find(|status| view::text(status, "/name") == container).unwrap_or(&Value::Null);
+        let status = statuses
+            .find(|status| view::text(status, "/name") == container)
+            .unwrap_or(&Value::Null);
         let is_in = |state: &str| status.pointer(state).is_some_and(Value::is_object);
         let is_running = is_in("/state/running");
-        let has_started = is_running || is_in("/state/terminated") || is_in("/lastState/terminated");
-        Self { restarts: view::int(status, "/restartCount"), has_started, is_running }
+        let has_started =
+            is_running || is_in("/state/terminated") || is_in("/lastState/terminated");
+        Self {
+            restarts: view::int(status, "/restartCount"),
+            has_started,
+            is_running,
+        }
     }
 }
 
@@ -70,7 +77,11 @@ impl FollowedContainer {
     }
 
     /// Opens the log, and continues after the last line that was read.
-    pub(super) fn open(&mut self, api: Api, state: ContainerState) -> BoxStream<'static, Result<Bytes, LogError>> {
+    pub(super) fn open(
+        &mut self,
+        api: Api,
+        state: ContainerState,
+    ) -> BoxStream<'static, Result<Bytes, LogError>> {
         (self.opened_in, self.is_open, self.is_interrupted) = (Some(state), true, false);
         let start = match (self.lines.resume(), self.tail) {
             // `sinceTime` has no fractions of a second, so `TimedLines` has to drop lines that are sent again.
@@ -105,8 +116,16 @@ impl FollowedContainer {
     pub(super) fn close(&mut self) -> Vec<u8> {
         self.is_open = false;
         // After an interruption, the last line may be incomplete, and is read again.
-        let rest = if self.is_interrupted { vec![] } else { self.lines.take_rest() };
-        self.ends_without_lines = if self.lines.has_new() { 0 } else { self.ends_without_lines + 1 };
+        let rest = if self.is_interrupted {
+            vec![]
+        } else {
+            self.lines.take_rest()
+        };
+        self.ends_without_lines = if self.lines.has_new() {
+            0
+        } else {
+            self.ends_without_lines + 1
+        };
         rest
     }
 

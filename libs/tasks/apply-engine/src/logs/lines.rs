@@ -49,7 +49,12 @@ impl TimedLines {
         // Text before the first timestamp is not from the container: the API server explains why there are no lines.
         // This explanation is left out if the container has already written lines.
         let is_skipped = self.last.is_some();
-        *self = Self { last: self.last, last_before: self.last, is_skipped, ..Self::default() };
+        *self = Self {
+            last: self.last,
+            last_before: self.last,
+            is_skipped,
+            ..Self::default()
+        };
         self.last
     }
 
@@ -89,7 +94,10 @@ impl TimedLines {
 
 fn split_timestamp(line: &[u8]) -> (Option<Timestamp>, &[u8]) {
     let end = line.iter().position(|byte| *byte == b' ').unwrap_or(0);
-    match std::str::from_utf8(&line[..end]).ok().and_then(|text| text.parse().ok()) {
+    match std::str::from_utf8(&line[..end])
+        .ok()
+        .and_then(|text| text.parse().ok())
+    {
         Some(time) => (Some(time), &line[end + 1..]),
         None => (None, line),
     }

@@ -35,7 +35,10 @@ impl PodSelection {
             .into_iter()
             .partition(|desired| desired.object.to_string().eq_ignore_ascii_case(name));
         if !named.is_empty() {
-            return Ok(Self { objects: named, filter: PodFilter::OfObjects });
+            return Ok(Self {
+                objects: named,
+                filter: PodFilter::OfObjects,
+            });
         }
         let objects: Vec<_> = others
             .into_iter()
@@ -46,10 +49,13 @@ impl PodSelection {
                 return Err(no_logs_error("no_pods", "no object of the task has pods"));
             }
             None if name.is_empty() => PodFilter::All,
-            Some((kind, pod)) if kind.eq_ignore_ascii_case("Pod") => PodFilter::Name(pod.to_owned()),
+            Some((kind, pod)) if kind.eq_ignore_ascii_case("Pod") => {
+                PodFilter::Name(pod.to_owned())
+            }
             _ => {
-                let text =
-                    format!("the task has no object `{name}`; expected `Kind/name`, for example `Deployment/web`");
+                let text = format!(
+                    "the task has no object `{name}`; expected `Kind/name`, for example `Deployment/web`"
+                );
                 return Err(no_logs_error("no_such_object", text));
             }
         };
@@ -61,8 +67,15 @@ impl PodSelection {
         let is_any_container = options.container.is_empty();
         match &self.filter {
             PodFilter::Name(pod) => {
-                let such = if is_any_container { "" } else { " with this container" };
-                no_logs_error("no_such_object", format!("the task has no pod `{pod}`{such}"))
+                let such = if is_any_container {
+                    ""
+                } else {
+                    " with this container"
+                };
+                no_logs_error(
+                    "no_such_object",
+                    format!("the task has no pod `{pod}`{such}"),
+                )
             }
             _ if is_any_container => no_logs_error(
                 "no_pods",
@@ -75,9 +88,17 @@ impl PodSelection {
 }
 
 /// Returns the selected pods.
-pub(super) async fn find_selected_pods(cluster: &TaskApi, selection: &PodSelection) -> Result<Vec<Value>, StepError> {
+pub(super) async fn find_selected_pods(
+    cluster: &TaskApi,
+    selection: &PodSelection,
+) -> Result<Vec<Value>, StepError> {
     let objects: Vec<_> = selection.objects.iter().collect();
-    let namespaces = || objects.iter().map(|desired| desired.object.namespace.clone()).collect();
+    let namespaces = || {
+        objects
+            .iter()
+            .map(|desired| desired.object.namespace.clone())
+            .collect()
+    };
     match &selection.filter {
         PodFilter::All => cluster.list_pods(namespaces()).await,
         PodFilter::Name(name) => {
@@ -85,7 +106,11 @@ pub(super) async fn find_selected_pods(cluster: &TaskApi, selection: &PodSelecti
             pods.retain(|pod| view::text(pod, "/metadata/name") == name);
             Ok(pods)
         }
-        PodFilter::OfObjects => Ok(find_pods(cluster, &objects).await?.into_iter().flatten().collect()),
+        PodFilter::OfObjects => Ok(find_pods(cluster, &objects)
+            .await?
+            .into_iter()
+            .flatten()
+            .collect()),
     }
 }
 

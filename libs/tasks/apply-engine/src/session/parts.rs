@@ -16,15 +16,25 @@ use crate::{
 
 impl Session {
     fn parents(&self) -> Parents {
-        Parents { cluster: self.cluster.clone(), is_first_revision: self.is_first_revision }
+        Parents {
+            cluster: self.cluster.clone(),
+            is_first_revision: self.is_first_revision,
+        }
     }
 
     pub(super) fn credential_secrets(&self) -> CredentialSecrets {
-        CredentialSecrets { cluster: self.cluster.clone(), credentials: self.credentials.clone() }
+        CredentialSecrets {
+            cluster: self.cluster.clone(),
+            credentials: self.credentials.clone(),
+        }
     }
 
     fn pod_reader(&self) -> PodReader {
-        PodReader { cluster: self.cluster.clone(), stable_time: self.stable_time, crashes: self.crashes.clone() }
+        PodReader {
+            cluster: self.cluster.clone(),
+            stable_time: self.stable_time,
+            crashes: self.crashes.clone(),
+        }
     }
 
     fn job_end_finder(&self) -> JobEndFinder {
@@ -54,15 +64,26 @@ impl Session {
     }
 
     fn tier_writer(&self) -> TierWriter {
-        TierWriter { writer: self.object_writer(), secrets: self.credential_secrets(), pods: self.pod_reader() }
+        TierWriter {
+            writer: self.object_writer(),
+            secrets: self.credential_secrets(),
+            pods: self.pod_reader(),
+        }
     }
 
     fn extra_object_check(&self) -> ExtraObjectCheck {
-        ExtraObjectCheck { cluster: self.cluster.clone(), writer: self.object_writer() }
+        ExtraObjectCheck {
+            cluster: self.cluster.clone(),
+            writer: self.object_writer(),
+        }
     }
 
     pub(super) fn owner_check(&self) -> OwnerCheck {
-        OwnerCheck { cluster: self.cluster.clone(), lookup: self.owner_lookup.clone(), take_over: self.rules.take_over }
+        OwnerCheck {
+            cluster: self.cluster.clone(),
+            lookup: self.owner_lookup.clone(),
+            take_over: self.rules.take_over,
+        }
     }
 
     pub(super) fn applier(&self) -> Applier {
@@ -107,10 +128,16 @@ impl Session {
     }
 
     pub(super) fn explainer(&self) -> Explainer {
-        Explainer { cluster: self.cluster.clone(), checker: self.checker() }
+        Explainer {
+            cluster: self.cluster.clone(),
+            checker: self.checker(),
+        }
     }
 
     pub(super) fn log_reader(&self) -> LogReader {
-        LogReader { cluster: self.cluster.clone(), checker: self.checker() }
+        LogReader {
+            cluster: self.cluster.clone(),
+            checker: self.checker(),
+        }
     }
 }

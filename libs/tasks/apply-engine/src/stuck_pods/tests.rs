@@ -26,11 +26,20 @@ fn only_unready_pods_of_a_failed_template_are_stuck() {
     ] {
         assert_eq!(is_stuck(&pod, &corrected_set(), true), expected, "{pod}");
     }
-    assert!(is_stuck(&pod("good", "False", "set"), &corrected_set(), false), "no revision was healthy");
+    assert!(
+        is_stuck(&pod("good", "False", "set"), &corrected_set(), false),
+        "no revision was healthy"
+    );
     let mut by_hand = corrected_set();
     by_hand["spec"]["updateStrategy"] = json!({"type": "OnDelete"});
-    assert!(!is_stuck(&pod("failed", "False", "set"), &by_hand, true), "only people delete its pods");
+    assert!(
+        !is_stuck(&pod("failed", "False", "set"), &by_hand, true),
+        "only people delete its pods"
+    );
     let mut unobserved = corrected_set();
     unobserved["metadata"]["generation"] = json!(4);
-    assert!(!is_stuck(&pod("failed", "False", "set"), &unobserved, true), "the new template is not known yet");
+    assert!(
+        !is_stuck(&pod("failed", "False", "set"), &unobserved, true),
+        "the new template is not known yet"
+    );
 }

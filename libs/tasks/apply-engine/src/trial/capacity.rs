@@ -22,7 +22,11 @@ fn find_bounds(manifest: &Value, original: &ObjectRef) -> Option<[&'static str; 
         && manifest["metadata"]["namespace"] == original.namespace
         && read_scaled_workload(manifest) == (original.kind.clone(), original.name.clone());
     let is_keda = view::kind(manifest) != Kind::HorizontalPodAutoscaler;
-    is_own.then_some(if is_keda { ["minReplicaCount", "maxReplicaCount"] } else { ["minReplicas", "maxReplicas"] })
+    is_own.then_some(if is_keda {
+        ["minReplicaCount", "maxReplicaCount"]
+    } else {
+        ["minReplicas", "maxReplicas"]
+    })
 }
 
 /// Returns the number of pods to which the traffic has to return, within the limit of the revision's autoscaler.
@@ -30,15 +34,19 @@ pub(super) fn choose_floor(original: &ObjectRef, running: i64, rendered: &Render
     let read_limit = |RenderedObject { manifest, .. }: &RenderedObject| {
         manifest["spec"][find_bounds(manifest, original)?[1]].as_i64()
     };
-    rendered.objects.iter().filter_map(read_limit).fold(running, i64::min)
+    rendered
+        .objects
+        .iter()
+        .filter_map(read_limit)
+        .fold(running, i64::min)
 }
 
 impl Trial {
     /// Returns an autoscaler with its minimum raised to the floor of its Deployment; `None` if it needs no change.
     pub(super) fn raise_minimum(&self, object: &RenderedObject) -> Option<RenderedObject> {
         let mut copies = self.copies.iter().filter(|_| self.holds_floor);
-        let (floor, [minimum, _]) =
-            copies.find_map(|copy| Some((copy.floor, find_bounds(&object.manifest, &copy.original)?)))?;
+        let (floor, [minimum, _]) = copies
+            .find_map(|copy| Some((copy.floor, find_bounds(&object.manifest, &copy.original)?)))?;
         (object.manifest["spec"][minimum].as_i64().unwrap_or(1) < floor).then(|| {
             let mut raised = object.clone();
             raised.manifest["spec"][minimum] = floor.into();
@@ -48,15 +56,35 @@ impl Trial {
 }
 
 /// See [`Session::scale_up_originals`](crate::Session::scale_up_originals).
-pub(crate) async fn scale_up_originals(cluster: &TaskApi, trial: &Trial) -> Result<bool, StepError> {
+pub(crate) async fn scale_up_originals(
+    cluster: &TaskApi,
+    trial: &Trial,
+) -> Result<bool, StepError> {
     let mut has_scaled = false;
-    for copy in trial.copies.iter().filter(|copy| copy.floor > 0 && trial.scale_ups < MAX_SCALE_UPS) {
-        let path = object_path(Kind::Deployment.definition(), &copy.original.namespace, &copy.original.name);
-        let Some(live) = cluster.get_object(&path, Accept::Object).await? else { continue };
+    for copy in trial
+        .copies
+        .iter()
+        .filter(|copy| copy.floor > 0 && trial.scale_ups < MAX_SCALE_UPS)
+    {
+        let path = object_path(
+            Kind::Deployment.definition(),
+            &copy.original.namespace,
+            &copy.original.name,
+        );
+        let Some(live) = cluster.get_object(&path, Accept::Object).await? else {
+            continue;
+        };
         // If only the task sets the number, the files ask for fewer pods.
-        let is_autoscaled = replicas_managers(&live).any(|manager| manager != cluster.task.manager());
+        let is_autoscaled =
+            replicas_managers(&live).any(|manager| manager != cluster.task.manager());
         if is_autoscaled && view::int(&live, "/spec/replicas") < copy.floor {
-            cluster.patch_live(&live, TRIAL_MANAGER_SUFFIX, &json!({"spec": {"replicas": copy.floor}})).await?;
+            cluster
+                .patch_live(
+                    &live,
+                    TRIAL_MANAGER_SUFFIX,
+                    &json!({"spec": {"replicas": copy.floor}}),
+                )
+                .await?;
             has_scaled = true;
         }
     }

@@ -33,7 +33,11 @@ pub(super) fn name_copy(name: &str) -> String {
     if fits && !name.contains('.') && name.starts_with(|first: char| first.is_ascii_lowercase()) {
         return format!("{name}{COPY_SUFFIX}");
     }
-    format!("x{}-{:.40}{COPY_SUFFIX}", hex::encode(&Sha256::digest(name)[..4]), name.replace('.', "-"))
+    format!(
+        "x{}-{:.40}{COPY_SUFFIX}",
+        hex::encode(&Sha256::digest(name)[..4]),
+        name.replace('.', "-")
+    )
 }
 
 /// Returns the metadata of a temporary object for `original`. Its own marks could keep the object for ever.
@@ -49,13 +53,21 @@ pub(super) fn build_metadata(original: &Value, name: &str) -> Value {
 
 pub(super) fn copy_object(original: &RenderedObject) -> RenderedObject {
     let mut copy = original.clone();
-    copy.manifest["metadata"] = build_metadata(&original.manifest, view::text(&original.manifest, "/metadata/name"));
+    copy.manifest["metadata"] = build_metadata(
+        &original.manifest,
+        view::text(&original.manifest, "/metadata/name"),
+    );
     copy
 }
 
 /// Wraps a manifest that is in no file.
 pub(super) fn add_object(manifest: Value) -> RenderedObject {
-    RenderedObject { manifest, file: String::new(), document: 0, line: 0 }
+    RenderedObject {
+        manifest,
+        file: String::new(),
+        document: 0,
+        line: 0,
+    }
 }
 
 /// Lets the pods of `objects` read copies of the `copied` settings, and returns these copies. A setting that the revision
@@ -68,16 +80,24 @@ pub(super) fn copy_settings(
     let mut used = BTreeSet::new();
     for RenderedObject { manifest, .. } in objects {
         let reader = json!({"metadata": {"namespace": manifest["metadata"]["namespace"]}});
-        let Some(pod) = manifest.pointer_mut("/spec/template/spec") else { continue };
+        let Some(pod) = manifest.pointer_mut("/spec/template/spec") else {
+            continue;
+        };
         let mut rename = |kind, field: &mut Value, key: &str| {
-            let setting = refer_to_neighbour(&reader, kind, field[key].as_str().unwrap_or_default());
+            let setting =
+                refer_to_neighbour(&reader, kind, field[key].as_str().unwrap_or_default());
             if copied.contains(&setting) {
                 field[key] = name_copy(&setting.name).into();
                 used.insert(setting);
             }
         };
         visit_references(pod, &mut rename);
-        for secret in pod.get_mut("imagePullSecrets").and_then(Value::as_array_mut).into_iter().flatten() {
+        for secret in pod
+            .get_mut("imagePullSecrets")
+            .and_then(Value::as_array_mut)
+            .into_iter()
+            .flatten()
+        {
             rename(Kind::Secret, secret, "name");
         }
     }
@@ -105,7 +125,11 @@ fn copy_setting(original: &RenderedObject) -> RenderedObject {
 }
 
 pub(super) fn list_manifests(rendered: &Rendered) -> Vec<&Value> {
-    rendered.objects.iter().map(|object| &object.manifest).collect()
+    rendered
+        .objects
+        .iter()
+        .map(|object| &object.manifest)
+        .collect()
 }
 
 /// Returns the other objects with pods in the namespace of a workload.

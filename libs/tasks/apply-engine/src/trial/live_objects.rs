@@ -35,22 +35,34 @@ const DRAINED_ANNOTATION: &str = "marea.dev/drained-at";
 const MAX_ENDING_TIME: SignedDuration = SignedDuration::from_mins(2);
 
 /// Returns the namespaces in which these revisions may have left copies or checks.
-pub fn find_trial_namespaces<'a>(revisions: impl IntoIterator<Item = &'a Rendered>) -> BTreeSet<String> {
+pub fn find_trial_namespaces<'a>(
+    revisions: impl IntoIterator<Item = &'a Rendered>,
+) -> BTreeSet<String> {
     let manifests = revisions.into_iter().flat_map(list_manifests);
-    let tried = manifests.filter(|manifest| read_strategy(manifest).is_some() || is_check(manifest));
-    tried.map(|manifest| view::text(manifest, "/metadata/namespace").to_owned()).collect()
+    let tried =
+        manifests.filter(|manifest| read_strategy(manifest).is_some() || is_check(manifest));
+    tried
+        .map(|manifest| view::text(manifest, "/metadata/namespace").to_owned())
+        .collect()
 }
 
 /// Completes the copies of settings with the keys that others have added to their originals, and with the values of
 /// originals that are never updated.
-pub(crate) async fn add_foreign_keys(cluster: &TaskApi, pairs: &mut [ObjectPair]) -> Result<(), StepError> {
+pub(crate) async fn add_foreign_keys(
+    cluster: &TaskApi,
+    pairs: &mut [ObjectPair],
+) -> Result<(), StepError> {
     for (desired, _) in pairs {
         let name = view::annotation(&desired.manifest, ORIGINAL_ANNOTATION);
         if name.is_empty() {
             continue;
         }
-        let original =
-            cluster.get_object(&object_path(desired.kind, &desired.object.namespace, name), Accept::Object).await?;
+        let original = cluster
+            .get_object(
+                &object_path(desired.kind, &desired.object.namespace, name),
+                Accept::Object,
+            )
+            .await?;
         desired.keep_values(original.as_ref(), &cluster.task);
         let original = original.unwrap_or_default();
         let manifest = &mut desired.manifest;
@@ -80,13 +92,25 @@ pub(crate) async fn remove_copies(
     }
     let selector = format!("{},{COPY_LABEL}", cluster.task.selector());
     for namespace in &namespaces {
-        for service in cluster.list(Kind::Service.definition(), namespace.clone(), Accept::Object).await?.items {
+        for service in cluster
+            .list(
+                Kind::Service.definition(),
+                namespace.clone(),
+                Accept::Object,
+            )
+            .await?
+            .items
+        {
             restore_routing(cluster, &service).await?;
         }
-        let copies = cluster.list_selected(Kind::Deployment.definition(), namespace, &selector).await?;
+        let copies = cluster
+            .list_selected(Kind::Deployment.definition(), namespace, &selector)
+            .await?;
         remaining.resource_version = remaining.resource_version.max(copies.version);
         for copy in &copies.items {
-            remaining.objects.extend(drain_and_delete(cluster, copy).await?);
+            remaining
+                .objects
+                .extend(drain_and_delete(cluster, copy).await?);
         }
     }
     // Pods need their settings and policies until they have ended.
@@ -99,7 +123,10 @@ pub(crate) async fn remove_copies(
 }
 
 /// Returns the status of the copy as long as the caller has to wait for it.
-async fn drain_and_delete(cluster: &TaskApi, copy: &Value) -> Result<Option<ObjectStatus>, StepError> {
+async fn drain_and_delete(
+    cluster: &TaskApi,
+    copy: &Value,
+) -> Result<Option<ObjectStatus>, StepError> {
     let now = cluster.now();
     let step = TrialStep::RemovingCopy;
     match (
@@ -110,9 +137,19 @@ async fn drain_and_delete(cluster: &TaskApi, copy: &Value) -> Result<Option<Obje
         (None, Err(_)) => {
             let drained = now + read_overlap_time(copy).max(SWITCH_TIME);
             let annotations = json!({DRAINED_ANNOTATION: drained, STEP_ANNOTATION: step.as_str()});
-            cluster.patch_live(copy, TRIAL_MANAGER_SUFFIX, &json!({"metadata": {"annotations": annotations}})).await?;
+            cluster
+                .patch_live(
+                    copy,
+                    TRIAL_MANAGER_SUFFIX,
+                    &json!({"metadata": {"annotations": annotations}}),
+                )
+                .await?;
         }
-        (None, Ok(drained)) if drained <= now => cluster.delete_live(Kind::Deployment.definition(), copy).await?,
+        (None, Ok(drained)) if drained <= now => {
+            cluster
+                .delete_live(Kind::Deployment.definition(), copy)
+                .await?
+        }
         _ => {}
     }
     Ok(Some(ObjectStatus {
@@ -133,19 +170,47 @@ async fn delete_other_objects(
     revision: Revision,
 ) -> Result<(), StepError> {
     let mut in_use = vec![];
-    for job in cluster.list(Kind::Job.definition(), namespace.to_owned(), Accept::Object).await?.items {
-        match (view::annotation(&job, CHECKED_ANNOTATION).parse::<Revision>(), view::job_result(&job)) {
-            (Ok(checked), _) if checked != revision => cluster.delete_live(Kind::Job.definition(), &job).await?,
+    for job in cluster
+        .list(Kind::Job.definition(), namespace.to_owned(), Accept::Object)
+        .await?
+        .items
+    {
+        match (
+            view::annotation(&job, CHECKED_ANNOTATION).parse::<Revision>(),
+            view::job_result(&job),
+        ) {
+            (Ok(checked), _) if checked != revision => {
+                cluster.delete_live(Kind::Job.definition(), &job).await?
+            }
             (Err(_), None) => in_use.extend(list_settings(&job)),
             _ => {}
         }
     }
     for kind in [Kind::Deployment, Kind::StatefulSet].map(Kind::definition) {
-        let workloads = cluster.list(kind, namespace.to_owned(), Accept::Object).await?.items;
-        in_use.extend(workloads.iter().filter(|workload| !view::is_terminating(workload)).flat_map(list_settings));
+        let workloads = cluster
+            .list(kind, namespace.to_owned(), Accept::Object)
+            .await?
+            .items;
+        in_use.extend(
+            workloads
+                .iter()
+                .filter(|workload| !view::is_terminating(workload))
+                .flat_map(list_settings),
+        );
     }
-    for kind in [Kind::Service, Kind::ConfigMap, Kind::Secret, Kind::NetworkPolicy].map(Kind::definition) {
-        for object in cluster.list_selected(kind, namespace, selector).await?.items {
+    for kind in [
+        Kind::Service,
+        Kind::ConfigMap,
+        Kind::Secret,
+        Kind::NetworkPolicy,
+    ]
+    .map(Kind::definition)
+    {
+        for object in cluster
+            .list_selected(kind, namespace, selector)
+            .await?
+            .items
+        {
             if !in_use.contains(&view::object_ref(&object)) {
                 cluster.delete_live(kind, &object).await?;
             }

@@ -14,7 +14,11 @@ const REQUIRED: &str = "requiredDuringSchedulingIgnoredDuringExecution";
 /// Gives a pod template the `labels` of its copy. `others` are the other workloads of the revision.
 pub(super) fn replace_labels(template: &mut Value, labels: &Value, others: &[&Value]) {
     let own = std::mem::replace(&mut template["metadata"]["labels"], labels.clone());
-    let lost = own.as_object().into_iter().flatten().filter(|(key, _)| labels.get(key).is_none());
+    let lost = own
+        .as_object()
+        .into_iter()
+        .flatten()
+        .filter(|(key, _)| labels.get(key).is_none());
     for (index, (key, value)) in lost.enumerate() {
         let annotation = format!("marea.dev/label-{index}");
         let path = format!("metadata.annotations['{annotation}']");
@@ -29,36 +33,63 @@ pub(super) fn replace_labels(template: &mut Value, labels: &Value, others: &[&Va
             template["metadata"]["annotations"][annotation] = value.clone();
         }
     }
-    let is_shared = |selector: &Value| others.iter().any(|other| matches_labels(selector, read_pod_labels(other)));
-    for (pointer, attracts) in
-        [("/affinity/podAffinity", true), ("/affinity/podAntiAffinity", false), ("/topologySpreadConstraints", false)]
-    {
-        let Some(rules) = template["spec"].pointer_mut(pointer) else { continue };
+    let is_shared = |selector: &Value| {
+        others
+            .iter()
+            .any(|other| matches_labels(selector, read_pod_labels(other)))
+    };
+    for (pointer, attracts) in [
+        ("/affinity/podAffinity", true),
+        ("/affinity/podAntiAffinity", false),
+        ("/topologySpreadConstraints", false),
+    ] {
+        let Some(rules) = template["spec"].pointer_mut(pointer) else {
+            continue;
+        };
         visit_objects(rules, &mut |term| {
             // The pods of other workloads still attract the copy.
-            if misses_copy(&term["labelSelector"], &own, labels) && !(attracts && is_shared(&term["labelSelector"])) {
+            if misses_copy(&term["labelSelector"], &own, labels)
+                && !(attracts && is_shared(&term["labelSelector"]))
+            {
                 term["labelSelector"] = json!({"matchLabels": {COPY_LABEL: labels[COPY_LABEL]}});
             }
             if let Some(Value::Array(keys)) = term.get_mut("matchLabelKeys") {
-                keys.retain(|key| key.as_str().is_none_or(|key| own.get(key).is_none() || labels.get(key).is_some()));
+                keys.retain(|key| {
+                    key.as_str()
+                        .is_none_or(|key| own.get(key).is_none() || labels.get(key).is_some())
+                });
             }
         });
     }
 }
 
 /// Returns why a copy with these `labels` would break a rule that keeps its pods apart from those of another workload.
-pub(super) fn find_scheduling_obstacle(original: &Value, labels: &Value, others: &[&Value]) -> Option<String> {
+pub(super) fn find_scheduling_obstacle(
+    original: &Value,
+    labels: &Value,
+    others: &[&Value],
+) -> Option<String> {
     let list_broken = |workload: &Value| {
-        let terms = view::list(workload, &format!("/spec/template/spec/affinity/podAntiAffinity/{REQUIRED}")).iter();
+        let terms = view::list(
+            workload,
+            &format!("/spec/template/spec/affinity/podAntiAffinity/{REQUIRED}"),
+        )
+        .iter();
         let selectors = terms.map(|term| term["labelSelector"].clone());
-        selectors.filter(|selector| misses_copy(selector, read_pod_labels(original), labels)).collect::<Vec<_>>()
+        selectors
+            .filter(|selector| misses_copy(selector, read_pod_labels(original), labels))
+            .collect::<Vec<_>>()
     };
     let own = list_broken(original);
     let avoided = others.iter().find(|other| {
-        own.iter().any(|selector| matches_labels(selector, read_pod_labels(other))) || !list_broken(other).is_empty()
+        own.iter()
+            .any(|selector| matches_labels(selector, read_pod_labels(other)))
+            || !list_broken(other).is_empty()
     })?;
     let other = view::object_ref(avoided);
-    Some(format!("a required anti-affinity keeps its pods apart from those of {other} by a label that a copy lacks"))
+    Some(format!(
+        "a required anti-affinity keeps its pods apart from those of {other} by a label that a copy lacks"
+    ))
 }
 
 fn misses_copy(selector: &Value, own: &Value, labels: &Value) -> bool {
@@ -71,7 +102,9 @@ fn visit_objects(value: &mut Value, visit: &mut dyn FnMut(&mut Value)) {
     }
     match value {
         Value::Array(items) => items.iter_mut().for_each(|item| visit_objects(item, visit)),
-        Value::Object(fields) => fields.values_mut().for_each(|field| visit_objects(field, visit)),
+        Value::Object(fields) => fields
+            .values_mut()
+            .for_each(|field| visit_objects(field, visit)),
         _ => {}
     }
 }

@@ -25,22 +25,36 @@ pub struct PodReadiness {
 }
 
 /// See [`Session::read_readiness`](crate::Session::read_readiness).
-pub(crate) async fn read_readiness(cluster: &TaskApi, trial: &Trial) -> Result<Vec<PodReadiness>, StepError> {
-    let copies = trial.copies.iter().filter(|_| trial.step < TrialStep::Updating);
+pub(crate) async fn read_readiness(
+    cluster: &TaskApi,
+    trial: &Trial,
+) -> Result<Vec<PodReadiness>, StepError> {
+    let copies = trial
+        .copies
+        .iter()
+        .filter(|_| trial.step < TrialStep::Updating);
     let selector = format!("{},{COPY_LABEL}", cluster.task.selector());
     let mut found = vec![];
-    for namespace in copies.map(|copy| &copy.original.namespace).collect::<BTreeSet<_>>() {
-        let pods = cluster.list_selected(Kind::Pod.definition(), namespace, &selector).await?.items;
+    for namespace in copies
+        .map(|copy| &copy.original.namespace)
+        .collect::<BTreeSet<_>>()
+    {
+        let pods = cluster
+            .list_selected(Kind::Pod.definition(), namespace, &selector)
+            .await?
+            .items;
         // Neither an eviction nor the loss of a node is the fault of a revision. The latter changes only `Ready`.
-        let staying = pods
-            .iter()
-            .filter(|pod| !view::is_terminating(pod) && !view::is_true(view::condition(pod, "DisruptionTarget")));
+        let staying = pods.iter().filter(|pod| {
+            !view::is_terminating(pod) && !view::is_true(view::condition(pod, "DisruptionTarget"))
+        });
         found.extend(staying.map(|pod| {
-            let ready = view::condition(pod, "ContainersReady").filter(|ready| ready["status"] == "True");
+            let ready =
+                view::condition(pod, "ContainersReady").filter(|ready| ready["status"] == "True");
             PodReadiness {
                 uid: view::text(pod, "/metadata/uid").to_owned(),
                 original: view::label(pod, COPY_LABEL).to_owned(),
-                since: ready.map(|ready| view::time(ready, "/lastTransitionTime").unwrap_or_default()),
+                since: ready
+                    .map(|ready| view::time(ready, "/lastTransitionTime").unwrap_or_default()),
             }
         }));
     }
@@ -58,13 +72,30 @@ impl Trial {
     }
 
     /// Returns an error if a pod has not been ready all the time since it first was.
-    pub fn find_lost_readiness(&self, pods: &[PodReadiness], observation: &Observation) -> Option<Problem> {
-        let lost =
-            pods.iter().find(|pod| self.ready_since.get(&pod.uid).is_some_and(|first| pod.since != Some(*first)))?;
+    pub fn find_lost_readiness(
+        &self,
+        pods: &[PodReadiness],
+        observation: &Observation,
+    ) -> Option<Problem> {
+        let lost = pods.iter().find(|pod| {
+            self.ready_since
+                .get(&pod.uid)
+                .is_some_and(|first| pod.since != Some(*first))
+        })?;
         let copy = format!("Deployment/{}", name_copy(&lost.original));
-        let status =
-            observation.objects.iter().find(|status| status.object.to_string() == copy && lost.since.is_none());
-        let cause = status.map(|status| format!(": {}", status.message)).unwrap_or_default();
-        Some(Problem::error("copy_lost_readiness", format!("a pod was ready, and then no longer{cause}")).on(copy))
+        let status = observation
+            .objects
+            .iter()
+            .find(|status| status.object.to_string() == copy && lost.since.is_none());
+        let cause = status
+            .map(|status| format!(": {}", status.message))
+            .unwrap_or_default();
+        Some(
+            Problem::error(
+                "copy_lost_readiness",
+                format!("a pod was ready, and then no longer{cause}"),
+            )
+            .on(copy),
+        )
     }
 }

@@ -45,22 +45,50 @@ pub struct RemainingCopies {
 }
 
 /// See [`Session::prepare_routing`](crate::Session::prepare_routing).
-pub(crate) async fn prepare_routing(cluster: &TaskApi, trial: &Trial) -> Result<RemainingCopies, StepError> {
-    for copy in trial.copies.iter().filter(|copy| copy.is_canary && copy.serves_in(trial.step)) {
+pub(crate) async fn prepare_routing(
+    cluster: &TaskApi,
+    trial: &Trial,
+) -> Result<RemainingCopies, StepError> {
+    for copy in trial
+        .copies
+        .iter()
+        .filter(|copy| copy.is_canary && copy.serves_in(trial.step))
+    {
         label_pods(cluster, &copy.original).await?;
     }
-    let switched = || trial.copies.iter().filter(|copy| !copy.is_canary && !trial.is_applied);
+    let switched = || {
+        trial
+            .copies
+            .iter()
+            .filter(|copy| !copy.is_canary && !trial.is_applied)
+    };
     if trial.step == TrialStep::Returning {
-        return overlap_return(cluster, &switched().map(|copy| copy.original.namespace.clone()).collect(), true).await;
+        return overlap_return(
+            cluster,
+            &switched()
+                .map(|copy| copy.original.namespace.clone())
+                .collect(),
+            true,
+        )
+        .await;
     }
     let mut waiting = RemainingCopies::default();
-    for copy in switched().filter(|copy| trial.step == TrialStep::Switching && !copy.has_new_ports) {
+    for copy in switched().filter(|copy| trial.step == TrialStep::Switching && !copy.has_new_ports)
+    {
         for service in list_services(cluster, &copy.original.namespace, &mut waiting).await? {
-            let Some(own) = copy.services.get(view::text(&service, "/metadata/name")) else { continue };
+            let Some(own) = copy.services.get(view::text(&service, "/metadata/name")) else {
+                continue;
+            };
             if service["spec"]["selector"].get(COPY_LABEL).is_none() {
-                let overlap =
-                    Overlap { service: &service, original: &copy.original, step: trial.step, is_same_version: false };
-                overlap.select_both(cluster, &json!(own).to_string(), &mut waiting).await?;
+                let overlap = Overlap {
+                    service: &service,
+                    original: &copy.original,
+                    step: trial.step,
+                    is_same_version: false,
+                };
+                overlap
+                    .select_both(cluster, &json!(own).to_string(), &mut waiting)
+                    .await?;
             }
         }
     }
@@ -77,11 +105,24 @@ pub(crate) async fn overlap_return(
     for namespace in namespaces {
         for service in list_services(cluster, namespace, &mut waiting).await? {
             let own = view::annotation(&service, OWN_ROUTING_ANNOTATION);
-            let label = if view::annotation(&service, OVERLAP_ANNOTATION).is_empty() { COPY_LABEL } else { SERVES };
-            let Some(name) = service["spec"]["selector"][label].as_str().filter(|_| !own.is_empty()) else { continue };
+            let label = if view::annotation(&service, OVERLAP_ANNOTATION).is_empty() {
+                COPY_LABEL
+            } else {
+                SERVES
+            };
+            let Some(name) = service["spec"]["selector"][label]
+                .as_str()
+                .filter(|_| !own.is_empty())
+            else {
+                continue;
+            };
             let original = &refer_to_neighbour(&service, Kind::Deployment, name);
-            let overlap =
-                Overlap { service: &service, original, step: TrialStep::Returning, is_same_version: is_updated };
+            let overlap = Overlap {
+                service: &service,
+                original,
+                step: TrialStep::Returning,
+                is_same_version: is_updated,
+            };
             overlap.select_both(cluster, own, &mut waiting).await?;
         }
     }
@@ -93,7 +134,13 @@ async fn list_services(
     namespace: &str,
     waiting: &mut RemainingCopies,
 ) -> Result<Vec<Value>, StepError> {
-    let listed = cluster.list(Kind::Service.definition(), namespace.to_owned(), Accept::Object).await?;
+    let listed = cluster
+        .list(
+            Kind::Service.definition(),
+            namespace.to_owned(),
+            Accept::Object,
+        )
+        .await?;
     waiting.resource_version = waiting.resource_version.max(listed.version);
     Ok(listed.items)
 }
@@ -114,13 +161,25 @@ impl Overlap<'_> {
         own_routing: &str,
         waiting: &mut RemainingCopies,
     ) -> Result<(), StepError> {
-        let object = ObjectRef { name: name_copy(&self.original.name), ..self.original.clone() };
-        let path = object_path(Kind::Deployment.definition(), &object.namespace, &object.name);
-        let Some(copy) = cluster.get_object(&path, Accept::Metadata).await? else { return Ok(()) };
-        let noted = view::annotation(self.service, OVERLAP_ANNOTATION).parse::<Timestamp>().ok();
+        let object = ObjectRef {
+            name: name_copy(&self.original.name),
+            ..self.original.clone()
+        };
+        let path = object_path(
+            Kind::Deployment.definition(),
+            &object.namespace,
+            &object.name,
+        );
+        let Some(copy) = cluster.get_object(&path, Accept::Metadata).await? else {
+            return Ok(());
+        };
+        let noted = view::annotation(self.service, OVERLAP_ANNOTATION)
+            .parse::<Timestamp>()
+            .ok();
         let now = cluster.now();
         let end = noted.unwrap_or(now + read_overlap_time(&copy));
-        let has_other_ports = !self.is_same_version && !view::annotation(&copy, NEW_PORTS_ANNOTATION).is_empty();
+        let has_other_ports =
+            !self.is_same_version && !view::annotation(&copy, NEW_PORTS_ANNOTATION).is_empty();
         if end <= now || has_other_ports {
             return Ok(());
         }
@@ -135,9 +194,19 @@ impl Overlap<'_> {
         }
         waiting.are_serving = true;
         if waiting.objects.iter().all(|known| known.object != object) {
-            let message = format!("{}; both get requests for {:#}", self.step.describe(), read_overlap_time(&copy));
+            let message = format!(
+                "{}; both get requests for {:#}",
+                self.step.describe(),
+                read_overlap_time(&copy)
+            );
             let reason = self.step.as_str().to_owned();
-            waiting.objects.push(ObjectStatus { object, health: Health::Progressing, reason, message, since: None });
+            waiting.objects.push(ObjectStatus {
+                object,
+                health: Health::Progressing,
+                reason,
+                message,
+                since: None,
+            });
         }
         Ok(())
     }
@@ -146,36 +215,59 @@ impl Overlap<'_> {
 /// Gives the label by which a Service selects both sets to the pods that lack it.
 async fn label_pods(cluster: &TaskApi, original: &ObjectRef) -> Result<(), StepError> {
     let unlabeled = format!("{},!{SERVES}", cluster.task.selector());
-    let pods = cluster.list_selected(Kind::Pod.definition(), &original.namespace, &unlabeled).await?.items;
+    let pods = cluster
+        .list_selected(Kind::Pod.definition(), &original.namespace, &unlabeled)
+        .await?
+        .items;
     let owner = json!({"kind": "Deployment", "metadata": original});
-    let both =
-        pods.iter().filter(|pod| health::belongs_to(pod, &owner) || view::label(pod, COPY_LABEL) == original.name);
+    let both = pods.iter().filter(|pod| {
+        health::belongs_to(pod, &owner) || view::label(pod, COPY_LABEL) == original.name
+    });
     let patch = json!({"metadata": {"labels": {SERVES: original.name}}});
-    try_join_all(both.map(|pod| cluster.patch_live(pod, TRIAL_MANAGER_SUFFIX, &patch))).await.map(drop)
+    try_join_all(both.map(|pod| cluster.patch_live(pod, TRIAL_MANAGER_SUFFIX, &patch)))
+        .await
+        .map(drop)
 }
 
 /// Gives a switched Service its own selector and ports back.
 pub(super) async fn restore_routing(cluster: &TaskApi, service: &Value) -> Result<(), StepError> {
     let own = serde_json::from_str(view::annotation(service, OWN_ROUTING_ANNOTATION));
-    let Ok(ServiceRouting { selector, ports }) = own else { return Ok(()) };
+    let Ok(ServiceRouting { selector, ports }) = own else {
+        return Ok(());
+    };
     rewrite_service(cluster, service, |manifest| {
         manifest["spec"]["selector"] = selector;
         if !ports.is_null() {
             manifest["spec"]["ports"] = ports;
         }
         if let Some(annotations) = manifest["metadata"]["annotations"].as_object_mut() {
-            annotations.retain(|key, _| ![OWN_ROUTING_ANNOTATION, OVERLAP_ANNOTATION].contains(&key.as_str()));
+            annotations.retain(|key, _| {
+                ![OWN_ROUTING_ANNOTATION, OVERLAP_ANNOTATION].contains(&key.as_str())
+            });
         }
     })
     .await
 }
 
 /// Applies the task's fields of a Service again, with a change.
-async fn rewrite_service(cluster: &TaskApi, service: &Value, change: impl FnOnce(&mut Value)) -> Result<(), StepError> {
+async fn rewrite_service(
+    cluster: &TaskApi,
+    service: &Value,
+    change: impl FnOnce(&mut Value),
+) -> Result<(), StepError> {
     let manager = cluster.task.manager();
     let mut manifest = fields::extract_manifest(&fields::applied_by(service, &manager), service);
     change(&mut manifest);
     let path = DesiredObject::from_live(Kind::Service.definition(), service).path();
-    cluster.api.send(&Call::apply(&path, &manager, Conflicts::Force, WriteMode::Persist, &manifest)).await?;
+    cluster
+        .api
+        .send(&Call::apply(
+            &path,
+            &manager,
+            Conflicts::Force,
+            WriteMode::Persist,
+            &manifest,
+        ))
+        .await?;
     Ok(())
 }

@@ -7,11 +7,19 @@ use task_model::trial::COPY_LABEL;
 use crate::view;
 
 /// Returns the labels of a copy's pods: those of the original, less one for each selector that would match.
-pub(super) fn choose_labels<'a>(original: &Value, services: impl Iterator<Item = &'a Value>) -> Value {
+pub(super) fn choose_labels<'a>(
+    original: &Value,
+    services: impl Iterator<Item = &'a Value>,
+) -> Value {
     let mut labels = read_pod_labels(original).clone();
     let selectors = services.map(|service| json!({"matchLabels": service["spec"]["selector"]}));
     for selector in selectors.chain([original["spec"]["selector"].clone()]) {
-        let keys = labels.as_object().into_iter().flatten().map(|(key, _)| key).filter(|key| !is_own_label(key));
+        let keys = labels
+            .as_object()
+            .into_iter()
+            .flatten()
+            .map(|(key, _)| key)
+            .filter(|key| !is_own_label(key));
         let mut reduced = keys.map(|key| {
             let mut reduced = labels.clone();
             reduced.as_object_mut().map(|labels| labels.remove(key));
@@ -41,6 +49,10 @@ pub(super) fn matches_labels(selector: &Value, labels: &Value) -> bool {
             _ => value.is_null(),
         }
     };
-    selector["matchLabels"].as_object().into_iter().flatten().all(|(key, value)| labels[key] == *value)
+    selector["matchLabels"]
+        .as_object()
+        .into_iter()
+        .flatten()
+        .all(|(key, value)| labels[key] == *value)
         && view::list(selector, "/matchExpressions").iter().all(holds)
 }

@@ -85,24 +85,37 @@ impl PlannedCopy {
             TrialStep::Canary => self.is_canary,
             TrialStep::CheckingCanary => self.is_canary && self.has_checks,
             TrialStep::Switching => !self.is_canary,
-            TrialStep::StartingCopy | TrialStep::Updating | TrialStep::Returning | TrialStep::RemovingCopy => true,
+            TrialStep::StartingCopy
+            | TrialStep::Updating
+            | TrialStep::Returning
+            | TrialStep::RemovingCopy => true,
         }
     }
 
     pub(super) fn serves_in(&self, step: TrialStep) -> bool {
-        let first = if self.is_canary { TrialStep::Canary } else { TrialStep::Switching };
+        let first = if self.is_canary {
+            TrialStep::Canary
+        } else {
+            TrialStep::Switching
+        };
         (first..TrialStep::Returning).contains(&step)
     }
 
     fn is(&self, object: &ObjectRef) -> bool {
-        *object == ObjectRef { name: name_copy(&self.original.name), ..self.original.clone() }
+        *object
+            == ObjectRef {
+                name: name_copy(&self.original.name),
+                ..self.original.clone()
+            }
     }
 }
 
 impl Trial {
     /// Moves to the next step. `Returning` is applied twice if it has to lower the minimum of an autoscaler again.
     pub fn advance(&mut self, now: Timestamp) {
-        let is_next = |step: &TrialStep| *step > self.step && self.copies.iter().any(|copy| copy.takes_part_in(*step));
+        let is_next = |step: &TrialStep| {
+            *step > self.step && self.copies.iter().any(|copy| copy.takes_part_in(*step))
+        };
         match TrialStep::ALL.into_iter().find(is_next) {
             _ if self.step == TrialStep::Returning && self.holds_floor => self.holds_floor = false,
             next => self.step = next.unwrap_or(self.step),
@@ -130,7 +143,10 @@ impl Trial {
     /// Returns true if a copy has crashed after it had been ready.
     pub fn has_crashed(&self, observation: &Observation) -> bool {
         self.step > TrialStep::StartingCopy
-            && observation.crashes.iter().any(|crash| self.copies.iter().any(|copy| copy.is(&crash.object)))
+            && observation
+                .crashes
+                .iter()
+                .any(|crash| self.copies.iter().any(|copy| copy.is(&crash.object)))
     }
 
     /// Shows the step in the status of each copy that has no problem to show.
@@ -141,13 +157,16 @@ impl Trial {
             _ => String::new(),
         };
         for status in objects {
-            let Some(copy) = self.copies.iter().find(|copy| copy.is(&status.object)) else { continue };
+            let Some(copy) = self.copies.iter().find(|copy| copy.is(&status.object)) else {
+                continue;
+            };
             if ["", crate::STARTING, crate::WAITING].contains(&status.reason.as_str()) {
                 let is_idle = copy.serves_in(self.step) && copy.services.is_empty();
                 let traffic = if is_idle { ", without requests" } else { "" };
                 status.health = Health::Progressing;
                 self.step.as_str().clone_into(&mut status.reason);
-                status.message = format!("{}{end}{traffic}; {}", self.step.describe(), status.message);
+                status.message =
+                    format!("{}{end}{traffic}; {}", self.step.describe(), status.message);
             }
         }
     }

@@ -36,7 +36,12 @@ struct ObjectDigest {
 impl HealthIndex {
     /// Creates an empty index, which records the ends of Jobs in `finished_jobs`.
     pub(super) fn new(kind: &'static AllowedKind, finished_jobs: FinishedJobs) -> Self {
-        Self { kind, digests: HashMap::new(), listed: false, finished_jobs }
+        Self {
+            kind,
+            digests: HashMap::new(),
+            listed: false,
+            finished_jobs,
+        }
     }
 
     /// Returns false for kinds of which only edits and deletions matter. Their metadata shows both.
@@ -52,7 +57,14 @@ impl HealthIndex {
         let mut changed = BTreeSet::new();
         for object in objects {
             self.record_end(object);
-            let Some(ObjectDigest { uid, entry, is_healthy }) = self.digest_object(object) else { continue };
+            let Some(ObjectDigest {
+                uid,
+                entry,
+                is_healthy,
+            }) = self.digest_object(object)
+            else {
+                continue;
+            };
             if before.remove(&uid).as_ref() != Some(&entry) && !(first && is_healthy) {
                 changed.insert(entry.0.clone());
             }
@@ -67,13 +79,17 @@ impl HealthIndex {
         self.record_end(object);
         let ObjectDigest { uid, entry, .. } = self.digest_object(object)?;
         let before = self.digests.insert(uid, entry.clone());
-        before.map_or(self.follows_health(), |before| before != entry).then_some(entry.0)
+        before
+            .map_or(self.follows_health(), |before| before != entry)
+            .then_some(entry.0)
     }
 
     /// Removes an object. Returns its task if the object was known.
     pub(super) fn remove_object(&mut self, object: &Value) -> Option<TaskKey> {
         self.record_end(object);
-        self.digests.remove(view::text(object, "/metadata/uid")).map(|(task, _)| task)
+        self.digests
+            .remove(view::text(object, "/metadata/uid"))
+            .map(|(task, _)| task)
     }
 
     /// Records the end of a Job. A `DELETED` event still has the conditions.
@@ -81,7 +97,8 @@ impl HealthIndex {
         if self.kind.id == Kind::Job
             && let Some(complete) = view::job_result(object)
         {
-            self.finished_jobs.record(view::text(object, "/metadata/uid"), complete);
+            self.finished_jobs
+                .record(view::text(object, "/metadata/uid"), complete);
         }
     }
 
@@ -92,23 +109,41 @@ impl HealthIndex {
         let manager = format!("marea-{}", key.id);
         let mut hasher = DefaultHasher::new();
         let mut has_other_writer = false;
-        let writers =
-            view::list(object, "/metadata/managedFields").iter().filter(|entry| entry["subresource"] != "status");
+        let writers = view::list(object, "/metadata/managedFields")
+            .iter()
+            .filter(|entry| entry["subresource"] != "status");
         for entry in writers.filter(|_| view::controller(object).is_none()) {
             entry.hash(&mut hasher);
-            has_other_writer |= entry["manager"] != manager && entry["manager"] != "kube-controller-manager";
+            has_other_writer |=
+                entry["manager"] != manager && entry["manager"] != "kube-controller-manager";
         }
         if !self.follows_health() {
-            let digest = ObjectDigest { uid, entry: (key, hasher.finish()), is_healthy: !has_other_writer };
+            let digest = ObjectDigest {
+                uid,
+                entry: (key, hasher.finish()),
+                is_healthy: !has_other_writer,
+            };
             return (!parent::is_parent(object, &manager)).then_some(digest);
         }
         let mut typed = object.clone();
         typed["kind"] = self.kind.kind.into();
         let assessment = health::assess(&typed, &[]);
         let problem = health::find_pod_problem(object).map(|problem| problem.reason);
-        let is_healthy =
-            assessment.phase == Phase::Current && problem.is_none() && !health::is_new_pod(&typed) && !has_other_writer;
-        (&assessment.reason, &assessment.message, problem, view::int(object, "/metadata/generation")).hash(&mut hasher);
-        Some(ObjectDigest { uid, entry: (key, hasher.finish()), is_healthy })
+        let is_healthy = assessment.phase == Phase::Current
+            && problem.is_none()
+            && !health::is_new_pod(&typed)
+            && !has_other_writer;
+        (
+            &assessment.reason,
+            &assessment.message,
+            problem,
+            view::int(object, "/metadata/generation"),
+        )
+            .hash(&mut hasher);
+        Some(ObjectDigest {
+            uid,
+            entry: (key, hasher.finish()),
+            is_healthy,
+        })
     }
 }

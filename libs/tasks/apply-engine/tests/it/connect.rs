@@ -21,9 +21,13 @@ use crate::harness::SOON;
 
 /// Returns the administrator's kubeconfig, changed by `edit`.
 fn kubeconfig(cluster: &Kubernetes, folder: &Folder, edit: impl FnOnce(&mut Value)) -> Source {
-    let mut config: Value = serde_json::from_slice(&fs::read(cluster.kubeconfig()).unwrap()).unwrap();
+    let mut config: Value =
+        serde_json::from_slice(&fs::read(cluster.kubeconfig()).unwrap()).unwrap();
     edit(&mut config);
-    Source::Kubeconfig { path: Some(folder.write("config", &config.to_string())), context: None }
+    Source::Kubeconfig {
+        path: Some(folder.write("config", &config.to_string())),
+        context: None,
+    }
 }
 
 async fn engine(source: &Source) -> Engine {
@@ -33,7 +37,10 @@ async fn engine(source: &Source) -> Engine {
 /// Starts an HTTP proxy that requires credentials. Returns its URL, and the number of tunnels that it has opened.
 async fn start_proxy() -> (String, Arc<AtomicUsize>) {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
-    let (address, tunnels) = (listener.local_addr().unwrap(), Arc::new(AtomicUsize::new(0)));
+    let (address, tunnels) = (
+        listener.local_addr().unwrap(),
+        Arc::new(AtomicUsize::new(0)),
+    );
     let counted = tunnels.clone();
     tokio::spawn(async move {
         while let Ok((client, _)) = listener.accept().await {
@@ -47,11 +54,21 @@ async fn tunnel(client: TcpStream, tunnels: Arc<AtomicUsize>) {
     let mut client = BufReader::new(client);
     let mut head = String::new();
     while !head.ends_with("\r\n\r\n") {
-        assert!(client.read_line(&mut head).await.unwrap() > 0, "the request ends early: {head}");
+        assert!(
+            client.read_line(&mut head).await.unwrap() > 0,
+            "the request ends early: {head}"
+        );
     }
     // `user:pass@word` in base64, all in lower case.
-    assert!(head.to_lowercase().contains("proxy-authorization: basic dxnlcjpwyxnzqhdvcmq="), "{head}");
-    let target = head.strip_prefix("CONNECT ").and_then(|rest| rest.split(' ').next()).unwrap();
+    assert!(
+        head.to_lowercase()
+            .contains("proxy-authorization: basic dxnlcjpwyxnzqhdvcmq="),
+        "{head}"
+    );
+    let target = head
+        .strip_prefix("CONNECT ")
+        .and_then(|rest| rest.split(' ').next())
+        .unwrap();
     let mut server = TcpStream::connect(target).await.unwrap();
     client.write_all(b"HTTP/1.1 200 OK\r\n\r\n").await.unwrap();
     tunnels.fetch_add(1, Ordering::SeqCst);
@@ -61,10 +78,14 @@ async fn tunnel(client: TcpStream, tunnels: Arc<AtomicUsize>) {
 #[tokio::test]
 #[ignore = "servers"]
 async fn requests_go_through_the_proxy_that_the_kubeconfig_names() {
-    let Some(cluster) = Kubernetes::shared().await else { return };
+    let Some(cluster) = Kubernetes::shared().await else {
+        return;
+    };
     let folder = Folder::new("connect");
     let (proxy, tunnels) = start_proxy().await;
-    let source = kubeconfig(cluster, &folder, |config| config["clusters"][0]["cluster"]["proxy-url"] = json!(proxy));
+    let source = kubeconfig(cluster, &folder, |config| {
+        config["clusters"][0]["cluster"]["proxy-url"] = json!(proxy)
+    });
     engine(&source).await.check_ready().await.unwrap();
     assert!(tunnels.load(Ordering::SeqCst) > 0);
 }
@@ -97,25 +118,40 @@ fn certificate(cluster: &Kubernetes) -> Value {
 #[tokio::test]
 #[ignore = "servers"]
 async fn a_plugins_certificate_is_renewed_before_it_expires() {
-    let Some(cluster) = Kubernetes::shared().await else { return };
+    let Some(cluster) = Kubernetes::shared().await else {
+        return;
+    };
     let folder = Folder::new("connect");
     folder.write("credential.json", &credential(&certificate(cluster)));
     let source = kubeconfig(cluster, &folder, |config| use_plugin(config, folder.path()));
     let engine = engine(&source).await;
     engine.check_ready().await.unwrap();
-    let runs = || fs::read_to_string(folder.path().join("runs")).unwrap().lines().count();
+    let runs = || {
+        fs::read_to_string(folder.path().join("runs"))
+            .unwrap()
+            .lines()
+            .count()
+    };
     let first = runs();
     let renewed = || async {
         engine.check_ready().await?;
-        if runs() > first { Ok(()) } else { Err("the plugin did not run again".to_owned()) }
+        if runs() > first {
+            Ok(())
+        } else {
+            Err("the plugin did not run again".to_owned())
+        }
     };
-    testkit::until("a renewed certificate", SOON, renewed).await.unwrap();
+    testkit::until("a renewed certificate", SOON, renewed)
+        .await
+        .unwrap();
 }
 
 #[tokio::test]
 #[ignore = "servers"]
 async fn credentials_that_the_api_server_refuses_are_replaced() {
-    let Some(cluster) = Kubernetes::shared().await else { return };
+    let Some(cluster) = Kubernetes::shared().await else {
+        return;
+    };
     let folder = Folder::new("connect");
     folder.write("credential.json", &credential(&json!({"token": "revoked"})));
     let source = kubeconfig(cluster, &folder, |config| use_plugin(config, folder.path()));
@@ -123,14 +159,26 @@ async fn credentials_that_the_api_server_refuses_are_replaced() {
     let refused = engine.check_ready().await.unwrap_err();
     assert!(refused.contains("401"), "{refused}");
     folder.write("credential.json", &credential(&certificate(cluster)));
-    testkit::until("new credentials", SOON, || engine.check_ready()).await.unwrap();
+    testkit::until("new credentials", SOON, || engine.check_ready())
+        .await
+        .unwrap();
 }
 
 #[tokio::test]
 async fn an_invisible_character_in_a_kubeconfig_is_named_with_its_line() {
     let folder = Folder::new("kubeconfig");
-    let path = folder.write("config", "kind: Config\ncurrent-context:\u{a0}shop\nclusters: []\n");
-    let connected = connect(&Source::Kubeconfig { path: Some(path), context: None }).await;
+    let path = folder.write(
+        "config",
+        "kind: Config\ncurrent-context:\u{a0}shop\nclusters: []\n",
+    );
+    let connected = connect(&Source::Kubeconfig {
+        path: Some(path),
+        context: None,
+    })
+    .await;
     let error = connected.map(drop).expect_err("no YAML").to_string();
-    assert!(error.contains("line 2 of ") && error.contains("no-break space (U+00A0)"), "{error}");
+    assert!(
+        error.contains("line 2 of ") && error.contains("no-break space (U+00A0)"),
+        "{error}"
+    );
 }

@@ -24,19 +24,36 @@ fn rendered(task: &apply_engine::Task, n: usize) -> Rendered {
     let object = |i: usize| {
         let mut manifest = config_map(&format!("map-{i}"), "1");
         manifest["metadata"]["namespace"] = json!("default");
-        manifest["metadata"]["labels"] = json!({annotations::TASK: task.key.id, annotations::TENANT: "local"});
-        RenderedObject { manifest, file: String::new(), document: 0, line: 0 }
+        manifest["metadata"]["labels"] =
+            json!({annotations::TASK: task.key.id, annotations::TENANT: "local"});
+        RenderedObject {
+            manifest,
+            file: String::new(),
+            document: 0,
+            line: 0,
+        }
     };
-    Rendered { objects: (0..n).map(object).collect(), ..Rendered::default() }
+    Rendered {
+        objects: (0..n).map(object).collect(),
+        ..Rendered::default()
+    }
 }
 
 fn faulty(faults: Faults) -> Client {
     let sandbox = Sandbox::new(Options::default());
-    ClientBuilder::new(sandbox.service(), "default").with_layer(&FaultLayer::new(faults)).build()
+    ClientBuilder::new(sandbox.service(), "default")
+        .with_layer(&FaultLayer::new(faults))
+        .build()
 }
 
 fn engine(client: Client) -> Engine {
-    Engine::new(client, Limits { request_timeout: Duration::from_millis(300), ..Limits::default() })
+    Engine::new(
+        client,
+        Limits {
+            request_timeout: Duration::from_millis(300),
+            ..Limits::default()
+        },
+    )
 }
 
 #[tokio::test]
@@ -53,17 +70,37 @@ async fn temporary_faults_are_retried_and_writes_take_effect_once() {
             ..Faults::default()
         };
         let task = task("stormy");
-        let session = engine(faulty(faults)).session(task.clone(), None, SendDeadline::unlimited(), HANG_TIMEOUT);
-        let applied = session.apply(&rendered(&task, 30)).await.unwrap_or_else(|stop| panic!("seed {seed}: {stop:?}"));
-        assert_eq!(applied.observation.verdict, apply_engine::Verdict::Healthy, "seed {seed}");
+        let session = engine(faulty(faults)).session(
+            task.clone(),
+            None,
+            SendDeadline::unlimited(),
+            HANG_TIMEOUT,
+        );
+        let applied = session
+            .apply(&rendered(&task, 30))
+            .await
+            .unwrap_or_else(|stop| panic!("seed {seed}: {stop:?}"));
+        assert_eq!(
+            applied.observation.verdict,
+            apply_engine::Verdict::Healthy,
+            "seed {seed}"
+        );
     }
 }
 
 #[tokio::test]
 async fn an_outage_ends_the_apply_at_its_deadline_and_allows_a_later_retry() {
-    let client = faulty(Faults { internal_error: 1.0, ..Faults::default() });
+    let client = faulty(Faults {
+        internal_error: 1.0,
+        ..Faults::default()
+    });
     let task = task("stormy");
-    let session = engine(client).session(task.clone(), None, SendDeadline::unlimited(), Duration::from_millis(500));
+    let session = engine(client).session(
+        task.clone(),
+        None,
+        SendDeadline::unlimited(),
+        Duration::from_millis(500),
+    );
     let began = Instant::now();
     let stopped = session.apply(&rendered(&task, 3)).await;
     assert!(matches!(stopped, Err(StepError::Later(_))), "{stopped:?}");
@@ -81,12 +118,35 @@ async fn nothing_is_sent_with_an_invalid_service_account() {
     });
     let engine = engine(Client::new(service, "default"));
     let task = task("nobody");
-    for account in ["", " ", "system:serviceaccount:a:b\nc", "system:serviceaccount:a:é"] {
-        let session = engine.session(task.clone(), Some(account), SendDeadline::unlimited(), Duration::from_secs(5));
-        let stopped = session.apply(&Rendered { make_namespaces: true, ..rendered(&task, 3) }).await;
-        let Err(StepError::Failed(problems)) = stopped else { panic!("{account:?}: {stopped:?}") };
+    for account in [
+        "",
+        " ",
+        "system:serviceaccount:a:b\nc",
+        "system:serviceaccount:a:é",
+    ] {
+        let session = engine.session(
+            task.clone(),
+            Some(account),
+            SendDeadline::unlimited(),
+            Duration::from_secs(5),
+        );
+        let stopped = session
+            .apply(&Rendered {
+                make_namespaces: true,
+                ..rendered(&task, 3)
+            })
+            .await;
+        let Err(StepError::Failed(problems)) = stopped else {
+            panic!("{account:?}: {stopped:?}")
+        };
         assert_eq!(problems[0].code, "invalid_service_account", "{account:?}");
-        assert!(matches!(session.check(&rendered(&task, 3)).await, Err(StepError::Failed(_))), "{account:?}");
+        assert!(
+            matches!(
+                session.check(&rendered(&task, 3)).await,
+                Err(StepError::Failed(_))
+            ),
+            "{account:?}"
+        );
     }
     assert_eq!(sent.load(Ordering::SeqCst), 0);
 }

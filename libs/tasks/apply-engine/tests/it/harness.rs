@@ -8,7 +8,9 @@ use std::{
     time::Duration,
 };
 
-use apply_engine::{ApplyResult, Engine, Limits, Observation, SendDeadline, Session, StepError, Task, Verdict};
+use apply_engine::{
+    ApplyResult, Engine, Limits, Observation, SendDeadline, Session, StepError, Task, Verdict,
+};
 use http::{Method, Request};
 use kube::{Client, client::Body};
 use serde_json::{Value, json};
@@ -30,7 +32,10 @@ pub struct Counts(Arc<[AtomicUsize; 2]>);
 
 impl Counts {
     pub fn get(&self) -> (usize, usize) {
-        (self.0[0].load(Ordering::SeqCst), self.0[1].load(Ordering::SeqCst))
+        (
+            self.0[0].load(Ordering::SeqCst),
+            self.0[1].load(Ordering::SeqCst),
+        )
     }
 
     fn count(&self, method: &Method) {
@@ -49,7 +54,9 @@ impl Harness {
         tokio::spawn(async move { driven.run(token).await });
         let harness = Self::new(sandbox.client(), Some(stop.drop_guard()));
         let namespace = json!({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": harness.namespace}});
-        harness.send(Method::POST, "/api/v1/namespaces", &namespace).await;
+        harness
+            .send(Method::POST, "/api/v1/namespaces", &namespace)
+            .await;
         harness
     }
 
@@ -63,7 +70,13 @@ impl Harness {
     fn new(client: Client, running: Option<DropGuard>) -> Self {
         let task = task("shop");
         let namespace = format!("case-{}", task.key.id.suffix());
-        Self { client, namespace, task, counts: Counts::default(), _running: running }
+        Self {
+            client,
+            namespace,
+            task,
+            counts: Counts::default(),
+            _running: running,
+        }
     }
 
     /// Returns the number of reads and writes that sessions have sent.
@@ -86,7 +99,12 @@ impl Harness {
     }
 
     pub fn session_of(&self, task: &Task) -> Session {
-        self.engine().session(task.clone(), None, SendDeadline::unlimited(), Duration::from_secs(20))
+        self.engine().session(
+            task.clone(),
+            None,
+            SendDeadline::unlimited(),
+            Duration::from_secs(20),
+        )
     }
 
     /// Returns a session whose API server has lost its history and all events.
@@ -95,19 +113,29 @@ impl Harness {
         let service = tower::service_fn(move |request: Request<Body>| {
             let client = client.clone();
             async move {
-                let forgotten = request.uri().query().is_some_and(|q| q.contains("watch=true"))
+                let forgotten = request
+                    .uri()
+                    .query()
+                    .is_some_and(|q| q.contains("watch=true"))
                     || request.uri().path().ends_with("/events");
                 if !forgotten {
                     return client.send(request).await.map_err(tower::BoxError::from);
                 }
-                let status =
-                    json!({"kind": "Status", "code": 410, "reason": "Expired", "message": "too old resource version"});
+                let status = json!({"kind": "Status", "code": 410, "reason": "Expired", "message": "too old resource version"});
                 let body = Body::from(status.to_string().into_bytes());
-                Ok(http::Response::builder().status(410).body(body).expect("the response is valid"))
+                Ok(http::Response::builder()
+                    .status(410)
+                    .body(body)
+                    .expect("the response is valid"))
             }
         });
         let engine = Engine::new(Client::new(service, "default"), Limits::default());
-        engine.session(self.task.clone(), None, SendDeadline::unlimited(), Duration::from_secs(20))
+        engine.session(
+            self.task.clone(),
+            None,
+            SendDeadline::unlimited(),
+            Duration::from_secs(20),
+        )
     }
 
     /// Returns a session of a process that crashes when it writes a Job: after the write, or before.
@@ -116,16 +144,28 @@ impl Harness {
         let service = tower::service_fn(move |request: Request<Body>| {
             let (client, dead) = (client.clone(), dead.clone());
             async move {
-                let last = request.method() == Method::PATCH && request.uri().path().contains("/jobs/");
+                let last =
+                    request.method() == Method::PATCH && request.uri().path().contains("/jobs/");
                 if dead.fetch_or(last, Ordering::SeqCst) {
                     return Err("the process has crashed".into());
                 }
-                let answer = if last && !after_write { None } else { Some(client.send(request).await?) };
-                answer.filter(|_| !last).ok_or_else(|| tower::BoxError::from("the process has crashed"))
+                let answer = if last && !after_write {
+                    None
+                } else {
+                    Some(client.send(request).await?)
+                };
+                answer
+                    .filter(|_| !last)
+                    .ok_or_else(|| tower::BoxError::from("the process has crashed"))
             }
         });
         let engine = Engine::new(Client::new(service, "default"), Limits::default());
-        engine.session(self.task.clone(), None, SendDeadline::unlimited(), Duration::from_millis(200))
+        engine.session(
+            self.task.clone(),
+            None,
+            SendDeadline::unlimited(),
+            Duration::from_millis(200),
+        )
     }
 
     /// Returns a revision of the task.
@@ -140,13 +180,24 @@ impl Harness {
             if manifest["kind"] != "Pod" && manifest["spec"]["template"].is_object() {
                 label(&mut manifest["spec"]["template"], task);
             }
-            RenderedObject { manifest, file: "a.yaml".to_owned(), document: 0, line: 1 }
+            RenderedObject {
+                manifest,
+                file: "a.yaml".to_owned(),
+                document: 0,
+                line: 1,
+            }
         };
-        Rendered { objects: objects.into_iter().map(object).collect(), ..Rendered::default() }
+        Rendered {
+            objects: objects.into_iter().map(object).collect(),
+            ..Rendered::default()
+        }
     }
 
     pub async fn apply(&self, objects: impl IntoIterator<Item = Value>) -> ApplyResult {
-        self.session().apply(&self.rendered(objects)).await.unwrap_or_else(|stop| panic!("{stop:?}"))
+        self.session()
+            .apply(&self.rendered(objects))
+            .await
+            .unwrap_or_else(|stop| panic!("{stop:?}"))
     }
 
     /// Applies objects, expects a failure and returns its problems.
@@ -158,16 +209,29 @@ impl Harness {
     }
 
     /// Checks a revision until the result is as wanted.
-    pub async fn await_verdict(&self, rendered: &Rendered, wanted: impl Fn(&Observation) -> bool) -> Observation {
+    pub async fn await_verdict(
+        &self,
+        rendered: &Rendered,
+        wanted: impl Fn(&Observation) -> bool,
+    ) -> Observation {
         let probe = || async {
-            let seen = self.session().check(rendered).await.map_err(|stop| format!("{stop:?}"))?;
-            if wanted(&seen) { Ok(seen) } else { Err(format!("{seen:#?}")) }
+            let seen = self
+                .session()
+                .check(rendered)
+                .await
+                .map_err(|stop| format!("{stop:?}"))?;
+            if wanted(&seen) {
+                Ok(seen)
+            } else {
+                Err(format!("{seen:#?}"))
+            }
         };
         testkit::until("the verdict", SOON, probe).await.unwrap()
     }
 
     pub async fn await_healthy(&self, rendered: &Rendered) -> Observation {
-        self.await_verdict(rendered, |seen| seen.verdict == Verdict::Healthy).await
+        self.await_verdict(rendered, |seen| seen.verdict == Verdict::Healthy)
+            .await
     }
 
     /// Returns the path of an object in the namespace, for example of `/api/v1` and `configmaps/a`.
@@ -186,8 +250,14 @@ impl Harness {
     }
 
     pub async fn await_gone(&self, root: &str, rest: &str) {
-        let probe = || async { self.get(root, rest).await.map_or(Ok(()), |o| Err(o.to_string())) };
-        testkit::until("the object to be deleted", SOON, probe).await.unwrap();
+        let probe = || async {
+            self.get(root, rest)
+                .await
+                .map_or(Ok(()), |o| Err(o.to_string()))
+        };
+        testkit::until("the object to be deleted", SOON, probe)
+            .await
+            .unwrap();
     }
 
     pub async fn send(&self, method: Method, path: &str, body: &Value) -> Value {
@@ -196,26 +266,52 @@ impl Harness {
             Method::PATCH => "application/merge-patch+json",
             _ => "application/json",
         };
-        let request = Request::builder().method(method).uri(path).header("content-type", content);
-        let body = if body.is_null() { vec![] } else { body.to_string().into_bytes() };
-        self.client.request(request.body(body).unwrap()).await.unwrap_or_else(|e| panic!("{path}: {e}"))
+        let request = Request::builder()
+            .method(method)
+            .uri(path)
+            .header("content-type", content);
+        let body = if body.is_null() {
+            vec![]
+        } else {
+            body.to_string().into_bytes()
+        };
+        self.client
+            .request(request.body(body).unwrap())
+            .await
+            .unwrap_or_else(|e| panic!("{path}: {e}"))
     }
 
     /// Applies as another field manager.
     pub async fn apply_as(&self, manager: &str, path: &str, object: &Value) -> Value {
-        self.send(Method::PATCH, &format!("{path}?fieldManager={manager}&force=true"), object).await
+        self.send(
+            Method::PATCH,
+            &format!("{path}?fieldManager={manager}&force=true"),
+            object,
+        )
+        .await
     }
 
     /// Creates an object as another field manager.
     pub async fn create(&self, root: &str, plural: &str, mut object: Value) -> Value {
         object["metadata"]["namespace"] = json!(self.namespace);
-        self.send(Method::POST, &format!("{}?fieldManager=somebody", self.path(root, plural)), &object).await
+        self.send(
+            Method::POST,
+            &format!("{}?fieldManager=somebody", self.path(root, plural)),
+            &object,
+        )
+        .await
     }
 }
 
 pub fn task(name: &str) -> Task {
-    let key = TaskKey { tenant: "local".parse().unwrap(), id: TaskId::new() };
-    Task { key, name: name.parse().unwrap() }
+    let key = TaskKey {
+        tenant: "local".parse().unwrap(),
+        id: TaskId::new(),
+    };
+    Task {
+        key,
+        name: name.parse().unwrap(),
+    }
 }
 
 fn label(object: &mut Value, task: &Task) {
@@ -238,7 +334,8 @@ pub fn pod_template(app: &str) -> Value {
 }
 
 pub fn deployment(name: &str, replicas: Option<u32>) -> Value {
-    let mut spec = json!({"selector": {"matchLabels": {"app": name}}, "template": pod_template(name)});
+    let mut spec =
+        json!({"selector": {"matchLabels": {"app": name}}, "template": pod_template(name)});
     if let Some(replicas) = replicas {
         spec["replicas"] = json!(replicas);
     }

@@ -16,7 +16,11 @@ async fn job_uid(harness: &Harness) -> Value {
 
 async fn delete_job(harness: &Harness) {
     harness
-        .send(Method::DELETE, &harness.path("/apis/batch/v1", "jobs/once?propagationPolicy=Background"), &Value::Null)
+        .send(
+            Method::DELETE,
+            &harness.path("/apis/batch/v1", "jobs/once?propagationPolicy=Background"),
+            &Value::Null,
+        )
         .await;
     harness.await_gone("/apis/batch/v1", "jobs/once").await;
 }
@@ -25,12 +29,27 @@ pub async fn a_finished_job_is_not_run_again(harness: Harness) {
     let rendered = harness.rendered([job("once", "example/a:1")]);
     harness.session().apply(&rendered).await.unwrap();
     let seen = harness.await_healthy(&rendered).await;
-    assert_eq!((seen.objects[0].reason.as_str(), seen.objects[0].message.as_str()), ("Complete", "complete"));
+    assert_eq!(
+        (
+            seen.objects[0].reason.as_str(),
+            seen.objects[0].message.as_str()
+        ),
+        ("Complete", "complete")
+    );
     let finished = &seen.finished_jobs[&format!("{}/once", harness.namespace)];
     assert!(finished.complete);
     assert_eq!(job_uid(&harness).await, finished.uid.as_str());
     let written = harness.counts().1;
-    assert_eq!(harness.session().apply(&rendered).await.unwrap().observation.verdict, Verdict::Healthy);
+    assert_eq!(
+        harness
+            .session()
+            .apply(&rendered)
+            .await
+            .unwrap()
+            .observation
+            .verdict,
+        Verdict::Healthy
+    );
     // Only the parent is written.
     assert_eq!(harness.counts().1, written + 1);
 }
@@ -43,10 +62,29 @@ pub async fn a_finished_job_can_still_be_marked_as_kept(harness: Harness) {
     let mut kept = job("once", "example/a:1");
     kept["metadata"]["annotations"] = json!({annotations::ON_DELETE: "keep"});
     let second = harness.rendered([kept]);
-    assert_eq!(harness.session().apply(&second).await.unwrap().observation.verdict, Verdict::Healthy);
+    assert_eq!(
+        harness
+            .session()
+            .apply(&second)
+            .await
+            .unwrap()
+            .observation
+            .verdict,
+        Verdict::Healthy
+    );
     let live = harness.get("/apis/batch/v1", "jobs/once").await.unwrap();
-    assert_eq!((&live["metadata"]["uid"], &live["metadata"]["ownerReferences"]), (&before, &Value::Null));
-    let names: Vec<_> = delete_task(&harness, &[second]).await.iter().map(ToString::to_string).collect();
+    assert_eq!(
+        (
+            &live["metadata"]["uid"],
+            &live["metadata"]["ownerReferences"]
+        ),
+        (&before, &Value::Null)
+    );
+    let names: Vec<_> = delete_task(&harness, &[second])
+        .await
+        .iter()
+        .map(ToString::to_string)
+        .collect();
     assert_eq!(names, ["Job/once"]);
     assert_eq!(job_uid(&harness).await, before, "the Job ran again");
 }
@@ -56,8 +94,20 @@ pub async fn a_finished_job_that_is_gone_is_not_run_again(harness: Harness) {
     harness.session().apply(&rendered).await.unwrap();
     harness.await_healthy(&rendered).await;
     delete_job(&harness).await;
-    assert_eq!(harness.session().check(&rendered).await.unwrap().verdict, Verdict::Healthy);
-    assert_eq!(harness.session().apply(&rendered).await.unwrap().observation.verdict, Verdict::Healthy);
+    assert_eq!(
+        harness.session().check(&rendered).await.unwrap().verdict,
+        Verdict::Healthy
+    );
+    assert_eq!(
+        harness
+            .session()
+            .apply(&rendered)
+            .await
+            .unwrap()
+            .observation
+            .verdict,
+        Verdict::Healthy
+    );
     assert!(harness.get("/apis/batch/v1", "jobs/once").await.is_none());
 }
 
@@ -65,10 +115,17 @@ pub async fn a_job_that_was_deleted_while_it_ran_fails(harness: Harness) {
     let rendered = harness.rendered([waiting_job("once", "example/a:1"), config_map("a", "1")]);
     harness.session().apply(&rendered).await.unwrap();
     delete_job(&harness).await;
-    for seen in
-        [harness.session().check(&rendered).await, harness.session().apply(&rendered).await.map(|a| a.observation)]
-    {
-        let Verdict::Failed(problems) = seen.unwrap().verdict else { panic!("it counts as complete") };
+    for seen in [
+        harness.session().check(&rendered).await,
+        harness
+            .session()
+            .apply(&rendered)
+            .await
+            .map(|a| a.observation),
+    ] {
+        let Verdict::Failed(problems) = seen.unwrap().verdict else {
+            panic!("it counts as complete")
+        };
         assert_eq!(problems[0].code, "job_deleted");
     }
 }
@@ -78,7 +135,11 @@ pub async fn an_explanation_reports_a_deleted_job_without_a_write(harness: Harne
     harness.session().apply(&rendered).await.unwrap();
     delete_job(&harness).await;
     let written = harness.counts().1;
-    let why = harness.session().explain_health(&rendered, HealthyObjects::Omit).await.unwrap();
+    let why = harness
+        .session()
+        .explain_health(&rendered, HealthyObjects::Omit)
+        .await
+        .unwrap();
     assert_eq!(why.objects[0].status.reason, "Deleted", "{why:?}");
     // A write next to an apply could replace the records of new Jobs.
     assert_eq!(harness.counts().1, written);
@@ -92,8 +153,15 @@ pub async fn a_job_that_was_deleted_while_another_revision_was_applied_fails(har
     harness.session().apply(&second).await.unwrap();
     let jobs_version = harness.session().check(&second).await.unwrap().jobs_version;
     // The task returns to the first revision.
-    let seen = harness.session().with_jobs_version(jobs_version).check(&first).await.unwrap();
-    let Verdict::Failed(problems) = &seen.verdict else { panic!("{seen:?}") };
+    let seen = harness
+        .session()
+        .with_jobs_version(jobs_version)
+        .check(&first)
+        .await
+        .unwrap();
+    let Verdict::Failed(problems) = &seen.verdict else {
+        panic!("{seen:?}")
+    };
     assert_eq!(problems[0].code, "job_deleted");
 }
 
@@ -105,11 +173,24 @@ pub async fn a_job_that_its_ttl_deleted_immediately_keeps_its_result(harness: Ha
     harness.await_gone("/apis/batch/v1", "jobs/once").await;
     // No check ran in between.
     let seen = harness.session().check(&rendered).await.unwrap();
-    assert_eq!((&seen.verdict, seen.objects[0].reason.as_str()), (&Verdict::Healthy, "Complete"), "{seen:?}");
+    assert_eq!(
+        (&seen.verdict, seen.objects[0].reason.as_str()),
+        (&Verdict::Healthy, "Complete"),
+        "{seen:?}"
+    );
     assert_eq!(seen.warnings, vec![]);
     assert!(seen.finished_jobs[&format!("{}/once", harness.namespace)].complete);
     let changed = harness.rendered([rendered.objects[0].manifest.clone(), config_map("a", "2")]);
-    assert_eq!(harness.session().apply(&changed).await.unwrap().observation.verdict, Verdict::Healthy);
+    assert_eq!(
+        harness
+            .session()
+            .apply(&changed)
+            .await
+            .unwrap()
+            .observation
+            .verdict,
+        Verdict::Healthy
+    );
     assert!(!job_exists(&harness).await, "the Job ran again");
 }
 
@@ -117,12 +198,31 @@ pub async fn a_job_with_an_unknown_end_is_reported_and_not_run_again(harness: Ha
     let rendered = harness.rendered([waiting_job("once", "example/a:1"), config_map("a", "1")]);
     harness.session().apply(&rendered).await.unwrap();
     delete_job(&harness).await;
-    let seen = harness.session_without_history().check(&rendered).await.unwrap();
-    assert_eq!((&seen.verdict, seen.objects[0].reason.as_str()), (&Verdict::Healthy, "EndUnknown"), "{seen:?}");
-    let again = harness.session().apply(&rendered).await.unwrap().observation;
+    let seen = harness
+        .session_without_history()
+        .check(&rendered)
+        .await
+        .unwrap();
+    assert_eq!(
+        (&seen.verdict, seen.objects[0].reason.as_str()),
+        (&Verdict::Healthy, "EndUnknown"),
+        "{seen:?}"
+    );
+    let again = harness
+        .session()
+        .apply(&rendered)
+        .await
+        .unwrap()
+        .observation;
     for warnings in [seen.warnings, again.warnings] {
-        assert_eq!((warnings[0].code.as_str(), warnings[0].is_error()), ("job_end_unknown", false));
-        assert!(warnings[0].message.contains("ttlSecondsAfterFinished"), "{warnings:?}");
+        assert_eq!(
+            (warnings[0].code.as_str(), warnings[0].is_error()),
+            ("job_end_unknown", false)
+        );
+        assert!(
+            warnings[0].message.contains("ttlSecondsAfterFinished"),
+            "{warnings:?}"
+        );
     }
     assert!(!job_exists(&harness).await, "the Job ran again");
 }
@@ -141,7 +241,9 @@ pub async fn a_changed_job_that_finished_is_replaced(harness: Harness) {
 pub async fn a_changed_job_that_is_running_is_refused_unless_it_may_be_replaced(harness: Harness) {
     harness.apply([waiting_job("once", "example/a:1")]).await;
     let (before, written) = (job_uid(&harness).await, harness.counts().1);
-    let problems = harness.expect_refusal([config_map("a", "1"), waiting_job("once", "example/a:2")]).await;
+    let problems = harness
+        .expect_refusal([config_map("a", "1"), waiting_job("once", "example/a:2")])
+        .await;
     assert_eq!(problems[0].code, "job_running");
     assert_eq!(harness.counts().1, written);
     let mut replacing = waiting_job("once", "example/a:2");
@@ -157,7 +259,12 @@ pub async fn a_revert_does_not_run_a_finished_job_again(harness: Harness) {
     let second = harness.rendered([waiting_job("once", "example/a:2")]);
     harness.session().apply(&second).await.unwrap();
     let back = harness.session().apply(&first).await.unwrap();
-    assert_eq!(back.observation.verdict, Verdict::Healthy, "{:?}", back.observation.objects);
+    assert_eq!(
+        back.observation.verdict,
+        Verdict::Healthy,
+        "{:?}",
+        back.observation.objects
+    );
     harness.await_gone("/apis/batch/v1", "jobs/once").await;
 }
 
@@ -185,12 +292,22 @@ async fn apply_without_job(harness: &Harness, rendered: &task_model::Rendered) -
 
 pub async fn a_job_that_may_have_run_before_a_crash_is_not_run_again(harness: Harness) {
     let rendered = harness.rendered([with_ttl(0)]);
-    harness.session_that_crashes(true).apply(&rendered).await.unwrap_err();
-    assert!(job_exists(&harness).await, "the Job was created, but not recorded");
+    harness
+        .session_that_crashes(true)
+        .apply(&rendered)
+        .await
+        .unwrap_err();
+    assert!(
+        job_exists(&harness).await,
+        "the Job was created, but not recorded"
+    );
     delete_job(&harness).await;
     // The code depends on the cluster: only the real controller reports in an event that the Job existed.
     let code = apply_without_job(&harness, &rendered).await;
-    assert!(["job_outcome_unknown", "job_end_unknown"].contains(&code.as_str()), "{code}");
+    assert!(
+        ["job_outcome_unknown", "job_end_unknown"].contains(&code.as_str()),
+        "{code}"
+    );
     assert_eq!(apply_without_job(&harness, &rendered).await, code);
     let mut changed = with_ttl(0);
     changed["spec"]["backoffLimit"] = json!(1);
@@ -200,8 +317,14 @@ pub async fn a_job_that_may_have_run_before_a_crash_is_not_run_again(harness: Ha
 
 pub async fn a_job_whose_events_show_its_end_is_not_run_again(harness: Harness) {
     let rendered = harness.rendered([with_ttl(0), config_map("a", "1")]);
-    harness.session_that_crashes(true).apply(&rendered).await.unwrap_err();
-    let now = harness.get("/apis/batch/v1", "jobs/once").await.unwrap()["metadata"]["creationTimestamp"].clone();
+    harness
+        .session_that_crashes(true)
+        .apply(&rendered)
+        .await
+        .unwrap_err();
+    let now =
+        harness.get("/apis/batch/v1", "jobs/once").await.unwrap()["metadata"]["creationTimestamp"]
+            .clone();
     let about = json!({"kind": "Job", "apiVersion": "batch/v1", "namespace": harness.namespace, "name": "once",
         "uid": job_uid(&harness).await});
     let event = json!({"apiVersion": "v1", "kind": "Event", "metadata": {"name": "once.1"}, "involvedObject": about,
@@ -209,28 +332,64 @@ pub async fn a_job_whose_events_show_its_end_is_not_run_again(harness: Harness) 
         "lastTimestamp": now, "source": {"component": "job-controller"}, "reportingComponent": "", "reportingInstance": ""});
     delete_job(&harness).await;
     harness.create("/api/v1", "events", event).await;
-    assert_eq!(harness.session().apply(&rendered).await.unwrap().observation.verdict, Verdict::Healthy);
+    assert_eq!(
+        harness
+            .session()
+            .apply(&rendered)
+            .await
+            .unwrap()
+            .observation
+            .verdict,
+        Verdict::Healthy
+    );
     assert!(!job_exists(&harness).await);
-    assert_eq!(harness.session().check(&rendered).await.unwrap().verdict, Verdict::Healthy);
+    assert_eq!(
+        harness.session().check(&rendered).await.unwrap().verdict,
+        Verdict::Healthy
+    );
 }
 
 pub async fn a_job_that_was_not_created_because_of_a_crash_is_created(harness: Harness) {
     let rendered = harness.rendered([with_ttl(3_600)]);
-    harness.session_that_crashes(false).apply(&rendered).await.unwrap_err();
+    harness
+        .session_that_crashes(false)
+        .apply(&rendered)
+        .await
+        .unwrap_err();
     assert!(!job_exists(&harness).await);
     harness.session().apply(&rendered).await.unwrap();
-    assert!(job_exists(&harness).await, "its TTL of an hour is not over, so it cannot have run");
+    assert!(
+        job_exists(&harness).await,
+        "its TTL of an hour is not over, so it cannot have run"
+    );
     let rendered = harness.rendered([waiting_job("for-good", "example/a:1")]);
-    harness.session_that_crashes(false).apply(&rendered).await.unwrap_err();
+    harness
+        .session_that_crashes(false)
+        .apply(&rendered)
+        .await
+        .unwrap_err();
     harness.session().apply(&rendered).await.unwrap();
-    assert!(harness.get("/apis/batch/v1", "jobs/for-good").await.is_some(), "without a TTL it would still exist");
+    assert!(
+        harness
+            .get("/apis/batch/v1", "jobs/for-good")
+            .await
+            .is_some(),
+        "without a TTL it would still exist"
+    );
     let mut replacing = with_ttl(1);
     replacing["metadata"]["name"] = json!("soon");
     replacing["metadata"]["annotations"] = json!({annotations::REPLACE: "true"});
     let rendered = harness.rendered([replacing]);
-    harness.session_that_crashes(false).apply(&rendered).await.unwrap_err();
+    harness
+        .session_that_crashes(false)
+        .apply(&rendered)
+        .await
+        .unwrap_err();
     harness.session().apply(&rendered).await.unwrap();
-    assert!(harness.get("/apis/batch/v1", "jobs/soon").await.is_some(), "the annotation allows to run it again");
+    assert!(
+        harness.get("/apis/batch/v1", "jobs/soon").await.is_some(),
+        "the annotation allows to run it again"
+    );
 }
 
 /// Returns a Deployment that the cluster refuses. It is written before Jobs.
@@ -241,25 +400,44 @@ fn refused_deployment() -> Value {
 }
 
 pub async fn a_job_that_was_not_created_because_of_an_earlier_tier_is_created(harness: Harness) {
-    harness.expect_refusal([refused_deployment(), with_ttl(0)]).await;
+    harness
+        .expect_refusal([refused_deployment(), with_ttl(0)])
+        .await;
     assert!(!job_exists(&harness).await);
     harness.apply([with_ttl(0)]).await;
-    assert!(job_exists(&harness).await, "no request for the Job was sent before");
+    assert!(
+        job_exists(&harness).await,
+        "no request for the Job was sent before"
+    );
 }
 
-pub async fn a_job_that_was_not_created_because_of_a_missing_namespace_is_created(harness: Harness) {
+pub async fn a_job_that_was_not_created_because_of_a_missing_namespace_is_created(
+    harness: Harness,
+) {
     let mut rendered = harness.rendered([with_ttl(0), config_map("a", "1")]);
-    rendered.objects[1].manifest["metadata"]["namespace"] = json!(format!("{}-none", harness.namespace));
+    rendered.objects[1].manifest["metadata"]["namespace"] =
+        json!(format!("{}-none", harness.namespace));
     harness.session().apply(&rendered).await.unwrap_err();
     assert!(!job_exists(&harness).await);
     harness.apply([with_ttl(0)]).await;
-    assert!(job_exists(&harness).await, "no request for the Job was sent before");
+    assert!(
+        job_exists(&harness).await,
+        "no request for the Job was sent before"
+    );
 }
 
-pub async fn a_job_that_was_created_before_a_crash_is_not_run_again_after_a_failed_apply(harness: Harness) {
+pub async fn a_job_that_was_created_before_a_crash_is_not_run_again_after_a_failed_apply(
+    harness: Harness,
+) {
     let rendered = harness.rendered([with_ttl(0)]);
-    harness.session_that_crashes(true).apply(&rendered).await.unwrap_err();
-    harness.expect_refusal([refused_deployment(), with_ttl(0)]).await;
+    harness
+        .session_that_crashes(true)
+        .apply(&rendered)
+        .await
+        .unwrap_err();
+    harness
+        .expect_refusal([refused_deployment(), with_ttl(0)])
+        .await;
     delete_job(&harness).await;
     harness.session().apply(&rendered).await.unwrap();
     assert!(!job_exists(&harness).await, "the Job ran again");
@@ -275,17 +453,32 @@ async fn fill_parent(harness: &Harness) {
     records["jobs"]["filler/0"] = json!({"uid": "0".repeat(room)});
     let full = json!({"apiVersion": "v1", "kind": "ConfigMap", "data": {"state": records.to_string()},
         "metadata": {"name": name, "namespace": harness.namespace}});
-    harness.apply_as(&format!("{name}-state"), &harness.path("/api/v1", &parent), &full).await;
+    harness
+        .apply_as(
+            &format!("{name}-state"),
+            &harness.path("/api/v1", &parent),
+            &full,
+        )
+        .await;
 }
 
-pub async fn a_new_job_is_refused_before_any_write_if_there_is_no_room_to_record_it(harness: Harness) {
+pub async fn a_new_job_is_refused_before_any_write_if_there_is_no_room_to_record_it(
+    harness: Harness,
+) {
     harness.apply([job("once", "example/a:1")]).await;
     fill_parent(&harness).await;
     let written = harness.counts().1;
-    let problems = harness.expect_refusal([config_map("a", "1"), job("new", "example/a:1")]).await;
-    assert_eq!((problems[0].code.as_str(), harness.counts().1), ("too_many_jobs", written));
+    let problems = harness
+        .expect_refusal([config_map("a", "1"), job("new", "example/a:1")])
+        .await;
+    assert_eq!(
+        (problems[0].code.as_str(), harness.counts().1),
+        ("too_many_jobs", written)
+    );
     // Revisions without new Jobs are still applied.
-    harness.apply([config_map("a", "1"), job("once", "example/a:1")]).await;
+    harness
+        .apply([config_map("a", "1"), job("once", "example/a:1")])
+        .await;
 }
 
 pub async fn a_job_with_a_ttl_costs_one_more_read(harness: Harness) {

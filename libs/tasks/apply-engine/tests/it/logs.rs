@@ -23,17 +23,30 @@ use crate::{
 };
 
 fn options(object: &str, container: &str) -> LogOptions {
-    LogOptions { object: object.to_owned(), container: container.to_owned(), follow: false, tail: 1 }
+    LogOptions {
+        object: object.to_owned(),
+        container: container.to_owned(),
+        follow: false,
+        tail: 1,
+    }
 }
 
 async fn read_lines(harness: &Harness, rendered: &Rendered, options: &LogOptions) -> Vec<String> {
     read_lines_of(&harness.session(), rendered, options).await
 }
 
-async fn read_lines_of(session: &Session, rendered: &Rendered, options: &LogOptions) -> Vec<String> {
+async fn read_lines_of(
+    session: &Session,
+    rendered: &Rendered,
+    options: &LogOptions,
+) -> Vec<String> {
     let stream = session.logs(rendered, options).await.unwrap();
     let bytes: Vec<_> = stream.collect().await;
-    String::from_utf8(bytes.concat()).unwrap().lines().map(str::to_owned).collect()
+    String::from_utf8(bytes.concat())
+        .unwrap()
+        .lines()
+        .map(str::to_owned)
+        .collect()
 }
 
 /// Response to a request for a log.
@@ -47,27 +60,42 @@ enum LogResponse {
 }
 
 /// Returns a session for which `choose` selects the response to a request for a log, by the query of the request.
-fn session_with_faults(harness: &Harness, choose: impl Fn(&str) -> LogResponse + Send + 'static) -> Session {
+fn session_with_faults(
+    harness: &Harness,
+    choose: impl Fn(&str) -> LogResponse + Send + 'static,
+) -> Session {
     let client = harness.client.clone();
     let service = tower::service_fn(move |request: Request<Body>| {
         let uri = request.uri();
         let is_log = uri.path().ends_with("/log");
-        let chosen = if is_log { choose(uri.query().unwrap_or_default()) } else { LogResponse::Complete };
+        let chosen = if is_log {
+            choose(uri.query().unwrap_or_default())
+        } else {
+            LogResponse::Complete
+        };
         let client = client.clone();
         async move {
             if chosen == LogResponse::Missing {
                 std::future::pending::<()>().await;
             }
             let (parts, body) = client.send(request).await?.into_parts();
-            let frames = body.into_data_stream().map(|part| part.map(Frame::data).map_err(BoxError::from));
+            let frames = body
+                .into_data_stream()
+                .map(|part| part.map(Frame::data).map_err(BoxError::from));
             let frames: BoxStream<'static, Result<Frame<Bytes>, BoxError>> = match chosen {
-                LogResponse::Interrupted => frames.take(1).chain(stream::iter([Err("reset".into())])).boxed(),
+                LogResponse::Interrupted => frames
+                    .take(1)
+                    .chain(stream::iter([Err("reset".into())]))
+                    .boxed(),
                 _ => frames.boxed(),
             };
             Ok::<_, BoxError>(Response::from_parts(parts, StreamBody::new(frames)))
         }
     });
-    let limits = Limits { request_timeout: Duration::from_secs(3_600), ..Limits::default() };
+    let limits = Limits {
+        request_timeout: Duration::from_secs(3_600),
+        ..Limits::default()
+    };
     let engine = Engine::new(Client::new(service, "default"), limits);
     engine.session(harness.task.clone(), None, SendDeadline::unlimited(), SOON)
 }
@@ -97,17 +125,38 @@ async fn logs_cover_every_container_or_one_named_pod() {
     let harness = Harness::sandbox().await;
     let rendered = apply_running(&harness, 2).await;
     let all = read_lines(&harness, &rendered, &options("", "")).await;
-    let sources: BTreeSet<_> = all.iter().map(|line| line.split(": ").next().unwrap().to_owned()).collect();
+    let sources: BTreeSet<_> = all
+        .iter()
+        .map(|line| line.split(": ").next().unwrap().to_owned())
+        .collect();
     assert_eq!((all.len(), sources.len()), (6, 6), "{all:#?}");
-    assert_eq!(sources.iter().filter(|s| s.ends_with("/prepare")).count(), 2, "{sources:?}");
-    assert_eq!(read_lines(&harness, &rendered, &options("deployment/web", "prepare")).await.len(), 2);
+    assert_eq!(
+        sources.iter().filter(|s| s.ends_with("/prepare")).count(),
+        2,
+        "{sources:?}"
+    );
+    assert_eq!(
+        read_lines(&harness, &rendered, &options("deployment/web", "prepare"))
+            .await
+            .len(),
+        2
+    );
     let (pod, _) = sources.first().unwrap().split_once('/').unwrap();
     let one = read_lines(&harness, &rendered, &options(&format!("Pod/{pod}"), "")).await;
-    assert!(one.len() == 3 && one.iter().all(|line| line.starts_with(pod)), "{one:#?}");
-    for (object, code) in
-        [("Deployment/none", "no_such_object"), ("Pod/none", "no_such_object"), ("ConfigMap/settings", "no_pods")]
-    {
-        assert_eq!(expect_refusal(&harness, &rendered, object).await, code, "{object}");
+    assert!(
+        one.len() == 3 && one.iter().all(|line| line.starts_with(pod)),
+        "{one:#?}"
+    );
+    for (object, code) in [
+        ("Deployment/none", "no_such_object"),
+        ("Pod/none", "no_such_object"),
+        ("ConfigMap/settings", "no_pods"),
+    ] {
+        assert_eq!(
+            expect_refusal(&harness, &rendered, object).await,
+            code,
+            "{object}"
+        );
     }
 }
 
@@ -118,9 +167,17 @@ async fn logs_report_skipped_containers() {
     let all = read_lines(&harness, &rendered, &options("", "")).await;
     assert_eq!(all.len(), 21, "{all:#?}");
     assert!(all[20].starts_with("(20 of 21 containers; "), "{all:#?}");
-    assert_eq!(read_lines(&harness, &rendered, &options("", "main")).await.len(), 7);
+    assert_eq!(
+        read_lines(&harness, &rendered, &options("", "main"))
+            .await
+            .len(),
+        7
+    );
     // A stream that stays open has no last line.
-    let follow = LogOptions { follow: true, ..options("", "") };
+    let follow = LogOptions {
+        follow: true,
+        ..options("", "")
+    };
     let mut stream = harness.session().logs(&rendered, &follow).await.unwrap();
     let first = stream.next().now_or_never().flatten().unwrap();
     assert!(first.starts_with(b"(20 of 21 containers; "), "{first:?}");
@@ -134,9 +191,20 @@ async fn a_node_that_does_not_respond_delays_no_other_log() {
         true => LogResponse::Missing,
         false => LogResponse::Complete,
     });
-    let read = async { session.logs(&rendered, &options("", "")).await.unwrap().take(2).collect::<Vec<_>>().await };
+    let read = async {
+        session
+            .logs(&rendered, &options("", ""))
+            .await
+            .unwrap()
+            .take(2)
+            .collect::<Vec<_>>()
+            .await
+    };
     let lines = await_within("the other two logs", SOON, read).await;
-    assert!(lines.len() == 2 && lines.iter().all(|line| !line.starts_with(b"(")), "{lines:?}");
+    assert!(
+        lines.len() == 2 && lines.iter().all(|line| !line.starts_with(b"(")),
+        "{lines:?}"
+    );
 }
 
 #[tokio::test]
@@ -146,7 +214,10 @@ async fn an_incomplete_log_says_so() {
     let session = session_with_faults(&harness, |_| LogResponse::Interrupted);
     let lines = read_lines_of(&session, &rendered, &options("", "main")).await;
     assert_eq!(lines.len(), 2, "{lines:#?}");
-    assert!(lines[1].starts_with("(the log is incomplete, because the connection"), "{lines:#?}");
+    assert!(
+        lines[1].starts_with("(the log is incomplete, because the connection"),
+        "{lines:#?}"
+    );
 }
 
 /// Reads logs until the text contains `wanted`.
@@ -165,17 +236,28 @@ async fn logs_are_followed_through_interruptions_and_rollouts_until_the_task_is_
         true => LogResponse::Complete,
         false => LogResponse::Interrupted,
     });
-    let follow = LogOptions { follow: true, tail: 10, ..options("Deployment/web", "main") };
+    let follow = LogOptions {
+        follow: true,
+        tail: 10,
+        ..options("Deployment/web", "main")
+    };
     let (mut logs, mut text) = (session.logs(&old, &follow).await.unwrap(), String::new());
     read_until(&mut logs, &mut text, "example/main:1 was not pulled").await;
     let mut new = old.clone();
-    new.objects[0].manifest["spec"]["template"]["spec"]["containers"][0]["image"] = json!("example/main:2");
+    new.objects[0].manifest["spec"]["template"]["spec"]["containers"][0]["image"] =
+        json!("example/main:2");
     harness.session().apply(&new).await.unwrap();
     read_until(&mut logs, &mut text, "example/main:2 was not pulled").await;
     delete_task(&harness, &[old, new]).await;
     let rest = await_within("the end of the stream", SOON, logs.collect::<Vec<_>>()).await;
     text.push_str(std::str::from_utf8(&rest.concat()).unwrap());
-    let starts: Vec<_> = text.lines().filter(|line| line.contains("started")).collect();
+    let starts: Vec<_> = text
+        .lines()
+        .filter(|line| line.contains("started"))
+        .collect();
     assert_eq!(starts.len(), 2, "{text}");
-    assert!(starts[0].starts_with("simulated") && starts[1].starts_with("web-"), "{text}");
+    assert!(
+        starts[0].starts_with("simulated") && starts[1].starts_with("web-"),
+        "{text}"
+    );
 }

@@ -43,11 +43,17 @@ async fn recover(harness: &Harness, rendered: &Rendered, healthy: Option<&Render
         if seen.verdict == Verdict::Healthy {
             return Ok(());
         }
-        let gone = harness.session().delete_stuck_pods(rendered, &seen, healthy).await.unwrap();
+        let gone = harness
+            .session()
+            .delete_stuck_pods(rendered, &seen, healthy)
+            .await
+            .unwrap();
         deleted.fetch_add(gone.len(), Ordering::SeqCst);
         Err(format!("{seen:?}"))
     };
-    testkit::until("the StatefulSet", SOON, probe).await.unwrap();
+    testkit::until("the StatefulSet", SOON, probe)
+        .await
+        .unwrap();
     deleted.into_inner()
 }
 
@@ -56,33 +62,58 @@ pub async fn a_stateful_set_with_a_bad_template_is_corrected_and_reverted(harnes
     // The first revision is already bad.
     let first = revision("example/db:1", "ImagePullBackOff");
     harness.session().apply(&first).await.unwrap();
-    harness.await_verdict(&first, |seen| seen.objects[0].reason == "ImagePullBackOff").await;
+    harness
+        .await_verdict(&first, |seen| seen.objects[0].reason == "ImagePullBackOff")
+        .await;
     let good = revision("example/db:2", "");
     assert_eq!(recover(&harness, &good, None).await, 1);
-    let (pod, claim) = (uid(&harness, "pods/db-0").await, uid(&harness, "persistentvolumeclaims/data-db-1").await);
+    let (pod, claim) = (
+        uid(&harness, "pods/db-0").await,
+        uid(&harness, "persistentvolumeclaims/data-db-1").await,
+    );
     for corrected in [revision("example/db:4", ""), good.clone()] {
         let bad = revision("example/db:3", "ImagePullBackOff");
         harness.session().apply(&bad).await.unwrap();
-        harness.await_verdict(&bad, |seen| seen.objects[0].reason == "ImagePullBackOff").await;
+        harness
+            .await_verdict(&bad, |seen| seen.objects[0].reason == "ImagePullBackOff")
+            .await;
         assert_eq!(recover(&harness, &corrected, Some(&good)).await, 1);
     }
-    assert_ne!(uid(&harness, "pods/db-0").await, pod, "the corrected template was rolled out");
-    assert_eq!(uid(&harness, "persistentvolumeclaims/data-db-1").await, claim, "the data stays");
+    assert_ne!(
+        uid(&harness, "pods/db-0").await,
+        pod,
+        "the corrected template was rolled out"
+    );
+    assert_eq!(
+        uid(&harness, "persistentvolumeclaims/data-db-1").await,
+        claim,
+        "the data stays"
+    );
 }
 
 async fn read_pod(client: &Client, path: &str) -> Value {
-    client.request(Request::get(path).body(vec![]).unwrap()).await.unwrap_or_default()
+    client
+        .request(Request::get(path).body(vec![]).unwrap())
+        .await
+        .unwrap_or_default()
 }
 
 /// Deletes a pod as somebody else, and waits until its controller has created it again.
 async fn replace_pod(client: &Client, path: &str) {
     let old = read_pod(client, path).await["metadata"]["uid"].clone();
     let options = json!({"gracePeriodSeconds": 0}).to_string().into_bytes();
-    let request = Request::delete(path).header("content-type", "application/json").body(options).unwrap();
+    let request = Request::delete(path)
+        .header("content-type", "application/json")
+        .body(options)
+        .unwrap();
     let _: Value = client.request(request).await.unwrap();
     let probe = || async {
         let uid = read_pod(client, path).await["metadata"]["uid"].clone();
-        if uid.is_null() || uid == old { Err(format!("its uid is {uid}")) } else { Ok(()) }
+        if uid.is_null() || uid == old {
+            Err(format!("its uid is {uid}"))
+        } else {
+            Ok(())
+        }
     };
     testkit::until("the new pod", SOON, probe).await.unwrap();
 }
@@ -98,17 +129,27 @@ fn late_session(harness: &Harness, codes: &Arc<Mutex<Vec<u16>>>) -> Session {
             }
             let path = request.uri().path().to_owned();
             replace_pod(&client, &path).await;
-            client.send(request).await.inspect(|response| codes.lock().push(response.status().as_u16()))
+            client
+                .send(request)
+                .await
+                .inspect(|response| codes.lock().push(response.status().as_u16()))
         }
     });
     let engine = Engine::new(Client::new(service, "default"), Limits::default());
-    engine.session(harness.task.clone(), None, SendDeadline::unlimited(), Duration::from_secs(20))
+    engine.session(
+        harness.task.clone(),
+        None,
+        SendDeadline::unlimited(),
+        Duration::from_secs(20),
+    )
 }
 
 pub async fn a_pod_that_was_replaced_in_the_meantime_stays(harness: Harness) {
     let bad = harness.rendered([database("example/db:1", "ImagePullBackOff")]);
     harness.session().apply(&bad).await.unwrap();
-    harness.await_verdict(&bad, |seen| seen.objects[0].reason == "ImagePullBackOff").await;
+    harness
+        .await_verdict(&bad, |seen| seen.objects[0].reason == "ImagePullBackOff")
+        .await;
     let good = harness.rendered([database("example/db:2", "")]);
     harness.session().apply(&good).await.unwrap();
     let codes = Arc::default();
@@ -116,7 +157,11 @@ pub async fn a_pod_that_was_replaced_in_the_meantime_stays(harness: Harness) {
     let probe = || async {
         let seen = harness.session().check(&good).await.unwrap();
         let deleted = session.delete_stuck_pods(&good, &seen, None).await.unwrap();
-        if deleted.is_empty() { Err(format!("{seen:?}")) } else { Ok(()) }
+        if deleted.is_empty() {
+            Err(format!("{seen:?}"))
+        } else {
+            Ok(())
+        }
     };
     testkit::until("the stuck pod", SOON, probe).await.unwrap();
     // The controller may replace the new pod once more, so its uid proves nothing.

@@ -9,12 +9,27 @@ use crate::harness::{Harness, deployment, pod_template};
 const APPS: &str = "/apis/apps/v1";
 
 /// Plans and applies the manifests in turn. Returns the live spec after each.
-async fn apply_in_turn(harness: &Harness, root: &str, item: &str, manifests: &[&Value]) -> Vec<Value> {
+async fn apply_in_turn(
+    harness: &Harness,
+    root: &str,
+    item: &str,
+    manifests: &[&Value],
+) -> Vec<Value> {
     let mut all = vec![];
     for manifest in manifests {
         let rendered = harness.rendered([(*manifest).clone()]);
-        let plan = harness.session().plan(&rendered, &[], &Options::default()).await.unwrap();
-        assert!(plan.problems.iter().all(|problem| problem.code == "missing_reference"), "{:?}", plan.problems);
+        let plan = harness
+            .session()
+            .plan(&rendered, &[], &Options::default())
+            .await
+            .unwrap();
+        assert!(
+            plan.problems
+                .iter()
+                .all(|problem| problem.code == "missing_reference"),
+            "{:?}",
+            plan.problems
+        );
         assert_ne!(plan.changes[0].change, ChangeKind::Unchanged, "{manifest}");
         harness.apply([(*manifest).clone()]).await;
         all.push(harness.get(root, item).await.unwrap()["spec"].clone());
@@ -26,12 +41,22 @@ pub async fn a_deployment_switches_to_recreate_and_back(harness: Harness) {
     let rolling = deployment("web", Some(1));
     let mut recreate = rolling.clone();
     recreate["spec"]["strategy"] = json!({"type": "Recreate"});
-    let live = apply_in_turn(&harness, APPS, "deployments/web", &[&rolling, &recreate, &rolling]).await;
+    let live = apply_in_turn(
+        &harness,
+        APPS,
+        "deployments/web",
+        &[&rolling, &recreate, &rolling],
+    )
+    .await;
     assert_eq!(live[1]["strategy"], json!({"type": "Recreate"}));
     assert_eq!(live[2]["strategy"], live[0]["strategy"]);
     // A repeated apply changes nothing.
     let rendered = harness.rendered([rolling]);
-    let plan = harness.session().plan(&rendered, &[], &Options::default()).await.unwrap();
+    let plan = harness
+        .session()
+        .plan(&rendered, &[], &Options::default())
+        .await
+        .unwrap();
     assert_eq!(plan.changes[0].change, ChangeKind::Unchanged, "{plan:?}");
 }
 
@@ -40,7 +65,13 @@ pub async fn a_stateful_set_switches_to_on_delete_and_back(harness: Harness) {
         "spec": {"serviceName": "db", "selector": {"matchLabels": {"app": "db"}}, "template": pod_template("db")}});
     let mut by_hand = rolling.clone();
     by_hand["spec"]["updateStrategy"] = json!({"type": "OnDelete"});
-    let live = apply_in_turn(&harness, APPS, "statefulsets/db", &[&rolling, &by_hand, &rolling]).await;
+    let live = apply_in_turn(
+        &harness,
+        APPS,
+        "statefulsets/db",
+        &[&rolling, &by_hand, &rolling],
+    )
+    .await;
     assert_eq!(live[1]["updateStrategy"], json!({"type": "OnDelete"}));
     assert_eq!(live[2]["updateStrategy"], live[0]["updateStrategy"]);
 }
@@ -55,8 +86,16 @@ async fn apply_volumes(harness: &Harness, sources: &[Value]) -> Vec<Value> {
         one
     };
     let all: Vec<_> = sources.iter().map(with).collect();
-    let live = apply_in_turn(harness, APPS, "deployments/web", &all.iter().collect::<Vec<_>>()).await;
-    live.iter().map(|spec| spec["template"]["spec"]["volumes"][0].clone()).collect()
+    let live = apply_in_turn(
+        harness,
+        APPS,
+        "deployments/web",
+        &all.iter().collect::<Vec<_>>(),
+    )
+    .await;
+    live.iter()
+        .map(|spec| spec["template"]["spec"]["volumes"][0].clone())
+        .collect()
 }
 
 pub async fn a_volume_without_a_source_gets_one(harness: Harness) {
@@ -65,7 +104,10 @@ pub async fn a_volume_without_a_source_gets_one(harness: Harness) {
     let live = apply_volumes(&harness, &[none.clone(), map, secret, none]).await;
     let sources = ["emptyDir", "configMap", "secret", "emptyDir"];
     for (volume, source) in live.iter().zip(sources) {
-        assert!(volume.as_object().unwrap().len() == 2 && volume.get(source).is_some(), "{volume} is not {source}");
+        assert!(
+            volume.as_object().unwrap().len() == 2 && volume.get(source).is_some(),
+            "{volume} is not {source}"
+        );
     }
 }
 
@@ -76,10 +118,22 @@ pub async fn a_probe_changes_its_handler(harness: Harness) {
         one
     };
     let http = with(json!({"httpGet": {"port": 80}}));
-    let (tcp, grpc) = (with(json!({"tcpSocket": {"port": 80}})), with(json!({"grpc": {"port": 80}})));
-    let live = apply_in_turn(&harness, APPS, "deployments/web", &[&http, &tcp, &grpc, &http]).await;
+    let (tcp, grpc) = (
+        with(json!({"tcpSocket": {"port": 80}})),
+        with(json!({"grpc": {"port": 80}})),
+    );
+    let live = apply_in_turn(
+        &harness,
+        APPS,
+        "deployments/web",
+        &[&http, &tcp, &grpc, &http],
+    )
+    .await;
     let probe = |spec: &Value| spec["template"]["spec"]["containers"][0]["readinessProbe"].clone();
-    assert!(probe(&live[1]).get("httpGet").is_none() && probe(&live[3]).get("grpc").is_none(), "{live:?}");
+    assert!(
+        probe(&live[1]).get("httpGet").is_none() && probe(&live[3]).get("grpc").is_none(),
+        "{live:?}"
+    );
 }
 
 pub async fn a_variable_changes_its_source(harness: Harness) {
@@ -92,8 +146,17 @@ pub async fn a_variable_changes_its_source(harness: Harness) {
     let field = with(json!({"valueFrom": {"fieldRef": {"fieldPath": "metadata.name"}}}));
     let key = with(json!({"valueFrom": {"secretKeyRef": {"name": "a", "key": "b"}}}));
     let plain = with(json!({"value": "x"}));
-    let live = apply_in_turn(&harness, APPS, "deployments/web", &[&field, &key, &plain, &field]).await;
-    assert_eq!(live[2]["template"]["spec"]["containers"][0]["env"], json!([{"name": "V", "value": "x"}]));
+    let live = apply_in_turn(
+        &harness,
+        APPS,
+        "deployments/web",
+        &[&field, &key, &plain, &field],
+    )
+    .await;
+    assert_eq!(
+        live[2]["template"]["spec"]["containers"][0]["env"],
+        json!([{"name": "V", "value": "x"}])
+    );
 }
 
 pub async fn a_service_changes_its_type(harness: Harness) {
@@ -103,20 +166,41 @@ pub async fn a_service_changes_its_type(harness: Harness) {
     let outside = with(json!({"type": "LoadBalancer", "selector": selector, "ports": port(80)}));
     let node = with(json!({"type": "NodePort", "selector": selector, "ports": port(81)}));
     let elsewhere = with(json!({"type": "ExternalName", "externalName": "example.org"}));
-    let steps = [&outside, &inside, &node, &inside, &elsewhere, &inside, &outside, &elsewhere, &node];
+    let steps = [
+        &outside, &inside, &node, &inside, &elsewhere, &inside, &outside, &elsewhere, &node,
+    ];
     let live = apply_in_turn(&harness, "/api/v1", "services/web", &steps).await;
     assert!(live[1]["ports"][0].get("nodePort").is_none(), "{}", live[1]);
-    assert!(live[4].get("clusterIP").is_none_or(|ip| ip == ""), "{}", live[4]);
+    assert!(
+        live[4].get("clusterIP").is_none_or(|ip| ip == ""),
+        "{}",
+        live[4]
+    );
 }
 
 pub async fn rules_added_to_a_network_policy_take_effect(harness: Harness) {
     let with = |spec: Value| json!({"apiVersion": "networking.k8s.io/v1", "kind": "NetworkPolicy", "metadata": {"name": "own"}, "spec": spec});
     let inward = with(json!({"podSelector": {}, "ingress": [{}]}));
     let both = with(json!({"podSelector": {}, "ingress": [{}], "egress": [{}]}));
-    let live =
-        apply_in_turn(&harness, "/apis/networking.k8s.io/v1", "networkpolicies/own", &[&inward, &both, &inward]).await;
-    let types: Vec<_> = live.iter().map(|spec| spec["policyTypes"].to_string()).collect();
-    assert_eq!(types, [r#"["Ingress"]"#, r#"["Ingress","Egress"]"#, r#"["Ingress"]"#]);
+    let live = apply_in_turn(
+        &harness,
+        "/apis/networking.k8s.io/v1",
+        "networkpolicies/own",
+        &[&inward, &both, &inward],
+    )
+    .await;
+    let types: Vec<_> = live
+        .iter()
+        .map(|spec| spec["policyTypes"].to_string())
+        .collect();
+    assert_eq!(
+        types,
+        [
+            r#"["Ingress"]"#,
+            r#"["Ingress","Egress"]"#,
+            r#"["Ingress"]"#
+        ]
+    );
 }
 
 pub async fn fields_of_other_managers_are_not_cleared(harness: Harness) {
@@ -124,12 +208,22 @@ pub async fn fields_of_other_managers_are_not_cleared(harness: Harness) {
     harness.apply([rolling.clone()]).await;
     let theirs = json!({"spec": {"strategy": {"rollingUpdate": {"maxSurge": 3}}}});
     harness
-        .send(Method::PATCH, &format!("{}?fieldManager=somebody", harness.path(APPS, "deployments/web")), &theirs)
+        .send(
+            Method::PATCH,
+            &format!(
+                "{}?fieldManager=somebody",
+                harness.path(APPS, "deployments/web")
+            ),
+            &theirs,
+        )
         .await;
     let mut recreate = rolling;
     recreate["spec"]["strategy"] = json!({"type": "Recreate"});
     let problems = harness.expect_refusal([recreate]).await;
-    assert_eq!(problems[0].field, "spec.strategy.rollingUpdate", "{problems:?}");
+    assert_eq!(
+        problems[0].field, "spec.strategy.rollingUpdate",
+        "{problems:?}"
+    );
     let live = harness.get(APPS, "deployments/web").await.unwrap();
     assert_eq!(live["spec"]["strategy"]["rollingUpdate"]["maxSurge"], 3);
 }

@@ -4,7 +4,10 @@ use serde_json::json;
 use super::*;
 
 fn read_back(text: &str) -> Value {
-    let file = task_model::SourceFile { name: "t.yaml".into(), content: text.into() };
+    let file = task_model::SourceFile {
+        name: "t.yaml".into(),
+        content: text.into(),
+    };
     let parsed = crate::parse_objects(&file);
     assert!(parsed.is_complete, "{text}");
     parsed.objects.into_iter().next().unwrap_or(Value::Null)
@@ -42,13 +45,18 @@ fn any_value() -> impl Strategy<Value = Value> {
         Just(Value::Null),
         any::<bool>().prop_map(Value::from),
         any::<i64>().prop_map(Value::from),
-        (-1.0e6..1.0e6f64).prop_map(|f| if f.fract() == 0.0 { json!(f as i64) } else { json!(f) }),
+        (-1.0e6..1.0e6f64).prop_map(|f| if f.fract() == 0.0 {
+            json!(f as i64)
+        } else {
+            json!(f)
+        }),
         text.prop_map(Value::from)
     ];
     leaf.prop_recursive(4, 40, 5, move |inner| {
         prop_oneof![
             proptest::collection::vec(inner.clone(), 0..5).prop_map(Value::from),
-            proptest::collection::btree_map(text, inner, 0..5).prop_map(|m| Value::Object(m.into_iter().collect())),
+            proptest::collection::btree_map(text, inner, 0..5)
+                .prop_map(|m| Value::Object(m.into_iter().collect())),
         ]
     })
 }

@@ -19,14 +19,28 @@ const MAX_PREFIX_CHARACTERS: usize = 55;
 /// Replaces `generateName` by a name, and lets the Job run for each revision.
 pub fn name_generated_hooks(objects: &mut [Object]) {
     let is_job = |object: &Object| object.kind.id == Kind::Job;
-    let mut taken: BTreeSet<_> = objects.iter().filter(|job| is_job(job)).map(|job| job.name().to_owned()).collect();
+    let mut taken: BTreeSet<_> = objects
+        .iter()
+        .filter(|job| is_job(job))
+        .map(|job| job.name().to_owned())
+        .collect();
 
-    for job in objects.iter_mut().filter(|job| is_job(job) && job.name().is_empty()) {
+    for job in objects
+        .iter_mut()
+        .filter(|job| is_job(job) && job.name().is_empty())
+    {
         if Hook::of(&job.root()).is_none() {
             continue;
         }
-        let Some(metadata) = job.node.entry_mut("metadata").map(|entry| &mut entry.value) else { continue };
-        let Some(prefix) = metadata.entry("generateName").and_then(|entry| entry.value.text()) else { continue };
+        let Some(metadata) = job.node.entry_mut("metadata").map(|entry| &mut entry.value) else {
+            continue;
+        };
+        let Some(prefix) = metadata
+            .entry("generateName")
+            .and_then(|entry| entry.value.text())
+        else {
+            continue;
+        };
 
         let prefix: String = prefix.chars().take(MAX_PREFIX_CHARACTERS).collect();
         let mut name = format!("{prefix}hook");
@@ -37,14 +51,27 @@ pub fn name_generated_hooks(objects: &mut [Object]) {
             name = format!("{prefix}hook{number}");
         }
 
-        let Some(MapEntry { at, .. }) = metadata.remove("generateName") else { continue };
+        let Some(MapEntry { at, .. }) = metadata.remove("generateName") else {
+            continue;
+        };
         metadata.remove("name");
-        metadata.push(MapEntry { key: "name".to_owned(), at, value: YamlNode { data: Data::String(name), at } });
+        metadata.push(MapEntry {
+            key: "name".to_owned(),
+            at,
+            value: YamlNode {
+                data: Data::String(name),
+                at,
+            },
+        });
         if let Some(annotations) = metadata.entry_mut("annotations")
             && annotations.value.entry(RUN).is_none()
         {
             let value = YamlNode::from_json(&json!("each-revision"), at);
-            annotations.value.push(MapEntry { key: RUN.to_owned(), at, value });
+            annotations.value.push(MapEntry {
+                key: RUN.to_owned(),
+                at,
+                value,
+            });
         }
     }
 }

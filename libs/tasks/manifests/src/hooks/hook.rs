@@ -70,13 +70,22 @@ impl<'n> Hook<'n> {
         [ARGO_HOOK, HELM_HOOK].into_iter().find_map(|key| {
             let field = root.get_path(&["metadata", "annotations", key])?;
             split_list(field.text()?).next()?;
-            Some(Self { field, is_helm: key == HELM_HOOK })
+            Some(Self {
+                field,
+                is_helm: key == HELM_HOOK,
+            })
         })
     }
 
     /// Returns the phases that the hook asks for on an occasion.
     pub fn list_phases(&self, occasion: Occasion) -> Vec<Phase> {
-        let select = |(_, install, upgrade): Event| if occasion == Occasion::Install { install } else { upgrade };
+        let select = |(_, install, upgrade): Event| {
+            if occasion == Occasion::Install {
+                install
+            } else {
+                upgrade
+            }
+        };
         self.list_events().into_iter().filter_map(select).collect()
     }
 
@@ -87,7 +96,10 @@ impl<'n> Hook<'n> {
 
     /// Returns the hook's events at which Marea never applies anything.
     pub fn list_unused_events(&self) -> Vec<&'static str> {
-        let unused = self.list_events().into_iter().filter(|event| matches!(event, (_, None, None)));
+        let unused = self
+            .list_events()
+            .into_iter()
+            .filter(|event| matches!(event, (_, None, None)));
         unused.map(|event| event.0).collect()
     }
 
@@ -95,25 +107,39 @@ impl<'n> Hook<'n> {
     pub fn describe_unknown(&self, report: &Report) -> Option<String> {
         let known = self.known_events();
         let mut names = split_list(self.field.text()?);
-        let unknown = names.find(|name| !known.iter().any(|event| event.0.eq_ignore_ascii_case(name)))?;
+        let unknown =
+            names.find(|name| !known.iter().any(|event| event.0.eq_ignore_ascii_case(name)))?;
         let advice = document::format_suggestion(unknown, known.iter().map(|event| event.0));
         let tool = if self.is_helm { "Helm" } else { "Argo CD" };
-        Some(format!("{} is not a hook of {tool}{advice}", report.quote(unknown)))
+        Some(format!(
+            "{} is not a hook of {tool}{advice}",
+            report.quote(unknown)
+        ))
     }
 
     fn known_events(&self) -> &'static [Event] {
-        if self.is_helm { HELM_EVENTS } else { ARGO_EVENTS }
+        if self.is_helm {
+            HELM_EVENTS
+        } else {
+            ARGO_EVENTS
+        }
     }
 
     fn list_events(&self) -> Vec<Event> {
         let text = self.field.text().unwrap_or_default();
-        self.known_events().iter().copied().filter(|event| list_contains(text, event.0)).collect()
+        self.known_events()
+            .iter()
+            .copied()
+            .filter(|event| list_contains(text, event.0))
+            .collect()
     }
 }
 
 /// Returns the items of a list that is separated by commas.
 pub fn split_list(text: &str) -> impl Iterator<Item = &str> {
-    text.split(',').map(str::trim).filter(|item| !item.is_empty())
+    text.split(',')
+        .map(str::trim)
+        .filter(|item| !item.is_empty())
 }
 
 /// Returns true if a list has the item. Ignores case, as Helm does.

@@ -42,11 +42,13 @@ pub const KEEP_ANNOTATIONS: [(&str, &str); 12] = [
 /// Stored revisions and their objects may have only the annotation of another tool.
 pub fn find_keep_annotation(object: &Value) -> Option<(&'static str, &'static str)> {
     let has = |map: &str, key: &str, wanted| {
-        object["metadata"][map][key].as_str().is_some_and(|text| list_contains(text, wanted))
+        object["metadata"][map][key]
+            .as_str()
+            .is_some_and(|text| list_contains(text, wanted))
     };
-    KEEP_ANNOTATIONS
-        .into_iter()
-        .find(|&(key, wanted)| has("annotations", key, wanted) || (key == FLUX_PRUNE && has("labels", key, wanted)))
+    KEEP_ANNOTATIONS.into_iter().find(|&(key, wanted)| {
+        has("annotations", key, wanted) || (key == FLUX_PRUNE && has("labels", key, wanted))
+    })
 }
 
 /// Returns true for a ConfigMap or Secret that keeps the values with which it was created.
@@ -58,20 +60,28 @@ pub fn is_never_updated(object: &Value) -> bool {
 pub fn list_never_marks(object: &Value) -> impl Iterator<Item = (&'static str, &'static str)> {
     let is_setting = matches!(object["kind"].as_str(), Some("ConfigMap" | "Secret"));
 
-    NEVER_MARKS.into_iter().filter_map(move |(map, key, wanted)| {
-        let mark = object["metadata"][map][key].as_str()?;
-        (is_setting && mark.eq_ignore_ascii_case(wanted)).then_some((map, key))
-    })
+    NEVER_MARKS
+        .into_iter()
+        .filter_map(move |(map, key, wanted)| {
+            let mark = object["metadata"][map][key].as_str()?;
+            (is_setting && mark.eq_ignore_ascii_case(wanted)).then_some((map, key))
+        })
 }
 
 /// Removes the annotation with the keys whose values a chart has generated, and returns these keys.
 pub fn take_generated_keys(manifest: &mut Value) -> Vec<String> {
-    let Some(Value::Object(metadata)) = manifest.get_mut("metadata") else { return vec![] };
-    let Some(Value::Object(annotations)) = metadata.get_mut("annotations") else { return vec![] };
+    let Some(Value::Object(metadata)) = manifest.get_mut("metadata") else {
+        return vec![];
+    };
+    let Some(Value::Object(annotations)) = metadata.get_mut("annotations") else {
+        return vec![];
+    };
 
     let listed = annotations.remove(GENERATED);
     if listed.is_some() && annotations.is_empty() {
         metadata.remove("annotations");
     }
-    split_list(listed.as_ref().and_then(Value::as_str).unwrap_or_default()).map(str::to_owned).collect()
+    split_list(listed.as_ref().and_then(Value::as_str).unwrap_or_default())
+        .map(str::to_owned)
+        .collect()
 }

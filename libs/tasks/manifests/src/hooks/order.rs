@@ -34,9 +34,12 @@ impl<'o> Step<'o> {
         let number = |key: &str| object.annotation(key)?.text()?.parse::<i64>().ok();
         let hook = Hook::of(&object.root());
         let weight = hook.as_ref().and_then(|_| number(HELM_WEIGHT));
-        let runs_alone = hook.as_ref().is_some_and(|hook| hook.is_helm) && object.kind.id.can_complete();
+        let runs_alone =
+            hook.as_ref().is_some_and(|hook| hook.is_helm) && object.kind.id.can_complete();
         Self {
-            phase: hook.and_then(|hook| hook.phase(occasion)).unwrap_or(Phase::Main),
+            phase: hook
+                .and_then(|hook| hook.phase(occasion))
+                .unwrap_or(Phase::Main),
             wave: number(ARGO_WAVE).or(weight).unwrap_or(0),
             name: if runs_alone { object.name() } else { "" },
         }
@@ -45,12 +48,22 @@ impl<'o> Step<'o> {
 
 /// Returns the step of each object. An object that an earlier one needs moves to that step, because the two would
 /// otherwise wait for each other. For the same reason, the added dependencies never form a cycle with the user's.
-pub fn find_steps<'o>(objects: &'o [Object], values: &[Value], occasion: Occasion, tenant: &Tenant) -> Vec<Step<'o>> {
-    let mut steps = objects.iter().map(|object| Step::of(object, occasion)).collect::<Vec<_>>();
+pub fn find_steps<'o>(
+    objects: &'o [Object],
+    values: &[Value],
+    occasion: Occasion,
+    tenant: &Tenant,
+) -> Vec<Step<'o>> {
+    let mut steps = objects
+        .iter()
+        .map(|object| Step::of(object, occasion))
+        .collect::<Vec<_>>();
     if steps.iter().min() == steps.iter().max() {
         return steps;
     }
-    let keys = objects.iter().map(|object| (object.namespace(tenant), object.kind.kind, object.name()));
+    let keys = objects
+        .iter()
+        .map(|object| (object.namespace(tenant), object.kind.kind, object.name()));
     let indexes = keys.zip(0_usize..).collect::<HashMap<_, _>>();
     for start in sort_indexes(&steps) {
         let step = steps[start];
@@ -61,14 +74,15 @@ pub fn find_steps<'o>(objects: &'o [Object], values: &[Value], occasion: Occasio
                 collect_references("spec", &values[i]["spec"], &mut needed);
                 // Whoever depends on a workload may reach it through a Service.
                 let labels = &values[i]["spec"]["template"]["metadata"]["labels"];
-                let services = objects
-                    .iter()
-                    .zip(values)
-                    .filter(|(other, value)| other.kind.id == Kind::Service && selects(value, labels));
+                let services = objects.iter().zip(values).filter(|(other, value)| {
+                    other.kind.id == Kind::Service && selects(value, labels)
+                });
                 needed.extend(services.map(|(service, _)| ("Service", service.name())));
             }
             for (kind, name) in needed {
-                let found = indexes.get(&(objects[i].namespace(tenant), kind, name)).copied();
+                let found = indexes
+                    .get(&(objects[i].namespace(tenant), kind, name))
+                    .copied();
                 if let Some(later) = found.filter(|other| steps[*other] > step) {
                     steps[later] = step;
                     unvisited.push(later);
@@ -91,7 +105,9 @@ pub fn add_dependencies(
     report: &mut Report,
 ) {
     let mut workloads = sort_indexes(steps);
-    workloads.retain(|i| objects[*i].kind.may_have_pods() && objects[*i].kind.id.pods() != PodMode::Scheduled);
+    workloads.retain(|i| {
+        objects[*i].kind.may_have_pods() && objects[*i].kind.id.pods() != PodMode::Scheduled
+    });
     for ((object, value), step) in objects.iter().zip(values).zip(steps) {
         let earlier = &workloads[..workloads.partition_point(|i| steps[*i] < *step)];
         // Permissions never wait, because an earlier pod may need them without naming them.
@@ -99,14 +115,26 @@ pub fn add_dependencies(
             continue;
         }
         object.enter(files, report);
-        let awaited = select_awaited(object, earlier.iter().map(|i| &objects[*i]).collect(), tenant, report);
-        let own = list_own_dependencies(object).into_iter().map(|(kind, name)| format!("{kind}/{name}"));
-        let mut names = own.chain(awaited.iter().map(|other| other.kind_and_name())).collect::<Vec<_>>();
+        let awaited = select_awaited(
+            object,
+            earlier.iter().map(|i| &objects[*i]).collect(),
+            tenant,
+            report,
+        );
+        let own = list_own_dependencies(object)
+            .into_iter()
+            .map(|(kind, name)| format!("{kind}/{name}"));
+        let mut names = own
+            .chain(awaited.iter().map(|other| other.kind_and_name()))
+            .collect::<Vec<_>>();
         let mut seen = HashSet::new();
         names.retain(|name| seen.insert(name.clone()));
         if !awaited.is_empty() {
             value["metadata"]["annotations"][DEPENDS_ON] = names.join(", ").into();
-            added.add_shared(&format!("{DEPENDS_ON} for hooks and waves"), &object.kind_and_name());
+            added.add_shared(
+                &format!("{DEPENDS_ON} for hooks and waves"),
+                &object.kind_and_name(),
+            );
         }
     }
 }
@@ -118,8 +146,9 @@ fn select_awaited<'o>(
     tenant: &Tenant,
     report: &mut Report,
 ) -> Vec<&'o Object> {
-    let (mut awaited, foreign): (Vec<_>, Vec<_>) =
-        earlier.into_iter().partition(|other| other.namespace(tenant) == object.namespace(tenant));
+    let (mut awaited, foreign): (Vec<_>, Vec<_>) = earlier
+        .into_iter()
+        .partition(|other| other.namespace(tenant) == object.namespace(tenant));
     let metadata = object.root().get_or_absent("metadata");
     if let Some(other) = foreign.first() {
         let message = format!(
@@ -142,7 +171,9 @@ fn select_awaited<'o>(
 
 /// Returns true if a Service leads to pods with these labels.
 fn selects(service: &Value, labels: &Value) -> bool {
-    let selector = service["spec"]["selector"].as_object().filter(|selector| !selector.is_empty());
+    let selector = service["spec"]["selector"]
+        .as_object()
+        .filter(|selector| !selector.is_empty());
     selector.is_some_and(|selector| selector.iter().all(|(key, value)| labels[key] == *value))
 }
 
@@ -155,7 +186,10 @@ fn sort_indexes(steps: &[Step<'_>]) -> Vec<usize> {
 
 /// Returns the kinds and names in the annotation that the user wrote.
 fn list_own_dependencies(object: &Object) -> Vec<(&str, &str)> {
-    object.annotation(DEPENDS_ON).and_then(|field| parse_dependencies(field.text()?)).unwrap_or_default()
+    object
+        .annotation(DEPENDS_ON)
+        .and_then(|field| parse_dependencies(field.text()?))
+        .unwrap_or_default()
 }
 
 /// Adds the kinds and names of the ConfigMaps, Secrets and volume claims that pods need to start. Searches by the names
@@ -172,8 +206,12 @@ fn collect_references<'v>(key: &str, value: &'v Value, found: &mut Vec<(&'v str,
     };
     found.extend(reference.and_then(|(kind, name)| Some((kind, name.as_str()?))));
     match value {
-        Value::Array(items) => items.iter().for_each(|item| collect_references(key, item, found)),
-        Value::Object(fields) => fields.iter().for_each(|(key, field)| collect_references(key, field, found)),
+        Value::Array(items) => items
+            .iter()
+            .for_each(|item| collect_references(key, item, found)),
+        Value::Object(fields) => fields
+            .iter()
+            .for_each(|(key, field)| collect_references(key, field, found)),
         _ => {}
     }
 }

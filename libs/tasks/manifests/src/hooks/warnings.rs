@@ -10,8 +10,16 @@ use crate::{annotations::RUN, field::Field, object::Object, report::Report};
 
 const HELM_DELETE_POLICY: &str = "helm.sh/hook-delete-policy";
 const ARGO_DELETE_POLICY: &str = "argocd.argoproj.io/hook-delete-policy";
-const KNOWN_KEYS: [&str; 8] =
-    [HELM_HOOK, HELM_WEIGHT, HELM_POLICY, HELM_DELETE_POLICY, ARGO_HOOK, ARGO_WAVE, ARGO_OPTIONS, ARGO_DELETE_POLICY];
+const KNOWN_KEYS: [&str; 8] = [
+    HELM_HOOK,
+    HELM_WEIGHT,
+    HELM_POLICY,
+    HELM_DELETE_POLICY,
+    ARGO_HOOK,
+    ARGO_WAVE,
+    ARGO_OPTIONS,
+    ARGO_DELETE_POLICY,
+];
 const PREFIXES: [&str; 2] = ["helm.sh/", "argocd.argoproj.io/"];
 /// Annotations that only say where an object comes from.
 const DESCRIPTIVE_KEYS: [&str; 2] = ["helm.sh/chart", "argocd.argoproj.io/tracking-id"];
@@ -35,8 +43,15 @@ pub fn warn_unused_annotations(object: &Object, occasion: Occasion, report: &mut
         } else {
             misplaced.extend(annotations);
         }
-        for (key, field) in misplaced.into_iter().filter(|(key, _)| KNOWN_KEYS.contains(key)) {
-            report.warn(&field, UNUSED, format!("{key} has an effect only in the object's own metadata.annotations"));
+        for (key, field) in misplaced
+            .into_iter()
+            .filter(|(key, _)| KNOWN_KEYS.contains(key))
+        {
+            report.warn(
+                &field,
+                UNUSED,
+                format!("{key} has an effect only in the object's own metadata.annotations"),
+            );
         }
     }
     if let Some(hook) = hook {
@@ -54,8 +69,14 @@ pub fn warn_unused_events(hook: &Hook<'_>, occasion: Occasion, report: &mut Repo
         messages.push(format!("Marea never runs hooks for {}", unused.join(", ")));
     }
     if phases.iter().min() != phases.iter().max() {
-        let first = if phases.contains(&Phase::Before) { "before" } else { "with" };
-        messages.push(format!("the hook runs only once, {first} the other objects"));
+        let first = if phases.contains(&Phase::Before) {
+            "before"
+        } else {
+            "with"
+        };
+        messages.push(format!(
+            "the hook runs only once, {first} the other objects"
+        ));
     }
     messages.extend(hook.describe_unknown(report));
     if !messages.is_empty() {
@@ -70,7 +91,9 @@ fn warn_single_run(object: &Object, hook: &Hook<'_>, occasion: Occasion, report:
             "a Job that has succeeded runs again only if its spec or its name has changed; to run it each time, add \
              `marea.dev/run: each-revision`"
         }
-        (Kind::Pod, Occasion::Upgrade) => "a Pod that has run runs again only if its name has changed; use a Job",
+        (Kind::Pod, Occasion::Upgrade) => {
+            "a Pod that has run runs again only if its name has changed; use a Job"
+        }
         _ => return,
     };
     report.warn(&hook.field, "hook_runs_once", message);
@@ -85,17 +108,22 @@ fn describe_unused(
     report: &Report,
 ) -> Option<String> {
     let text = field.text().unwrap_or_default();
-    let replaced_by = |other: &str| format!("{key} has no effect, because the object also has {other}");
+    let replaced_by =
+        |other: &str| format!("{key} has no effect, because the object also has {other}");
     match key {
-        HELM_HOOK | ARGO_HOOK if split_list(text).next().is_none() => Some(format!("{key} is empty; remove it")),
-        HELM_HOOK => hook.is_some_and(|hook| !hook.is_helm).then(|| replaced_by(ARGO_HOOK)),
+        HELM_HOOK | ARGO_HOOK if split_list(text).next().is_none() => {
+            Some(format!("{key} is empty; remove it"))
+        }
+        HELM_HOOK => hook
+            .is_some_and(|hook| !hook.is_helm)
+            .then(|| replaced_by(ARGO_HOOK)),
         ARGO_HOOK => None,
-        HELM_WEIGHT | HELM_DELETE_POLICY | ARGO_DELETE_POLICY if hook.is_none() => {
-            Some(format!("{key} has no effect on an object that is not a hook; remove it"))
-        }
-        HELM_WEIGHT | ARGO_WAVE if text.parse::<i64>().is_err() => {
-            Some(format!("{key} has no effect: expected a whole number, in quotes"))
-        }
+        HELM_WEIGHT | HELM_DELETE_POLICY | ARGO_DELETE_POLICY if hook.is_none() => Some(format!(
+            "{key} has no effect on an object that is not a hook; remove it"
+        )),
+        HELM_WEIGHT | ARGO_WAVE if text.parse::<i64>().is_err() => Some(format!(
+            "{key} has no effect: expected a whole number, in quotes"
+        )),
         HELM_WEIGHT => {
             let wave = object.annotation(ARGO_WAVE)?.text()?.parse::<i64>().ok()?;
             (text.parse::<i64>() != Ok(wave)).then(|| replaced_by(ARGO_WAVE))
@@ -106,11 +134,18 @@ fn describe_unused(
         )),
         FLUX_APPLY if text.eq_ignore_ascii_case("IfNotPresent") => {
             let is_setting = matches!(object.kind.id, Kind::ConfigMap | Kind::Secret);
-            (!is_setting).then(|| format!("{key} has an effect only on a ConfigMap or Secret; this object is updated"))
+            (!is_setting).then(|| {
+                format!("{key} has an effect only on a ConfigMap or Secret; this object is updated")
+            })
         }
         HELM_POLICY | ARGO_OPTIONS => describe_unused_option(key, text, report),
-        _ if PREFIXES.iter().any(|prefix| key.starts_with(prefix)) && !DESCRIPTIVE_KEYS.contains(&key) => {
-            Some(format!("{key} has no effect in Marea{}", document::format_suggestion(key, KNOWN_KEYS)))
+        _ if PREFIXES.iter().any(|prefix| key.starts_with(prefix))
+            && !DESCRIPTIVE_KEYS.contains(&key) =>
+        {
+            Some(format!(
+                "{key} has no effect in Marea{}",
+                document::format_suggestion(key, KNOWN_KEYS)
+            ))
         }
         _ => None,
     }
@@ -118,10 +153,21 @@ fn describe_unused(
 
 /// Describes the first policy or option that has no effect.
 fn describe_unused_option(key: &str, text: &str, report: &Report) -> Option<String> {
-    let keeping = KEEP_ANNOTATIONS.into_iter().filter(|(own, _)| *own == key).map(|(_, option)| option);
+    let keeping = KEEP_ANNOTATIONS
+        .into_iter()
+        .filter(|(own, _)| *own == key)
+        .map(|(_, option)| option);
     let keeping = keeping.collect::<Vec<_>>();
-    let has_effect =
-        |option: &str| keeping.iter().chain([&SERVER_SIDE_APPLY]).any(|known| known.eq_ignore_ascii_case(option));
+    let has_effect = |option: &str| {
+        keeping
+            .iter()
+            .chain([&SERVER_SIDE_APPLY])
+            .any(|known| known.eq_ignore_ascii_case(option))
+    };
     let unused = split_list(text).find(|option| !has_effect(option))?;
-    Some(format!("{} has no effect in Marea, which follows only `{}`", report.quote(unused), keeping.join("`, `")))
+    Some(format!(
+        "{} has no effect in Marea, which follows only `{}`",
+        report.quote(unused),
+        keeping.join("`, `")
+    ))
 }

@@ -58,19 +58,26 @@ pub fn is_own_label(key: &str) -> bool {
 
 /// Returns the servers in the value of [`NEEDS`]; `None` if one is unknown.
 pub fn parse_needs(text: &str) -> Option<BTreeSet<TaskServer>> {
-    text.split(',').map(|name| name.trim().parse().ok()).collect()
+    text.split(',')
+        .map(|name| name.trim().parse().ok())
+        .collect()
 }
 
 /// Returns the kinds and names in the value of [`DEPENDS_ON`]; `None` if one is malformed.
 pub fn parse_dependencies(text: &str) -> Option<Vec<(&str, &str)>> {
-    let is_valid = |(kind, name): &(&str, &str)| !kind.is_empty() && !name.is_empty() && !name.contains('/');
-    text.split(',').map(|object| object.trim().split_once('/').filter(is_valid)).collect()
+    let is_valid =
+        |(kind, name): &(&str, &str)| !kind.is_empty() && !name.is_empty() && !name.contains('/');
+    text.split(',')
+        .map(|object| object.trim().split_once('/').filter(is_valid))
+        .collect()
 }
 
 /// Returns the duration in the value of [`CANARY_FOR`]; `None` if it has none of at most a day.
 pub fn parse_canary_time(text: &str) -> Option<SignedDuration> {
     let time = duration::require_unit(text).and_then(duration::parse)?;
-    SignedDuration::try_from(time).ok().filter(|time| *time <= SignedDuration::from_hours(24))
+    SignedDuration::try_from(time)
+        .ok()
+        .filter(|time| *time <= SignedDuration::from_hours(24))
 }
 
 /// Returns the duration in the value of [`OVERLAP_FOR`]; `None` if it has none of at most ten minutes.
@@ -101,7 +108,9 @@ pub fn check_template_metadata(metadata: &Field<'_>, report: &mut Report) {
         for (key, field) in metadata.map(map) {
             if KNOWN_KEYS.contains(&key) {
                 let map = if key == ROLE { map } else { "annotations" };
-                let message = format!("{key} belongs in the object's own metadata.{map}, not in a template's metadata");
+                let message = format!(
+                    "{key} belongs in the object's own metadata.{map}, not in a template's metadata"
+                );
                 report.error(&field, "reserved_annotation", message);
             } else if key.starts_with("marea.dev/") {
                 refuse_key(key, what, &field, report);
@@ -129,23 +138,39 @@ fn check_annotation(kind: &AllowedKind, key: &str, field: &Field<'_>, report: &m
         ROLLOUT => (!matches!(text, "blue-green" | "canary")).then_some("blue-green or canary"),
         CANARY_FOR => (text != "manual" && parse_canary_time(text).is_none())
             .then_some("a duration of 0s to 24h, for example 5m, or manual"),
-        OVERLAP_FOR => parse_overlap_time(text).is_none().then_some("a duration of 0s to 10m, for example 30s"),
+        OVERLAP_FOR => parse_overlap_time(text)
+            .is_none()
+            .then_some("a duration of 0s to 10m, for example 30s"),
         RUN => (text != "each-revision").then_some("each-revision"),
         UPDATE => (text != "never").then_some("never"),
         WAIT if kind.is_extra || kind.id == Kind::Pod => {
             (!matches!(text, "started" | "complete")).then_some("started or complete")
         }
         WAIT => (text != "started").then_some("started"),
-        NEEDS => parse_needs(text).is_none().then_some("rabbitmq, redis or storage, separated by commas"),
-        DEPENDS_ON => parse_dependencies(text).is_none().then_some("Kind/name of other objects, separated by commas"),
+        NEEDS => parse_needs(text)
+            .is_none()
+            .then_some("rabbitmq, redis or storage, separated by commas"),
+        DEPENDS_ON => parse_dependencies(text)
+            .is_none()
+            .then_some("Kind/name of other objects, separated by commas"),
         COMPUTATION => (!matches!(text, "programs" | "command")).then_some("programs or command"),
-        UPLOAD => (text.len() != 64 || !text.bytes().all(|b| b.is_ascii_hexdigit())).then_some("the id of an upload"),
-        FROM => text.parse::<task_model::TaskId>().is_err().then_some("the id of a task"),
-        PRIORITY => task_model::api::Priority::parse(text).is_none().then_some("low, normal or high"),
+        UPLOAD => (text.len() != 64 || !text.bytes().all(|b| b.is_ascii_hexdigit()))
+            .then_some("the id of an upload"),
+        FROM => text
+            .parse::<task_model::TaskId>()
+            .is_err()
+            .then_some("the id of a task"),
+        PRIORITY => task_model::api::Priority::parse(text)
+            .is_none()
+            .then_some("low, normal or high"),
         _ => (text != "keep").then_some("keep"),
     };
     if let Some(expected) = expected {
-        return report.error(field, "annotation_value", format!("invalid value of {key}: expected {expected}"));
+        return report.error(
+            field,
+            "annotation_value",
+            format!("invalid value of {key}: expected {expected}"),
+        );
     }
     let is_unused = match key {
         WAIT if kind.id == Kind::Pod => text == "started",
@@ -159,16 +184,26 @@ fn check_annotation(kind: &AllowedKind, key: &str, field: &Field<'_>, report: &m
         _ => SCALING_KEYS.contains(&key) && !kind.id.is_scalable(),
     };
     if is_unused {
-        report.warn(field, "annotation_unused", format!("{key} has no effect on a {}; remove it", kind.kind));
+        report.warn(
+            field,
+            "annotation_unused",
+            format!("{key} has no effect on a {}; remove it", kind.kind),
+        );
     }
 }
 
 fn refuse_key(key: &str, what: &str, field: &Field<'_>, report: &mut Report) {
     let message = match key {
         TASK | TENANT | SERVES => format!("Marea sets the label {key}; remove it"),
-        _ if is_own_label(key) => format!("Marea sets the label {key}; write the annotation {NEEDS} instead"),
-        _ if KNOWN_KEYS.contains(&key) => format!("{key} is an annotation; move it to metadata.annotations"),
-        SCALING_RULES => format!("{key} belongs in the metadata.labels of a ConfigMap; move it there, or remove it"),
+        _ if is_own_label(key) => {
+            format!("Marea sets the label {key}; write the annotation {NEEDS} instead")
+        }
+        _ if KNOWN_KEYS.contains(&key) => {
+            format!("{key} is an annotation; move it to metadata.annotations")
+        }
+        SCALING_RULES => format!(
+            "{key} belongs in the metadata.labels of a ConfigMap; move it there, or remove it"
+        ),
         _ => match document::find_nearest(key, KNOWN_KEYS) {
             Some(near) => format!("unknown {what} {key}: did you mean {near}?"),
             None => format!("unknown {what} {key}; remove it (marea.dev/ is reserved for Marea)"),

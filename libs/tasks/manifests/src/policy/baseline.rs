@@ -34,8 +34,13 @@ const SAFE_SYSCTLS: [&str; 12] = [
     "net.ipv4.tcp_wmem",
 ];
 
-const ALLOWED_SELINUX_TYPES: [&str; 5] =
-    ["", "container_t", "container_init_t", "container_kvm_t", "container_engine_t"];
+const ALLOWED_SELINUX_TYPES: [&str; 5] = [
+    "",
+    "container_t",
+    "container_init_t",
+    "container_kvm_t",
+    "container_engine_t",
+];
 const APPARMOR_ANNOTATION_PREFIX: &str = "container.apparmor.security.beta.kubernetes.io/";
 
 pub fn check(pod: &Pod<'_>, report: &mut Report) {
@@ -58,16 +63,32 @@ fn forbid_baseline(field: &Field<'_>, reason: &str, report: &mut Report) {
 fn check_host_namespaces(pod: &Pod<'_>, report: &mut Report) {
     for key in ["hostNetwork", "hostPID", "hostIPC"] {
         if let Some(field) = pod.spec.get(key).filter(|f| f.bool() == Some(true)) {
-            forbid_baseline(&field, "a pod must not share namespaces with its node; remove it", report);
+            forbid_baseline(
+                &field,
+                "a pod must not share namespaces with its node; remove it",
+                report,
+            );
         }
     }
-    for field in pod.fields_in_contexts(&["windowsOptions", "hostProcess"]).filter(|f| f.bool() == Some(true)) {
-        forbid_baseline(&field, "a container must not run processes on its node; remove it", report);
+    for field in pod
+        .fields_in_contexts(&["windowsOptions", "hostProcess"])
+        .filter(|f| f.bool() == Some(true))
+    {
+        forbid_baseline(
+            &field,
+            "a container must not run processes on its node; remove it",
+            report,
+        );
     }
 }
 
 fn check_volumes(pod: &Pod<'_>, report: &mut Report) {
-    for field in pod.spec.list("volumes").iter().filter_map(|v| v.get("hostPath")) {
+    for field in pod
+        .spec
+        .list("volumes")
+        .iter()
+        .filter_map(|v| v.get("hostPath"))
+    {
         forbid_baseline(
             &field,
             "a pod must not mount files of its node; use an emptyDir, a ConfigMap or a PersistentVolumeClaim",
@@ -77,22 +98,38 @@ fn check_volumes(pod: &Pod<'_>, report: &mut Report) {
 }
 
 fn check_privileges(container: &Field<'_>, report: &mut Report) {
-    let Some(context) = container.get("securityContext") else { return };
+    let Some(context) = container.get("securityContext") else {
+        return;
+    };
     if let Some(field) = context.get("privileged").filter(|f| f.bool() == Some(true)) {
-        forbid_baseline(&field, "containers must not be privileged; remove it", report);
+        forbid_baseline(
+            &field,
+            "containers must not be privileged; remove it",
+            report,
+        );
     }
     let added = context.get_path(&["capabilities", "add"]);
-    for field in
-        added.iter().flat_map(|a| a.items()).filter(|c| !c.text().is_some_and(|t| ALLOWED_CAPABILITIES.contains(&t)))
+    for field in added
+        .iter()
+        .flat_map(|a| a.items())
+        .filter(|c| !c.text().is_some_and(|t| ALLOWED_CAPABILITIES.contains(&t)))
     {
-        forbid_baseline(&field, "only default capabilities of the container runtime may be added; remove it", report);
+        forbid_baseline(
+            &field,
+            "only default capabilities of the container runtime may be added; remove it",
+            report,
+        );
     }
 }
 
 fn check_host_ports(container: &Field<'_>, report: &mut Report) {
     for port in container.list("ports") {
         if let Some(field) = port.get("hostPort").filter(|f| f.int() != Some(0)) {
-            forbid_baseline(&field, "a container must not use ports of its node; use a Service", report);
+            forbid_baseline(
+                &field,
+                "a container must not use ports of its node; use a Service",
+                report,
+            );
         }
     }
 }
@@ -107,9 +144,16 @@ fn check_probe_hosts(container: &Field<'_>, report: &mut Report) {
         &["lifecycle", "preStop"],
     ];
     for handler in probes.iter().filter_map(|path| container.get_path(path)) {
-        for host in ["httpGet", "tcpSocket"].iter().filter_map(|kind| handler.get_path(&[kind, "host"])) {
+        for host in ["httpGet", "tcpSocket"]
+            .iter()
+            .filter_map(|kind| handler.get_path(&[kind, "host"]))
+        {
             if host.text() != Some("") {
-                forbid_baseline(&host, "probes and hooks must call their own pod; remove the host", report);
+                forbid_baseline(
+                    &host,
+                    "probes and hooks must call their own pod; remove the host",
+                    report,
+                );
             }
         }
     }
@@ -117,8 +161,9 @@ fn check_probe_hosts(container: &Field<'_>, report: &mut Report) {
 
 fn check_security_contexts(pod: &Pod<'_>, report: &mut Report) {
     for options in pod.fields_in_contexts(&["seLinuxOptions"]) {
-        if let Some(field) =
-            options.get("type").filter(|t| !t.text().is_some_and(|t| ALLOWED_SELINUX_TYPES.contains(&t)))
+        if let Some(field) = options
+            .get("type")
+            .filter(|t| !t.text().is_some_and(|t| ALLOWED_SELINUX_TYPES.contains(&t)))
         {
             forbid_baseline(
                 &field,
@@ -126,35 +171,68 @@ fn check_security_contexts(pod: &Pod<'_>, report: &mut Report) {
                 report,
             );
         }
-        for field in ["user", "role"].iter().filter_map(|k| options.get(k)).filter(|f| f.text() != Some("")) {
-            forbid_baseline(&field, "the SELinux user and role must not be set; remove it", report);
+        for field in ["user", "role"]
+            .iter()
+            .filter_map(|k| options.get(k))
+            .filter(|f| f.text() != Some(""))
+        {
+            forbid_baseline(
+                &field,
+                "the SELinux user and role must not be set; remove it",
+                report,
+            );
         }
     }
-    for field in pod.fields_in_contexts(&["seccompProfile", "type"]).filter(|f| f.text() == Some("Unconfined")) {
+    for field in pod
+        .fields_in_contexts(&["seccompProfile", "type"])
+        .filter(|f| f.text() == Some("Unconfined"))
+    {
         forbid_baseline(&field, "expected RuntimeDefault or Localhost", report);
     }
 }
 
 fn check_linux_settings(pod: &Pod<'_>, report: &mut Report) {
     let is_default = |f: &Field<'_>| matches!(f.text(), Some("Default" | ""));
-    for field in pod.fields_in_contexts(&["procMount"]).filter(|f| !is_default(f) && !pod.has_user_namespace()) {
+    for field in pod
+        .fields_in_contexts(&["procMount"])
+        .filter(|f| !is_default(f) && !pod.has_user_namespace())
+    {
         forbid_baseline(&field, "expected Default", report);
     }
-    let sysctls = pod.spec.get("securityContext").map(|c| c.list("sysctls")).unwrap_or_default();
-    for name in
-        sysctls.iter().filter_map(|s| s.get("name")).filter(|n| !n.text().is_some_and(|t| SAFE_SYSCTLS.contains(&t)))
+    let sysctls = pod
+        .spec
+        .get("securityContext")
+        .map(|c| c.list("sysctls"))
+        .unwrap_or_default();
+    for name in sysctls
+        .iter()
+        .filter_map(|s| s.get("name"))
+        .filter(|n| !n.text().is_some_and(|t| SAFE_SYSCTLS.contains(&t)))
     {
-        forbid_baseline(&name, "this sysctl is unsafe on a shared node; remove it", report);
+        forbid_baseline(
+            &name,
+            "this sysctl is unsafe on a shared node; remove it",
+            report,
+        );
     }
 }
 
 fn check_app_armor(pod: &Pod<'_>, report: &mut Report) {
-    for field in pod.fields_in_contexts(&["appArmorProfile", "type"]).filter(|f| f.text() == Some("Unconfined")) {
+    for field in pod
+        .fields_in_contexts(&["appArmorProfile", "type"])
+        .filter(|f| f.text() == Some("Unconfined"))
+    {
         forbid_baseline(&field, "expected RuntimeDefault or Localhost", report);
     }
-    for (key, field) in pod.metadata.as_ref().map(|m| m.map("annotations")).unwrap_or_default() {
+    for (key, field) in pod
+        .metadata
+        .as_ref()
+        .map(|m| m.map("annotations"))
+        .unwrap_or_default()
+    {
         let value = field.text().unwrap_or_default();
-        let is_allowed = value.is_empty() || value == "runtime/default" || value.starts_with("localhost/");
+        let is_allowed =
+            value.is_empty() || value == "runtime/default" || value.starts_with("localhost/");
         if key.starts_with(APPARMOR_ANNOTATION_PREFIX) && !is_allowed {
             forbid_baseline(&field, "expected runtime/default or localhost/…", report);
         }

@@ -15,8 +15,9 @@ impl CapabilityCheck<'_> {
         if !self.tenant.allow.contains(&capability) {
             let word = serde_json::to_value(capability).unwrap_or_default();
             let word = word.as_str().unwrap_or_default();
-            let message =
-                format!("the tenant is not allowed to use {what}; remove it, or ask the administrator to allow {word}");
+            let message = format!(
+                "the tenant is not allowed to use {what}; remove it, or ask the administrator to allow {word}"
+            );
             self.report.error(field, "denied", message);
         }
     }
@@ -39,18 +40,33 @@ impl CapabilityCheck<'_> {
     }
 
     pub fn check_ingress(&mut self, root: &Field<'_>) {
-        for (key, field) in root.get("metadata").map(|m| m.map("annotations")).unwrap_or_default() {
+        for (key, field) in root
+            .get("metadata")
+            .map(|m| m.map("annotations"))
+            .unwrap_or_default()
+        {
             if key.contains("snippet") {
-                self.require_capability(&field, Capability::IngressSnippets, "a snippet of proxy configuration");
+                self.require_capability(
+                    &field,
+                    Capability::IngressSnippets,
+                    "a snippet of proxy configuration",
+                );
             }
         }
         let Some(spec) = root.get("spec") else { return };
         let rules = spec.list("rules");
         if let Some(backend) = spec.get("defaultBackend") {
-            self.require_capability(&backend, Capability::AnyIngressHost, "a default backend, which serves every host");
+            self.require_capability(
+                &backend,
+                Capability::AnyIngressHost,
+                "a default backend, which serves every host",
+            );
         }
         for rule in &rules {
-            self.check_host(&rule.get_or_absent("host"), rule.text_of("host").unwrap_or_default());
+            self.check_host(
+                &rule.get_or_absent("host"),
+                rule.text_of("host").unwrap_or_default(),
+            );
         }
         for host in spec.list("tls").iter().flat_map(|t| t.list("hosts")) {
             self.check_host(&host, host.text().unwrap_or_default());
@@ -58,7 +74,9 @@ impl CapabilityCheck<'_> {
     }
 
     fn check_host(&mut self, field: &Field<'_>, host: &str) {
-        let within = |domain: &str| host == domain || host.strip_suffix(domain).is_some_and(|h| h.ends_with('.'));
+        let within = |domain: &str| {
+            host == domain || host.strip_suffix(domain).is_some_and(|h| h.ends_with('.'))
+        };
         if self.tenant.domains.iter().any(|d| within(d)) {
             return;
         }
@@ -66,33 +84,52 @@ impl CapabilityCheck<'_> {
             none if none.is_empty() => "the tenant has no domains".to_owned(),
             some => format!("the tenant's domains are {some}"),
         };
-        let what = if host.is_empty() { "a rule for every host".to_owned() } else { self.report.quote(host) };
-        self.require_capability(field, Capability::AnyIngressHost, &format!("{what} ({own})"));
+        let what = if host.is_empty() {
+            "a rule for every host".to_owned()
+        } else {
+            self.report.quote(host)
+        };
+        self.require_capability(
+            field,
+            Capability::AnyIngressHost,
+            &format!("{what} ({own})"),
+        );
     }
 
     pub fn check_secret(&mut self, root: &Field<'_>) {
         if root.text_of("type") == Some("kubernetes.io/service-account-token") {
-            let message =
-                "long-lived ServiceAccount tokens are not allowed; name the ServiceAccount in the pod instead";
-            self.report.error(&root.get_or_absent("type"), "refused_field", message);
+            let message = "long-lived ServiceAccount tokens are not allowed; name the ServiceAccount in the pod instead";
+            self.report
+                .error(&root.get_or_absent("type"), "refused_field", message);
         }
     }
 
     pub fn check_pod(&mut self, spec: &Field<'_>) {
         if let Some(field) = spec.get("nodeName").filter(|f| f.text() != Some("")) {
-            self.require_capability(&field, Capability::NodeName, "nodeName, which bypasses the scheduler");
+            self.require_capability(
+                &field,
+                Capability::NodeName,
+                "nodeName, which bypasses the scheduler",
+            );
         }
         for key in ["priorityClassName", "priority"] {
             if let Some(field) = spec.get(key).filter(|f| f.text() != Some("")) {
                 self.require_capability(&field, Capability::PriorityClassName, key);
             }
         }
-        if let Some(field) = spec.get("schedulerName").filter(|f| !matches!(f.text(), Some("" | "default-scheduler"))) {
+        if let Some(field) = spec
+            .get("schedulerName")
+            .filter(|f| !matches!(f.text(), Some("" | "default-scheduler")))
+        {
             self.require_capability(&field, Capability::SchedulerName, "another scheduler");
         }
         for toleration in spec.list("tolerations") {
             let key = toleration.text_of("key").unwrap_or_default();
-            let control = ["node-role.kubernetes.io/control-plane", "node-role.kubernetes.io/master", ""];
+            let control = [
+                "node-role.kubernetes.io/control-plane",
+                "node-role.kubernetes.io/master",
+                "",
+            ];
             if control.contains(&key) {
                 self.require_capability(
                     &toleration,

@@ -19,17 +19,27 @@ impl<'n> Pod<'n> {
         let spec = template.get("spec")?;
         let lists = ["initContainers", "containers", "ephemeralContainers"];
         let containers = lists.iter().flat_map(|l| spec.list(l)).collect();
-        Some(Self { metadata: template.get("metadata"), spec, containers })
+        Some(Self {
+            metadata: template.get("metadata"),
+            spec,
+            containers,
+        })
     }
 
     /// Returns the security contexts of the pod and its containers that are set.
     pub fn security_contexts(&self) -> impl Iterator<Item = Field<'n>> + '_ {
-        std::iter::once(&self.spec).chain(&self.containers).filter_map(|f| f.get("securityContext"))
+        std::iter::once(&self.spec)
+            .chain(&self.containers)
+            .filter_map(|f| f.get("securityContext"))
     }
 
     /// Returns a field of every security context in which it is set.
-    pub fn fields_in_contexts<'p>(&'p self, path: &'p [&'p str]) -> impl Iterator<Item = Field<'n>> + 'p {
-        self.security_contexts().filter_map(move |c| c.get_path(path))
+    pub fn fields_in_contexts<'p>(
+        &'p self,
+        path: &'p [&'p str],
+    ) -> impl Iterator<Item = Field<'n>> + 'p {
+        self.security_contexts()
+            .filter_map(move |c| c.get_path(path))
     }
 
     /// Returns true if the pod runs on Windows, where some controls do not apply.
@@ -45,5 +55,9 @@ impl<'n> Pod<'n> {
 
 /// Reports a field that violates a Pod Security Standard.
 pub fn forbid(field: &Field<'_>, policy: &str, reason: &str, report: &mut Report) {
-    report.error(field, "pod_security", format!("not allowed by the policy {policy}: {reason}"));
+    report.error(
+        field,
+        "pod_security",
+        format!("not allowed by the policy {policy}: {reason}"),
+    );
 }

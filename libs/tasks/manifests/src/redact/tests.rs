@@ -5,7 +5,10 @@ use super::*;
 const PLANTED: &str = "hunter2planted";
 
 fn shown(text: &str) -> String {
-    redact_source(&SourceFile { name: "a.yaml".into(), content: text.into() })
+    redact_source(&SourceFile {
+        name: "a.yaml".into(),
+        content: text.into(),
+    })
 }
 
 /// Ways to write a Secret; `VALUE` stands for the secret value.
@@ -88,5 +91,8 @@ fn name_kind_and_type_of_a_secret_stay_visible() {
         "data": {"tls.key": REDACTED}});
     assert_eq!(redact(&secret), expected);
     let list = json!({"kind": "SecretList", "items": [secret]});
-    assert_eq!(redact(&list), json!({"kind": "SecretList", "items": [expected]}));
+    assert_eq!(
+        redact(&list),
+        json!({"kind": "SecretList", "items": [expected]})
+    );
 }

@@ -16,7 +16,11 @@ pub fn check_config_map(root: &Field<'_>, report: &mut Report) {
     check_keys(root, &["data", "binaryData"], report);
     for (key, field) in root.map("binaryData") {
         if root.get_path(&["data", key]).is_some() {
-            report.error(&field, "duplicate", "the key is in both data and binaryData; keep one");
+            report.error(
+                &field,
+                "duplicate",
+                "the key is in both data and binaryData; keep one",
+            );
         }
     }
 }
@@ -25,8 +29,11 @@ pub fn check_secret(root: &Field<'_>, report: &mut Report) {
     check_keys(root, &["data", "stringData"], report);
     refuse_redacted_values(root, report);
     let kind = root.text_of("type").unwrap_or_default();
-    let has =
-        |key: &str| ["data", "stringData"].iter().any(|m| root.get(m).is_some_and(|m| m.node.entry(key).is_some()));
+    let has = |key: &str| {
+        ["data", "stringData"]
+            .iter()
+            .any(|m| root.get(m).is_some_and(|m| m.node.entry(key).is_some()))
+    };
     let needed: &[&str] = match kind {
         "kubernetes.io/dockercfg" => &[".dockercfg"],
         "kubernetes.io/dockerconfigjson" => &[".dockerconfigjson"],
@@ -37,17 +44,33 @@ pub fn check_secret(root: &Field<'_>, report: &mut Report) {
     };
     let data = root.get_or_absent("data");
     for key in needed.iter().filter(|k| !has(k)) {
-        report.error(&data, "missing_field", format!("a Secret of type {kind} needs the key `{key}`"));
+        report.error(
+            &data,
+            "missing_field",
+            format!("a Secret of type {kind} needs the key `{key}`"),
+        );
     }
     if kind.starts_with("kubernetes.io/dockerc") {
-        needed.iter().for_each(|key| check_registry_json(root, key, report));
+        needed
+            .iter()
+            .for_each(|key| check_registry_json(root, key, report));
     }
 }
 
 fn refuse_redacted_values(root: &Field<'_>, report: &mut Report) {
-    let annotations = root.get("metadata").map(|metadata| metadata.map("annotations")).unwrap_or_default();
-    for (_, field) in [root.map("data"), root.map("stringData"), annotations].into_iter().flatten() {
-        if field.text().map(str::trim).is_some_and(|text| text == REDACTED || text == STANDARD.encode(REDACTED)) {
+    let annotations = root
+        .get("metadata")
+        .map(|metadata| metadata.map("annotations"))
+        .unwrap_or_default();
+    for (_, field) in [root.map("data"), root.map("stringData"), annotations]
+        .into_iter()
+        .flatten()
+    {
+        if field
+            .text()
+            .map(str::trim)
+            .is_some_and(|text| text == REDACTED || text == STANDARD.encode(REDACTED))
+        {
             let message = format!(
                 "{REDACTED} stands for a value that `marea get` has hidden, or that the server cannot decrypt; send \
                  the real value"
@@ -58,7 +81,9 @@ fn refuse_redacted_values(root: &Field<'_>, report: &mut Report) {
 }
 
 fn check_registry_json(root: &Field<'_>, key: &str, report: &mut Report) {
-    let Some((field, bytes)) = read_secret_value(root, key) else { return };
+    let Some((field, bytes)) = read_secret_value(root, key) else {
+        return;
+    };
     if !serde_json::from_slice::<serde_json::Value>(&bytes).is_ok_and(|v| v.is_object()) {
         let message = "the value is not a JSON object; use the file that `docker login` writes";
         report.error(&field, "registry_json", message);
@@ -72,7 +97,9 @@ pub fn read_secret_value<'n>(root: &Field<'n>, key: &str) -> Option<(Field<'n>, 
         return Some((field, bytes));
     }
     let field = root.get_path(&["data", key])?;
-    let bytes = STANDARD.decode(field.text()?.replace(['\n', '\r'], "")).ok()?;
+    let bytes = STANDARD
+        .decode(field.text()?.replace(['\n', '\r'], ""))
+        .ok()?;
     Some((field, bytes))
 }
 
@@ -83,12 +110,17 @@ fn check_keys(root: &Field<'_>, maps: &[&str], report: &mut Report) {
         for (key, field) in root.map(map) {
             check_syntax_at(&field, key, names::check_data_key, report);
             let text = field.text().unwrap_or_default();
-            bytes += if is_base64 { decoded_length(text) } else { text.len() };
+            bytes += if is_base64 {
+                decoded_length(text)
+            } else {
+                text.len()
+            };
         }
     }
     if bytes > MAX_DATA_BYTES {
-        let message =
-            format!("the values have {bytes} bytes in total, the limit is {MAX_DATA_BYTES}; split the object");
+        let message = format!(
+            "the values have {bytes} bytes in total, the limit is {MAX_DATA_BYTES}; split the object"
+        );
         report.error(&root.get_or_absent("data"), "too_long", message);
     }
 }
@@ -96,13 +128,21 @@ fn check_keys(root: &Field<'_>, maps: &[&str], report: &mut Report) {
 /// Returns the number of bytes that a base64 text stands for. The text may have line breaks, like the output of
 /// `base64 FILE`.
 fn decoded_length(text: &str) -> usize {
-    text.bytes().filter(|byte| !matches!(byte, b'\n' | b'\r' | b'=')).count() * 3 / 4
+    text.bytes()
+        .filter(|byte| !matches!(byte, b'\n' | b'\r' | b'='))
+        .count()
+        * 3
+        / 4
 }
 
 /// Checks a PersistentVolumeClaim or a volume claim template.
 pub fn check_claim(root: &Field<'_>, report: &mut Report) {
     let Some(spec) = root.get("spec") else {
-        return report.error(&root.absent("spec"), "missing_field", "a PersistentVolumeClaim needs `spec`");
+        return report.error(
+            &root.absent("spec"),
+            "missing_field",
+            "a PersistentVolumeClaim needs `spec`",
+        );
     };
     let modes = spec.list("accessModes");
     let is_for_one_pod = |mode: &Field<'_>| mode.text() == Some("ReadWriteOncePod");
@@ -115,16 +155,26 @@ pub fn check_claim(root: &Field<'_>, report: &mut Report) {
     }
     let storage = spec.get_path(&["resources", "requests", "storage"]);
     match storage.as_ref().map(|f| (f, resources::parse_amount(f))) {
-        None => {
-            report.error(&spec.absent("resources"), "missing_field", "resources.requests.storage is required; add it")
-        }
+        None => report.error(
+            &spec.absent("resources"),
+            "missing_field",
+            "resources.requests.storage is required; add it",
+        ),
         Some((field, Some(amount))) if amount.is_negative() || amount.is_zero() => {
             report.error(field, "out_of_range", "expected more than 0");
         }
         Some(_) => {}
     }
-    if let Some(class) = spec.get("storageClassName").filter(|c| c.text() != Some("")) {
-        check_syntax_at(&class, class.text().unwrap_or_default(), names::check_subdomain, report);
+    if let Some(class) = spec
+        .get("storageClassName")
+        .filter(|c| c.text() != Some(""))
+    {
+        check_syntax_at(
+            &class,
+            class.text().unwrap_or_default(),
+            names::check_subdomain,
+            report,
+        );
     }
     if let Some(found) = spec.get("selector") {
         selector::check(&found, report);

@@ -34,7 +34,10 @@ fn check_name(object: &Object, root: &Field<'_>, report: &mut Report) {
         report.error(
             &field,
             "invalid_name",
-            format!("the name of a {} is limited to {max_length} characters; shorten it", object.kind.kind),
+            format!(
+                "the name of a {} is limited to {max_length} characters; shorten it",
+                object.kind.kind
+            ),
         );
     }
 }
@@ -53,12 +56,21 @@ fn check_labels_and_annotations(metadata: &Field<'_>, report: &mut Report) {
     let mut bytes = 0;
     for (key, field) in metadata.map("annotations") {
         // Kubernetes validates annotation keys in lower case.
-        check_syntax_at(&field, &key.to_ascii_lowercase(), names::check_qualified_name, report);
+        check_syntax_at(
+            &field,
+            &key.to_ascii_lowercase(),
+            names::check_qualified_name,
+            report,
+        );
         bytes += key.len() + field.text().map_or(0, str::len);
     }
     if bytes > MAX_ANNOTATIONS_BYTES {
         let field = metadata.get_or_absent("annotations");
-        report.error(&field, "too_long", "the annotations are larger than 256 KiB in total; shorten or remove some");
+        report.error(
+            &field,
+            "too_long",
+            "the annotations are larger than 256 KiB in total; shorten or remove some",
+        );
     }
 }
 
@@ -66,6 +78,11 @@ fn check_labels_and_annotations(metadata: &Field<'_>, report: &mut Report) {
 pub fn check_labels(parent: &Field<'_>, key: &'static str, report: &mut Report) {
     for (key, field) in parent.map(key) {
         check_syntax_at(&field, key, names::check_qualified_name, report);
-        check_syntax_at(&field, field.text().unwrap_or_default(), names::check_label_value, report);
+        check_syntax_at(
+            &field,
+            field.text().unwrap_or_default(),
+            names::check_label_value,
+            report,
+        );
     }
 }

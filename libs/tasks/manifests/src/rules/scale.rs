@@ -5,7 +5,11 @@ use crate::{field::Field, names, report::Report};
 
 pub fn check_autoscaler(root: &Field<'_>, report: &mut Report) {
     let Some(spec) = root.get("spec") else {
-        return report.error(&root.absent("spec"), "missing_field", "a HorizontalPodAutoscaler needs `spec`");
+        return report.error(
+            &root.absent("spec"),
+            "missing_field",
+            "a HorizontalPodAutoscaler needs `spec`",
+        );
     };
     let least = spec.get("minReplicas");
     let most = spec.get("maxReplicas");
@@ -19,33 +23,52 @@ pub fn check_autoscaler(root: &Field<'_>, report: &mut Report) {
         check_child_syntax(&target, "name", names::check_path_segment, report);
         if target.get("apiVersion").is_none() {
             let field = target.absent("apiVersion");
-            report.error(&field, "missing_field", "expected a group and version, for example apps/v1");
+            report.error(
+                &field,
+                "missing_field",
+                "expected a group and version, for example apps/v1",
+            );
         }
     }
-    if let Some(version) =
-        spec.get_path(&["scaleTargetRef", "apiVersion"]).filter(|v| !v.text().is_some_and(|t| t.contains('/')))
+    if let Some(version) = spec
+        .get_path(&["scaleTargetRef", "apiVersion"])
+        .filter(|v| !v.text().is_some_and(|t| t.contains('/')))
     {
-        report.error(&version, "unknown_value", "expected a group and version, for example apps/v1");
+        report.error(
+            &version,
+            "unknown_value",
+            "expected a group and version, for example apps/v1",
+        );
     }
     for direction in ["scaleUp", "scaleDown"] {
-        let Some(rules) = spec.get_path(&["behavior", direction]) else { continue };
+        let Some(rules) = spec.get_path(&["behavior", direction]) else {
+            continue;
+        };
         if let Some(policies) = rules.get("policies").filter(|p| p.node.is_empty()) {
-            report.error(&policies, "missing_field", "expected at least one policy; add it or remove the list");
+            report.error(
+                &policies,
+                "missing_field",
+                "expected at least one policy; add it or remove the list",
+            );
         }
     }
     for metric in spec.list("metrics") {
         let (source, values): (&'static str, &[&'static str]) = match metric.text_of("type") {
             Some("Resource") => ("resource", &["averageUtilization", "averageValue"]),
-            Some("ContainerResource") => ("containerResource", &["averageUtilization", "averageValue"]),
+            Some("ContainerResource") => {
+                ("containerResource", &["averageUtilization", "averageValue"])
+            }
             Some("Pods") => ("pods", &["averageValue"]),
             Some("Object") => ("object", &["value", "averageValue"]),
             Some("External") => ("external", &["value", "averageValue"]),
             _ => continue,
         };
         match metric.get(source) {
-            None => {
-                report.error(&metric.absent(source), "missing_field", format!("a metric of this type needs `{source}`"))
-            }
+            None => report.error(
+                &metric.absent(source),
+                "missing_field",
+                format!("a metric of this type needs `{source}`"),
+            ),
             Some(source) => check_source(&source, values, report),
         }
     }
@@ -63,11 +86,16 @@ fn check_source(source: &Field<'_>, values: &[&'static str], report: &mut Report
         check_not_empty(object, "kind", report);
         check_child_syntax(object, "name", names::check_path_segment, report);
     }
-    let Some(target) = source.get("target") else { return };
+    let Some(target) = source.get("target") else {
+        return;
+    };
     if object.is_some() {
         warn_unused_value(&target, report);
     }
-    let given = values.iter().filter_map(|key| target.get(key)).collect::<Vec<_>>();
+    let given = values
+        .iter()
+        .filter_map(|key| target.get(key))
+        .collect::<Vec<_>>();
     match given.as_slice() {
         [] => {
             let message = format!("a target of this metric needs {}", values.join(" or "));
@@ -79,7 +107,10 @@ fn check_source(source: &Field<'_>, values: &[&'static str], report: &mut Report
         }
         _ => {}
     }
-    for field in ["value", "averageValue"].iter().filter_map(|key| target.get(key)) {
+    for field in ["value", "averageValue"]
+        .iter()
+        .filter_map(|key| target.get(key))
+    {
         if resources::parse_amount(&field).is_some_and(|a| a.is_negative() || a.is_zero()) {
             report.error(&field, "out_of_range", "expected more than 0");
         }
@@ -96,7 +127,8 @@ fn warn_unused_value(target: &Field<'_>, report: &mut Report) {
         _ => return,
     };
     if let Some(field) = target.get(other).filter(|_| target.get(used).is_none()) {
-        let message = format!("a target of this type needs `{used}`; rename the field or change the type");
+        let message =
+            format!("a target of this type needs `{used}`; rename the field or change the type");
         report.warn(&field, "ignored", message);
     }
 }

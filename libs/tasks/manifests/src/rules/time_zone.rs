@@ -6,7 +6,9 @@ use document::time_zone::find_time_zone;
 pub fn find_problem(name: &str) -> Option<String> {
     let problem = find_time_zone(name).err()?;
     if name.is_empty() || name.eq_ignore_ascii_case("local") {
-        return Some("expected a name from the tz database, for example Europe/Berlin or Etc/UTC".to_owned());
+        return Some(
+            "expected a name from the tz database, for example Europe/Berlin or Etc/UTC".to_owned(),
+        );
     }
     Some(explain_offset(name).unwrap_or(problem))
 }
@@ -14,7 +16,9 @@ pub fn find_problem(name: &str) -> Option<String> {
 /// Returns advice for offsets such as `UTC+2`, which are not valid names.
 fn explain_offset(name: &str) -> Option<String> {
     let digits = name.trim_start_matches(|c: char| c.is_ascii_alphabetic());
-    let (sign, hours) = digits.split_at_checked(1).filter(|(sign, _)| matches!(*sign, "+" | "-"))?;
+    let (sign, hours) = digits
+        .split_at_checked(1)
+        .filter(|(sign, _)| matches!(*sign, "+" | "-"))?;
     let (hours, minutes) = hours.split_once(':').unwrap_or((hours, "00"));
     let hours = hours.parse::<u8>().ok().filter(|_| minutes == "00");
     let reversed_sign = if sign == "+" { '-' } else { '+' };
@@ -27,6 +31,10 @@ fn explain_offset(name: &str) -> Option<String> {
         ),
         None => "offsets are not accepted; use a city, for example Asia/Kolkata".to_owned(),
     };
-    let shown = name.chars().take(80).filter(|c| !c.is_control()).collect::<String>();
+    let shown = name
+        .chars()
+        .take(80)
+        .filter(|c| !c.is_control())
+        .collect::<String>();
     Some(format!("unknown time zone `{shown}`: {advice}"))
 }

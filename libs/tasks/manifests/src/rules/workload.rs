@@ -16,23 +16,45 @@ pub fn check_pod(root: &Field<'_>, report: &mut Report) {
 }
 
 pub fn check_deployment(root: &Field<'_>, report: &mut Report) {
-    let Some(spec) = require_spec(root, "Deployment", report) else { return };
+    let Some(spec) = require_spec(root, "Deployment", report) else {
+        return;
+    };
     check_template(&spec, &["Always"], &[], report);
     selector::check_template_selector(&spec, report);
     let seconds = |key: &str, default: i64| spec.get(key).and_then(|f| f.int()).unwrap_or(default);
-    if seconds("progressDeadlineSeconds", DEFAULT_PROGRESS_DEADLINE) <= seconds("minReadySeconds", 0) {
+    if seconds("progressDeadlineSeconds", DEFAULT_PROGRESS_DEADLINE)
+        <= seconds("minReadySeconds", 0)
+    {
         let field = spec.get_or_absent("progressDeadlineSeconds");
-        let message = format!("expected more than minReadySeconds; the default is {DEFAULT_PROGRESS_DEADLINE}");
+        let message = format!(
+            "expected more than minReadySeconds; the default is {DEFAULT_PROGRESS_DEADLINE}"
+        );
         report.error(&field, "out_of_range", message);
     }
-    let Some(strategy) = spec.get("strategy") else { return };
-    let Some(rolling) = strategy.get("rollingUpdate") else { return };
+    let Some(strategy) = spec.get("strategy") else {
+        return;
+    };
+    let Some(rolling) = strategy.get("rollingUpdate") else {
+        return;
+    };
     if strategy.text_of("type") == Some("Recreate") {
-        report.error(&rolling, "one_only", "the strategy Recreate does not accept rollingUpdate; remove it");
+        report.error(
+            &rolling,
+            "one_only",
+            "the strategy Recreate does not accept rollingUpdate; remove it",
+        );
     }
-    let zero = |key: &str| rolling.get(key).is_some_and(|f| f.int() == Some(0) || f.text() == Some("0%"));
+    let zero = |key: &str| {
+        rolling
+            .get(key)
+            .is_some_and(|f| f.int() == Some(0) || f.text() == Some("0%"))
+    };
     if zero("maxSurge") && zero("maxUnavailable") {
-        report.error(&rolling, "out_of_range", "maxSurge and maxUnavailable cannot both be 0");
+        report.error(
+            &rolling,
+            "out_of_range",
+            "maxSurge and maxUnavailable cannot both be 0",
+        );
     }
     for key in ["maxSurge", "maxUnavailable"] {
         check_percentage(&rolling, key, report);
@@ -42,20 +64,34 @@ pub fn check_deployment(root: &Field<'_>, report: &mut Report) {
 /// Checks that a field is a non-negative number or a percentage. Only `maxSurge` accepts more than 100 %.
 pub fn check_percentage(parent: &Field<'_>, key: &'static str, report: &mut Report) {
     let Some(field) = parent.get(key) else { return };
-    let percent = |t: &str| t.strip_suffix('%').is_some_and(|d| !d.is_empty() && d.bytes().all(|b| b.is_ascii_digit()));
+    let percent = |t: &str| {
+        t.strip_suffix('%')
+            .is_some_and(|d| !d.is_empty() && d.bytes().all(|b| b.is_ascii_digit()))
+    };
     if field.int().is_some_and(|n| n < 0) || field.text().is_some_and(|t| !percent(t)) {
-        report.error(&field, "out_of_range", "expected a number of 0 or more, or a percentage such as 25%");
+        report.error(
+            &field,
+            "out_of_range",
+            "expected a number of 0 or more, or a percentage such as 25%",
+        );
     }
-    let percentage = field.text().and_then(|t| t.strip_suffix('%')?.parse::<u64>().ok());
+    let percentage = field
+        .text()
+        .and_then(|t| t.strip_suffix('%')?.parse::<u64>().ok());
     if key != "maxSurge" && percentage.is_some_and(|p| p > 100) {
         report.error(&field, "out_of_range", "expected at most 100%");
     }
 }
 
 pub fn check_stateful_set(root: &Field<'_>, report: &mut Report) {
-    let Some(spec) = require_spec(root, "StatefulSet", report) else { return };
+    let Some(spec) = require_spec(root, "StatefulSet", report) else {
+        return;
+    };
     let claims = spec.list("volumeClaimTemplates");
-    let names = claims.iter().filter_map(|c| c.get_path(&["metadata", "name"])?.text()).collect::<Vec<_>>();
+    let names = claims
+        .iter()
+        .filter_map(|c| c.get_path(&["metadata", "name"])?.text())
+        .collect::<Vec<_>>();
     check_template(&spec, &["Always"], &names, report);
     selector::check_template_selector(&spec, report);
     for claim in &claims {
@@ -69,9 +105,15 @@ pub fn check_stateful_set(root: &Field<'_>, report: &mut Report) {
         data::check_claim(claim, report);
     }
     check_optional_syntax(&spec, "serviceName", names::check_label, report);
-    let strategy = spec.get("updateStrategy").filter(|s| s.text_of("type") == Some("OnDelete"));
+    let strategy = spec
+        .get("updateStrategy")
+        .filter(|s| s.text_of("type") == Some("OnDelete"));
     if let Some(rolling) = strategy.and_then(|s| s.get("rollingUpdate")) {
-        report.error(&rolling, "one_only", "the strategy OnDelete does not accept rollingUpdate; remove it");
+        report.error(
+            &rolling,
+            "one_only",
+            "the strategy OnDelete does not accept rollingUpdate; remove it",
+        );
     }
 }
 
@@ -87,7 +129,9 @@ pub fn check_job(object: &Object, report: &mut Report) {
 /// manifest that was made from the output of `kubectl get job -o yaml`.
 fn check_generated_labels(spec: &Field<'_>, name: &str, report: &mut Report) {
     let labels = spec.get_path(&["template", "metadata", "labels"]);
-    let Some(labels) = labels.filter(|_| spec.bool_of("manualSelector") != Some(true)) else { return };
+    let Some(labels) = labels.filter(|_| spec.bool_of("manualSelector") != Some(true)) else {
+        return;
+    };
     for (key, field) in labels.entries() {
         let is_foreign = match key.strip_prefix("batch.kubernetes.io/").unwrap_or(key) {
             "controller-uid" => true,
@@ -95,14 +139,20 @@ fn check_generated_labels(spec: &Field<'_>, name: &str, report: &mut Report) {
             _ => false,
         };
         if is_foreign {
-            report.error(&field, "selector", "Kubernetes sets this label for each Job; remove it");
+            report.error(
+                &field,
+                "selector",
+                "Kubernetes sets this label for each Job; remove it",
+            );
         }
     }
 }
 
 pub fn check_cron_job(object: &Object, report: &mut Report) {
     let root = object.root();
-    let Some(spec) = require_spec(&root, "CronJob", report) else { return };
+    let Some(spec) = require_spec(&root, "CronJob", report) else {
+        return;
+    };
     if let Some(schedule) = spec.get("schedule")
         && let Err(reason) = cron::check_schedule(schedule.text().unwrap_or_default())
     {
@@ -115,7 +165,11 @@ pub fn check_cron_job(object: &Object, report: &mut Report) {
     }
     match spec.get_path(&["jobTemplate", "spec"]) {
         Some(job) => check_job_spec(&job, "", report),
-        None => report.error(&spec.get_or_absent("jobTemplate"), "missing_field", "a CronJob needs jobTemplate.spec"),
+        None => report.error(
+            &spec.get_or_absent("jobTemplate"),
+            "missing_field",
+            "a CronJob needs jobTemplate.spec",
+        ),
     }
 }
 
@@ -124,23 +178,37 @@ fn check_job_spec(spec: &Field<'_>, name: &str, report: &mut Report) {
     check_template(spec, &["OnFailure", "Never"], &[], report);
     let manual = spec.bool_of("manualSelector") == Some(true);
     if let Some(selector) = spec.get("selector").filter(|_| !manual) {
-        report.error(&selector, "selector", "Kubernetes sets a Job's selector; remove it");
+        report.error(
+            &selector,
+            "selector",
+            "Kubernetes sets a Job's selector; remove it",
+        );
     }
     let completions = spec.get("completions").and_then(|f| f.int());
     if spec.text_of("completionMode") == Some("Indexed") {
         if completions.is_none() {
-            report.error(&spec.absent("completions"), "missing_field", "completionMode Indexed needs completions");
+            report.error(
+                &spec.absent("completions"),
+                "missing_field",
+                "completionMode Indexed needs completions",
+            );
         }
         let host = format!("{name}-{}", completions.unwrap_or(1).max(1) - 1);
         if !name.is_empty() && names::check_label(&host).is_some() {
-            let message =
-                "the name followed by an index must be a DNS label (at most 63 characters, no dots); change the name";
+            let message = "the name followed by an index must be a DNS label (at most 63 characters, no dots); change the name";
             report.error(spec, "invalid_name", message);
         }
     }
     for key in ["backoffLimitPerIndex", "successPolicy"] {
-        if let Some(field) = spec.get(key).filter(|_| spec.text_of("completionMode") != Some("Indexed")) {
-            report.error(&field, "one_only", format!("{key} needs completionMode: Indexed"));
+        if let Some(field) = spec
+            .get(key)
+            .filter(|_| spec.text_of("completionMode") != Some("Indexed"))
+        {
+            report.error(
+                &field,
+                "one_only",
+                format!("{key} needs completionMode: Indexed"),
+            );
         }
     }
     check_failure_policy(spec, report);
@@ -154,47 +222,95 @@ fn check_job_spec(spec: &Field<'_>, name: &str, report: &mut Report) {
 }
 
 fn check_failure_policy(spec: &Field<'_>, report: &mut Report) {
-    let Some(policy) = spec.get("podFailurePolicy") else { return };
-    let Some(pod) = spec.get_path(&["template", "spec"]) else { return };
+    let Some(policy) = spec.get("podFailurePolicy") else {
+        return;
+    };
+    let Some(pod) = spec.get_path(&["template", "spec"]) else {
+        return;
+    };
     if pod.text_of("restartPolicy") != Some("Never") {
-        report.error(&policy, "one_only", "podFailurePolicy needs restartPolicy: Never");
+        report.error(
+            &policy,
+            "one_only",
+            "podFailurePolicy needs restartPolicy: Never",
+        );
     }
-    let names = ["containers", "initContainers"].iter().flat_map(|l| pod.list(l)).filter_map(|c| c.text_of("name"));
+    let names = ["containers", "initContainers"]
+        .iter()
+        .flat_map(|l| pod.list(l))
+        .filter_map(|c| c.text_of("name"));
     let names = names.collect::<Vec<_>>();
     for rule in policy.list("rules") {
-        if rule.text_of("action") == Some("FailIndex") && spec.get("backoffLimitPerIndex").is_none() {
+        if rule.text_of("action") == Some("FailIndex") && spec.get("backoffLimitPerIndex").is_none()
+        {
             let message = "the action FailIndex needs backoffLimitPerIndex";
-            report.error(&spec.absent("backoffLimitPerIndex"), "missing_field", message);
+            report.error(
+                &spec.absent("backoffLimitPerIndex"),
+                "missing_field",
+                message,
+            );
         }
-        let Some(exit) = rule.get("onExitCodes") else { continue };
+        let Some(exit) = rule.get("onExitCodes") else {
+            continue;
+        };
         check_exit_codes(&exit, report);
-        if let Some(name) = exit.get("containerName").filter(|n| !n.text().is_some_and(|t| names.contains(&t))) {
-            report.error(&name, "unknown_container", "the pod has no container with this name");
+        if let Some(name) = exit
+            .get("containerName")
+            .filter(|n| !n.text().is_some_and(|t| names.contains(&t)))
+        {
+            report.error(
+                &name,
+                "unknown_container",
+                "the pod has no container with this name",
+            );
         }
     }
-    let replacement = spec.get("podReplacementPolicy").filter(|r| r.text() == Some("TerminatingOrFailed"));
+    let replacement = spec
+        .get("podReplacementPolicy")
+        .filter(|r| r.text() == Some("TerminatingOrFailed"));
     if let Some(field) = replacement {
-        report.error(&field, "one_only", "podFailurePolicy needs podReplacementPolicy: Failed");
+        report.error(
+            &field,
+            "one_only",
+            "podFailurePolicy needs podReplacementPolicy: Failed",
+        );
     }
 }
 
 /// Checks the exit codes of a rule. The schema check finds duplicates.
 fn check_exit_codes(exit: &Field<'_>, report: &mut Report) {
-    let Some(field) = exit.get("values") else { return };
-    let codes = field.items().filter_map(|code| code.int()).collect::<Vec<_>>();
+    let Some(field) = exit.get("values") else {
+        return;
+    };
+    let codes = field
+        .items()
+        .filter_map(|code| code.int())
+        .collect::<Vec<_>>();
     if field.node.is_empty() {
         report.error(&field, "missing_field", "expected at least one exit code");
     } else if !codes.is_sorted() {
-        report.error(&field, "out_of_range", "expected the exit codes in ascending order");
+        report.error(
+            &field,
+            "out_of_range",
+            "expected the exit codes in ascending order",
+        );
     } else if codes.contains(&0) && exit.text_of("operator") == Some("In") {
-        report.error(&field, "out_of_range", "exit code 0 is not a failure; remove it from the list");
+        report.error(
+            &field,
+            "out_of_range",
+            "exit code 0 is not a failure; remove it from the list",
+        );
     }
 }
 
 fn require_spec<'n>(root: &Field<'n>, kind: &str, report: &mut Report) -> Option<Field<'n>> {
     let found = root.get("spec");
     if found.is_none() {
-        report.error(&root.absent("spec"), "missing_field", format!("a {kind} needs `spec`"));
+        report.error(
+            &root.absent("spec"),
+            "missing_field",
+            format!("a {kind} needs `spec`"),
+        );
     }
     found
 }
@@ -202,9 +318,15 @@ fn require_spec<'n>(root: &Field<'n>, kind: &str, report: &mut Report) -> Option
 /// Checks a pod template. `restart` lists the allowed restart policies, and `claims` the volumes that a StatefulSet
 /// adds.
 fn check_template(spec: &Field<'_>, restart: &[&str], claims: &[&str], report: &mut Report) {
-    let Some(template) = spec.get("template") else { return };
+    let Some(template) = spec.get("template") else {
+        return;
+    };
     let Some(pod) = template.get("spec") else {
-        return report.error(&template.absent("spec"), "missing_field", "the template needs a `spec` with containers");
+        return report.error(
+            &template.absent("spec"),
+            "missing_field",
+            "the template needs a `spec` with containers",
+        );
     };
     pods::check(&pod, claims, report);
     let policy = pod.text_of("restartPolicy").filter(|p| !p.is_empty());
@@ -213,10 +335,20 @@ fn check_template(spec: &Field<'_>, restart: &[&str], claims: &[&str], report: &
             ["Always"] => "pods of this kind always restart; remove it, or use a Job".to_owned(),
             _ => format!("a Job's pods need restartPolicy: {}", restart.join(" or ")),
         };
-        report.error(&pod.get_or_absent("restartPolicy"), "restart_policy", message);
+        report.error(
+            &pod.get_or_absent("restartPolicy"),
+            "restart_policy",
+            message,
+        );
     }
-    let deadline = pod.get("activeDeadlineSeconds").filter(|_| restart == ["Always"]);
+    let deadline = pod
+        .get("activeDeadlineSeconds")
+        .filter(|_| restart == ["Always"]);
     if let Some(field) = deadline {
-        report.error(&field, "restart_policy", "pods of this kind cannot have a deadline; remove it, or use a Job");
+        report.error(
+            &field,
+            "restart_policy",
+            "pods of this kind cannot have a deadline; remove it, or use a Job",
+        );
     }
 }

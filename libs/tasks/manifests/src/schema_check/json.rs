@@ -19,18 +19,27 @@ pub fn to_json(node: &YamlNode, type_schema: Option<&'static TypeSchema>) -> Val
 fn untyped_to_json(node: &YamlNode) -> Map<String, Value> {
     let kept = node.entries().iter().filter(|entry| entry.key != "status");
     kept.map(|entry| match entry.key.as_str() {
-        "metadata" => (entry.key.clone(), Value::Object(type_to_json(&entry.value, metadata_schema()))),
+        "metadata" => (
+            entry.key.clone(),
+            Value::Object(type_to_json(&entry.value, metadata_schema())),
+        ),
         _ => (entry.key.clone(), entry.value.to_json()),
     })
     .collect()
 }
 
 fn type_to_json(node: &YamlNode, type_schema: &'static TypeSchema) -> Map<String, Value> {
-    let kept = node.entries().iter().filter(|e| !e.value.is_null() && !is_dropped(&e.key, type_schema));
+    let kept = node
+        .entries()
+        .iter()
+        .filter(|e| !e.value.is_null() && !is_dropped(&e.key, type_schema));
     kept.map(|e| {
         (
             e.key.clone(),
-            type_schema.fields.get(&e.key).map_or_else(|| e.value.to_json(), |s| value_to_json(&e.value, s)),
+            type_schema
+                .fields
+                .get(&e.key)
+                .map_or_else(|| e.value.to_json(), |s| value_to_json(&e.value, s)),
         )
     })
     .collect()
@@ -41,10 +50,18 @@ fn value_to_json(node: &YamlNode, schema: &'static ValueSchema) -> Value {
         return Value::Object(type_to_json(node, type_schema));
     }
     match (&schema.items, &schema.values) {
-        (Some(items), _) => Value::Array(node.items().iter().map(|n| value_to_json(n, items)).collect()),
-        (_, Some(values)) => {
-            Value::Object(node.entries().iter().map(|e| (e.key.clone(), entry_to_json(&e.value, values))).collect())
-        }
+        (Some(items), _) => Value::Array(
+            node.items()
+                .iter()
+                .map(|n| value_to_json(n, items))
+                .collect(),
+        ),
+        (_, Some(values)) => Value::Object(
+            node.entries()
+                .iter()
+                .map(|e| (e.key.clone(), entry_to_json(&e.value, values)))
+                .collect(),
+        ),
         _ => node.to_json(),
     }
 }

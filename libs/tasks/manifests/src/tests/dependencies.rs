@@ -10,12 +10,17 @@ fn config(name: &str, depends_on: &str) -> String {
 
 /// Returns `object code message` of each problem.
 fn problems(text: &str) -> Vec<String> {
-    rendering(text).problems.iter().map(|p| format!("{} {} {}", p.object, p.code, p.message)).collect()
+    rendering(text)
+        .problems
+        .iter()
+        .map(|p| format!("{} {} {}", p.object, p.code, p.message))
+        .collect()
 }
 
 #[test]
 fn dependencies_within_the_namespace_are_accepted_and_kept() {
-    let text = config("a", "Deployment/web, ConfigMap/b") + &config("b", "Deployment/web") + "---\n";
+    let text =
+        config("a", "Deployment/web, ConfigMap/b") + &config("b", "Deployment/web") + "---\n";
     let rendering = rendering(&(text + &deployment("web", "", "", "")));
     assert_eq!(rendering.problems, []);
     let kept = &objects(&rendering)[0]["metadata"]["annotations"]["marea.dev/depends-on"];
@@ -24,20 +29,40 @@ fn dependencies_within_the_namespace_are_accepted_and_kept() {
 
 #[test]
 fn an_unknown_dependency_is_refused_with_a_suggestion() {
-    let other = "---\napiVersion: v1\nkind: ConfigMap\nmetadata: {name: settings, namespace: other}\n";
+    let other =
+        "---\napiVersion: v1\nkind: ConfigMap\nmetadata: {name: settings, namespace: other}\n";
     for (depends_on, expected) in [
-        ("Deployment/wep", "`Deployment/wep`; did you mean Deployment/web?"),
-        ("deployment/web", "`deployment/web`; did you mean Deployment/web?"),
-        ("Job/x, Deployment/web, Job/y", "`Job/x`, `Job/y`; correct the name, or remove it"),
-        ("ConfigMap/settings", "`ConfigMap/settings`; correct the name, or remove it"),
+        (
+            "Deployment/wep",
+            "`Deployment/wep`; did you mean Deployment/web?",
+        ),
+        (
+            "deployment/web",
+            "`deployment/web`; did you mean Deployment/web?",
+        ),
+        (
+            "Job/x, Deployment/web, Job/y",
+            "`Job/x`, `Job/y`; correct the name, or remove it",
+        ),
+        (
+            "ConfigMap/settings",
+            "`ConfigMap/settings`; correct the name, or remove it",
+        ),
     ] {
         let text = config("a", depends_on) + other + "---\n" + &deployment("web", "", "", "");
         let message = format!("the task has no such object in the namespace default: {expected}");
-        assert_eq!(problems(&text), [format!("ConfigMap/a unknown_dependency {message}")]);
+        assert_eq!(
+            problems(&text),
+            [format!("ConfigMap/a unknown_dependency {message}")]
+        );
     }
     // The missing object may be in the file that cannot be read.
     let unreadable = config("a", "Job/x") + "---\nkind: [\n";
-    assert!(problems(&unreadable).iter().all(|problem| !problem.contains("unknown_dependency")));
+    assert!(
+        problems(&unreadable)
+            .iter()
+            .all(|problem| !problem.contains("unknown_dependency"))
+    );
 }
 
 #[test]
@@ -52,6 +77,8 @@ fn cycles_are_refused_with_the_names_of_their_objects() {
         "ConfigMap/d circular_dependency an object cannot depend on itself; remove it from the list",
     ];
     assert_eq!(problems(&text), expected);
-    let all = (0..500).map(|i| config(&format!("m{i}"), &format!("ConfigMap/m{}", (i + 1) % 500))).collect::<String>();
+    let all = (0..500)
+        .map(|i| config(&format!("m{i}"), &format!("ConfigMap/m{}", (i + 1) % 500)))
+        .collect::<String>();
     assert_eq!(problems(&all).len(), 1);
 }

@@ -9,13 +9,26 @@ use crate::{Occasion, Placement, render_placed};
 fn an_ignored_namespace_names_who_creates_it() {
     let manifests = "apiVersion: v1\nkind: Namespace\nmetadata: {name: shop}\n---\n\
                      apiVersion: v1\nkind: ConfigMap\nmetadata: {name: settings, namespace: shop}\n";
-    let limited = Tenant { every_namespace: false, namespaces: vec!["shop".to_owned()], ..Tenant::local() };
+    let limited = Tenant {
+        every_namespace: false,
+        namespaces: vec!["shop".to_owned()],
+        ..Tenant::local()
+    };
     for (tenant, expected) in [
-        (Tenant::local(), "Marea creates missing namespaces itself, so this object is ignored"),
-        (limited, "an administrator manages the tenant's namespaces, so this object is ignored"),
+        (
+            Tenant::local(),
+            "Marea creates missing namespaces itself, so this object is ignored",
+        ),
+        (
+            limited,
+            "an administrator manages the tenant's namespaces, so this object is ignored",
+        ),
     ] {
         let rendering = rendered_by(&tenant, manifests);
-        let messages: Vec<_> = warnings(&rendering).into_iter().map(|warning| warning.message.as_str()).collect();
+        let messages: Vec<_> = warnings(&rendering)
+            .into_iter()
+            .map(|warning| warning.message.as_str())
+            .collect();
         assert_eq!((messages, objects(&rendering).len()), (vec![expected], 1));
     }
 }
@@ -24,25 +37,50 @@ fn place(namespace: &str, earlier: Option<Rendered>) -> Rendering {
     let manifests = "{apiVersion: v1, kind: ConfigMap, metadata: {name: a}}\n---\n\
                      {apiVersion: v1, kind: ConfigMap, metadata: {name: b, namespace: first}}";
     let namespaces = ["first", "staging", "live"].map(str::to_owned).into();
-    let tenant =
-        Tenant { every_namespace: false, namespaces, service_account: Some("runner".into()), ..Tenant::local() };
+    let tenant = Tenant {
+        every_namespace: false,
+        namespaces,
+        service_account: Some("runner".into()),
+        ..Tenant::local()
+    };
 
-    let placement = Placement { namespace: namespace.to_owned(), earlier };
-    render_placed(&[file("t.yaml", manifests)], &tenant, task(), Occasion::Install, &placement)
+    let placement = Placement {
+        namespace: namespace.to_owned(),
+        earlier,
+    };
+    render_placed(
+        &[file("t.yaml", manifests)],
+        &tenant,
+        task(),
+        Occasion::Install,
+        &placement,
+    )
 }
 
 fn list_namespaces(rendering: &Rendering) -> Vec<Value> {
-    objects(rendering).iter().map(|object| object["metadata"]["namespace"].clone()).collect()
+    objects(rendering)
+        .iter()
+        .map(|object| object["metadata"]["namespace"].clone())
+        .collect()
 }
 
 #[test]
 fn objects_without_a_namespace_go_to_that_of_the_revision() {
     let placed = place("staging", None);
     assert_eq!(list_namespaces(&placed), ["staging", "first"]);
-    assert_eq!(placed.rendered.as_ref().unwrap().run_as.as_deref(), Some("system:serviceaccount:first:runner"));
+    assert_eq!(
+        placed.rendered.as_ref().unwrap().run_as.as_deref(),
+        Some("system:serviceaccount:first:runner")
+    );
 
-    assert_eq!(list_namespaces(&place("live", placed.rendered)), ["live", "first"]);
-    assert_eq!(errors_of(&place("other", None)), ["0 namespace foreign_namespace"]);
+    assert_eq!(
+        list_namespaces(&place("live", placed.rendered)),
+        ["live", "first"]
+    );
+    assert_eq!(
+        errors_of(&place("other", None)),
+        ["0 namespace foreign_namespace"]
+    );
 }
 
 #[test]
@@ -59,10 +97,26 @@ fn a_task_that_has_never_asked_for_a_namespace_does_not_move() {
 #[test]
 fn a_secret_that_stays_behind_gets_no_newly_generated_values() {
     let secret = "{apiVersion: v1, kind: Secret, metadata: {name: db, annotations: {marea.dev/generated: a}}}";
-    let render =
-        |placement| render_placed(&[file("t.yaml", secret)], &Tenant::local(), task(), Occasion::Upgrade, &placement);
+    let render = |placement| {
+        render_placed(
+            &[file("t.yaml", secret)],
+            &Tenant::local(),
+            task(),
+            Occasion::Upgrade,
+            &placement,
+        )
+    };
 
     let earlier = render(Placement::default()).rendered;
-    let refused = render(Placement { namespace: "staging".to_owned(), earlier });
-    assert_eq!((refused.rendered.is_none(), refused.problems[0].code.as_str()), (true, "namespace_kept"));
+    let refused = render(Placement {
+        namespace: "staging".to_owned(),
+        earlier,
+    });
+    assert_eq!(
+        (
+            refused.rendered.is_none(),
+            refused.problems[0].code.as_str()
+        ),
+        (true, "namespace_kept")
+    );
 }

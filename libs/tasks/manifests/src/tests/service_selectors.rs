@@ -13,15 +13,22 @@ fn service(selector: &str) -> String {
 fn selector_warnings(selector: &str, labels: &str) -> Vec<String> {
     let pod = pod("").replace("{name: p}", &format!("{{name: p, labels: {{{labels}}}}}"));
     let rendering = rendering(&format!("{}---\n{pod}", service(selector)));
-    let found = warnings(&rendering).into_iter().filter(|problem| problem.code == "selects_no_pod");
-    found.map(|problem| format!("{} {}", problem.field, problem.message)).collect()
+    let found = warnings(&rendering)
+        .into_iter()
+        .filter(|problem| problem.code == "selects_no_pod");
+    found
+        .map(|problem| format!("{} {}", problem.field, problem.message))
+        .collect()
 }
 
 #[test]
 fn a_service_with_a_misspelled_selector_gets_a_warning() {
     let expected = "spec.selector.app no pod of this task has this label; did you mean `web`?";
     assert_eq!(selector_warnings("app: wbe", "app: web"), [expected]);
-    assert_eq!(selector_warnings("app: wbe, tier: front", "app: web, tier: front, x: y"), [expected]);
+    assert_eq!(
+        selector_warnings("app: wbe, tier: front", "app: web, tier: front, x: y"),
+        [expected]
+    );
 }
 
 #[test]

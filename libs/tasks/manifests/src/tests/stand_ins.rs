@@ -22,18 +22,36 @@ fn cipher_text_and_pointers_are_refused_also_in_base64() {
             ("Secret", "data", &STANDARD.encode(value)),
             ("ConfigMap", "binaryData", &STANDARD.encode(value)),
         ] {
-            assert_eq!(errors(&setting(kind, "", map, value)), [format!("1 {map}.a stand_in")]);
+            assert_eq!(
+                errors(&setting(kind, "", map, value)),
+                [format!("1 {map}.a stand_in")]
+            );
         }
     }
 
-    let variable = deployment("web", "", "", &format!("env: [{{name: A, value: '{CIPHER}'}}]"));
-    assert_eq!(errors(&variable), ["5 spec.template.spec.containers[0].env[0].value stand_in"]);
-    assert!(rendering(POINTER).problems[0].message.contains("only a pointer of Git LFS"));
+    let variable = deployment(
+        "web",
+        "",
+        "",
+        &format!("env: [{{name: A, value: '{CIPHER}'}}]"),
+    );
+    assert_eq!(
+        errors(&variable),
+        ["5 spec.template.spec.containers[0].env[0].value stand_in"]
+    );
+    assert!(
+        rendering(POINTER).problems[0]
+            .message
+            .contains("only a pointer of Git LFS")
+    );
 }
 
 #[test]
 fn an_object_may_say_that_its_pods_decrypt() {
     let mark = "marea.dev/encrypted: 'true'";
     assert_eq!(errors(&setting("ConfigMap", mark, "data", CIPHER)), [""; 0]);
-    assert_eq!(errors(&setting("ConfigMap", mark, "data", POINTER)), ["1 data.a stand_in"]);
+    assert_eq!(
+        errors(&setting("ConfigMap", mark, "data", POINTER)),
+        ["1 data.a stand_in"]
+    );
 }

@@ -12,7 +12,15 @@ fn find_problem(zone: &str) -> Option<Problem> {
 
 #[test]
 fn time_zones_from_the_tz_database_are_accepted() {
-    for zone in ["Asia/Singapore", "Etc/UTC", "UTC", "Etc/GMT-2", "America/Argentina/Buenos_Aires", "CET", "null"] {
+    for zone in [
+        "Asia/Singapore",
+        "Etc/UTC",
+        "UTC",
+        "Etc/GMT-2",
+        "America/Argentina/Buenos_Aires",
+        "CET",
+        "null",
+    ] {
         assert_eq!(find_problem(zone), None, "{zone}");
     }
 }
@@ -34,7 +42,14 @@ fn an_unknown_time_zone_is_rejected_with_a_suggestion() {
         ("../etc/passwd", "expected a name from the tz database"),
     ] {
         let problem = find_problem(zone).unwrap_or_else(|| panic!("{zone} is accepted"));
-        assert_eq!((problem.line, problem.field.as_str(), problem.code.as_str()), (6, "spec.timeZone", "time_zone"));
-        assert!(problem.message.contains(part), "{zone}: {}", problem.message);
+        assert_eq!(
+            (problem.line, problem.field.as_str(), problem.code.as_str()),
+            (6, "spec.timeZone", "time_zone")
+        );
+        assert!(
+            problem.message.contains(part),
+            "{zone}: {}",
+            problem.message
+        );
     }
 }

@@ -58,15 +58,28 @@ pub struct DocumentBuilder<'b> {
 
 impl<'b> DocumentBuilder<'b> {
     pub fn new(budget: &'b mut ParseBudget) -> Self {
-        Self { budget, frames: vec![], anchors: HashMap::new(), aliases: 0, root: None, has_errors: false }
+        Self {
+            budget,
+            frames: vec![],
+            anchors: HashMap::new(),
+            aliases: 0,
+            root: None,
+            has_errors: false,
+        }
     }
 
     /// Starts a document.
     pub fn begin_document(&mut self, at: Position) -> Result<(), Stop> {
         self.discard_document();
         let Some(left) = self.budget.documents.checked_sub(1) else {
-            let message = format!("the task has more than {} documents; split it", limits::MAX_DOCUMENTS);
-            return Err(Stop::File(at, Problem::error("too_many_documents", message).into()));
+            let message = format!(
+                "the task has more than {} documents; split it",
+                limits::MAX_DOCUMENTS
+            );
+            return Err(Stop::File(
+                at,
+                Problem::error("too_many_documents", message).into(),
+            ));
         };
         self.budget.documents = left;
         Ok(())
@@ -88,7 +101,12 @@ impl<'b> DocumentBuilder<'b> {
     }
 
     /// Handles an event within a document.
-    pub fn handle_event(&mut self, event: Event<'_>, span: &Span, report: &mut Report) -> Result<(), Stop> {
+    pub fn handle_event(
+        &mut self,
+        event: Event<'_>,
+        span: &Span,
+        report: &mut Report,
+    ) -> Result<(), Stop> {
         let here = span_start(span);
         match event {
             Event::Scalar(text, style, anchor, tag) => {
@@ -118,7 +136,13 @@ impl<'b> DocumentBuilder<'b> {
         }
     }
 
-    fn report_error(&mut self, at: Position, code: &str, message: impl Into<String>, report: &mut Report) {
+    fn report_error(
+        &mut self,
+        at: Position,
+        code: &str,
+        message: impl Into<String>,
+        report: &mut Report,
+    ) {
         self.has_errors = true;
         report.push(at, Problem::error(code, message));
     }
@@ -152,7 +176,10 @@ impl<'b> DocumentBuilder<'b> {
                 limits::MAX_YAML_NODES,
                 limits::MAX_BODY_BYTES
             );
-            return Err(Stop::File(here, Problem::error("too_many_values", message).into()));
+            return Err(Stop::File(
+                here,
+                Problem::error("too_many_values", message).into(),
+            ));
         };
         (self.budget.nodes, self.budget.bytes) = (nodes, bytes);
         Ok(())
@@ -166,7 +193,11 @@ impl<'b> DocumentBuilder<'b> {
         (anchor, here): (usize, Position),
         report: &mut Report,
     ) -> Result<(), Stop> {
-        let cost = Cost { nodes: 1, bytes: text.len(), depth: 0 };
+        let cost = Cost {
+            nodes: 1,
+            bytes: text.len(),
+            depth: 0,
+        };
         self.spend_budget(cost, here)?;
         let data = scalar::resolve_scalar(tag, text, style).unwrap_or_else(|reason| {
             self.report_error(here, "yaml_value", format!("the value {reason}"), report);
@@ -178,36 +209,82 @@ impl<'b> DocumentBuilder<'b> {
         self.add_parsed(Parsed { node, cost, scalar }, report)
     }
 
-    fn open_collection(&mut self, content: Content, anchor: usize, here: Position) -> Result<(), Stop> {
-        let cost = Cost { nodes: 1, bytes: 0, depth: 1 };
+    fn open_collection(
+        &mut self,
+        content: Content,
+        anchor: usize,
+        here: Position,
+    ) -> Result<(), Stop> {
+        let cost = Cost {
+            nodes: 1,
+            bytes: 0,
+            depth: 1,
+        };
         self.spend_budget(cost, here)?;
-        self.frames.push(Frame { at: here, anchor, cost, content });
+        self.frames.push(Frame {
+            at: here,
+            anchor,
+            cost,
+            content,
+        });
         Ok(())
     }
 
     fn close_collection(&mut self, report: &mut Report) -> Result<(), Stop> {
-        let Some(Frame { at, anchor, cost, content }) = self.frames.pop() else { return Ok(()) };
+        let Some(Frame {
+            at,
+            anchor,
+            cost,
+            content,
+        }) = self.frames.pop()
+        else {
+            return Ok(());
+        };
         let data = match content {
             Content::List(items) => Data::List(items),
             Content::Map(map) => Data::Map(map.entries),
         };
         let node = YamlNode { data, at };
         self.store_anchor(anchor, &node, cost);
-        self.add_parsed(Parsed { node, cost, scalar: None }, report)
+        self.add_parsed(
+            Parsed {
+                node,
+                cost,
+                scalar: None,
+            },
+            report,
+        )
     }
 
     fn store_anchor(&mut self, anchor: usize, node: &YamlNode, cost: Cost) {
         if anchor > 0 {
             // This copy needs no budget: a value is copied at most once per nesting level, and the levels are limited.
-            self.anchors.insert(anchor, Anchor { node: node.clone(), cost });
+            self.anchors.insert(
+                anchor,
+                Anchor {
+                    node: node.clone(),
+                    cost,
+                },
+            );
         }
     }
 
-    fn expand_alias(&mut self, anchor: usize, here: Position, report: &mut Report) -> Result<(), Stop> {
+    fn expand_alias(
+        &mut self,
+        anchor: usize,
+        here: Position,
+        report: &mut Report,
+    ) -> Result<(), Stop> {
         self.aliases += 1;
         if self.aliases > limits::MAX_YAML_ALIASES {
-            let message = format!("the file has more than {} aliases; write out the values", limits::MAX_YAML_ALIASES);
-            return Err(Stop::File(here, Problem::error("too_many_aliases", message).into()));
+            let message = format!(
+                "the file has more than {} aliases; write out the values",
+                limits::MAX_YAML_ALIASES
+            );
+            return Err(Stop::File(
+                here,
+                Problem::error("too_many_aliases", message).into(),
+            ));
         }
         let Some(cost) = self.anchors.get(&anchor).map(|a| a.cost) else {
             self.report_error(
@@ -221,18 +298,31 @@ impl<'b> DocumentBuilder<'b> {
         self.spend_budget(cost, here)?;
         let node = self.anchors[&anchor].node.clone();
         // The text of the anchor is resolved already. If the alias is a key, quotes keep it from being resolved again.
-        let scalar = node.text().map(|text| (text.to_owned(), Tag::Str, ScalarStyle::DoubleQuoted));
+        let scalar = node
+            .text()
+            .map(|text| (text.to_owned(), Tag::Str, ScalarStyle::DoubleQuoted));
         self.add_parsed(Parsed { node, cost, scalar }, report)
     }
 
     fn awaits_key(&self) -> bool {
-        matches!(self.frames.last(), Some(Frame { content: Content::Map(OpenMap { key: None, .. }), .. }))
+        matches!(
+            self.frames.last(),
+            Some(Frame {
+                content: Content::Map(OpenMap { key: None, .. }),
+                ..
+            })
+        )
     }
 
     fn add_parsed(&mut self, parsed: Parsed, report: &mut Report) -> Result<(), Stop> {
         if self.awaits_key() {
             let key = self.resolve_key(&parsed, report);
-            if let Some(Frame { content: Content::Map(map), cost, .. }) = self.frames.last_mut() {
+            if let Some(Frame {
+                content: Content::Map(map),
+                cost,
+                ..
+            }) = self.frames.last_mut()
+            {
                 map.key = Some(key);
                 cost.include(parsed.cost);
             }
@@ -289,6 +379,16 @@ impl<'b> DocumentBuilder<'b> {
 
 impl Parsed {
     fn null(at: Position) -> Self {
-        Self { node: YamlNode { data: Data::Null, at }, cost: Cost { nodes: 1, ..Cost::default() }, scalar: None }
+        Self {
+            node: YamlNode {
+                data: Data::Null,
+                at,
+            },
+            cost: Cost {
+                nodes: 1,
+                ..Cost::default()
+            },
+            scalar: None,
+        }
     }
 }

@@ -51,7 +51,12 @@ impl OpenMap {
         }
     }
 
-    fn insert(&mut self, key: String, at: Position, value: YamlNode) -> Option<(Position, Problem)> {
+    fn insert(
+        &mut self,
+        key: String,
+        at: Position,
+        value: YamlNode,
+    ) -> Option<(Position, Problem)> {
         let Some(i) = self.find_position(&key) else {
             self.entries.push(MapEntry { key, at, value });
             self.merged.push(false);
@@ -63,10 +68,15 @@ impl OpenMap {
         }
         let first = self.entries[i].at;
         let advice = match key.as_str() {
-            "apiVersion" | "kind" => "keep one, or put `---` on a line before it if another object starts here",
+            "apiVersion" | "kind" => {
+                "keep one, or put `---` on a line before it if another object starts here"
+            }
             _ => "keep one",
         };
-        let message = format!("duplicate key `{key}`, first at {}:{}; {advice}", first.line, first.column);
+        let message = format!(
+            "duplicate key `{key}`, first at {}:{}; {advice}",
+            first.line, first.column
+        );
         Some((at, Problem::error("duplicate_key", message)))
     }
 
@@ -75,7 +85,10 @@ impl OpenMap {
         let maps = match node.data {
             Data::Map(_) => vec![node],
             Data::List(items) => items,
-            _ => vec![YamlNode { data: Data::Null, at: node.at }],
+            _ => vec![YamlNode {
+                data: Data::Null,
+                at: node.at,
+            }],
         };
         if maps.iter().any(|m| !matches!(m.data, Data::Map(_))) {
             let message = "the merge key `<<` expects a map or a list of maps";
@@ -84,10 +97,15 @@ impl OpenMap {
         let mut overwritten = false;
         // The first map takes precedence, so it is merged last.
         for map in maps.into_iter().rev() {
-            let Data::Map(entries) = map.data else { continue };
-            entries.into_iter().for_each(|entry| overwritten |= self.merge_entry(entry));
+            let Data::Map(entries) = map.data else {
+                continue;
+            };
+            entries
+                .into_iter()
+                .for_each(|entry| overwritten |= self.merge_entry(entry));
         }
-        let message = "`<<` overwrites earlier keys, as in kubectl; move it to the start of the map";
+        let message =
+            "`<<` overwrites earlier keys, as in kubectl; move it to the start of the map";
         overwritten.then(|| (at, Problem::warning("merge_overwrites", message)))
     }
 

@@ -66,7 +66,9 @@ pub fn resolve_scalar(tag: Tag, text: &str, style: ScalarStyle) -> Result<Data, 
 fn convert_to_tag(tag: Tag, value: Data) -> Result<Data, &'static str> {
     match (tag, &value) {
         (Tag::Int, Data::Number(n)) if !n.is_f64() => Ok(value),
-        (Tag::Float, Data::Number(_)) | (Tag::Bool, Data::Bool(_)) | (Tag::Null, Data::Null) => Ok(value),
+        (Tag::Float, Data::Number(_)) | (Tag::Bool, Data::Bool(_)) | (Tag::Null, Data::Null) => {
+            Ok(value)
+        }
         (Tag::Int, _) => Err("is tagged !!int but is not a whole number; remove the tag"),
         (Tag::Float, _) => Err("is tagged !!float but is not a number; remove the tag"),
         (Tag::Bool, _) => Err("is tagged !!bool but is not a boolean; remove the tag"),
@@ -76,7 +78,9 @@ fn convert_to_tag(tag: Tag, value: Data) -> Result<Data, &'static str> {
 
 fn decode_binary(text: &str) -> Result<Data, &'static str> {
     let compact = text.split_ascii_whitespace().collect::<String>();
-    let bytes = STANDARD.decode(compact).map_err(|_| "is tagged !!binary but is not base64")?;
+    let bytes = STANDARD
+        .decode(compact)
+        .map_err(|_| "is tagged !!binary but is not base64")?;
     String::from_utf8(bytes).map(Data::String).map_err(
         |_| "is tagged !!binary but is not UTF-8 text; remove the tag and keep the base64 in `data` or `binaryData`",
     )
@@ -86,14 +90,22 @@ fn resolve_plain(text: &str) -> Result<Data, &'static str> {
     let first = text.as_bytes().first().copied();
     Ok(match text {
         "" | "~" | "null" | "Null" | "NULL" => Data::Null,
-        "y" | "Y" | "yes" | "Yes" | "YES" | "true" | "True" | "TRUE" | "on" | "On" | "ON" => Data::Bool(true),
-        "n" | "N" | "no" | "No" | "NO" | "false" | "False" | "FALSE" | "off" | "Off" | "OFF" => Data::Bool(false),
-        ".nan" | ".NaN" | ".NAN" | ".inf" | ".Inf" | ".INF" | "+.inf" | "+.Inf" | "+.INF" | "-.inf" | "-.Inf"
-        | "-.INF" => return Err("is infinite or not a number, which JSON does not support; quote it"),
+        "y" | "Y" | "yes" | "Yes" | "YES" | "true" | "True" | "TRUE" | "on" | "On" | "ON" => {
+            Data::Bool(true)
+        }
+        "n" | "N" | "no" | "No" | "NO" | "false" | "False" | "FALSE" | "off" | "Off" | "OFF" => {
+            Data::Bool(false)
+        }
+        ".nan" | ".NaN" | ".NAN" | ".inf" | ".Inf" | ".INF" | "+.inf" | "+.Inf" | "+.INF"
+        | "-.inf" | "-.Inf" | "-.INF" => {
+            return Err("is infinite or not a number, which JSON does not support; quote it");
+        }
         _ => match first {
             // goyaml removes underscores from other numbers, but not from one that begins with a dot. There, Go accepts
             // them only between digits.
-            Some(b'.') if !text.contains("._") && !text.contains("__") && !text.ends_with('_') => parse_float(text),
+            Some(b'.') if !text.contains("._") && !text.contains("__") && !text.ends_with('_') => {
+                parse_float(text)
+            }
             Some(b'0'..=b'9' | b'+' | b'-') => parse_number(text),
             _ => None,
         }
@@ -177,9 +189,8 @@ pub fn resolve_key(tag: Tag, text: &str, style: ScalarStyle) -> Result<String, &
     match resolve_scalar(tag, text, style)? {
         Data::String(text) => Ok(text),
         Data::Bool(b) => Ok(b.to_string()),
-        Data::Number(_) => {
-            format_number_key(&text.replace('_', "")).ok_or("is a number that is too large for a key; quote it")
-        }
+        Data::Number(_) => format_number_key(&text.replace('_', ""))
+            .ok_or("is a number that is too large for a key; quote it"),
         _ => Err("is null, which cannot be a key; quote it"),
     }
 }
@@ -192,17 +203,32 @@ fn format_number_key(text: &str) -> Option<String> {
 }
 
 /// Matches Go's `FormatFloat(v, 'g', -1, 32)`.
-#[expect(clippy::cast_possible_truncation, reason = "sigs.k8s.io/yaml writes keys with the precision of a float32")]
+#[expect(
+    clippy::cast_possible_truncation,
+    reason = "sigs.k8s.io/yaml writes keys with the precision of a float32"
+)]
 fn format_float(value: f64) -> String {
     let short = value as f32;
     if short.is_infinite() {
-        return if short > 0.0 { ".inf".into() } else { "-.inf".into() };
+        return if short > 0.0 {
+            ".inf".into()
+        } else {
+            "-.inf".into()
+        };
     }
     let scientific = format!("{short:e}");
-    let (mantissa, exponent) = scientific.split_once('e').expect("Rust writes an exponent with {:e}");
-    let exponent = exponent.parse::<i32>().expect("Rust writes a whole exponent");
+    let (mantissa, exponent) = scientific
+        .split_once('e')
+        .expect("Rust writes an exponent with {:e}");
+    let exponent = exponent
+        .parse::<i32>()
+        .expect("Rust writes a whole exponent");
     if (-4..6).contains(&exponent) {
         return short.to_string();
     }
-    format!("{mantissa}e{}{:02}", if exponent < 0 { '-' } else { '+' }, exponent.abs())
+    format!(
+        "{mantissa}e{}{:02}",
+        if exponent < 0 { '-' } else { '+' },
+        exponent.abs()
+    )
 }

@@ -12,7 +12,10 @@ use testkit::Kubernetes;
 pub async fn kubectl_apply() -> Option<Command> {
     let mut kubectl = Kubernetes::shared().await?.kubectl()?;
     kubectl.args(["apply", "--server-side", "--dry-run=server", "-f", "-"]);
-    kubectl.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
+    kubectl
+        .stdin(Stdio::piped())
+        .stdout(Stdio::piped())
+        .stderr(Stdio::piped());
     Some(kubectl)
 }
 
@@ -20,7 +23,15 @@ pub async fn kubectl_apply() -> Option<Command> {
 /// warnings and errors.
 pub fn send_manifests(kubectl: &mut Command, manifests: &str) -> (bool, String) {
     let mut child = kubectl.spawn().expect("kubectl starts");
-    child.stdin.take().expect("piped").write_all(manifests.as_bytes()).expect("it reads");
+    child
+        .stdin
+        .take()
+        .expect("piped")
+        .write_all(manifests.as_bytes())
+        .expect("it reads");
     let output = child.wait_with_output().expect("it ends");
-    (output.status.success(), String::from_utf8_lossy(&output.stderr).into_owned())
+    (
+        output.status.success(),
+        String::from_utf8_lossy(&output.stderr).into_owned(),
+    )
 }

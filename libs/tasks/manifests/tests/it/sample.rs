@@ -12,7 +12,9 @@ fn sample() -> Vec<SourceFile> {
         name: name.into(),
         content: fs::read_to_string(folder.join(name)).expect("the sample is there"),
     };
-    ["joiner.yaml", "splitter.yaml", "worker.yaml"].map(file).into()
+    ["joiner.yaml", "splitter.yaml", "worker.yaml"]
+        .map(file)
+        .into()
 }
 
 fn rendering(tenant: &Tenant) -> Rendering {
@@ -26,16 +28,30 @@ fn the_sample_has_five_objects_and_its_worker_gets_an_autoscaler() {
     let rendered = rendered.expect("the sample is accepted");
     assert_eq!((sample().len(), rendered.objects.len()), (3, 6));
     assert_eq!(rendered.added[0], "HPA worker: 3 to 15 pods, 70 % CPU");
-    let restricted = Tenant { policy: Policy::Restricted, ..Tenant::local() };
+    let restricted = Tenant {
+        policy: Policy::Restricted,
+        ..Tenant::local()
+    };
     assert!(rendering(&restricted).rendered.is_some());
 }
 
 #[test]
 fn rendered_manifests_survive_a_round_trip_through_yaml() {
-    let rendered = rendering(&Tenant::local()).rendered.expect("the sample is accepted");
+    let rendered = rendering(&Tenant::local())
+        .rendered
+        .expect("the sample is accepted");
     for object in rendered.objects {
-        let file = SourceFile { name: "r.yaml".into(), content: to_yaml(&object.manifest) };
-        assert_eq!(parse_objects(&file), ParsedObjects { objects: vec![object.manifest], is_complete: true });
+        let file = SourceFile {
+            name: "r.yaml".into(),
+            content: to_yaml(&object.manifest),
+        };
+        assert_eq!(
+            parse_objects(&file),
+            ParsedObjects {
+                objects: vec![object.manifest],
+                is_complete: true
+            }
+        );
     }
 }
 
@@ -47,8 +63,16 @@ fn the_sample_renders_within_50_ms() {
     let rounds = 200;
     let began = Instant::now();
     for _ in 0..rounds {
-        assert!(render(&files, &tenant, TaskId::from(Uuid::nil()), Defaults::Add).rendered.is_some());
+        assert!(
+            render(&files, &tenant, TaskId::from(Uuid::nil()), Defaults::Add)
+                .rendered
+                .is_some()
+        );
     }
     let each = began.elapsed() / rounds;
-    testkit::compare_speed("rendering the sample", each, std::time::Duration::from_millis(50));
+    testkit::compare_speed(
+        "rendering the sample",
+        each,
+        std::time::Duration::from_millis(50),
+    );
 }

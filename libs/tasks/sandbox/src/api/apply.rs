@@ -10,7 +10,12 @@ use crate::{
     store::Store,
 };
 
-pub(super) fn apply_object(store: &Store, call: &Call, force: bool, context: CallContext) -> Result<Reply, Failure> {
+pub(super) fn apply_object(
+    store: &Store,
+    call: &Call,
+    force: bool,
+    context: CallContext,
+) -> Result<Reply, Failure> {
     check_request(call)?;
     let rule = MergeRule::for_type(call.resource.schema());
     check_schema(call, rule)?;
@@ -20,12 +25,24 @@ pub(super) fn apply_object(store: &Store, call: &Call, force: bool, context: Cal
     }
     let nothing = json!({});
     let before = live.map_or(&nothing, |live| &**live);
-    let entry = ManagerEntry::new(&call.manager, true, &call.resource.api_version(), call.subresource);
-    let managers = live.map(|live| managers_of_live(live, call, context)).unwrap_or_default();
-    let (new, managers) =
-        managers.apply_configuration(rule, (before, &call.body), (entry, &context.format_now()), force)?;
+    let entry = ManagerEntry::new(
+        &call.manager,
+        true,
+        &call.resource.api_version(),
+        call.subresource,
+    );
+    let managers = live
+        .map(|live| managers_of_live(live, call, context))
+        .unwrap_or_default();
+    let (new, managers) = managers.apply_configuration(
+        rule,
+        (before, &call.body),
+        (entry, &context.format_now()),
+        force,
+    )?;
     let mut new = new.unwrap_or_else(|| before.clone());
-    validate::check_base64(&new).map_err(|why| Failure::internal(format!("failed to convert new object: {why}")))?;
+    validate::check_base64(&new)
+        .map_err(|why| Failure::internal(format!("failed to convert new object: {why}")))?;
     normalize::normalize_object(call.resource, &mut new);
     defaults::set_defaults(call.resource, &mut new);
     match live {
@@ -43,7 +60,9 @@ fn create_applied(
 ) -> Result<Reply, Failure> {
     let uid = text(&new, "metadata.uid");
     if !uid.is_empty() {
-        let why = format!("uid mismatch: the provided object specified uid {uid}, and no existing object was found");
+        let why = format!(
+            "uid mismatch: the provided object specified uid {uid}, and no existing object was found"
+        );
         return Err(Failure::conflict(call.resource, &call.name, &why));
     }
     create::finish_creation(store, call, new, managers, context)
@@ -55,7 +74,12 @@ fn managers_of_live(live: &Value, call: &Call, context: CallContext) -> Managers
     if managers != Managers::default() {
         return managers;
     }
-    let entry = ManagerEntry::new("before-first-apply", false, &call.resource.api_version(), "");
+    let entry = ManagerEntry::new(
+        "before-first-apply",
+        false,
+        &call.resource.api_version(),
+        "",
+    );
     managers.record_update(
         MergeRule::for_type(call.resource.schema()),
         (&json!({}), live),
@@ -65,7 +89,9 @@ fn managers_of_live(live: &Value, call: &Call, context: CallContext) -> Managers
 
 fn check_request(call: &Call) -> Result<(), Failure> {
     if text(&call.body, "apiVersion").is_empty() || text(&call.body, "kind").is_empty() {
-        return Err(Failure::bad_request("Object 'Kind' or 'apiVersion' is missing in the applied configuration"));
+        return Err(Failure::bad_request(
+            "Object 'Kind' or 'apiVersion' is missing in the applied configuration",
+        ));
     }
     let given = text(&call.body, "apiVersion");
     let expected = call.resource.api_version();
@@ -79,9 +105,12 @@ fn check_request(call: &Call) -> Result<(), Failure> {
         return Err(Failure::bad_request("metadata.managedFields must be nil"));
     }
     if call.manager.is_empty() {
-        let message =
-            "PatchOptions.meta.k8s.io \"\" is invalid: fieldManager: Required value: is required for apply patch";
-        return Err(Failure { code: 422, reason: "Invalid", ..Failure::bad_request(message) });
+        let message = "PatchOptions.meta.k8s.io \"\" is invalid: fieldManager: Required value: is required for apply patch";
+        return Err(Failure {
+            code: 422,
+            reason: "Invalid",
+            ..Failure::bad_request(message)
+        });
     }
     call.check_names()
 }
@@ -94,7 +123,11 @@ fn check_schema(call: &Call, rule: MergeRule) -> Result<(), Failure> {
     known.map_err(|why| {
         let group = call.resource.group;
         let version = call.resource.version;
-        let version = if group.is_empty() { format!("/{version}") } else { format!("{group}/{version}") };
+        let version = if group.is_empty() {
+            format!("/{version}")
+        } else {
+            format!("{group}/{version}")
+        };
         Failure::internal(format!(
             "failed to create typed patch object ({}/{}; {version}, Kind={}): {why}",
             call.namespace, call.name, call.resource.kind

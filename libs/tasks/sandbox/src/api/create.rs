@@ -3,7 +3,9 @@
 use schema::kinds::Kind;
 use serde_json::{Value, json};
 
-use super::{Call, CallContext, Reply, defaults, names, normalize, prepare, reply_to_write, validate};
+use super::{
+    Call, CallContext, Reply, defaults, names, normalize, prepare, reply_to_write, validate,
+};
 use crate::{
     failure::Failure,
     json::{as_map, at, entries, put, remove, text},
@@ -11,7 +13,11 @@ use crate::{
     store::Store,
 };
 
-pub(super) fn create_object(store: &Store, call: &Call, context: CallContext) -> Result<Reply, Failure> {
+pub(super) fn create_object(
+    store: &Store,
+    call: &Call,
+    context: CallContext,
+) -> Result<Reply, Failure> {
     let mut call = call.clone();
     call.check_names()?;
     if call.name.is_empty() {
@@ -26,12 +32,14 @@ pub(super) fn create_object(store: &Store, call: &Call, context: CallContext) ->
     }
     call.check_namespace(store)?;
     let mut object = call.body.clone();
-    validate::check_types(call.resource, &object).and_then(|()| validate::check_base64(&object)).map_err(|why| {
-        Failure::bad_request(format!(
-            "{} in version {:?} cannot be handled as a {}: json: cannot unmarshal {why}",
-            call.resource.kind, call.resource.version, call.resource.kind
-        ))
-    })?;
+    validate::check_types(call.resource, &object)
+        .and_then(|()| validate::check_base64(&object))
+        .map_err(|why| {
+            Failure::bad_request(format!(
+                "{} in version {:?} cannot be handled as a {}: json: cannot unmarshal {why}",
+                call.resource.kind, call.resource.version, call.resource.kind
+            ))
+        })?;
     remove(&mut object, "metadata.managedFields");
     normalize::normalize_object(call.resource, &mut object);
     set_identity(&call, &mut object);
@@ -43,9 +51,16 @@ pub(super) fn create_object(store: &Store, call: &Call, context: CallContext) ->
 
 /// Returns the creator as the manager of all fields. The API server compares the object with an empty Go struct, in
 /// which the maps below exist already, so nobody owns the maps themselves.
-fn record_creator(call: &Call, object: &Value, entry: ManagerEntry, context: CallContext) -> Managers {
+fn record_creator(
+    call: &Call,
+    object: &Value,
+    entry: ManagerEntry,
+    context: CallContext,
+) -> Managers {
     let empty = match call.resource.id {
-        Kind::Deployment => json!({"metadata": {}, "spec": {"strategy": {}, "template": {"metadata": {}, "spec": {}}}}),
+        Kind::Deployment => {
+            json!({"metadata": {}, "spec": {"strategy": {}, "template": {"metadata": {}, "spec": {}}}})
+        }
         _ if object.get("spec").is_some() => json!({"metadata": {}, "spec": {}}),
         _ => json!({"metadata": {}}),
     };
@@ -80,14 +95,25 @@ pub(super) fn finish_creation(
     if !call.name.is_empty() && store.get(&call.key()).is_some() {
         return Err(Failure::already_exists(call.resource, &call.name));
     }
-    for field in ["deletionTimestamp", "deletionGracePeriodSeconds", "generation", "selfLink"] {
+    for field in [
+        "deletionTimestamp",
+        "deletionGracePeriodSeconds",
+        "generation",
+        "selfLink",
+    ] {
         remove(&mut object, &format!("metadata.{field}"));
     }
     if !text(&object, "metadata.resourceVersion").is_empty() {
-        return Err(Failure::bad_request("resourceVersion should not be set on objects to be created"));
+        return Err(Failure::bad_request(
+            "resourceVersion should not be set on objects to be created",
+        ));
     }
     put(&mut object, "metadata.uid", context.new_uid(store));
-    put(&mut object, "metadata.creationTimestamp", context.format_now());
+    put(
+        &mut object,
+        "metadata.creationTimestamp",
+        context.format_now(),
+    );
     prepare::prepare_creation(store, call.resource, &mut object)?;
     // A `kind: Job` without labels takes those of its template, generated ones included.
     if call.resource.id == Kind::Job && entries(&call.body, "metadata.labels").next().is_none() {

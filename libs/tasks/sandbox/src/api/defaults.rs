@@ -57,7 +57,11 @@ fn set_service_defaults(object: &mut Value) {
     put_default(object, "spec.sessionAffinity", "None");
     put_default(object, "spec.type", "ClusterIP");
     if text(object, "spec.sessionAffinity") == "ClientIP" {
-        put_default(object, "spec.sessionAffinityConfig.clientIP.timeoutSeconds", 10800);
+        put_default(
+            object,
+            "spec.sessionAffinityConfig.clientIP.timeoutSeconds",
+            10800,
+        );
     } else {
         remove(object, "spec.sessionAffinityConfig");
     }
@@ -69,7 +73,8 @@ fn set_service_defaults(object: &mut Value) {
         }
     }
     let kind = text(object, "spec.type").to_owned();
-    let is_external = matches!(&*kind, "NodePort" | "LoadBalancer") || !items(object, "spec.externalIPs").is_empty();
+    let is_external = matches!(&*kind, "NodePort" | "LoadBalancer")
+        || !items(object, "spec.externalIPs").is_empty();
     if is_external && kind != "ExternalName" {
         put_default(object, "spec.externalTrafficPolicy", "Cluster");
     }
@@ -86,13 +91,25 @@ fn set_autoscaler_defaults(object: &mut Value) {
     put_default(object, "spec.minReplicas", 1);
     if items(object, "spec.metrics").is_empty() {
         let target = json!({"type": "Utilization", "averageUtilization": 80});
-        put(object, "spec.metrics", json!([{"type": "Resource", "resource": {"name": "cpu", "target": target}}]));
+        put(
+            object,
+            "spec.metrics",
+            json!([{"type": "Resource", "resource": {"name": "cpu", "target": target}}]),
+        );
     }
     if at(object, "spec.behavior").is_object() {
         let percent = json!({"type": "Percent", "value": 100, "periodSeconds": 15});
         let pods = json!({"type": "Pods", "value": 4, "periodSeconds": 15});
-        put_default(object, "spec.behavior.scaleUp.stabilizationWindowSeconds", 0);
-        put_default(object, "spec.behavior.scaleUp.policies", json!([pods, percent.clone()]));
+        put_default(
+            object,
+            "spec.behavior.scaleUp.stabilizationWindowSeconds",
+            0,
+        );
+        put_default(
+            object,
+            "spec.behavior.scaleUp.policies",
+            json!([pods, percent.clone()]),
+        );
         put_default(object, "spec.behavior.scaleDown.policies", json!([percent]));
         put_default(object, "spec.behavior.scaleUp.selectPolicy", "Max");
         put_default(object, "spec.behavior.scaleDown.selectPolicy", "Max");
@@ -103,11 +120,21 @@ fn set_autoscaler_defaults(object: &mut Value) {
 fn set_network_policy_defaults(object: &mut Value) {
     if items(object, "spec.policyTypes").is_empty() {
         let egress = !items(object, "spec.egress").is_empty();
-        put(object, "spec.policyTypes", if egress { json!(["Ingress", "Egress"]) } else { json!(["Ingress"]) });
+        put(
+            object,
+            "spec.policyTypes",
+            if egress {
+                json!(["Ingress", "Egress"])
+            } else {
+                json!(["Ingress"])
+            },
+        );
     }
     for direction in ["spec.ingress", "spec.egress"] {
         for rule in items_mut(object, direction) {
-            items_mut(rule, "ports").iter_mut().for_each(|port| put_default(port, "protocol", "TCP"));
+            items_mut(rule, "ports")
+                .iter_mut()
+                .for_each(|port| put_default(port, "protocol", "TCP"));
         }
     }
 }

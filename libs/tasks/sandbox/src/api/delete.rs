@@ -50,15 +50,24 @@ impl Propagation {
 impl DeleteOptions {
     /// Creates options with the uid as a precondition.
     pub(crate) fn with_uid(uid: &str, propagation: Propagation) -> Self {
-        Self { uid: Some(uid.to_owned()), propagation: Some(propagation), ..Self::default() }
+        Self {
+            uid: Some(uid.to_owned()),
+            propagation: Some(propagation),
+            ..Self::default()
+        }
     }
 
     /// Parses the body of a DELETE.
     pub(crate) fn parse(body: &Value) -> Result<Self, Failure> {
         let given = |field: &str| at(body, field).as_str().map(str::to_owned);
-        let propagation = match (given("propagationPolicy"), at(body, "orphanDependents").as_bool()) {
+        let propagation = match (
+            given("propagationPolicy"),
+            at(body, "orphanDependents").as_bool(),
+        ) {
             (Some(policy), _) => Some(Propagation::parse(&policy).ok_or_else(|| {
-                Failure::bad_request(format!("invalid propagationPolicy {policy:?}: Background, Foreground or Orphan"))
+                Failure::bad_request(format!(
+                    "invalid propagationPolicy {policy:?}: Background, Foreground or Orphan"
+                ))
             })?),
             (None, Some(true)) => Some(Propagation::Orphan),
             (None, Some(false)) => Some(Propagation::Background),
@@ -82,15 +91,22 @@ pub(super) fn delete_object(
 ) -> Result<Reply, Failure> {
     let live = call.find_live(store)?;
     if call.resource.kind == "Namespace" && PERMANENT_NAMESPACES.contains(&call.name.as_str()) {
-        return Err(Failure::forbidden(call.resource, &call.name, "this namespace may not be deleted"));
+        return Err(Failure::forbidden(
+            call.resource,
+            &call.name,
+            "this namespace may not be deleted",
+        ));
     }
     check_preconditions(call, live, options)?;
-    let propagation = options.propagation.unwrap_or(default_propagation(call.resource.id, live));
+    let propagation = options
+        .propagation
+        .unwrap_or(default_propagation(call.resource.id, live));
     let mut object = Value::clone(live);
     set_propagation_finalizer(&mut object, propagation);
     let grace = grace_period(call.resource.id, live, options);
     // A Namespace stays until its controller has deleted the objects in it.
-    let has_content = call.resource.kind == "Namespace" && !items(live, "spec.finalizers").is_empty();
+    let has_content =
+        call.resource.kind == "Namespace" && !items(live, "spec.finalizers").is_empty();
     if grace == 0 && items(&object, "metadata.finalizers").is_empty() && !has_content {
         return Ok(reply_to_removal(call, live));
     }
@@ -99,7 +115,11 @@ pub(super) fn delete_object(
         put(&mut object, "status.phase", "Terminating");
     }
     if object == **live {
-        return Ok(Reply { code: 200, body: live.clone(), write: None });
+        return Ok(Reply {
+            code: 200,
+            body: live.clone(),
+            write: None,
+        });
     }
     Ok(reply_to_write(store, call.resource, 200, object))
 }
@@ -114,7 +134,11 @@ fn check_preconditions(call: &Call, live: &Value, options: &DeleteOptions) -> Re
         return Err(Failure::conflict(call.resource, &call.name, &why));
     }
     let recorded = text(live, "metadata.resourceVersion");
-    if let Some(version) = options.version.as_deref().filter(|version| *version != recorded) {
+    if let Some(version) = options
+        .version
+        .as_deref()
+        .filter(|version| *version != recorded)
+    {
         let why = format!(
             "the ResourceVersion in the precondition ({version}) does not match the ResourceVersion in record ({recorded}). \
              The object might have been modified"
@@ -127,7 +151,11 @@ fn check_preconditions(call: &Call, live: &Value, options: &DeleteOptions) -> Re
 /// Returns the policy of a deletion that names none. Jobs orphan their pods; a deletion that has begun keeps its
 /// policy.
 fn default_propagation(kind: Kind, live: &Value) -> Propagation {
-    let has = |finalizer: &str| items(live, "metadata.finalizers").iter().any(|f| f == finalizer);
+    let has = |finalizer: &str| {
+        items(live, "metadata.finalizers")
+            .iter()
+            .any(|f| f == finalizer)
+    };
     if has(FOREGROUND) {
         Propagation::Foreground
     } else if has(ORPHAN) || kind == Kind::Job {
@@ -159,16 +187,27 @@ fn grace_period(kind: Kind, live: &Value, options: &DeleteOptions) -> i64 {
     if kind != Kind::Pod || has_ended || text(live, "spec.nodeName").is_empty() {
         return 0;
     }
-    let requested = options.grace.unwrap_or_else(|| int(live, "spec.terminationGracePeriodSeconds", 30));
+    let requested = options
+        .grace
+        .unwrap_or_else(|| int(live, "spec.terminationGracePeriodSeconds", 30));
     let current = at(live, "metadata.deletionGracePeriodSeconds").as_i64();
-    current.map_or(requested, |current| if options.grace.is_some() { requested.min(current) } else { current })
+    current.map_or(requested, |current| {
+        if options.grace.is_some() {
+            requested.min(current)
+        } else {
+            current
+        }
+    })
 }
 
 fn mark_deleted(object: &mut Value, grace: i64, context: CallContext) {
     let first = text(object, "metadata.deletionTimestamp").is_empty();
     let shorter = int(object, "metadata.deletionGracePeriodSeconds", i64::MAX) > grace;
     if first || shorter {
-        let end = context.now.checked_add(jiff::SignedDuration::from_secs(grace)).unwrap_or(context.now);
+        let end = context
+            .now
+            .checked_add(jiff::SignedDuration::from_secs(grace))
+            .unwrap_or(context.now);
         put(object, "metadata.deletionTimestamp", format_time(end));
         put(object, "metadata.deletionGracePeriodSeconds", grace);
     }
@@ -179,15 +218,30 @@ fn mark_deleted(object: &mut Value, grace: i64, context: CallContext) {
 }
 
 fn reply_to_removal(call: &Call, live: &std::sync::Arc<Value>) -> Reply {
-    let write = Some(Write { key: call.key(), object: None });
+    let write = Some(Write {
+        key: call.key(),
+        object: None,
+    });
     // Pods, Services, PVCs and ServiceAccounts are returned whole, other kinds as a Status.
-    if matches!(call.resource.id, Kind::Pod | Kind::Service | Kind::PersistentVolumeClaim | Kind::ServiceAccount) {
-        return Reply { code: 200, body: live.clone(), write };
+    if matches!(
+        call.resource.id,
+        Kind::Pod | Kind::Service | Kind::PersistentVolumeClaim | Kind::ServiceAccount
+    ) {
+        return Reply {
+            code: 200,
+            body: live.clone(),
+            write,
+        };
     }
-    let mut details = json!({"name": call.name, "kind": call.resource.plural, "uid": at(live, "metadata.uid")});
+    let mut details =
+        json!({"name": call.name, "kind": call.resource.plural, "uid": at(live, "metadata.uid")});
     if !call.resource.group.is_empty() {
         details["group"] = call.resource.group.into();
     }
     let body = json!({"kind": "Status", "apiVersion": "v1", "metadata": {}, "status": "Success", "details": details});
-    Reply { code: 200, body: body.into(), write }
+    Reply {
+        code: 200,
+        body: body.into(),
+        write,
+    }
 }

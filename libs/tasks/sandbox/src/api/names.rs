@@ -13,7 +13,11 @@ pub(crate) fn derive_suffix(text: &str) -> String {
 /// has at most 63 characters.
 pub(crate) fn generate_name(prefix: &str, seed: &str) -> String {
     const MAX_PREFIX_BYTES: usize = 58;
-    format!("{}{}", &prefix[..prefix.floor_char_boundary(MAX_PREFIX_BYTES)], derive_suffix(seed))
+    format!(
+        "{}{}",
+        &prefix[..prefix.floor_char_boundary(MAX_PREFIX_BYTES)],
+        derive_suffix(seed)
+    )
 }
 
 /// Derives up to ten letters and digits from `text`, as in a Deployment's pod template hash.

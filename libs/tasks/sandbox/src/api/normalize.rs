@@ -107,15 +107,25 @@ pub(crate) fn normalize_object(resource: &Resource, object: &mut Value) {
 
 /// Moves `stringData`, encoded, into `data`.
 fn encode_string_data(object: &mut Value) {
-    let Value::Object(plain) = remove(object, "stringData") else { return };
+    let Value::Object(plain) = remove(object, "stringData") else {
+        return;
+    };
     let data = as_map(get_or_insert(object, "data"));
-    data.extend(plain.into_iter().map(|(k, v)| (k, STANDARD.encode(v.as_str().unwrap_or_default()).into())));
+    data.extend(
+        plain
+            .into_iter()
+            .map(|(k, v)| (k, STANDARD.encode(v.as_str().unwrap_or_default()).into())),
+    );
 }
 
 fn normalize_fields(ty: &TypeSchema, value: &mut Value) {
-    let Some(fields) = value.as_object_mut() else { return };
+    let Some(fields) = value.as_object_mut() else {
+        return;
+    };
     fields.retain(|name, value| {
-        let Some(schema) = ty.fields.get(name) else { return false };
+        let Some(schema) = ty.fields.get(name) else {
+            return false;
+        };
         normalize_value(schema, value);
         !is_dropped(name, schema, value)
     });
@@ -140,10 +150,15 @@ fn normalize_value(schema: &ValueSchema, value: &mut Value) {
     }
     match (schema.primitive, value) {
         (Some(Primitive::List), Value::Array(items)) => {
-            schema.items.iter().for_each(|s| items.iter_mut().for_each(|v| normalize_value(s, v)));
+            schema
+                .items
+                .iter()
+                .for_each(|s| items.iter_mut().for_each(|v| normalize_value(s, v)));
         }
         (Some(Primitive::Map), Value::Object(values)) => normalize_map(schema, values),
-        (Some(Primitive::Bytes), Value::String(base64)) => base64.retain(|digit| !matches!(digit, '\n' | '\r')),
+        (Some(Primitive::Bytes), Value::String(base64)) => {
+            base64.retain(|digit| !matches!(digit, '\n' | '\r'))
+        }
         (Some(Primitive::Quantity), value) => *value = canonical_quantity(value),
         _ => {}
     }

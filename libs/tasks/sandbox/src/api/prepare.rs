@@ -15,7 +15,11 @@ use crate::{
 pub(crate) const PROTECTION_FINALIZER: &str = "kubernetes.io/pvc-protection";
 
 /// Prepares a new object.
-pub(super) fn prepare_creation(store: &Store, resource: &Resource, object: &mut Value) -> Result<(), Failure> {
+pub(super) fn prepare_creation(
+    store: &Store,
+    resource: &Resource,
+    object: &mut Value,
+) -> Result<(), Failure> {
     if resource.generation {
         put(object, "metadata.generation", 1);
     }
@@ -23,7 +27,9 @@ pub(super) fn prepare_creation(store: &Store, resource: &Resource, object: &mut 
         put(object, "status", new_status());
     }
     match resource.id {
-        Kind::Other if resource.kind == "Namespace" => put(object, "spec.finalizers", json!(["kubernetes"])),
+        Kind::Other if resource.kind == "Namespace" => {
+            put(object, "spec.finalizers", json!(["kubernetes"]))
+        }
         Kind::Pod => pods::admit_pod(store, resource, object)?,
         Kind::Service => services::assign_addresses(store, object),
         Kind::Job => prepare_job(object),
@@ -60,7 +66,13 @@ fn prepare_job(object: &mut Value) {
 }
 
 /// Prepares the update of an object or of one of its subresources.
-pub(super) fn prepare_update(store: &Store, resource: &Resource, subresource: &str, live: &Value, new: &mut Value) {
+pub(super) fn prepare_update(
+    store: &Store,
+    resource: &Resource,
+    subresource: &str,
+    live: &Value,
+    new: &mut Value,
+) {
     match subresource {
         "status" => keep_all_but(live, new, &["status"]),
         "scale" => keep_all_but(live, new, &["spec"]),
@@ -72,11 +84,15 @@ pub(super) fn prepare_update(store: &Store, resource: &Resource, subresource: &s
         keep_fields_of_kind(store, resource, live, new);
     }
     // A Deployment's annotations are copied to its ReplicaSets, so a change of them counts.
-    let annotated =
-        resource.id == Kind::Deployment && at(live, "metadata.annotations") != at(new, "metadata.annotations");
+    let annotated = resource.id == Kind::Deployment
+        && at(live, "metadata.annotations") != at(new, "metadata.annotations");
     let changed = annotated || at(live, "spec") != at(new, "spec");
     if resource.generation && changed && subresource != "status" && subresource != "binding" {
-        put(new, "metadata.generation", int(live, "metadata.generation", 0) + 1);
+        put(
+            new,
+            "metadata.generation",
+            int(live, "metadata.generation", 0) + 1,
+        );
     }
 }
 

@@ -24,43 +24,86 @@ fn assign_cluster_ip(store: &Store, service: &mut Value) {
     if text(service, "spec.clusterIP").is_empty() {
         let nth_address = |n: u64| format!("10.96.{}.{}", n / 254 % 256, n % 254 + 1);
         let is_taken = |address: &str| store.has_service_at(address);
-        let address = find_free(text(service, "metadata.uid"), CLUSTER_ADDRESSES, nth_address, is_taken);
+        let address = find_free(
+            text(service, "metadata.uid"),
+            CLUSTER_ADDRESSES,
+            nth_address,
+            is_taken,
+        );
         put(service, "spec.clusterIP", address);
     }
-    put(service, "spec.clusterIPs", json!([text(service, "spec.clusterIP")]));
-    let headless = text(service, "spec.clusterIP") == "None" && at(service, "spec.selector").is_null();
-    put_default(service, "spec.ipFamilyPolicy", if headless { "RequireDualStack" } else { "SingleStack" });
-    put_default(service, "spec.ipFamilies", if headless { json!(["IPv4", "IPv6"]) } else { json!(["IPv4"]) });
+    put(
+        service,
+        "spec.clusterIPs",
+        json!([text(service, "spec.clusterIP")]),
+    );
+    let headless =
+        text(service, "spec.clusterIP") == "None" && at(service, "spec.selector").is_null();
+    put_default(
+        service,
+        "spec.ipFamilyPolicy",
+        if headless {
+            "RequireDualStack"
+        } else {
+            "SingleStack"
+        },
+    );
+    put_default(
+        service,
+        "spec.ipFamilies",
+        if headless {
+            json!(["IPv4", "IPv6"])
+        } else {
+            json!(["IPv4"])
+        },
+    );
 }
 
 /// Returns the first of `count` values that is not taken, starting at a position that `seed` determines. If all are
 /// taken, returns one of them, because nothing is sent to simulated Services.
-fn find_free(seed: &str, count: u64, nth_value: impl Fn(u64) -> String, is_taken: impl Fn(&str) -> bool) -> String {
+fn find_free(
+    seed: &str,
+    count: u64,
+    nth_value: impl Fn(u64) -> String,
+    is_taken: impl Fn(&str) -> bool,
+) -> String {
     let start = names::hash_text(seed) >> 8;
     let mut candidates = (start..start + count).map(&nth_value);
-    candidates.find(|value| !is_taken(value)).unwrap_or_else(|| nth_value(start))
+    candidates
+        .find(|value| !is_taken(value))
+        .unwrap_or_else(|| nth_value(start))
 }
 
 fn node_ports_of(service: &Value) -> Vec<String> {
-    let ports = items(service, "spec.ports").iter().map(|p| int(p, "nodePort", 0));
+    let ports = items(service, "spec.ports")
+        .iter()
+        .map(|p| int(p, "nodePort", 0));
     ports.filter(|p| *p > 0).map(|p| p.to_string()).collect()
 }
 
 fn assign_node_ports(store: &Store, service: &mut Value) {
     let kind = text(service, "spec.type").to_owned();
-    let needs_ports =
-        kind == "NodePort" || (kind == "LoadBalancer" && flag(service, "spec.allocateLoadBalancerNodePorts"));
+    let needs_ports = kind == "NodePort"
+        || (kind == "LoadBalancer" && flag(service, "spec.allocateLoadBalancerNodePorts"));
     if !needs_ports {
         return;
     }
     let seed = text(service, "metadata.uid").to_owned();
     let mut own = node_ports_of(service);
     let span = NODE_PORTS.end - NODE_PORTS.start;
-    for port in items_mut(service, "spec.ports").iter_mut().filter(|p| int(p, "nodePort", 0) == 0) {
+    for port in items_mut(service, "spec.ports")
+        .iter_mut()
+        .filter(|p| int(p, "nodePort", 0) == 0)
+    {
         let nth_port = |n: u64| (NODE_PORTS.start + n % span).to_string();
-        let is_taken = |number: &str| store.has_service_at(number) || own.iter().any(|own| own == number);
+        let is_taken =
+            |number: &str| store.has_service_at(number) || own.iter().any(|own| own == number);
         let number = find_free(&seed, span, nth_port, is_taken);
-        put(port, "nodePort", number.parse::<i64>().expect("a number was written"));
+        put(
+            port,
+            "nodePort",
+            number.parse::<i64>().expect("a number was written"),
+        );
         own.push(number);
     }
 }
@@ -69,7 +112,13 @@ fn assign_node_ports(store: &Store, service: &mut Value) {
 pub(super) fn keep_addresses(store: &Store, live: &Value, service: &mut Value) {
     let is_external = |s: &Value| matches!(text(s, "spec.type"), "NodePort" | "LoadBalancer");
     if text(service, "spec.type") == "ExternalName" {
-        for field in ["clusterIP", "clusterIPs", "ipFamilies", "ipFamilyPolicy", "internalTrafficPolicy"] {
+        for field in [
+            "clusterIP",
+            "clusterIPs",
+            "ipFamilies",
+            "ipFamilyPolicy",
+            "internalTrafficPolicy",
+        ] {
             remove(service, &format!("spec.{field}"));
         }
     } else if text(live, "spec.type") == "ExternalName" {
@@ -83,7 +132,9 @@ pub(super) fn keep_addresses(store: &Store, live: &Value, service: &mut Value) {
     if is_external(live) && is_external(service) {
         keep_node_ports(live, service);
     } else if is_external(live) {
-        items_mut(service, "spec.ports").iter_mut().for_each(|port| drop(remove(port, "nodePort")));
+        items_mut(service, "spec.ports")
+            .iter_mut()
+            .for_each(|port| drop(remove(port, "nodePort")));
         remove(service, "spec.externalTrafficPolicy");
         remove(service, "spec.allocateLoadBalancerNodePorts");
     }
@@ -93,7 +144,10 @@ pub(super) fn keep_addresses(store: &Store, live: &Value, service: &mut Value) {
 fn keep_node_ports(live: &Value, service: &mut Value) {
     let same = |a: &Value, b: &Value| a["port"] == b["port"] && a["protocol"] == b["protocol"];
     for port in items_mut(service, "spec.ports") {
-        if let Some(held) = items(live, "spec.ports").iter().find(|held| same(held, port)) {
+        if let Some(held) = items(live, "spec.ports")
+            .iter()
+            .find(|held| same(held, port))
+        {
             put_default(port, "nodePort", held["nodePort"].clone());
         }
     }

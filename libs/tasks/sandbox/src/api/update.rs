@@ -4,7 +4,9 @@ use std::sync::Arc;
 
 use serde_json::{Value, json};
 
-use super::{Call, CallContext, Reply, Verb, defaults, normalize, prepare, reply_to_write, validate};
+use super::{
+    Call, CallContext, Reply, Verb, defaults, normalize, prepare, reply_to_write, validate,
+};
 use crate::{
     failure::{Cause, Failure},
     json::{at, int, items, put, put_default, remove, text},
@@ -13,7 +15,11 @@ use crate::{
     store::{Key, Store, Write},
 };
 
-pub(super) fn replace_object(store: &Store, call: &Call, context: CallContext) -> Result<Reply, Failure> {
+pub(super) fn replace_object(
+    store: &Store,
+    call: &Call,
+    context: CallContext,
+) -> Result<Reply, Failure> {
     let live = call.find_live(store)?;
     if call.subresource == "scale" {
         return scale_object(store, call, live, context);
@@ -25,14 +31,21 @@ pub(super) fn replace_object(store: &Store, call: &Call, context: CallContext) -
     update_object(store, call, live, call.body.clone(), context)
 }
 
-pub(super) fn patch_object(store: &Store, call: &Call, context: CallContext) -> Result<Reply, Failure> {
+pub(super) fn patch_object(
+    store: &Store,
+    call: &Call,
+    context: CallContext,
+) -> Result<Reply, Failure> {
     let live = call.find_live(store)?;
     if call.subresource == "scale" {
         return scale_object(store, call, live, context);
     }
     let mut new = Value::clone(live);
     merge_patch(&mut new, &call.body);
-    let patched = Call { body: new.clone(), ..call.clone() };
+    let patched = Call {
+        body: new.clone(),
+        ..call.clone()
+    };
     patched.check_names()?;
     if call.strict {
         validate::refuse_unknown_fields(call.resource, &new)?;
@@ -57,14 +70,23 @@ pub(super) fn merge_patch(value: &mut Value, patch: &Value) {
 }
 
 /// Updates `spec.replicas`, the only field of a Scale that can be written. Fails if the Scale names an old version.
-fn scale_object(store: &Store, call: &Call, live: &Arc<Value>, context: CallContext) -> Result<Reply, Failure> {
+fn scale_object(
+    store: &Store,
+    call: &Call,
+    live: &Arc<Value>,
+    context: CallContext,
+) -> Result<Reply, Failure> {
     let mut scale = call.body.clone();
     if matches!(call.verb, Verb::MergePatch) {
         scale = scale_of(live);
         merge_patch(&mut scale, &call.body);
     }
     let mut new = Value::clone(live);
-    put(&mut new, "spec.replicas", at(&scale, "spec.replicas").clone());
+    put(
+        &mut new,
+        "spec.replicas",
+        at(&scale, "spec.replicas").clone(),
+    );
     // Absent replicas are zero.
     put_default(&mut new, "spec.replicas", 0);
     if let version @ Value::String(_) = at(&scale, "metadata.resourceVersion") {
@@ -78,7 +100,13 @@ fn scale_object(store: &Store, call: &Call, live: &Arc<Value>, context: CallCont
 /// Returns the `autoscaling/v1` Scale of an object. It has no `spec.replicas` if they are zero.
 pub(crate) fn scale_of(object: &Value) -> Value {
     let mut metadata = json!({});
-    for field in ["name", "namespace", "uid", "resourceVersion", "creationTimestamp"] {
+    for field in [
+        "name",
+        "namespace",
+        "uid",
+        "resourceVersion",
+        "creationTimestamp",
+    ] {
         metadata[field] = at(object, &format!("metadata.{field}")).clone();
     }
     let selector = format_selector(at(object, "spec.selector"));
@@ -102,7 +130,9 @@ fn update_object(
 ) -> Result<Reply, Failure> {
     let mut managers = Managers::of_object(live);
     // A client may replace the managers, or reset them with a list of one empty entry.
-    if items(&new, "metadata.managedFields").len() == 1 && items(&new, "metadata.managedFields")[0] == json!({}) {
+    if items(&new, "metadata.managedFields").len() == 1
+        && items(&new, "metadata.managedFields")[0] == json!({})
+    {
         managers = Managers::default();
     } else if call.subresource.is_empty() && !items(&new, "metadata.managedFields").is_empty() {
         managers = Managers::of_object(&new);
@@ -113,7 +143,12 @@ fn update_object(
     normalize::normalize_object(call.resource, &mut new);
     defaults::set_defaults(call.resource, &mut new);
     if managers != Managers::default() {
-        let entry = ManagerEntry::new(&call.manager, false, &call.resource.api_version(), call.subresource);
+        let entry = ManagerEntry::new(
+            &call.manager,
+            false,
+            &call.resource.api_version(),
+            call.subresource,
+        );
         managers = managers.record_update(
             MergeRule::for_type(call.resource.schema()),
             (live, &new),
@@ -145,7 +180,11 @@ pub(super) fn finish_update(
         put(&mut new, "metadata.managedFields", body);
     }
     if equals_except_times(live, &new) {
-        return Ok(Reply { code: 200, body: live.clone(), write: None });
+        return Ok(Reply {
+            code: 200,
+            body: live.clone(),
+            write: None,
+        });
     }
     let is_removed = !text(&new, "metadata.deletionTimestamp").is_empty()
         && items(&new, "metadata.finalizers").is_empty()
@@ -153,8 +192,14 @@ pub(super) fn finish_update(
         && (call.resource.kind != "Namespace" || items(&new, "spec.finalizers").is_empty());
     let reply = reply_to_write(store, call.resource, 200, new);
     if is_removed {
-        let write = Write { key: Key::of_object(call.resource, live), object: None };
-        return Ok(Reply { write: Some(write), ..reply });
+        let write = Write {
+            key: Key::of_object(call.resource, live),
+            object: None,
+        };
+        return Ok(Reply {
+            write: Some(write),
+            ..reply
+        });
     }
     Ok(reply)
 }
@@ -165,11 +210,19 @@ fn check_identity(call: &Call, live: &Value, new: &Value) -> Result<(), Failure>
     if !uid.is_empty() && uid != held {
         // The API server reports this error twice.
         let cause = Cause::immutable("metadata.uid", &uid.into());
-        return Err(Failure::invalid(call.resource, &call.name, &[cause.clone(), cause]));
+        return Err(Failure::invalid(
+            call.resource,
+            &call.name,
+            &[cause.clone(), cause],
+        ));
     }
     let version = text(new, "metadata.resourceVersion");
     if version.is_empty() && matches!(call.resource.kind, "Lease" | "PodDisruptionBudget") {
-        let cause = Cause::invalid("metadata.resourceVersion", &0.into(), "must be specified for an update");
+        let cause = Cause::invalid(
+            "metadata.resourceVersion",
+            &0.into(),
+            "must be specified for an update",
+        );
         return Err(Failure::invalid(call.resource, &call.name, &[cause]));
     }
     if !version.is_empty() && version != text(live, "metadata.resourceVersion") {
@@ -210,12 +263,20 @@ fn equals_except_times(live: &Value, new: &Value) -> bool {
 fn equals_except(one: &Value, other: &Value, key: &str) -> bool {
     let size = |map: &Value| map.as_object().map_or(0, serde_json::Map::len);
     let mut entries = one.as_object().into_iter().flatten();
-    size(one) == size(other) && entries.all(|(name, value)| name == key || other.get(name) == Some(value))
+    size(one) == size(other)
+        && entries.all(|(name, value)| name == key || other.get(name) == Some(value))
 }
 
 fn managers_without_times(object: &Value) -> Vec<Value> {
     let mut managers = items(object, "metadata.managedFields").to_vec();
-    managers.iter_mut().for_each(|entry| drop(remove(entry, "time")));
-    managers.sort_by_key(|entry| format!("{}{}{}", entry["manager"], entry["operation"], entry["subresource"]));
+    managers
+        .iter_mut()
+        .for_each(|entry| drop(remove(entry, "time")));
+    managers.sort_by_key(|entry| {
+        format!(
+            "{}{}{}",
+            entry["manager"], entry["operation"], entry["subresource"]
+        )
+    });
     managers
 }

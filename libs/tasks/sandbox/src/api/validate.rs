@@ -26,7 +26,10 @@ pub(super) fn refuse_unknown_fields(resource: &Resource, object: &Value) -> Resu
     if unknown.is_empty() {
         return Ok(());
     }
-    let texts: Vec<String> = unknown.iter().map(|f| format!("unknown field {:?}", f.trim_start_matches('.'))).collect();
+    let texts: Vec<String> = unknown
+        .iter()
+        .map(|f| format!("unknown field {:?}", f.trim_start_matches('.')))
+        .collect();
     Err(Failure::bad_request(format!(
         "{} in version {:?} cannot be handled as a {}: strict decoding error: {}",
         resource.kind,
@@ -46,7 +49,12 @@ pub(super) fn validate_new(resource: &Resource, object: &Value) -> Vec<Cause> {
 }
 
 /// Returns the errors of a changed object.
-pub(super) fn validate_change(resource: &Resource, subresource: &str, live: &Value, new: &Value) -> Vec<Cause> {
+pub(super) fn validate_change(
+    resource: &Resource,
+    subresource: &str,
+    live: &Value,
+    new: &Value,
+) -> Vec<Cause> {
     let mut causes = Vec::new();
     if matches!(subresource, "status" | "binding") {
         return causes;
@@ -71,7 +79,10 @@ fn validate_content(resource: &Resource, object: &Value, causes: &mut Vec<Cause>
 fn validate_name(resource: &Resource, object: &Value, causes: &mut Vec<Cause>) {
     let name = text(object, "metadata.name");
     if name.is_empty() {
-        causes.push(Cause::required("metadata.name", "name or generateName is required"));
+        causes.push(Cause::required(
+            "metadata.name",
+            "name or generateName is required",
+        ));
         return;
     }
     let (fits, format_name) = match resource.names {
@@ -83,10 +94,15 @@ fn validate_name(resource: &Resource, object: &Value, causes: &mut Vec<Cause>) {
         }
     };
     if !fits {
-        let detail = format!("{format_name} must consist of lower case alphanumeric characters or '-'");
+        let detail =
+            format!("{format_name} must consist of lower case alphanumeric characters or '-'");
         causes.push(Cause::invalid("metadata.name", &name.into(), &detail));
     }
-    let limit = if let NameRule::ShortSubdomain(limit) = resource.names { limit } else { 253 };
+    let limit = if let NameRule::ShortSubdomain(limit) = resource.names {
+        limit
+    } else {
+        253
+    };
     if name.len() > limit {
         let detail = format!("must be no more than {limit} characters");
         causes.push(Cause::invalid("metadata.name", &name.into(), &detail));

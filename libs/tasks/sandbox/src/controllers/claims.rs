@@ -22,7 +22,9 @@ pub(super) fn claim_key(namespace: &str, name: &str) -> Key {
 
 /// Returns the names of the claims that a pod uses.
 pub(super) fn claims_of_pod(pod: &Value) -> impl Iterator<Item = &str> {
-    let names = items(pod, "spec.volumes").iter().map(|v| text(v, "persistentVolumeClaim.claimName"));
+    let names = items(pod, "spec.volumes")
+        .iter()
+        .map(|v| text(v, "persistentVolumeClaim.claimName"));
     names.filter(|name| !name.is_empty())
 }
 
@@ -35,12 +37,14 @@ pub(super) fn reconcile(view: View, key: &Key, claim: &Value) -> Reconciliation 
         .filter(|pod| claims_of_pod(pod).any(|name| name == &*key.name));
     if is_terminating(claim) {
         if !users.any(|pod| !pods::has_ended(pod)) {
-            plan.calls.extend(remove_finalizer(key, claim, PROTECTION_FINALIZER));
+            plan.calls
+                .extend(remove_finalizer(key, claim, PROTECTION_FINALIZER));
         }
         return plan;
     }
-    let is_scheduled =
-        users.any(|pod| !text(pod, "spec.nodeName").is_empty() || find_condition(pod, "PodScheduled").is_some());
+    let is_scheduled = users.any(|pod| {
+        !text(pod, "spec.nodeName").is_empty() || find_condition(pod, "PodScheduled").is_some()
+    });
     if is_scheduled && text(claim, "status.phase") != "Bound" {
         bind_claim(&mut plan, key, claim);
     }
@@ -49,9 +53,21 @@ pub(super) fn reconcile(view: View, key: &Key, claim: &Value) -> Reconciliation 
 
 fn bind_claim(plan: &mut Reconciliation, key: &Key, claim: &Value) {
     let mut new = claim.clone();
-    put(&mut new, "spec.volumeName", format!("pvc-{}", text(claim, "metadata.uid")));
+    put(
+        &mut new,
+        "spec.volumeName",
+        format!("pvc-{}", text(claim, "metadata.uid")),
+    );
     let capacity = at(claim, "spec.resources.requests").clone();
     let modes = at(claim, "spec.accessModes").clone();
-    put(&mut new, "status", json!({"phase": "Bound", "accessModes": modes, "capacity": capacity}));
-    plan.push_call(Call::new(Verb::Update, key, super::MANAGER).with_body(new).with_subresource("binding"));
+    put(
+        &mut new,
+        "status",
+        json!({"phase": "Bound", "accessModes": modes, "capacity": capacity}),
+    );
+    plan.push_call(
+        Call::new(Verb::Update, key, super::MANAGER)
+            .with_body(new)
+            .with_subresource("binding"),
+    );
 }

@@ -11,7 +11,9 @@ use crate::{
 
 /// Returns a condition of an object's status.
 pub(super) fn find_condition<'a>(object: &'a Value, kind: &str) -> Option<&'a Value> {
-    items(object, "status.conditions").iter().find(|c| text(c, "type") == kind)
+    items(object, "status.conditions")
+        .iter()
+        .find(|c| text(c, "type") == kind)
 }
 
 /// Returns true if a condition is `True`.
@@ -28,7 +30,10 @@ pub(super) fn new_condition(
     now: Timestamp,
 ) -> Value {
     let current = find_condition(object, kind).filter(|c| text(c, "status") == status);
-    let since = current.map_or_else(|| format_time(now), |c| text(c, "lastTransitionTime").to_owned());
+    let since = current.map_or_else(
+        || format_time(now),
+        |c| text(c, "lastTransitionTime").to_owned(),
+    );
     let mut condition = json!({"type": kind, "status": status, "lastTransitionTime": since});
     if !reason.is_empty() {
         condition["reason"] = reason.into();

@@ -7,7 +7,8 @@ use schema::cron::Schedule;
 use serde_json::{Value, json};
 
 use super::{
-    MANAGER, Reconciliation, View, controller_reference, delete_object, is_condition_true, is_terminating, parse_time,
+    MANAGER, Reconciliation, View, controller_reference, delete_object, is_condition_true,
+    is_terminating, parse_time,
 };
 use crate::{
     api::{Call, Verb, format_time},
@@ -24,8 +25,13 @@ pub(super) fn reconcile(view: View, key: &Key, object: &Value) -> Reconciliation
         return plan;
     }
     let jobs = view.controlled_objects("Job", text(object, "metadata.uid"));
-    let has_ended = |job: &Value| is_condition_true(job, "Complete") || is_condition_true(job, "Failed");
-    let active: Jobs = jobs.iter().filter(|(_, job)| !has_ended(job)).copied().collect();
+    let has_ended =
+        |job: &Value| is_condition_true(job, "Complete") || is_condition_true(job, "Failed");
+    let active: Jobs = jobs
+        .iter()
+        .filter(|(_, job)| !has_ended(job))
+        .copied()
+        .collect();
     delete_old_jobs(&mut plan, object, &jobs);
     let mut last = parse_time(object, "status.lastScheduleTime");
     if let Some((due, next)) = find_due(view, object, last) {
@@ -47,7 +53,10 @@ pub(super) fn reconcile(view: View, key: &Key, object: &Value) -> Reconciliation
     if let Some(last) = last {
         status["lastScheduleTime"] = format_time(last).into();
     }
-    let succeeded = jobs.iter().filter_map(|(_, job)| parse_time(job, "status.completionTime")).max();
+    let succeeded = jobs
+        .iter()
+        .filter_map(|(_, job)| parse_time(job, "status.completionTime"))
+        .max();
     if let Some(succeeded) = succeeded.or_else(|| parse_time(object, "status.lastSuccessfulTime")) {
         status["lastSuccessfulTime"] = format_time(succeeded).into();
     }
@@ -56,7 +65,11 @@ pub(super) fn reconcile(view: View, key: &Key, object: &Value) -> Reconciliation
 }
 
 /// Returns the time that is due now, if any, and the next one.
-fn find_due(view: View, object: &Value, last: Option<Timestamp>) -> Option<(Option<Timestamp>, Timestamp)> {
+fn find_due(
+    view: View,
+    object: &Value,
+    last: Option<Timestamp>,
+) -> Option<(Option<Timestamp>, Timestamp)> {
     if flag(object, "spec.suspend") {
         return None;
     }
@@ -66,10 +79,15 @@ fn find_due(view: View, object: &Value, last: Option<Timestamp>) -> Option<(Opti
     let next = schedule.next_time(view.now(), &zone)?;
     // Only the latest of several missed times is started.
     let mut due = schedule.next_time(from, &zone).filter(|t| *t <= view.now());
-    while let Some(later) = due.and_then(|t| schedule.next_time(t, &zone)).filter(|t| *t <= view.now()) {
+    while let Some(later) = due
+        .and_then(|t| schedule.next_time(t, &zone))
+        .filter(|t| *t <= view.now())
+    {
         due = Some(later);
     }
-    let grace = at(object, "spec.startingDeadlineSeconds").as_i64().map(SignedDuration::from_secs);
+    let grace = at(object, "spec.startingDeadlineSeconds")
+        .as_i64()
+        .map(SignedDuration::from_secs);
     let due = due.filter(|t| grace.is_none_or(|grace| view.now().duration_since(*t) <= grace));
     Some((due, next))
 }
@@ -82,29 +100,53 @@ fn start_job(
 ) -> Option<Timestamp> {
     match text(object, "spec.concurrencyPolicy") {
         "Forbid" if !active.is_empty() => return None,
-        "Replace" => active.iter().for_each(|(key, job)| plan.push_call(delete_object(key, job))),
+        "Replace" => active
+            .iter()
+            .for_each(|(key, job)| plan.push_call(delete_object(key, job))),
         _ => {}
     }
     let name = format!("{}-{}", key.name, due.as_second() / 60);
     let template = at(object, "spec.jobTemplate");
     let mut job = json!({"metadata": at(template, "metadata"), "spec": at(template, "spec")});
     put(&mut job, "metadata.name", name.clone());
-    put(&mut job, "metadata.ownerReferences", controller_reference(key, object));
-    let annotations = crate::json::as_map(crate::json::get_or_insert(&mut job, "metadata.annotations"));
-    annotations.insert("batch.kubernetes.io/cronjob-scheduled-timestamp".to_owned(), format_time(due).into());
+    put(
+        &mut job,
+        "metadata.ownerReferences",
+        controller_reference(key, object),
+    );
+    let annotations =
+        crate::json::as_map(crate::json::get_or_insert(&mut job, "metadata.annotations"));
+    annotations.insert(
+        "batch.kubernetes.io/cronjob-scheduled-timestamp".to_owned(),
+        format_time(due).into(),
+    );
     plan.push_call(
-        Call::new(Verb::Create, &Key::new(resource_of_kind("Job"), &key.namespace, &name), MANAGER).with_body(job),
+        Call::new(
+            Verb::Create,
+            &Key::new(resource_of_kind("Job"), &key.namespace, &name),
+            MANAGER,
+        )
+        .with_body(job),
     );
     Some(due)
 }
 
 fn delete_old_jobs(plan: &mut Reconciliation, object: &Value, jobs: &Jobs) {
-    for (kind, field) in [("Complete", "spec.successfulJobsHistoryLimit"), ("Failed", "spec.failedJobsHistoryLimit")] {
-        let mut finished: Jobs =
-            jobs.iter().filter(|(_, job)| is_condition_true(job, kind) && !is_terminating(job)).copied().collect();
+    for (kind, field) in [
+        ("Complete", "spec.successfulJobsHistoryLimit"),
+        ("Failed", "spec.failedJobsHistoryLimit"),
+    ] {
+        let mut finished: Jobs = jobs
+            .iter()
+            .filter(|(_, job)| is_condition_true(job, kind) && !is_terminating(job))
+            .copied()
+            .collect();
         finished.sort_by_key(|(_, job)| text(job, "status.startTime").to_owned());
         let keep = usize::try_from(int(object, field, 1)).unwrap_or(0);
         let surplus = finished.len().saturating_sub(keep);
-        finished.iter().take(surplus).for_each(|(key, job)| plan.push_call(delete_object(key, job)));
+        finished
+            .iter()
+            .take(surplus)
+            .for_each(|(key, job)| plan.push_call(delete_object(key, job)));
     }
 }

@@ -15,15 +15,23 @@ const SYNC_PERIOD_SECONDS: i64 = 15;
 pub(super) fn reconcile(view: View, key: &Key, object: &Value) -> Reconciliation {
     let mut plan = Reconciliation::default();
     let selected = pods::select_pods(view, &key.namespace, at(object, "spec.selector"));
-    let healthy = i64::try_from(selected.iter().filter(|pod| pods::is_ready(pod)).count()).unwrap_or(0);
+    let healthy =
+        i64::try_from(selected.iter().filter(|pod| pods::is_ready(pod)).count()).unwrap_or(0);
     let expected = i64::try_from(selected.len()).unwrap_or(0);
-    let desired = match (at(object, "spec.minAvailable"), at(object, "spec.maxUnavailable")) {
+    let desired = match (
+        at(object, "spec.minAvailable"),
+        at(object, "spec.maxUnavailable"),
+    ) {
         (Value::Null, Value::Null) => expected,
         (Value::Null, max) => expected - pods::resolve_percentage(max, expected, true),
         (min, _) => pods::resolve_percentage(min, expected, true),
     };
     let desired = desired.max(0);
-    let (value, reason) = if healthy > desired { ("True", "SufficientPods") } else { ("False", "InsufficientPods") };
+    let (value, reason) = if healthy > desired {
+        ("True", "SufficientPods")
+    } else {
+        ("False", "InsufficientPods")
+    };
     let status = json!({
         "observedGeneration": int(object, "metadata.generation", 1), "currentHealthy": healthy,
         "desiredHealthy": desired, "expectedPods": expected, "disruptionsAllowed": (healthy - desired).max(0),

@@ -6,8 +6,8 @@ use jiff::{SignedDuration, Timestamp};
 use serde_json::{Value, json};
 
 use super::{
-    MANAGER, Reconciliation, View, delete_object, is_condition_true, is_terminating, new_condition, parse_time, pods,
-    remove_finalizer, time_after,
+    MANAGER, Reconciliation, View, delete_object, is_condition_true, is_terminating, new_condition,
+    parse_time, pods, remove_finalizer, time_after,
 };
 use crate::{
     api::{Call, DeleteOptions, Propagation, Verb, format_time},
@@ -45,17 +45,29 @@ pub(super) fn reconcile(view: View, key: &Key, object: &Value) -> Reconciliation
     }
     let results = collect_results(view, object);
     let mut status = build_status(view, object, &results);
-    if flag(object, "spec.suspend") || INTERIM_CONDITIONS.iter().any(|kind| is_condition_true(object, kind)) {
+    if flag(object, "spec.suspend")
+        || INTERIM_CONDITIONS
+            .iter()
+            .any(|kind| is_condition_true(object, kind))
+    {
         release_pods(view, &mut plan, object);
     }
     if let Some((kind, reason, message)) = find_end(view, object, &results) {
-        finish_job(view, &mut plan, object, &results, (kind, reason, message), &mut status);
+        finish_job(
+            view,
+            &mut plan,
+            object,
+            &results,
+            (kind, reason, message),
+            &mut status,
+        );
     } else {
         continue_job(view, &mut plan, (key, object), &results, &mut status);
     }
     plan.set_status(key, object, status);
     for (key, pod) in &results.ended {
-        plan.calls.extend(remove_finalizer(key, pod, TRACKING_FINALIZER));
+        plan.calls
+            .extend(remove_finalizer(key, pod, TRACKING_FINALIZER));
     }
     plan
 }
@@ -65,15 +77,24 @@ fn release_pods(view: View, plan: &mut Reconciliation, object: &Value) {
     for (key, pod) in view.controlled_objects("Pod", text(object, "metadata.uid")) {
         let counted = is_condition_true(object, "Complete") || is_condition_true(object, "Failed");
         if is_terminating(pod) || is_terminating(object) || (counted && pods::has_ended(pod)) {
-            plan.calls.extend(remove_finalizer(key, pod, TRACKING_FINALIZER));
+            plan.calls
+                .extend(remove_finalizer(key, pod, TRACKING_FINALIZER));
         }
     }
 }
 
 /// Deletes a finished Job after its time to live.
 fn expire_job(view: View, plan: &mut Reconciliation, key: &Key, object: &Value) {
-    let ended = items(object, "status.conditions").iter().filter_map(|c| parse_time(c, "lastTransitionTime")).max();
-    let Some((ttl, ended)) = at(object, "spec.ttlSecondsAfterFinished").as_i64().zip(ended) else { return };
+    let ended = items(object, "status.conditions")
+        .iter()
+        .filter_map(|c| parse_time(c, "lastTransitionTime"))
+        .max();
+    let Some((ttl, ended)) = at(object, "spec.ttlSecondsAfterFinished")
+        .as_i64()
+        .zip(ended)
+    else {
+        return;
+    };
     let due = time_after(ended, SignedDuration::from_secs(ttl));
     if due > view.now() {
         return plan.reconcile_at(due);
@@ -83,27 +104,54 @@ fn expire_job(view: View, plan: &mut Reconciliation, key: &Key, object: &Value) 
 }
 
 fn completion_index(pod: &Value) -> Option<i64> {
-    at(pod, "metadata.annotations").get(COMPLETION_INDEX)?.as_str()?.parse().ok()
+    at(pod, "metadata.annotations")
+        .get(COMPLETION_INDEX)?
+        .as_str()?
+        .parse()
+        .ok()
 }
 
 fn collect_results<'a>(view: View<'a>, object: &Value) -> PodResults<'a> {
     let all = view.controlled_objects("Pod", text(object, "metadata.uid"));
-    let tracked = |pod: &Value| items(pod, "metadata.finalizers").iter().any(|f| f == TRACKING_FINALIZER);
+    let tracked = |pod: &Value| {
+        items(pod, "metadata.finalizers")
+            .iter()
+            .any(|f| f == TRACKING_FINALIZER)
+    };
     // A pod that is deleted before it ends counts as failed, unless the Job itself deletes it.
-    let given_up =
-        flag(object, "spec.suspend") || INTERIM_CONDITIONS.iter().any(|kind| is_condition_true(object, kind));
+    let given_up = flag(object, "spec.suspend")
+        || INTERIM_CONDITIONS
+            .iter()
+            .any(|kind| is_condition_true(object, kind));
     let has_ended = |pod: &Value| pods::has_ended(pod) || (is_terminating(pod) && !given_up);
-    let ended: Vec<_> = all.iter().filter(|(_, pod)| has_ended(pod) && tracked(pod)).copied().collect();
+    let ended: Vec<_> = all
+        .iter()
+        .filter(|(_, pod)| has_ended(pod) && tracked(pod))
+        .copied()
+        .collect();
     let succeeded = |pod: &Value| text(pod, "status.phase") == "Succeeded";
     let finished = |pod: &Value| {
         let statuses = items(pod, "status.containerStatuses").iter();
-        statuses.filter_map(|s| parse_time(s, "state.terminated.finishedAt")).max()
+        statuses
+            .filter_map(|s| parse_time(s, "state.terminated.finishedAt"))
+            .max()
     };
-    let failures = all.iter().filter(|(_, pod)| has_ended(pod) && !succeeded(pod));
+    let failures = all
+        .iter()
+        .filter(|(_, pod)| has_ended(pod) && !succeeded(pod));
     let mut indexes: BTreeSet<i64> = parse_indexes(text(object, "status.completedIndexes"));
-    indexes.extend(ended.iter().filter(|(_, pod)| succeeded(pod)).filter_map(|(_, pod)| completion_index(pod)));
+    indexes.extend(
+        ended
+            .iter()
+            .filter(|(_, pod)| succeeded(pod))
+            .filter_map(|(_, pod)| completion_index(pod)),
+    );
     PodResults {
-        active: all.iter().filter(|(_, pod)| pods::is_active(pod)).copied().collect(),
+        active: all
+            .iter()
+            .filter(|(_, pod)| pods::is_active(pod))
+            .copied()
+            .collect(),
         succeeded: int(object, "status.succeeded", 0) + pods::count_pods(&ended, succeeded),
         failed: int(object, "status.failed", 0) + pods::count_pods(&ended, |pod| !succeeded(pod)),
         last_failure: failures.filter_map(|(_, pod)| finished(pod)).max(),
@@ -128,7 +176,13 @@ fn format_indexes(indexes: &BTreeSet<i64>) -> String {
             _ => ranges.push((*index, *index)),
         }
     }
-    let print = |(from, to): &(i64, i64)| if from == to { from.to_string() } else { format!("{from}-{to}") };
+    let print = |(from, to): &(i64, i64)| {
+        if from == to {
+            from.to_string()
+        } else {
+            format!("{from}-{to}")
+        }
+    };
     ranges.iter().map(print).collect::<Vec<_>>().join(",")
 }
 
@@ -136,7 +190,11 @@ fn build_status(view: View, object: &Value, results: &PodResults) -> Value {
     let mut status = json!({"uncountedTerminatedPods": {}, "terminating": 0});
     let started = text(object, "status.startTime");
     if !flag(object, "spec.suspend") {
-        let start = if started.is_empty() { format_time(view.now()) } else { started.to_owned() };
+        let start = if started.is_empty() {
+            format_time(view.now())
+        } else {
+            started.to_owned()
+        };
         status["startTime"] = start.into();
     }
     let numbers = [
@@ -159,7 +217,11 @@ fn build_status(view: View, object: &Value, results: &PodResults) -> Value {
 }
 
 /// Returns the final condition if the Job is over.
-fn find_end(view: View, object: &Value, results: &PodResults) -> Option<(&'static str, &'static str, &'static str)> {
+fn find_end(
+    view: View,
+    object: &Value,
+    results: &PodResults,
+) -> Option<(&'static str, &'static str, &'static str)> {
     let restarts: i64 = results
         .active
         .iter()
@@ -175,14 +237,29 @@ fn find_end(view: View, object: &Value, results: &PodResults) -> Option<(&'stati
         Some(wanted) => results.succeeded >= wanted,
         None => results.succeeded > 0 && results.active.is_empty(),
     };
-    let deadline = at(object, "spec.activeDeadlineSeconds").as_i64().zip(parse_time(object, "status.startTime"));
-    let late = deadline.is_some_and(|(s, start)| view.now().duration_since(start) >= SignedDuration::from_secs(s));
+    let deadline = at(object, "spec.activeDeadlineSeconds")
+        .as_i64()
+        .zip(parse_time(object, "status.startTime"));
+    let late = deadline
+        .is_some_and(|(s, start)| view.now().duration_since(start) >= SignedDuration::from_secs(s));
     if succeeded {
-        Some(("Complete", "CompletionsReached", "Reached expected number of succeeded pods"))
+        Some((
+            "Complete",
+            "CompletionsReached",
+            "Reached expected number of succeeded pods",
+        ))
     } else if results.failed > limit || (restarts > limit && limit > 0) {
-        Some(("Failed", "BackoffLimitExceeded", "Job has reached the specified backoff limit"))
+        Some((
+            "Failed",
+            "BackoffLimitExceeded",
+            "Job has reached the specified backoff limit",
+        ))
     } else if late && !flag(object, "spec.suspend") {
-        Some(("Failed", "DeadlineExceeded", "Job was active longer than specified deadline"))
+        Some((
+            "Failed",
+            "DeadlineExceeded",
+            "Job was active longer than specified deadline",
+        ))
     } else {
         None
     }
@@ -197,7 +274,11 @@ fn finish_job(
     (kind, reason, message): (&str, &str, &str),
     status: &mut Value,
 ) {
-    let interim = if kind == "Complete" { "SuccessCriteriaMet" } else { "FailureTarget" };
+    let interim = if kind == "Complete" {
+        "SuccessCriteriaMet"
+    } else {
+        "FailureTarget"
+    };
     let mut conditions: Vec<Value> = items(object, "status.conditions").to_vec();
     let mut set = |kind: &str| {
         conditions.retain(|c| text(c, "type") != kind);
@@ -206,7 +287,10 @@ fn finish_job(
         conditions.push(condition);
     };
     set(interim);
-    let rest = results.active.iter().filter(|(_, pod)| !is_terminating(pod));
+    let rest = results
+        .active
+        .iter()
+        .filter(|(_, pod)| !is_terminating(pod));
     let rest: Vec<Call> = rest.map(|(key, pod)| delete_object(key, pod)).collect();
     let done = rest.is_empty();
     plan.calls.extend(rest);
@@ -229,9 +313,13 @@ fn continue_job(
     let object = owner.1;
     let suspended = flag(object, "spec.suspend");
     if suspended || super::find_condition(object, "Suspended").is_some() {
-        let (value, reason, message) =
-            if suspended { ("True", "JobSuspended", "Job suspended") } else { ("False", "JobResumed", "Job resumed") };
-        let mut condition = new_condition(object, "Suspended", value, (reason, message), view.now());
+        let (value, reason, message) = if suspended {
+            ("True", "JobSuspended", "Job suspended")
+        } else {
+            ("False", "JobResumed", "Job resumed")
+        };
+        let mut condition =
+            new_condition(object, "Suspended", value, (reason, message), view.now());
         condition["lastProbeTime"] = condition["lastTransitionTime"].clone();
         let mut conditions: Vec<Value> = items(object, "status.conditions").to_vec();
         conditions.retain(|c| text(c, "type") != "Suspended");
@@ -239,7 +327,12 @@ fn continue_job(
         status["conditions"] = conditions.into();
     }
     if suspended {
-        plan.calls.extend(results.active.iter().map(|(key, pod)| delete_object(key, pod)));
+        plan.calls.extend(
+            results
+                .active
+                .iter()
+                .map(|(key, pod)| delete_object(key, pod)),
+        );
         return;
     }
     if let Some(seconds) = at(object, "spec.activeDeadlineSeconds").as_i64() {
@@ -249,7 +342,11 @@ fn continue_job(
     // Failed pods are replaced after 10 s, 20 s, 40 s and so on, at most 10 min.
     let doubled = u32::try_from(results.failed.clamp(1, 7) - 1).unwrap_or(0);
     let wait = SignedDuration::from_secs((10 * 2_i64.pow(doubled)).min(600));
-    if let Some(due) = results.last_failure.map(|t| t + wait).filter(|due| results.failed > 0 && *due > view.now()) {
+    if let Some(due) = results
+        .last_failure
+        .map(|t| t + wait)
+        .filter(|due| results.failed > 0 && *due > view.now())
+    {
         return plan.reconcile_at(due);
     }
     create_pods(view, plan, owner, results);
@@ -257,17 +354,31 @@ fn continue_job(
 
 fn create_pods(view: View, plan: &mut Reconciliation, owner: (&Key, &Value), results: &PodResults) {
     let (key, object) = owner;
-    let left = at(object, "spec.completions").as_i64().map_or(i64::MAX, |c| c - results.succeeded);
-    let left = if at(object, "spec.completions").is_null() && results.succeeded > 0 { 0 } else { left };
+    let left = at(object, "spec.completions")
+        .as_i64()
+        .map_or(i64::MAX, |c| c - results.succeeded);
+    let left = if at(object, "spec.completions").is_null() && results.succeeded > 0 {
+        0
+    } else {
+        left
+    };
     let active = i64::try_from(results.active.len()).unwrap_or(0);
     let missing = int(object, "spec.parallelism", 1).min(left) - active;
     let indexed = text(object, "spec.completionMode") == "Indexed";
-    let taken: BTreeSet<i64> = results.active.iter().filter_map(|(_, pod)| completion_index(pod)).collect();
+    let taken: BTreeSet<i64> = results
+        .active
+        .iter()
+        .filter_map(|(_, pod)| completion_index(pod))
+        .collect();
     let completions = int(object, "spec.completions", 0);
     let mut free = (0..completions).filter(|i| !taken.contains(i) && !results.indexes.contains(i));
     for nth in 0..missing.max(0) {
         let mut template = at(object, "spec.template").clone();
-        put(&mut template, "metadata.finalizers", json!([TRACKING_FINALIZER]));
+        put(
+            &mut template,
+            "metadata.finalizers",
+            json!([TRACKING_FINALIZER]),
+        );
         let mut name = format!("{}-", key.name);
         if indexed {
             let Some(index) = free.next() else { return };
@@ -277,6 +388,12 @@ fn create_pods(view: View, plan: &mut Reconciliation, owner: (&Key, &Value), res
                     .insert(COMPLETION_INDEX.to_owned(), index.to_string().into());
             }
         }
-        plan.push_call(pods::create_pod(view, owner, &template, &name, usize::try_from(nth).unwrap_or(0)));
+        plan.push_call(pods::create_pod(
+            view,
+            owner,
+            &template,
+            &name,
+            usize::try_from(nth).unwrap_or(0),
+        ));
     }
 }

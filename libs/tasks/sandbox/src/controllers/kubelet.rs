@@ -7,7 +7,8 @@ use schema::image::find_image_fault;
 use serde_json::{Value, json};
 
 use super::{
-    KUBELET, Memory, Reconciliation, SIMULATED, View, claims, is_terminating, new_condition, pods, report_event,
+    KUBELET, Memory, Reconciliation, SIMULATED, View, claims, is_terminating, new_condition, pods,
+    report_event,
     stages::{self, Effect, Outcome, PodState, Stage},
     time_after,
 };
@@ -38,16 +39,22 @@ pub(super) fn reconcile(view: View, key: &Key, pod: &Value, memory: &mut Memory)
     let mut plan = Reconciliation::default();
     let state = pod_state(pod);
     let outcome = stages::requested_outcome(pod);
-    let Some(stage) = stages::next_stage(state, outcome, stages::ends_by_itself(pod)) else { return plan };
+    let Some(stage) = stages::next_stage(state, outcome, stages::ends_by_itself(pod)) else {
+        return plan;
+    };
     let uid = text(pod, "metadata.uid");
     let since = memory.start_waiting(uid, stage.name, view.now());
-    let due = time_after(since, stages::stage_delay(stage, pod, restart_count(pod), view.context.seed));
+    let due = time_after(
+        since,
+        stages::stage_delay(stage, pod, restart_count(pod), view.context.seed),
+    );
     if due > view.now() {
         plan.reconcile_at(due);
         return plan;
     }
     if matches!(stage.effect, Effect::Running | Effect::Starting)
-        && let Some((reason, message)) = find_invalid_image(pod).or_else(|| find_missing(view, key, pod))
+        && let Some((reason, message)) =
+            find_invalid_image(pod).or_else(|| find_missing(view, key, pod))
     {
         plan.reconcile_at(view.now() + RECHECK_DELAY);
         set_waiting(view, &mut plan, (key, pod), (reason, &message));
@@ -63,7 +70,13 @@ pub(super) fn reconcile(view: View, key: &Key, pod: &Value, memory: &mut Memory)
     plan
 }
 
-fn enter_stage(view: View, plan: &mut Reconciliation, (key, pod): (&Key, &Value), stage: &Stage, outcome: Outcome) {
+fn enter_stage(
+    view: View,
+    plan: &mut Reconciliation,
+    (key, pod): (&Key, &Value),
+    stage: &Stage,
+    outcome: Outcome,
+) {
     match stage.effect {
         Effect::Gone => {
             let deletion = DeleteOptions {
@@ -75,44 +88,82 @@ fn enter_stage(view: View, plan: &mut Reconciliation, (key, pod): (&Key, &Value)
         Effect::Bound => bind_pod(view, plan, key, pod),
         Effect::Unschedulable => mark_unschedulable(view, plan, key, pod),
         Effect::PullFailed => {
-            let image = items(pod, "spec.containers").first().map(|c| text(c, "image").to_owned()).unwrap_or_default();
-            set_waiting(view, plan, (key, pod), ("ImagePullBackOff", &format!("Back-off pulling image {image:?}")));
+            let image = items(pod, "spec.containers")
+                .first()
+                .map(|c| text(c, "image").to_owned())
+                .unwrap_or_default();
+            set_waiting(
+                view,
+                plan,
+                (key, pod),
+                (
+                    "ImagePullBackOff",
+                    &format!("Back-off pulling image {image:?}"),
+                ),
+            );
         }
         Effect::Running => set_running(view, plan, key, pod, true),
         Effect::Starting => set_running(view, plan, key, pod, false),
         Effect::Complete => set_ended(view, plan, (key, pod), (0, "Completed")),
-        Effect::Crashed if outcome == Outcome::OutOfMemory => set_ended(view, plan, (key, pod), (137, "OOMKilled")),
+        Effect::Crashed if outcome == Outcome::OutOfMemory => {
+            set_ended(view, plan, (key, pod), (137, "OOMKilled"))
+        }
         Effect::Crashed => set_ended(view, plan, (key, pod), (1, "Error")),
     }
 }
 
 fn restart_count(pod: &Value) -> i64 {
-    items(pod, "status.containerStatuses").iter().map(|s| int(s, "restartCount", 0)).max().unwrap_or(0)
+    items(pod, "status.containerStatuses")
+        .iter()
+        .map(|s| int(s, "restartCount", 0))
+        .max()
+        .unwrap_or(0)
 }
 
 /// Updates the pod's status if it differs.
-fn update_status(plan: &mut Reconciliation, key: &Key, pod: &Value, fields: &[(&str, Value)], conditions: Vec<Value>) {
+fn update_status(
+    plan: &mut Reconciliation,
+    key: &Key,
+    pod: &Value,
+    fields: &[(&str, Value)],
+    conditions: Vec<Value>,
+) {
     let mut new = pod.clone();
     let mut kept: Vec<Value> = items(pod, "status.conditions").to_vec();
-    kept.retain(|c| conditions.iter().all(|n| text(n, "type") != text(c, "type")));
+    kept.retain(|c| {
+        conditions
+            .iter()
+            .all(|n| text(n, "type") != text(c, "type"))
+    });
     kept.extend(conditions);
     kept.sort_by(|a, b| text(a, "type").cmp(text(b, "type")));
     put(&mut new, "status.conditions", kept);
-    fields.iter().for_each(|(field, value)| put(&mut new, &format!("status.{field}"), value.clone()));
+    fields
+        .iter()
+        .for_each(|(field, value)| put(&mut new, &format!("status.{field}"), value.clone()));
     if &new != pod {
-        plan.push_call(Call::new(Verb::Update, key, KUBELET).with_body(new).with_subresource("status"));
+        plan.push_call(
+            Call::new(Verb::Update, key, KUBELET)
+                .with_body(new)
+                .with_subresource("status"),
+        );
     }
 }
 
 fn bind_pod(view: View, plan: &mut Reconciliation, key: &Key, pod: &Value) {
     if !items(pod, "spec.schedulingGates").is_empty() {
-        let reason = ("SchedulingGated", "Scheduling is blocked due to non-empty scheduling gates");
+        let reason = (
+            "SchedulingGated",
+            "Scheduling is blocked due to non-empty scheduling gates",
+        );
         let condition = new_condition(pod, "PodScheduled", "False", reason, view.now());
         return update_status(plan, key, pod, &[], vec![condition]);
     }
-    if let Some(name) =
-        claims::claims_of_pod(pod).find(|name| view.store.get(&claims::claim_key(&key.namespace, name)).is_none())
-    {
+    if let Some(name) = claims::claims_of_pod(pod).find(|name| {
+        view.store
+            .get(&claims::claim_key(&key.namespace, name))
+            .is_none()
+    }) {
         let message = format!("persistentvolumeclaim {name:?} not found");
         plan.reconcile_at(view.now() + RECHECK_DELAY);
         return wait_for_node(view, plan, key, pod, &message);
@@ -124,62 +175,113 @@ fn bind_pod(view: View, plan: &mut Reconciliation, key: &Key, pod: &Value) {
     conditions.retain(|c| text(c, "type") != "PodScheduled");
     conditions.push(scheduled);
     put(&mut new, "status.conditions", conditions);
-    let bind = Call::new(Verb::Update, key, "kube-scheduler").with_body(new).with_subresource("binding");
+    let bind = Call::new(Verb::Update, key, "kube-scheduler")
+        .with_body(new)
+        .with_subresource("binding");
     plan.push_call(bind);
 }
 
 fn mark_unschedulable(view: View, plan: &mut Reconciliation, key: &Key, pod: &Value) {
-    wait_for_node(view, plan, key, pod, "0/1 nodes are available: the pod's annotation says so");
+    wait_for_node(
+        view,
+        plan,
+        key,
+        pod,
+        "0/1 nodes are available: the pod's annotation says so",
+    );
 }
 
 fn wait_for_node(view: View, plan: &mut Reconciliation, key: &Key, pod: &Value, message: &str) {
     if super::find_condition(pod, "PodScheduled").is_none() {
-        plan.push_call(report_event(view, (key, pod), "Warning", ("FailedScheduling", message), "default-scheduler"));
+        plan.push_call(report_event(
+            view,
+            (key, pod),
+            "Warning",
+            ("FailedScheduling", message),
+            "default-scheduler",
+        ));
     }
-    let condition = new_condition(pod, "PodScheduled", "False", ("Unschedulable", message), view.now());
+    let condition = new_condition(
+        pod,
+        "PodScheduled",
+        "False",
+        ("Unschedulable", message),
+        view.now(),
+    );
     update_status(plan, key, pod, &[], vec![condition]);
 }
 
 /// Returns the reason and message for a pod with an image name that the kubelet cannot parse.
 fn find_invalid_image(pod: &Value) -> Option<(&'static str, String)> {
-    let mut containers = items(pod, "spec.initContainers").iter().chain(items(pod, "spec.containers"));
-    let describe = |image: &str| find_image_fault(image).map(|fault| format!("the image name {image:?} {fault}"));
-    containers.find_map(|container| describe(text(container, "image"))).map(|message| ("InvalidImageName", message))
+    let mut containers = items(pod, "spec.initContainers")
+        .iter()
+        .chain(items(pod, "spec.containers"));
+    let describe = |image: &str| {
+        find_image_fault(image).map(|fault| format!("the image name {image:?} {fault}"))
+    };
+    containers
+        .find_map(|container| describe(text(container, "image")))
+        .map(|message| ("InvalidImageName", message))
 }
 
 /// Returns the reason and message for a pod that waits for a missing ConfigMap or Secret, or for a missing key of one.
 fn find_missing(view: View, key: &Key, pod: &Value) -> Option<(&'static str, String)> {
     let explain = |kind: &str, source: &Value| -> Option<String> {
-        let name = ["name", "secretName"].iter().map(|f| text(source, f)).find(|n| !n.is_empty())?;
+        let name = ["name", "secretName"]
+            .iter()
+            .map(|f| text(source, f))
+            .find(|n| !n.is_empty())?;
         let entry = text(source, "key");
-        let message = match view.store.get(&Key::new(resource_of_kind(kind), &key.namespace, name)) {
+        let message = match view
+            .store
+            .get(&Key::new(resource_of_kind(kind), &key.namespace, name))
+        {
             None => format!("{} {name:?} not found", kind.to_lowercase()),
             Some(object) if !entry.is_empty() && object["data"].get(entry).is_none() => {
-                format!("couldn't find key {entry} in {kind} {}/{name}", key.namespace)
+                format!(
+                    "couldn't find key {entry} in {kind} {}/{name}",
+                    key.namespace
+                )
             }
             Some(_) => return None,
         };
         (!flag(source, "optional")).then_some(message)
     };
     let explain_any = |parent: &Value, config_map: &str, secret: &str| {
-        explain("ConfigMap", at(parent, config_map)).or_else(|| explain("Secret", at(parent, secret)))
+        explain("ConfigMap", at(parent, config_map))
+            .or_else(|| explain("Secret", at(parent, secret)))
     };
-    let mut volumes =
-        items(pod, "spec.volumes").iter().flat_map(|v| iter::once(v).chain(items(v, "projected.sources")));
+    let mut volumes = items(pod, "spec.volumes")
+        .iter()
+        .flat_map(|v| iter::once(v).chain(items(v, "projected.sources")));
     if let Some(message) = volumes.find_map(|volume| explain_any(volume, "configMap", "secret")) {
         return Some(("ContainerCreating", message));
     }
-    let containers = || items(pod, "spec.initContainers").iter().chain(items(pod, "spec.containers"));
-    let from = containers().flat_map(|c| items(c, "envFrom")).find_map(|e| explain_any(e, "configMapRef", "secretRef"));
+    let containers = || {
+        items(pod, "spec.initContainers")
+            .iter()
+            .chain(items(pod, "spec.containers"))
+    };
+    let from = containers()
+        .flat_map(|c| items(c, "envFrom"))
+        .find_map(|e| explain_any(e, "configMapRef", "secretRef"));
     let variable = || {
         let mut variables = containers().flat_map(|c| items(c, "env"));
-        variables.find_map(|e| explain_any(e, "valueFrom.configMapKeyRef", "valueFrom.secretKeyRef"))
+        variables
+            .find_map(|e| explain_any(e, "valueFrom.configMapKeyRef", "valueFrom.secretKeyRef"))
     };
-    from.or_else(variable).map(|message| ("CreateContainerConfigError", message))
+    from.or_else(variable)
+        .map(|message| ("CreateContainerConfigError", message))
 }
 
 /// Returns the statuses of the pod's containers, all in one state.
-fn container_statuses(pod: &Value, state: &Value, ready: bool, restarts: i64, last: &Value) -> Value {
+fn container_statuses(
+    pod: &Value,
+    state: &Value,
+    ready: bool,
+    restarts: i64,
+    last: &Value,
+) -> Value {
     let status = |c: &Value| {
         json!({
             "name": text(c, "name"), "image": text(c, "image"), "imageID": "", "ready": ready, "started": ready,
@@ -191,29 +293,53 @@ fn container_statuses(pod: &Value, state: &Value, ready: bool, restarts: i64, la
 
 fn readiness_conditions(view: View, pod: &Value, ready: bool, reason: &str) -> Vec<Value> {
     let status = if ready { "True" } else { "False" };
-    let condition = |kind: &str, status: &str, reason: &str| new_condition(pod, kind, status, (reason, ""), view.now());
+    let condition = |kind: &str, status: &str, reason: &str| {
+        new_condition(pod, kind, status, (reason, ""), view.now())
+    };
     let mut conditions = vec![
         condition("Initialized", "True", ""),
         condition("Ready", status, reason),
         condition("ContainersReady", status, reason),
     ];
     if !reason.is_empty() && !matches!(reason, "PodCompleted" | "PodFailed") {
-        let names: Vec<&str> = items(pod, "spec.containers").iter().map(|c| text(c, "name")).collect();
-        let message = format!("containers with unready status: [{}] {SIMULATED}", names.join(" "));
-        conditions[1..].iter_mut().for_each(|c| c["message"] = message.clone().into());
+        let names: Vec<&str> = items(pod, "spec.containers")
+            .iter()
+            .map(|c| text(c, "name"))
+            .collect();
+        let message = format!(
+            "containers with unready status: [{}] {SIMULATED}",
+            names.join(" ")
+        );
+        conditions[1..]
+            .iter_mut()
+            .for_each(|c| c["message"] = message.clone().into());
     }
     conditions
 }
 
-fn set_waiting(view: View, plan: &mut Reconciliation, (key, pod): (&Key, &Value), (reason, message): (&str, &str)) {
+fn set_waiting(
+    view: View,
+    plan: &mut Reconciliation,
+    (key, pod): (&Key, &Value),
+    (reason, message): (&str, &str),
+) {
     let state = json!({"waiting": {"reason": reason, "message": format!("{message} {SIMULATED}")}});
-    if items(pod, "status.containerStatuses").iter().all(|s| at(s, "state") != &state) {
+    if items(pod, "status.containerStatuses")
+        .iter()
+        .all(|s| at(s, "state") != &state)
+    {
         let kind = match reason {
             "ImagePullBackOff" | "CreateContainerConfigError" => "Failed",
             "InvalidImageName" => "InspectFailed",
             _ => "FailedMount",
         };
-        plan.push_call(report_event(view, (key, pod), "Warning", (kind, message), KUBELET));
+        plan.push_call(report_event(
+            view,
+            (key, pod),
+            "Warning",
+            (kind, message),
+            KUBELET,
+        ));
     }
     let statuses = container_statuses(pod, &state, false, 0, &json!({}));
     update_status(
@@ -230,34 +356,67 @@ fn set_running(view: View, plan: &mut Reconciliation, key: &Key, pod: &Value, re
     let now = format_time(view.now());
     let is_restart = pod_state(pod) == PodState::BackOff;
     let restarts = restart_count(pod) + i64::from(is_restart);
-    let last = items(pod, "status.containerStatuses").first().map(|s| at(s, "lastState").clone());
+    let last = items(pod, "status.containerStatuses")
+        .first()
+        .map(|s| at(s, "lastState").clone());
     let last = last.filter(|_| is_restart).unwrap_or_else(|| json!({}));
-    let statuses = container_statuses(pod, &json!({"running": {"startedAt": now}}), ready, restarts, &last);
-    let mut fields = vec![("phase", "Running".into()), ("containerStatuses", statuses), ("hostIP", "192.0.2.1".into())];
+    let statuses = container_statuses(
+        pod,
+        &json!({"running": {"startedAt": now}}),
+        ready,
+        restarts,
+        &last,
+    );
+    let mut fields = vec![
+        ("phase", "Running".into()),
+        ("containerStatuses", statuses),
+        ("hostIP", "192.0.2.1".into()),
+    ];
     if text(pod, "status.startTime").is_empty() {
         let number = crate::api::hash_text(text(pod, "metadata.uid")) % 62_000;
         let ip = format!("10.244.{}.{}", number / 250, number % 250 + 2);
-        fields.extend([("startTime", now.clone().into()), ("podIPs", json!([{"ip": ip}])), ("podIP", ip.into())]);
+        fields.extend([
+            ("startTime", now.clone().into()),
+            ("podIPs", json!([{"ip": ip}])),
+            ("podIP", ip.into()),
+        ]);
     }
     let initial = items(pod, "spec.initContainers");
     if !initial.is_empty() {
-        let ended = json!({"exitCode": 0, "reason": "Completed", "startedAt": now, "finishedAt": now});
+        let ended =
+            json!({"exitCode": 0, "reason": "Completed", "startedAt": now, "finishedAt": now});
         let status = |c: &Value| {
             json!({
                 "name": text(c, "name"), "image": text(c, "image"), "imageID": "", "ready": true,
                 "restartCount": 0, "state": {"terminated": ended}, "lastState": {},
             })
         };
-        fields.push(("initContainerStatuses", initial.iter().map(status).collect()));
+        fields.push((
+            "initContainerStatuses",
+            initial.iter().map(status).collect(),
+        ));
     }
     let reason = if ready { "" } else { "ContainersNotReady" };
-    update_status(plan, key, pod, &fields, readiness_conditions(view, pod, ready, reason));
+    update_status(
+        plan,
+        key,
+        pod,
+        &fields,
+        readiness_conditions(view, pod, ready, reason),
+    );
 }
 
 /// Sets the status of ended containers: the pod is over, or restarts them after a back-off.
-fn set_ended(view: View, plan: &mut Reconciliation, (key, pod): (&Key, &Value), (code, reason): (i64, &str)) {
+fn set_ended(
+    view: View,
+    plan: &mut Reconciliation,
+    (key, pod): (&Key, &Value),
+    (code, reason): (i64, &str),
+) {
     let now = format_time(view.now());
-    let started = items(pod, "status.containerStatuses").first().map(|s| text(s, "state.running.startedAt").to_owned());
+    let started = items(pod, "status.containerStatuses")
+        .first()
+        .map(|s| text(s, "state.running.startedAt").to_owned());
     let terminated = json!({"terminated": {
         "exitCode": code, "reason": reason, "startedAt": started.unwrap_or_else(|| now.clone()), "finishedAt": now,
         "message": "simulated",
@@ -277,9 +436,19 @@ fn set_ended(view: View, plan: &mut Reconciliation, (key, pod): (&Key, &Value), 
             readiness_conditions(view, pod, false, "ContainersNotReady"),
         );
     }
-    let (phase, why) = if code == 0 { ("Succeeded", "PodCompleted") } else { ("Failed", "PodFailed") };
+    let (phase, why) = if code == 0 {
+        ("Succeeded", "PodCompleted")
+    } else {
+        ("Failed", "PodFailed")
+    };
     let statuses = container_statuses(pod, &terminated, false, restarts, &json!({}));
     let fields = [("phase", phase.into()), ("containerStatuses", statuses)];
-    update_status(plan, key, pod, &fields, readiness_conditions(view, pod, false, why));
+    update_status(
+        plan,
+        key,
+        pod,
+        &fields,
+        readiness_conditions(view, pod, false, why),
+    );
     debug_assert!(!pods::has_ended(pod), "a pod ends once");
 }

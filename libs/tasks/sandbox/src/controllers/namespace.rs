@@ -21,8 +21,13 @@ pub(super) fn reconcile(view: View, key: &Key, object: &Value) -> Reconciliation
             plan.push_call(Call::new(Verb::Create, &wanted, MANAGER).with_body(body));
         }
     };
-    ensure("ServiceAccount", "default", json!({"metadata": {"name": "default"}}));
-    let certificate = json!({"metadata": {"name": "kube-root-ca.crt"}, "data": {"ca.crt": "simulated\n"}});
+    ensure(
+        "ServiceAccount",
+        "default",
+        json!({"metadata": {"name": "default"}}),
+    );
+    let certificate =
+        json!({"metadata": {"name": "kube-root-ca.crt"}, "data": {"ca.crt": "simulated\n"}});
     ensure("ConfigMap", "kube-root-ca.crt", certificate);
     plan
 }
@@ -42,7 +47,11 @@ fn delete_content(view: View, key: &Key, object: &Value) -> Reconciliation {
     if empty && !items(object, "spec.finalizers").is_empty() {
         let mut new = object.clone();
         put(&mut new, "spec.finalizers", json!([]));
-        plan.push_call(Call::new(Verb::Update, key, MANAGER).with_body(new).with_subresource("binding"));
+        plan.push_call(
+            Call::new(Verb::Update, key, MANAGER)
+                .with_body(new)
+                .with_subresource("binding"),
+        );
     }
     plan
 }

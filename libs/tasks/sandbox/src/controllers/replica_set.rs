@@ -17,14 +17,24 @@ pub(super) const FAILURE_CONDITION: &str = "ReplicaFailure";
 pub(super) fn reconcile(view: View, key: &Key, object: &Value, memory: &Memory) -> Reconciliation {
     let mut plan = Reconciliation::default();
     let all = view.controlled_objects("Pod", text(object, "metadata.uid"));
-    let active: Vec<_> = all.iter().filter(|(_, pod)| pods::is_active(pod)).copied().collect();
+    let active: Vec<_> = all
+        .iter()
+        .filter(|(_, pod)| pods::is_active(pod))
+        .copied()
+        .collect();
     let wanted = int(object, "spec.replicas", 1);
     let missing = wanted - i64::try_from(active.len()).unwrap_or(0);
     if !is_terminating(object) {
         for nth in 0..missing.clamp(0, MAX_NEW_PODS) {
             let name = format!("{}-", key.name);
             let nth = usize::try_from(nth).unwrap_or(0);
-            plan.push_call(pods::create_pod(view, (key, object), at(object, "spec.template"), &name, nth));
+            plan.push_call(pods::create_pod(
+                view,
+                (key, object),
+                at(object, "spec.template"),
+                &name,
+                nth,
+            ));
         }
         let surplus = usize::try_from(-missing).unwrap_or(0);
         for (key, pod) in pods::sort_by_removal(&active).into_iter().take(surplus) {
@@ -43,8 +53,13 @@ pub(super) fn reconcile(view: View, key: &Key, object: &Value, memory: &Memory) 
         }
     }
     if let Some(reason) = memory.refused.get(key).filter(|_| missing > 0) {
-        status["conditions"] =
-            json!([new_condition(object, FAILURE_CONDITION, "True", ("FailedCreate", reason), view.now())]);
+        status["conditions"] = json!([new_condition(
+            object,
+            FAILURE_CONDITION,
+            "True",
+            ("FailedCreate", reason),
+            view.now()
+        )]);
     }
     plan.set_status(key, object, status);
     plan

@@ -75,7 +75,13 @@ pub(super) struct Stage {
 
 use Outcome::{CrashLoopBackOff, ImagePullBackOff, Normal, OutOfMemory, Unschedulable};
 
-const ANY_OUTCOME: &[Outcome] = &[Normal, ImagePullBackOff, CrashLoopBackOff, Unschedulable, OutOfMemory];
+const ANY_OUTCOME: &[Outcome] = &[
+    Normal,
+    ImagePullBackOff,
+    CrashLoopBackOff,
+    Unschedulable,
+    OutOfMemory,
+];
 const CRASHES: &[Outcome] = &[CrashLoopBackOff, OutOfMemory];
 
 const fn new_stage(
@@ -85,16 +91,32 @@ const fn new_stage(
     delay: Delay,
     effect: Effect,
 ) -> Stage {
-    Stage { name, from, outcomes, ends: None, delay, effect }
+    Stage {
+        name,
+        from,
+        outcomes,
+        ends: None,
+        delay,
+        effect,
+    }
 }
 
 const fn for_ending(ends: bool, stage: Stage) -> Stage {
-    Stage { ends: Some(ends), ..stage }
+    Stage {
+        ends: Some(ends),
+        ..stage
+    }
 }
 
 /// The table. A pod's next stage is the first that matches.
 pub(super) static STAGES: [Stage; 10] = [
-    new_stage("pod-delete", PodState::Deleted, ANY_OUTCOME, Delay::Between(20, 100), Effect::Gone),
+    new_stage(
+        "pod-delete",
+        PodState::Deleted,
+        ANY_OUTCOME,
+        Delay::Between(20, 100),
+        Effect::Gone,
+    ),
     new_stage(
         "pod-unschedulable",
         PodState::Unscheduled,
@@ -102,7 +124,13 @@ pub(super) static STAGES: [Stage; 10] = [
         Delay::Between(0, 0),
         Effect::Unschedulable,
     ),
-    new_stage("pod-schedule", PodState::Unscheduled, ANY_OUTCOME, Delay::Between(0, 0), Effect::Bound),
+    new_stage(
+        "pod-schedule",
+        PodState::Unscheduled,
+        ANY_OUTCOME,
+        Delay::Between(0, 0),
+        Effect::Bound,
+    ),
     new_stage(
         "pod-pull-failed",
         PodState::Scheduled,
@@ -110,24 +138,71 @@ pub(super) static STAGES: [Stage; 10] = [
         Delay::Between(100, 300),
         Effect::PullFailed,
     ),
-    for_ending(true, new_stage("pod-start", PodState::Scheduled, &[Normal], Delay::Between(50, 150), Effect::Running)),
+    for_ending(
+        true,
+        new_stage(
+            "pod-start",
+            PodState::Scheduled,
+            &[Normal],
+            Delay::Between(50, 150),
+            Effect::Running,
+        ),
+    ),
     for_ending(
         false,
-        new_stage("pod-ready", PodState::Scheduled, &[Normal], Delay::Between(300, 1000), Effect::Running),
+        new_stage(
+            "pod-ready",
+            PodState::Scheduled,
+            &[Normal],
+            Delay::Between(300, 1000),
+            Effect::Running,
+        ),
     ),
-    for_ending(true, new_stage("pod-complete", PodState::Running, &[Normal], Delay::RunFor(1000), Effect::Complete)),
-    new_stage("pod-start-crashing", PodState::Scheduled, CRASHES, Delay::Between(50, 150), Effect::Starting),
-    new_stage("pod-crash", PodState::Running, CRASHES, Delay::Between(200, 400), Effect::Crashed),
-    new_stage("pod-restart", PodState::BackOff, CRASHES, Delay::BackOff, Effect::Starting),
+    for_ending(
+        true,
+        new_stage(
+            "pod-complete",
+            PodState::Running,
+            &[Normal],
+            Delay::RunFor(1000),
+            Effect::Complete,
+        ),
+    ),
+    new_stage(
+        "pod-start-crashing",
+        PodState::Scheduled,
+        CRASHES,
+        Delay::Between(50, 150),
+        Effect::Starting,
+    ),
+    new_stage(
+        "pod-crash",
+        PodState::Running,
+        CRASHES,
+        Delay::Between(200, 400),
+        Effect::Crashed,
+    ),
+    new_stage(
+        "pod-restart",
+        PodState::BackOff,
+        CRASHES,
+        Delay::BackOff,
+        Effect::Starting,
+    ),
 ];
 
 /// Returns the next stage of a pod.
 pub(super) fn next_stage(state: PodState, outcome: Outcome, ends: bool) -> Option<&'static Stage> {
-    STAGES.iter().find(|s| s.from == state && s.outcomes.contains(&outcome) && s.ends.is_none_or(|e| e == ends))
+    STAGES.iter().find(|s| {
+        s.from == state && s.outcomes.contains(&outcome) && s.ends.is_none_or(|e| e == ends)
+    })
 }
 
 fn get_annotation<'a>(pod: &'a Value, name: &str) -> &'a str {
-    at(pod, "metadata.annotations").get(name).and_then(Value::as_str).unwrap_or_default()
+    at(pod, "metadata.annotations")
+        .get(name)
+        .and_then(Value::as_str)
+        .unwrap_or_default()
 }
 
 /// Reads the outcome from a pod's annotation.
@@ -150,12 +225,18 @@ pub(super) fn ends_by_itself(pod: &Value) -> bool {
 pub(super) fn stage_delay(stage: &Stage, pod: &Value, restarts: i64, seed: u64) -> SignedDuration {
     let milliseconds = match stage.delay {
         Delay::Between(min, max) => {
-            let random = hash_text(&format!("{}{}{seed}", text(pod, "metadata.uid"), stage.name)) >> 16;
+            let random = hash_text(&format!(
+                "{}{}{seed}",
+                text(pod, "metadata.uid"),
+                stage.name
+            )) >> 16;
             min + random % (max - min + 1)
         }
         Delay::RunFor(default) => {
-            let time = duration::require_unit(get_annotation(pod, names::RUN_FOR)).and_then(duration::parse);
-            time.and_then(|time| u64::try_from(time.as_millis()).ok()).unwrap_or(default)
+            let time = duration::require_unit(get_annotation(pod, names::RUN_FOR))
+                .and_then(duration::parse);
+            time.and_then(|time| u64::try_from(time.as_millis()).ok())
+                .unwrap_or(default)
         }
         Delay::BackOff => (10_000 << (restarts.clamp(1, 6) - 1).unsigned_abs()).min(300_000),
     };

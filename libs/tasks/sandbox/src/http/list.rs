@@ -15,7 +15,10 @@ use crate::{
     store::{Key, Store},
 };
 
-pub(super) async fn answer_list(cluster: &Cluster, request: &ObjectRequest) -> Result<Response<ResponseBody>, Failure> {
+pub(super) async fn answer_list(
+    cluster: &Cluster,
+    request: &ObjectRequest,
+) -> Result<Response<ResponseBody>, Failure> {
     let (objects, mut document) = select_objects(cluster, request).await?;
     // Items of a list have no kind of their own, except when only metadata is listed.
     let items = objects.iter().map(|object| {
@@ -35,7 +38,11 @@ pub(super) async fn answer_list(cluster: &Cluster, request: &ObjectRequest) -> R
 /// Parses the selectors of a request.
 pub(super) fn parse_selection(request: &ObjectRequest) -> Result<Selection, Failure> {
     let parameter = |name: &str| request.query.get(name).unwrap_or_default();
-    Selection::parse(request.target.resource, parameter("labelSelector"), parameter("fieldSelector"))
+    Selection::parse(
+        request.target.resource,
+        parameter("labelSelector"),
+        parameter("fieldSelector"),
+    )
 }
 
 /// Returns the objects that a request selects, and a list document without items.
@@ -44,7 +51,11 @@ pub(super) async fn select_objects(
     request: &ObjectRequest,
 ) -> Result<(Vec<Arc<Value>>, Value), Failure> {
     let selection = parse_selection(request)?;
-    let token = request.query.get("continue").map(ContinueToken::decode).transpose()?;
+    let token = request
+        .query
+        .get("continue")
+        .map(ContinueToken::decode)
+        .transpose()?;
     let limit = request
         .query
         .get_number("limit")
@@ -53,11 +64,17 @@ pub(super) async fn select_objects(
     let selected = cluster.read_durable(|store| {
         let version = token.as_ref().map_or(store.version(), |t| t.version);
         let exact = request.query.get("resourceVersionMatch") == Some("Exact");
-        let version = request.query.get_number("resourceVersion").filter(|_| exact).unwrap_or(version);
+        let version = request
+            .query
+            .get_number("resourceVersion")
+            .filter(|_| exact)
+            .unwrap_or(version);
         let scope = (request.target.resource, request.target.namespace.as_str());
         let mut found = objects_at_version(store, scope, &selection, version)?;
         if let Some(token) = &token {
-            found.retain(|(key, _)| (&*key.namespace, &*key.name) > (&*token.namespace, &*token.name));
+            found.retain(|(key, _)| {
+                (&*key.namespace, &*key.name) > (&*token.namespace, &*token.name)
+            });
         }
         let rest = found.len().saturating_sub(limit);
         found.truncate(limit);
@@ -68,12 +85,18 @@ pub(super) async fn select_objects(
         }
         let resource = request.target.resource;
         let (kind, api) = if request.accept.contains("as=PartialObjectMetadata") {
-            ("PartialObjectMetadataList".to_owned(), "meta.k8s.io/v1".to_owned())
+            (
+                "PartialObjectMetadataList".to_owned(),
+                "meta.k8s.io/v1".to_owned(),
+            )
         } else {
             (format!("{}List", resource.kind), resource.api_version())
         };
         let document = json!({"kind": kind, "apiVersion": api, "metadata": metadata, "items": []});
-        Ok((found.into_iter().map(|(_, object)| object).collect(), document))
+        Ok((
+            found.into_iter().map(|(_, object)| object).collect(),
+            document,
+        ))
     });
     selected.await?
 }
@@ -88,24 +111,45 @@ pub(super) fn objects_at_version(
     let clone_entry = |(key, object): (&Key, &Arc<Value>)| (key.clone(), object.clone());
     if version >= store.version() {
         let all = match selection.required_label() {
-            Some(label) => store.list_by_label(resource, namespace, &label).into_iter().map(clone_entry).collect(),
-            None => store.list(resource, namespace).map(clone_entry).collect::<Vec<_>>(),
+            Some(label) => store
+                .list_by_label(resource, namespace, &label)
+                .into_iter()
+                .map(clone_entry)
+                .collect(),
+            None => store
+                .list(resource, namespace)
+                .map(clone_entry)
+                .collect::<Vec<_>>(),
         };
-        return Ok(all.into_iter().filter(|(_, object)| selection.matches(object)).collect());
+        return Ok(all
+            .into_iter()
+            .filter(|(_, object)| selection.matches(object))
+            .collect());
     }
     if version < store.compacted_version() {
-        return Err(Failure::expired("The provided continue parameter is too old to display a consistent list result"));
+        return Err(Failure::expired(
+            "The provided continue parameter is too old to display a consistent list result",
+        ));
     }
-    let mut objects: BTreeMap<Key, Arc<Value>> = store.list(resource, namespace).map(clone_entry).collect();
-    let is_listed =
-        |key: &Key| key.resource == resource.index() && (namespace.is_empty() || &*key.namespace == namespace);
-    for change in store.changes_after(version).rev().filter(|change| is_listed(&change.key)) {
+    let mut objects: BTreeMap<Key, Arc<Value>> =
+        store.list(resource, namespace).map(clone_entry).collect();
+    let is_listed = |key: &Key| {
+        key.resource == resource.index() && (namespace.is_empty() || &*key.namespace == namespace)
+    };
+    for change in store
+        .changes_after(version)
+        .rev()
+        .filter(|change| is_listed(&change.key))
+    {
         match &change.before {
             Some(before) => objects.insert(change.key.clone(), before.clone()),
             None => objects.remove(&change.key),
         };
     }
-    Ok(objects.into_iter().filter(|(_, object)| selection.matches(object)).collect())
+    Ok(objects
+        .into_iter()
+        .filter(|(_, object)| selection.matches(object))
+        .collect())
 }
 
 /// Position at which the next page of a list starts.
@@ -117,7 +161,11 @@ struct ContinueToken {
 
 impl ContinueToken {
     fn new(version: u64, key: &Key) -> Self {
-        Self { version, namespace: key.namespace.to_string(), name: key.name.to_string() }
+        Self {
+            version,
+            namespace: key.namespace.to_string(),
+            name: key.name.to_string(),
+        }
     }
 
     fn encode(&self) -> String {
@@ -128,7 +176,11 @@ impl ContinueToken {
         let read = || {
             let bytes = URL_SAFE_NO_PAD.decode(text).ok()?;
             let (version, namespace, name) = serde_json::from_slice(&bytes).ok()?;
-            Some(Self { version, namespace, name })
+            Some(Self {
+                version,
+                namespace,
+                name,
+            })
         };
         read().ok_or_else(|| Failure::bad_request("continue key is not valid"))
     }

@@ -48,16 +48,23 @@ pub(super) fn parse_path(path: &str, accept: &str) -> Result<Route, Failure> {
     match parts[..] {
         ["version"] => Ok(Route::Fixed(discovery::version_document())),
         ["livez" | "readyz" | "healthz"] => Ok(Route::Health),
-        ["api" | "apis"] if accept.contains("as=APIGroupDiscoveryList") => {
-            Ok(Route::Fixed(discovery::aggregated_groups(parts[0] == "api")))
-        }
+        ["api" | "apis"] if accept.contains("as=APIGroupDiscoveryList") => Ok(Route::Fixed(
+            discovery::aggregated_groups(parts[0] == "api"),
+        )),
         ["api"] => Ok(Route::Fixed(discovery::api_versions())),
         ["apis"] => Ok(Route::Fixed(discovery::api_groups())),
         ["apis", group] => discovery::api_group(group).map(Route::Fixed),
         ["api", version] => discovery::api_resources("", version).map(Route::Fixed),
         ["apis", group, version] => discovery::api_resources(group, version).map(Route::Fixed),
-        ["apis", "authorization.k8s.io", "v1", "selfsubjectaccessreviews"]
-        | ["apis", "authentication.k8s.io", "v1", "selfsubjectreviews"] => Ok(Route::Review(parts[3].to_owned())),
+        [
+            "apis",
+            "authorization.k8s.io",
+            "v1",
+            "selfsubjectaccessreviews",
+        ]
+        | ["apis", "authentication.k8s.io", "v1", "selfsubjectreviews"] => {
+            Ok(Route::Review(parts[3].to_owned()))
+        }
         ["api", version, ref rest @ ..] => parse_object_path("", version, rest),
         ["apis", group, version, ref rest @ ..] => parse_object_path(group, version, rest),
         _ => Err(Failure::not_simulated(&format!("the path {path}"))),
@@ -66,35 +73,53 @@ pub(super) fn parse_path(path: &str, accept: &str) -> Result<Route, Failure> {
 
 fn parse_object_path(group: &str, version: &str, rest: &[&str]) -> Result<Route, Failure> {
     if let ["namespaces", namespace, plural, rest @ ..] = rest
-        && let Some(resource) = resource::find_resource(group, version, plural).filter(|r| r.namespaced)
+        && let Some(resource) =
+            resource::find_resource(group, version, plural).filter(|r| r.namespaced)
     {
         return parse_target(resource, namespace, rest);
     }
-    let (plural, rest) = rest.split_first().expect("`parse_path` handles shorter paths");
+    let (plural, rest) = rest
+        .split_first()
+        .expect("`parse_path` handles shorter paths");
     match resource::find_resource(group, version, plural) {
         // Namespaced objects have a path without their namespace only for lists.
         Some(resource) if resource.namespaced && !rest.is_empty() => Err(Failure::no_such_path()),
         Some(resource) => parse_target(resource, "", rest),
         None => {
-            let resource = rest.get(1).filter(|_| *plural == "namespaces").unwrap_or(plural);
-            Err(Failure::not_simulated(&format!("the resource {resource} of {group}/{version}")))
+            let resource = rest
+                .get(1)
+                .filter(|_| *plural == "namespaces")
+                .unwrap_or(plural);
+            Err(Failure::not_simulated(&format!(
+                "the resource {resource} of {group}/{version}"
+            )))
         }
     }
 }
 
-fn parse_target(resource: &'static Resource, namespace: &str, rest: &[&str]) -> Result<Route, Failure> {
+fn parse_target(
+    resource: &'static Resource,
+    namespace: &str,
+    rest: &[&str],
+) -> Result<Route, Failure> {
     let (name, subresource) = match rest {
         [] => ("", ""),
         [name] => (*name, ""),
         [name, subresource] => (*name, *subresource),
         _ => return Err(Failure::not_simulated("a subresource of a subresource")),
     };
-    let missing = (subresource == "status" && resource.status.is_none()) || (subresource == "scale" && !resource.scale);
+    let missing = (subresource == "status" && resource.status.is_none())
+        || (subresource == "scale" && !resource.scale);
     if missing {
         return Err(Failure::no_such_path());
     }
     let namespace = namespace.to_owned();
     let name = name.to_owned();
     let subresource = subresource.to_owned();
-    Ok(Route::Object(Target { resource, namespace, name, subresource }))
+    Ok(Route::Object(Target {
+        resource,
+        namespace,
+        name,
+        subresource,
+    }))
 }

@@ -43,7 +43,10 @@ struct WatchFilter {
     metadata: bool,
 }
 
-pub(super) fn answer_watch(cluster: &Arc<Cluster>, request: &ObjectRequest) -> Result<Response<ResponseBody>, Failure> {
+pub(super) fn answer_watch(
+    cluster: &Arc<Cluster>,
+    request: &ObjectRequest,
+) -> Result<Response<ResponseBody>, Failure> {
     let filter = WatchFilter {
         resource: request.target.resource,
         namespace: request.target.namespace.clone(),
@@ -53,7 +56,10 @@ pub(super) fn answer_watch(cluster: &Arc<Cluster>, request: &ObjectRequest) -> R
     let mut versions = cluster.watch_versions();
     versions.mark_changed();
     let now = Instant::now();
-    let seconds = request.query.get_number("timeoutSeconds").filter(|s| *s > 0);
+    let seconds = request
+        .query
+        .get_number("timeoutSeconds")
+        .filter(|s| *s > 0);
     let bookmarks = request.query.is_true("allowWatchBookmarks");
     let mut watch = Watch {
         cluster: cluster.clone(),
@@ -62,7 +68,10 @@ pub(super) fn answer_watch(cluster: &Arc<Cluster>, request: &ObjectRequest) -> R
         sent: 0,
         queue: VecDeque::new(),
         next_bookmark: bookmarks.then_some(now + BOOKMARK_INTERVAL),
-        end: now + seconds.map_or(MAX_DURATION, Duration::from_secs).min(MAX_DURATION),
+        end: now
+            + seconds
+                .map_or(MAX_DURATION, Duration::from_secs)
+                .min(MAX_DURATION),
         has_ended: false,
     };
     watch.start_from(
@@ -73,7 +82,11 @@ pub(super) fn answer_watch(cluster: &Arc<Cluster>, request: &ObjectRequest) -> R
         let bytes = watch.next().await?;
         Some((Ok::<_, Infallible>(Frame::data(bytes)), watch))
     });
-    Ok(build_response(200, "application/json", StreamBody::new(frames).boxed_unsync()))
+    Ok(build_response(
+        200,
+        "application/json",
+        StreamBody::new(frames).boxed_unsync(),
+    ))
 }
 
 impl Watch {
@@ -98,13 +111,18 @@ impl Watch {
         self.sent = self.cluster.durable_version();
         let scope = (self.filter.resource, self.filter.namespace.as_str());
         match list::objects_at_version(store, scope, &self.filter.selection, self.sent) {
-            Ok(objects) => objects.iter().for_each(|(_, object)| self.send("ADDED", object)),
+            Ok(objects) => objects
+                .iter()
+                .for_each(|(_, object)| self.send("ADDED", object)),
             Err(_) => self.fail_too_old(self.sent, store),
         }
     }
 
     fn fail_too_old(&mut self, version: u64, store: &Store) {
-        let failure = Failure::expired(format!("too old resource version: {version} ({})", store.compacted_version()));
+        let failure = Failure::expired(format!(
+            "too old resource version: {version} ({})",
+            store.compacted_version()
+        ));
         self.push(&json!({"type": "ERROR", "object": failure.to_status()}));
         self.has_ended = true;
     }
@@ -150,23 +168,32 @@ impl Watch {
                 return self.fail_too_old(self.sent, store);
             }
             let durable = cluster.durable_version();
-            let changes = store.changes_after(self.sent).take_while(|change| change.version <= durable);
-            let events: Vec<_> = changes.filter_map(|change| self.filter.event_of(change)).collect();
-            events.into_iter().for_each(|(kind, object)| self.send(kind, &object));
+            let changes = store
+                .changes_after(self.sent)
+                .take_while(|change| change.version <= durable);
+            let events: Vec<_> = changes
+                .filter_map(|change| self.filter.event_of(change))
+                .collect();
+            events
+                .into_iter()
+                .for_each(|(kind, object)| self.send(kind, &object));
             self.sent = durable.max(self.sent);
         });
     }
 
     fn send(&mut self, kind: &str, object: &Value) {
-        let object = if self.filter.metadata { metadata_only(object) } else { object.clone() };
+        let object = if self.filter.metadata {
+            metadata_only(object)
+        } else {
+            object.clone()
+        };
         self.push(&json!({"type": kind, "object": object}));
     }
 
     fn send_bookmark(&mut self, annotations: &Value) {
         let kind = self.filter.resource.kind;
         let version = self.filter.resource.api_version();
-        let mut object =
-            json!({"kind": kind, "apiVersion": version, "metadata": {"resourceVersion": self.sent.to_string()}});
+        let mut object = json!({"kind": kind, "apiVersion": version, "metadata": {"resourceVersion": self.sent.to_string()}});
         if annotations.as_object().is_some_and(|a| !a.is_empty()) {
             object["metadata"]["annotations"] = annotations.clone();
         }
@@ -185,7 +212,10 @@ impl WatchFilter {
         if change.key.resource != self.resource.index() || !namespace {
             return None;
         }
-        let before = change.before.as_ref().filter(|object| self.selection.matches(object));
+        let before = change
+            .before
+            .as_ref()
+            .filter(|object| self.selection.matches(object));
         let after = !change.removed && self.selection.matches(&change.after);
         match (before, after) {
             (None, false) => None,
@@ -195,7 +225,11 @@ impl WatchFilter {
             // An object that leaves the selection is sent as it was before, with the version of the change.
             (Some(last), false) => {
                 let mut last = Value::clone(last);
-                put(&mut last, "metadata.resourceVersion", change.version.to_string());
+                put(
+                    &mut last,
+                    "metadata.resourceVersion",
+                    change.version.to_string(),
+                );
                 Some(("DELETED", Arc::new(last)))
             }
         }

@@ -16,7 +16,10 @@ pub(crate) struct Comparison {
 
 /// Compares two objects.
 pub(crate) fn compare(rule: MergeRule, old: &Value, new: &Value) -> Comparison {
-    let mut comparer = Comparer { path: Vec::new(), out: Comparison::default() };
+    let mut comparer = Comparer {
+        path: Vec::new(),
+        out: Comparison::default(),
+    };
     comparer.compare_values(rule, Some(old), Some(new));
     comparer.out
 }
@@ -28,7 +31,11 @@ impl Comparison {
 
     /// Applies a function to each of the sets.
     pub(crate) fn map(self, change: impl Fn(&FieldSet) -> FieldSet) -> Self {
-        Self { added: change(&self.added), modified: change(&self.modified), removed: change(&self.removed) }
+        Self {
+            added: change(&self.added),
+            modified: change(&self.modified),
+            removed: change(&self.removed),
+        }
     }
 }
 
@@ -72,7 +79,13 @@ impl Comparer {
         }
     }
 
-    fn compare_child(&mut self, element: String, rule: MergeRule, old: Option<&Value>, new: Option<&Value>) {
+    fn compare_child(
+        &mut self,
+        element: String,
+        rule: MergeRule,
+        old: Option<&Value>,
+        new: Option<&Value>,
+    ) {
         self.path.push(element);
         self.compare_values(rule, old, new);
         self.path.pop();
@@ -96,10 +109,14 @@ impl Comparer {
     fn compare_lists(&mut self, rule: MergeRule, old: Option<&Value>, new: Option<&Value>) {
         let old = index_items(rule, old);
         let new = index_items(rule, new);
-        let elements: BTreeSet<&String> = old.iter().chain(&new).map(|(element, _)| element).collect();
+        let elements: BTreeSet<&String> =
+            old.iter().chain(&new).map(|(element, _)| element).collect();
         for element in elements {
             let of = |list: &[(String, Value)]| -> Vec<Value> {
-                list.iter().filter(|(e, _)| e == element).map(|(_, v)| v.clone()).collect()
+                list.iter()
+                    .filter(|(e, _)| e == element)
+                    .map(|(_, v)| v.clone())
+                    .collect()
             };
             self.compare_items(rule, element, &of(&old), &of(&new));
         }
@@ -131,5 +148,7 @@ impl Comparer {
 
 fn index_items(rule: MergeRule, list: Option<&Value>) -> Vec<(String, Value)> {
     let items = list.and_then(Value::as_array).into_iter().flatten();
-    items.filter_map(|item| Some((rule.path_element(item).ok()?, item.clone()))).collect()
+    items
+        .filter_map(|item| Some((rule.path_element(item).ok()?, item.clone())))
+        .collect()
 }

@@ -20,13 +20,26 @@ struct SetNode {
 impl FieldSet {
     /// Parses `fieldsV1`.
     pub(crate) fn parse(fields: &Value) -> Self {
-        let entries = fields.as_object().into_iter().flatten().filter(|(key, _)| *key != ".");
-        Self(entries.map(|(key, below)| (key.clone(), SetNode::parse(below))).collect())
+        let entries = fields
+            .as_object()
+            .into_iter()
+            .flatten()
+            .filter(|(key, _)| *key != ".");
+        Self(
+            entries
+                .map(|(key, below)| (key.clone(), SetNode::parse(below)))
+                .collect(),
+        )
     }
 
     /// Returns the set as `fieldsV1`.
     pub(crate) fn to_json(&self) -> Value {
-        Value::Object(self.0.iter().map(|(key, entry)| (key.clone(), entry.to_json())).collect())
+        Value::Object(
+            self.0
+                .iter()
+                .map(|(key, entry)| (key.clone(), entry.to_json()))
+                .collect(),
+        )
     }
 
     pub(crate) fn is_empty(&self) -> bool {
@@ -34,12 +47,18 @@ impl FieldSet {
     }
 
     pub(crate) fn insert<S: AsRef<str>>(&mut self, path: &[S]) {
-        let Some((first, rest)) = path.split_first() else { return };
+        let Some((first, rest)) = path.split_first() else {
+            return;
+        };
         let entry = match self.0.get_mut(first.as_ref()) {
             Some(entry) => entry,
             None => self.0.entry(first.as_ref().to_owned()).or_default(),
         };
-        if rest.is_empty() { entry.member = true } else { entry.below.insert(rest) }
+        if rest.is_empty() {
+            entry.member = true
+        } else {
+            entry.below.insert(rest)
+        }
     }
 
     /// Returns true if the element itself is in the set.
@@ -49,7 +68,10 @@ impl FieldSet {
 
     /// Returns the paths below an element, if any.
     pub(crate) fn below_element(&self, element: &str) -> Option<&Self> {
-        self.0.get(element).map(|e| &e.below).filter(|s| !s.is_empty())
+        self.0
+            .get(element)
+            .map(|e| &e.below)
+            .filter(|s| !s.is_empty())
     }
 
     pub(crate) fn union(&self, other: &Self) -> Self {
@@ -82,7 +104,12 @@ impl FieldSet {
     }
 
     fn filter(&self, keep: impl Fn(&str, &SetNode) -> Option<SetNode>) -> Self {
-        Self(self.0.iter().filter_map(|(key, entry)| Some((key.clone(), keep(key, entry)?))).collect())
+        Self(
+            self.0
+                .iter()
+                .filter_map(|(key, entry)| Some((key.clone(), keep(key, entry)?)))
+                .collect(),
+        )
     }
 
     /// Adds every field of the schema that contains a member.
@@ -90,8 +117,15 @@ impl FieldSet {
         let widen = |(key, entry): (&String, &SetNode)| {
             let name = key.strip_prefix("f:");
             let child = name.map_or_else(|| rule.item(), |name| rule.field(name));
-            let member = entry.member || (!entry.below.is_empty() && name.is_some_and(|name| rule.has_field(name)));
-            (key.clone(), SetNode { member, below: entry.below.with_named_fields(child) })
+            let member = entry.member
+                || (!entry.below.is_empty() && name.is_some_and(|name| rule.has_field(name)));
+            (
+                key.clone(),
+                SetNode {
+                    member,
+                    below: entry.below.with_named_fields(child),
+                },
+            )
         };
         Self(self.0.iter().map(widen).collect())
     }
@@ -130,7 +164,12 @@ impl SetNode {
         if self.member && !self.below.is_empty() {
             map.insert(".".to_owned(), json!({}));
         }
-        map.extend(self.below.0.iter().map(|(key, entry)| (key.clone(), entry.to_json())));
+        map.extend(
+            self.below
+                .0
+                .iter()
+                .map(|(key, entry)| (key.clone(), entry.to_json())),
+        );
         Value::Object(map)
     }
 }

@@ -71,7 +71,10 @@ impl ManagerEntry {
         let mut map = Map::new();
         let mut put = |key: &str, value: Value| map.insert(key.to_owned(), value);
         put("manager", self.manager.clone().into());
-        put("operation", if self.apply { "Apply" } else { "Update" }.into());
+        put(
+            "operation",
+            if self.apply { "Apply" } else { "Update" }.into(),
+        );
         put("apiVersion", self.api_version.clone().into());
         if let Some(time) = &self.time {
             put("time", time.clone().into());
@@ -97,7 +100,11 @@ impl ManagerEntry {
         if !self.subresource.is_empty() {
             described = format!("{described} with subresource {:?}", self.subresource);
         }
-        if self.apply { described } else { format!("{described} using {}", self.api_version) }
+        if self.apply {
+            described
+        } else {
+            format!("{described} using {}", self.api_version)
+        }
     }
 }
 
@@ -119,14 +126,25 @@ fn without_unowned(set: &FieldSet) -> FieldSet {
 impl Managers {
     /// Reads `metadata.managedFields` of an object.
     pub(crate) fn of_object(object: &Value) -> Self {
-        Self(items(object, "metadata.managedFields").iter().map(ManagerEntry::parse).collect())
+        Self(
+            items(object, "metadata.managedFields")
+                .iter()
+                .map(ManagerEntry::parse)
+                .collect(),
+        )
     }
 
     /// Returns the value of `metadata.managedFields`.
     pub(crate) fn to_json(&self) -> Value {
         let mut sorted: Vec<&ManagerEntry> = self.0.iter().collect();
-        let key =
-            |e: &ManagerEntry| (!e.apply, e.time.clone().unwrap_or_default(), e.manager.clone(), e.subresource.clone());
+        let key = |e: &ManagerEntry| {
+            (
+                !e.apply,
+                e.time.clone().unwrap_or_default(),
+                e.manager.clone(),
+                e.subresource.clone(),
+            )
+        };
         sorted.sort_by_key(|e| key(e));
         Value::Array(sorted.into_iter().map(ManagerEntry::to_json).collect())
     }
@@ -139,13 +157,22 @@ impl Managers {
         (mut entry, now): (ManagerEntry, &str),
         force: bool,
     ) -> Result<(Option<Value>, Self), Failure> {
-        let merged = walk::merge_values(rule, Some(live), Some(applied)).unwrap_or_else(|| json!({}));
+        let merged =
+            walk::merge_values(rule, Some(live), Some(applied)).unwrap_or_else(|| json!({}));
         entry.fields = ownable_fields(&entry.subresource, &walk::collect_paths(rule, applied));
-        let before = self.0.iter().position(|e| e.is_same_manager(&entry)).map(|index| self.0.remove(index));
+        let before = self
+            .0
+            .iter()
+            .position(|e| e.is_same_manager(&entry))
+            .map(|index| self.0.remove(index));
         entry.time = before.as_ref().and_then(|e| e.time.clone());
         self.0.push(entry.clone());
         let last_applied = before.map(|e| e.fields).unwrap_or_default();
-        let pruned = if last_applied.is_empty() { merged } else { self.prune_fields(rule, merged, &last_applied) };
+        let pruned = if last_applied.is_empty() {
+            merged
+        } else {
+            self.prune_fields(rule, merged, &last_applied)
+        };
         let comparison = self.take_over(rule, (live, &pruned), &entry, force)?;
         let same = comparison.is_same();
         if let Some(own_entry) = self.0.iter_mut().find(|e| e.is_same_manager(&entry)) {
@@ -166,8 +193,15 @@ impl Managers {
         (mut entry, now): (ManagerEntry, &str),
     ) -> Self {
         // An update never conflicts: it takes over every field that it changes.
-        let updater = ManagerEntry::new("current-operation", false, &entry.api_version, &entry.subresource);
-        let Ok(comparison) = self.take_over(rule, (old, new), &updater, true) else { return self };
+        let updater = ManagerEntry::new(
+            "current-operation",
+            false,
+            &entry.api_version,
+            &entry.subresource,
+        );
+        let Ok(comparison) = self.take_over(rule, (old, new), &updater, true) else {
+            return self;
+        };
         let changed = comparison.modified.union(&comparison.added);
         let mut set = without_unowned(&ownable_fields(&entry.subresource, &changed));
         if !set.is_empty() {
@@ -192,16 +226,21 @@ impl Managers {
         let comparison = compare(rule, old, new).map(|set| ownable_fields(&entry.subresource, set));
         let changed = comparison.modified.union(&comparison.added);
         let others = || self.0.iter().filter(|e| !e.is_same_manager(entry));
-        let conflicts: Vec<(&ManagerEntry, FieldSet)> =
-            others().map(|e| (e, e.fields.intersection(&changed))).filter(|(_, set)| !set.is_empty()).collect();
+        let conflicts: Vec<(&ManagerEntry, FieldSet)> = others()
+            .map(|e| (e, e.fields.intersection(&changed)))
+            .filter(|(_, set)| !set.is_empty())
+            .collect();
         if !force && !conflicts.is_empty() {
             return Err(conflict_failure(&conflicts));
         }
         for other in self.0.iter_mut().filter(|e| !e.is_same_manager(entry)) {
-            other.fields =
-                other.fields.difference(&changed.intersection(&other.fields)).difference(&comparison.removed);
+            other.fields = other
+                .fields
+                .difference(&changed.intersection(&other.fields))
+                .difference(&comparison.removed);
         }
-        self.0.retain(|e| e.is_same_manager(entry) || !e.fields.is_empty());
+        self.0
+            .retain(|e| e.is_same_manager(entry) || !e.fields.is_empty());
         Ok(comparison)
     }
 
@@ -211,12 +250,16 @@ impl Managers {
     fn prune_fields(&self, rule: MergeRule, merged: Value, last_applied: &FieldSet) -> Value {
         let named = |set: &FieldSet| set.with_named_fields(rule);
         let without_last = walk::remove_paths(rule, &merged, &named(last_applied));
-        let owned = self.0.iter().fold(FieldSet::default(), |all, e| all.union(&e.fields));
+        let owned = self
+            .0
+            .iter()
+            .fold(FieldSet::default(), |all, e| all.union(&e.fields));
         let all = named(&walk::collect_paths(rule, &merged));
         let keep = named(&walk::collect_paths(rule, &without_last)).union(&named(&owned));
         let with_owned = walk::remove_paths(rule, &merged, &all.difference(&keep));
-        let to_remove =
-            all.difference(&named(&walk::collect_paths(rule, &with_owned))).intersection(&named(last_applied));
+        let to_remove = all
+            .difference(&named(&walk::collect_paths(rule, &with_owned)))
+            .intersection(&named(last_applied));
         walk::remove_paths(rule, &merged, &to_remove)
     }
 }
@@ -226,7 +269,10 @@ fn conflict_failure(conflicts: &[(&ManagerEntry, FieldSet)]) -> Failure {
         .iter()
         .flat_map(|(entry, set)| set.paths().into_iter().map(|path| (entry.describe(), path)))
         .collect();
-    let causes: Vec<Cause> = each.iter().map(|(manager, path)| conflict_cause(manager, path)).collect();
+    let causes: Vec<Cause> = each
+        .iter()
+        .map(|(manager, path)| conflict_cause(manager, path))
+        .collect();
     if let [(manager, path)] = &each[..] {
         let message = format!("Apply failed with 1 conflict: conflict with {manager}: {path}");
         return Failure::manager_conflict(message, &causes);
@@ -236,9 +282,20 @@ fn conflict_failure(conflicts: &[(&ManagerEntry, FieldSet)]) -> Failure {
         lines.push(format!("conflicts with {}:", entry.describe()));
         lines.extend(set.paths().iter().map(|path| format!("- {path}")));
     }
-    Failure::manager_conflict(format!("Apply failed with {} conflicts: {}", each.len(), lines.join("\n")), &causes)
+    Failure::manager_conflict(
+        format!(
+            "Apply failed with {} conflicts: {}",
+            each.len(),
+            lines.join("\n")
+        ),
+        &causes,
+    )
 }
 
 fn conflict_cause(manager: &str, path: &str) -> Cause {
-    Cause { reason: "FieldManagerConflict", message: format!("conflict with {manager}"), field: path.to_owned() }
+    Cause {
+        reason: "FieldManagerConflict",
+        message: format!("conflict with {manager}"),
+        field: path.to_owned(),
+    }
 }

@@ -21,7 +21,11 @@ pub(crate) enum MergeRule {
 impl MergeRule {
     /// Returns the rule for a type.
     pub(crate) fn for_type(ty: &'static TypeSchema) -> Self {
-        if ty.atomic { Self::Leaf } else { Self::Struct(ty) }
+        if ty.atomic {
+            Self::Leaf
+        } else {
+            Self::Struct(ty)
+        }
     }
 
     fn for_value(schema: &'static ValueSchema) -> Self {
@@ -32,11 +36,20 @@ impl MergeRule {
             return Self::for_type(ty);
         }
         match (schema.primitive, schema.list) {
-            (Some(Primitive::Map), _) => Self::Map(schema.values.as_deref().expect("a map has a schema of values")),
+            (Some(Primitive::Map), _) => Self::Map(
+                schema
+                    .values
+                    .as_deref()
+                    .expect("a map has a schema of values"),
+            ),
             (Some(Primitive::List), Some(ListType::Set)) => Self::Set,
-            (Some(Primitive::List), Some(ListType::Map)) => {
-                Self::Keyed(schema.items.as_deref().expect("a list has a schema of items"), &schema.keys)
-            }
+            (Some(Primitive::List), Some(ListType::Map)) => Self::Keyed(
+                schema
+                    .items
+                    .as_deref()
+                    .expect("a list has a schema of items"),
+                &schema.keys,
+            ),
             _ => Self::Leaf,
         }
     }
@@ -80,23 +93,40 @@ impl MergeRule {
     }
 }
 
-fn keyed_element(schema: &'static ValueSchema, keys: &'static [String], item: &Value) -> Result<String, String> {
+fn keyed_element(
+    schema: &'static ValueSchema,
+    keys: &'static [String],
+    item: &Value,
+) -> Result<String, String> {
     let Some(fields) = item.as_object() else {
         return Err("associative list with keys may not have non-map elements".to_owned());
     };
-    let default =
-        |key: &String| schema.referenced_type().and_then(|t| t.fields.get(key)).and_then(|f| f.default.as_ref());
-    let mut found: Vec<(&String, &Value)> =
-        keys.iter().filter_map(|key| Some((key, fields.get(key).or_else(|| default(key))?))).collect();
+    let default = |key: &String| {
+        schema
+            .referenced_type()
+            .and_then(|t| t.fields.get(key))
+            .and_then(|f| f.default.as_ref())
+    };
+    let mut found: Vec<(&String, &Value)> = keys
+        .iter()
+        .filter_map(|key| Some((key, fields.get(key).or_else(|| default(key))?)))
+        .collect();
     if found.is_empty() {
-        let keys = keys.iter().map(|k| format!("{k:?}")).collect::<Vec<_>>().join(" ");
+        let keys = keys
+            .iter()
+            .map(|k| format!("{k:?}"))
+            .collect::<Vec<_>>()
+            .join(" ");
         return Err(format!(
             "associative list with keys has an element that omits all key fields [{keys}] \
              (and doesn't have default values for any key fields)"
         ));
     }
     found.sort_by_key(|(key, _)| *key);
-    let map: Map<String, Value> = found.into_iter().map(|(k, v)| (k.clone(), v.clone())).collect();
+    let map: Map<String, Value> = found
+        .into_iter()
+        .map(|(k, v)| (k.clone(), v.clone()))
+        .collect();
     Ok(format!("k:{}", Value::Object(map)))
 }
 

@@ -32,8 +32,10 @@ fn collect_value(rule: MergeRule, value: &Value, path: &mut Vec<String>, set: &m
 }
 
 fn collect_items(rule: MergeRule, value: &Value, path: &mut Vec<String>, set: &mut FieldSet) {
-    let items: Vec<(String, &Value)> =
-        as_list(value).iter().filter_map(|item| Some((rule.path_element(item).ok()?, item))).collect();
+    let items: Vec<(String, &Value)> = as_list(value)
+        .iter()
+        .filter_map(|item| Some((rule.path_element(item).ok()?, item)))
+        .collect();
     for (element, item) in &items {
         path.push(element.clone());
         if items.iter().filter(|(e, _)| e == element).count() == 1 {
@@ -56,23 +58,34 @@ pub(crate) fn check_items(rule: MergeRule, value: &Value, path: &str) -> Result<
             .as_object()
             .into_iter()
             .flatten()
-            .try_for_each(|(key, child)| check_items(rule.field(key), child, &format!("{path}.{key}"))),
+            .try_for_each(|(key, child)| {
+                check_items(rule.field(key), child, &format!("{path}.{key}"))
+            }),
         MergeRule::Set | MergeRule::Keyed(..) => {
             let mut seen = BTreeSet::new();
-            as_list(value).iter().enumerate().try_for_each(|(index, item)| {
-                let element = rule.path_element(item).map_err(|why| format!("{path}: element {index}: {why}"))?;
-                let formatted = super::merge_rule::format_element(&element);
-                if !seen.insert(element) {
-                    return Err(format!("{path}: duplicate entries for key {formatted}"));
-                }
-                check_items(rule.item(), item, &format!("{path}{formatted}"))
-            })
+            as_list(value)
+                .iter()
+                .enumerate()
+                .try_for_each(|(index, item)| {
+                    let element = rule
+                        .path_element(item)
+                        .map_err(|why| format!("{path}: element {index}: {why}"))?;
+                    let formatted = super::merge_rule::format_element(&element);
+                    if !seen.insert(element) {
+                        return Err(format!("{path}: duplicate entries for key {formatted}"));
+                    }
+                    check_items(rule.item(), item, &format!("{path}{formatted}"))
+                })
         }
     }
 }
 
 /// Merges `applied` into `live`.
-pub(crate) fn merge_values(rule: MergeRule, live: Option<&Value>, applied: Option<&Value>) -> Option<Value> {
+pub(crate) fn merge_values(
+    rule: MergeRule,
+    live: Option<&Value>,
+    applied: Option<&Value>,
+) -> Option<Value> {
     match (rule, live, applied) {
         (_, None, None) => None,
         (MergeRule::Leaf, _, Some(applied)) => Some(applied.clone()),
@@ -80,7 +93,9 @@ pub(crate) fn merge_values(rule: MergeRule, live: Option<&Value>, applied: Optio
         (MergeRule::Set | MergeRule::Keyed(..), live, applied) => {
             Some(Value::Array(merge_associative_lists(rule, live, applied)))
         }
-        (MergeRule::Struct(_) | MergeRule::Map(_), live, applied) => Some(merge_maps(rule, live, applied)),
+        (MergeRule::Struct(_) | MergeRule::Map(_), live, applied) => {
+            Some(merge_maps(rule, live, applied))
+        }
     }
 }
 
@@ -95,16 +110,25 @@ fn merge_maps(rule: MergeRule, live: Option<&Value>, applied: Option<&Value>) ->
 
 /// Merges two associative lists, which are sets or have keys: items in both follow the applied order, the other live
 /// items keep their places.
-fn merge_associative_lists(rule: MergeRule, live: Option<&Value>, applied: Option<&Value>) -> Vec<Value> {
+fn merge_associative_lists(
+    rule: MergeRule,
+    live: Option<&Value>,
+    applied: Option<&Value>,
+) -> Vec<Value> {
     let identify_items = |value: Option<&Value>| -> Vec<(String, Value)> {
         let items = value.map(as_list).unwrap_or_default().iter();
-        items.filter_map(|item| Some((rule.path_element(item).ok()?, item.clone()))).collect()
+        items
+            .filter_map(|item| Some((rule.path_element(item).ok()?, item.clone())))
+            .collect()
     };
     let live = identify_items(live);
     let applied = identify_items(applied);
     let live_items: BTreeMap<&String, &Value> = live.iter().rev().map(|(e, v)| (e, v)).collect();
     let applied_elements: BTreeSet<&String> = applied.iter().map(|(e, _)| e).collect();
-    let mut shared = applied.iter().map(|(e, _)| e).filter(|e| live_items.contains_key(e));
+    let mut shared = applied
+        .iter()
+        .map(|(e, _)| e)
+        .filter(|e| live_items.contains_key(e));
     let mut next_shared = shared.next();
     let mut out = Vec::with_capacity(live.len().max(applied.len()));
     let mut merged = BTreeSet::new();
@@ -113,9 +137,13 @@ fn merge_associative_lists(rule: MergeRule, live: Option<&Value>, applied: Optio
     while live_index < live.len() || applied_index < applied.len() {
         if let Some((element, item)) = live.get(live_index) {
             let is_shared = applied_elements.contains(element);
-            let is_next = applied.get(applied_index).is_some_and(|(e, _)| e == element);
-            let comes_later =
-                is_shared && applied_index < applied.len() && !is_next && next_shared.is_some_and(|n| n != element);
+            let is_next = applied
+                .get(applied_index)
+                .is_some_and(|(e, _)| e == element);
+            let comes_later = is_shared
+                && applied_index < applied.len()
+                && !is_next
+                && next_shared.is_some_and(|n| n != element);
             if !is_shared {
                 out.push(item.clone());
             }
@@ -128,8 +156,14 @@ fn merge_associative_lists(rule: MergeRule, live: Option<&Value>, applied: Optio
                 live_index += 1;
             }
         }
-        let Some((element, item)) = applied.get(applied_index) else { continue };
-        out.extend(merge_values(rule.item(), live_items.get(element).copied(), Some(item)));
+        let Some((element, item)) = applied.get(applied_index) else {
+            continue;
+        };
+        out.extend(merge_values(
+            rule.item(),
+            live_items.get(element).copied(),
+            Some(item),
+        ));
         merged.insert(element);
         applied_index += 1;
         if next_shared == Some(element) {
@@ -145,7 +179,10 @@ pub(crate) fn remove_paths(rule: MergeRule, value: &Value, paths: &FieldSet) -> 
         (MergeRule::Struct(_) | MergeRule::Map(_), Value::Object(map)) => {
             let kept = map.iter().filter_map(|(key, child)| {
                 let element = format!("f:{key}");
-                Some((key.clone(), remove_from_child(rule.field(key), child, paths, &element)?))
+                Some((
+                    key.clone(),
+                    remove_from_child(rule.field(key), child, paths, &element)?,
+                ))
             });
             Value::Object(kept.collect())
         }
@@ -160,9 +197,18 @@ pub(crate) fn remove_paths(rule: MergeRule, value: &Value, paths: &FieldSet) -> 
     }
 }
 
-fn remove_from_child(rule: MergeRule, child: &Value, paths: &FieldSet, element: &str) -> Option<Value> {
+fn remove_from_child(
+    rule: MergeRule,
+    child: &Value,
+    paths: &FieldSet,
+    element: &str,
+) -> Option<Value> {
     if paths.contains(element) {
         return None;
     }
-    Some(paths.below_element(element).map_or_else(|| child.clone(), |below| remove_paths(rule, child, below)))
+    Some(
+        paths
+            .below_element(element)
+            .map_or_else(|| child.clone(), |below| remove_paths(rule, child, below)),
+    )
 }

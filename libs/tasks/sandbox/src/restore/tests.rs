@@ -33,22 +33,39 @@ fn config_map(name: &str, metadata: &Value) -> Value {
 #[test]
 fn saved_objects_are_restored_unchanged_with_all_indexes() {
     let owner = config_map("owner", &json!({}));
-    let owned = config_map("owned", &json!({"ownerReferences": [{"kind": "ConfigMap", "uid": "uid-owner"}]}));
+    let owned = config_map(
+        "owned",
+        &json!({"ownerReferences": [{"kind": "ConfigMap", "uid": "uid-owner"}]}),
+    );
     let pod = json!({"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "p", "namespace": "a", "uid": "uid-p"}});
-    let deep = config_map("deep", &json!({"annotations": (0..120).fold(json!(1), |value, _| json!([value]))}));
+    let deep = config_map(
+        "deep",
+        &json!({"annotations": (0..120).fold(json!(1), |value, _| json!([value]))}),
+    );
     let all = [owner, owned, pod, deep];
     let (archived, _) = restore(&all);
     let mut in_memory = Store::new(HistoryLimits::default(), 9, None);
-    let saved: Vec<_> = all.iter().map(|object| RawValue::from_string(object.to_string()).expect("JSON")).collect();
+    let saved: Vec<_> = all
+        .iter()
+        .map(|object| RawValue::from_string(object.to_string()).expect("JSON"))
+        .collect();
     restore_objects(&mut in_memory, &mut Controllers::default(), &saved);
     for store in [archived, in_memory] {
         for object in &all {
             let key = Key::of_object(resource_of_kind(text(object, "kind")), object);
             assert_eq!(store.get(&key).map(|found| &**found), Some(object));
         }
-        assert_eq!(store.list_by_label(resource_of_kind("ConfigMap"), "a", "task=7").len(), 3);
-        let dependents: Vec<_> =
-            store.dependents("uid-owner").into_iter().map(|(key, _)| key.name.to_string()).collect();
+        assert_eq!(
+            store
+                .list_by_label(resource_of_kind("ConfigMap"), "a", "task=7")
+                .len(),
+            3
+        );
+        let dependents: Vec<_> = store
+            .dependents("uid-owner")
+            .into_iter()
+            .map(|(key, _)| key.name.to_string())
+            .collect();
         assert_eq!(dependents, ["owned"]);
     }
 }
@@ -60,7 +77,10 @@ fn only_objects_that_need_a_controller_are_queued() {
         config_map("idle", &json!({})),
         config_map("owned", &owned_by("uid-idle")),
         config_map("orphan", &owned_by("gone")),
-        config_map("terminating", &json!({"deletionTimestamp": "2026-01-01T00:00:00Z"})),
+        config_map(
+            "terminating",
+            &json!({"deletionTimestamp": "2026-01-01T00:00:00Z"}),
+        ),
         json!({"apiVersion": "batch/v1", "kind": "Job", "metadata": {"name": "job", "namespace": "a", "uid": "uid-job"}}),
     ]);
     assert_eq!(queued, ["job", "orphan", "terminating"]);
@@ -68,9 +88,18 @@ fn only_objects_that_need_a_controller_are_queued() {
 
 #[test]
 fn objects_that_cannot_be_read_are_skipped() {
-    let (mut store, mut controllers) = (Store::new(HistoryLimits::default(), 9, None), Controllers::default());
-    let saved = [json!({"apiVersion": "v1", "kind": "Unknown", "metadata": {}}), json!(7)];
+    let (mut store, mut controllers) = (
+        Store::new(HistoryLimits::default(), 9, None),
+        Controllers::default(),
+    );
+    let saved = [
+        json!({"apiVersion": "v1", "kind": "Unknown", "metadata": {}}),
+        json!(7),
+    ];
     let saved = saved.map(|object| RawValue::from_string(object.to_string()).expect("JSON"));
     restore_objects(&mut store, &mut controllers, &saved);
-    assert_eq!((store.iter_objects().count(), take_queued(controllers).len()), (0, 0));
+    assert_eq!(
+        (store.iter_objects().count(), take_queued(controllers).len()),
+        (0, 0)
+    );
 }

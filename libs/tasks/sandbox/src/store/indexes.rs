@@ -23,7 +23,10 @@ impl Indexes {
             *self.services.entry(address).or_default() += 1;
         }
         for owner in owner_uids(object) {
-            self.dependents.entry(owner.to_owned()).or_default().insert(key.clone());
+            self.dependents
+                .entry(owner.to_owned())
+                .or_default()
+                .insert(key.clone());
         }
         for label in label_texts(object) {
             self.by_label.entry(label).or_default().insert(key.clone());
@@ -59,13 +62,20 @@ impl Indexes {
 }
 
 fn owner_uids(object: &Value) -> impl Iterator<Item = &str> {
-    items(object, "metadata.ownerReferences").iter().map(|owner| text(owner, "uid"))
+    items(object, "metadata.ownerReferences")
+        .iter()
+        .map(|owner| text(owner, "uid"))
 }
 
 /// Returns each label as `key` and as `key=value`, because selectors may leave out the value.
 fn label_texts(object: &Value) -> impl Iterator<Item = String> {
     let labels = entries(object, "metadata.labels");
-    labels.flat_map(|(key, value)| [key.clone(), format!("{key}={}", value.as_str().unwrap_or_default())])
+    labels.flat_map(|(key, value)| {
+        [
+            key.clone(),
+            format!("{key}={}", value.as_str().unwrap_or_default()),
+        ]
+    })
 }
 
 fn remove_key(index: &mut HashMap<String, KeySet>, entry: &str, key: &Key) {
@@ -82,6 +92,11 @@ fn service_addresses(key: &Key, object: &Value) -> Vec<String> {
     if key.resource().id != Kind::Service {
         return Vec::new();
     }
-    let ports = items(object, "spec.ports").iter().filter_map(|port| port["nodePort"].as_u64());
-    ports.map(|port| port.to_string()).chain([text(object, "spec.clusterIP").to_owned()]).collect()
+    let ports = items(object, "spec.ports")
+        .iter()
+        .filter_map(|port| port["nodePort"].as_u64());
+    ports
+        .map(|port| port.to_string())
+        .chain([text(object, "spec.clusterIP").to_owned()])
+        .collect()
 }

@@ -46,12 +46,17 @@ struct Resident {
 
 impl ObjectMap {
     pub(super) fn new(archive: Option<Arc<dyn Archive>>) -> Self {
-        Self { archive, ..Self::default() }
+        Self {
+            archive,
+            ..Self::default()
+        }
     }
 
     /// Returns the archive if it has objects of this resource.
     fn archive_of(&self, resource: &Resource) -> Option<&dyn Archive> {
-        self.archive.as_deref().filter(|_| archive::is_archived(resource))
+        self.archive
+            .as_deref()
+            .filter(|_| archive::is_archived(resource))
     }
 
     pub(super) fn get(&self, key: &Key) -> Option<&Arc<Value>> {
@@ -63,8 +68,14 @@ impl ObjectMap {
             return Some((key, resident.object.as_ref()?));
         }
         let archive = self.archive_of(key.resource())?;
-        let read = || parse_object(&expect_read(archive.read_object(&key.to_text()))?).map(Arc::new);
-        let object = self.reads.borrow_mut().entry(key.clone()).or_insert_with(read).clone()?;
+        let read =
+            || parse_object(&expect_read(archive.read_object(&key.to_text()))?).map(Arc::new);
+        let object = self
+            .reads
+            .borrow_mut()
+            .entry(key.clone())
+            .or_insert_with(read)
+            .clone()?;
         Some(self.keep_copy(key.clone(), object))
     }
 
@@ -77,15 +88,24 @@ impl ObjectMap {
     /// Returns the objects of a resource in one namespace, or in all if it is empty, in the order of their keys.
     pub(super) fn list(&self, resource: &Resource, namespace: &str) -> Vec<Entry<'_>> {
         let index = resource.index();
-        let first = Key { resource: index, namespace: namespace.into(), name: "".into() };
-        let residents = self
-            .resident
-            .range(first..)
-            .take_while(|(key, _)| key.resource == index && (namespace.is_empty() || &*key.namespace == namespace));
-        let mut found: Vec<_> = residents.filter_map(|(key, stored)| Some((key, stored.object.as_ref()?))).collect();
+        let first = Key {
+            resource: index,
+            namespace: namespace.into(),
+            name: "".into(),
+        };
+        let residents = self.resident.range(first..).take_while(|(key, _)| {
+            key.resource == index && (namespace.is_empty() || &*key.namespace == namespace)
+        });
+        let mut found: Vec<_> = residents
+            .filter_map(|(key, stored)| Some((key, stored.object.as_ref()?)))
+            .collect();
         if let Some(archive) = self.archive_of(resource) {
             let all = resource.key_prefix();
-            let prefix = if namespace.is_empty() { all } else { format!("{all}{namespace}/") };
+            let prefix = if namespace.is_empty() {
+                all
+            } else {
+                format!("{all}{namespace}/")
+            };
             let archived = expect_read(archive.list_objects(&prefix)).into_iter();
             found.extend(archived.filter_map(|(key, json)| {
                 let key = self.parse_archived_key(&key)?;
@@ -99,8 +119,13 @@ impl ObjectMap {
     /// Returns the keys of the archived objects whose index rows have an entry in this range. Leaves out objects in
     /// memory, whose state may be newer.
     pub(super) fn find_archived_keys(&self, entries: RangeInclusive<&str>) -> Vec<Key> {
-        let Some(archive) = &self.archive else { return vec![] };
-        expect_read(archive.find_keys(entries)).iter().filter_map(|key| self.parse_archived_key(key)).collect()
+        let Some(archive) = &self.archive else {
+            return vec![];
+        };
+        expect_read(archive.find_keys(entries))
+            .iter()
+            .filter_map(|key| self.parse_archived_key(key))
+            .collect()
     }
 
     /// Parses the key of an archived object. Returns `None` if the object is in memory, or was removed.
@@ -116,12 +141,24 @@ impl ObjectMap {
 
     /// Inserts an object. `version` is that of its last change, or 0 if it is restored.
     pub(super) fn insert(&mut self, key: Key, object: Arc<Value>, version: u64) {
-        self.resident.insert(key, Resident { version, object: Some(object) });
+        self.resident.insert(
+            key,
+            Resident {
+                version,
+                object: Some(object),
+            },
+        );
     }
 
     pub(super) fn remove(&mut self, key: &Key, version: u64) {
         if self.archive_of(key.resource()).is_some() {
-            self.resident.insert(key.clone(), Resident { version, object: None });
+            self.resident.insert(
+                key.clone(),
+                Resident {
+                    version,
+                    object: None,
+                },
+            );
         } else {
             self.resident.remove(key);
         }
@@ -137,11 +174,18 @@ impl ObjectMap {
     /// Removes an object from memory that has not changed since it left the log, and whose last change is durable.
     /// Returns `None` if there is no further one. The object is `None` if the archive does not have it either.
     pub(super) fn evict_next(&mut self, durable: u64) -> Option<(Key, Option<Arc<Value>>)> {
-        while self.leaving.front().is_some_and(|(version, _)| *version <= durable) {
+        while self
+            .leaving
+            .front()
+            .is_some_and(|(version, _)| *version <= durable)
+        {
             let (version, key) = self.leaving.pop_front()?;
             let is_evicted = |stored: &Resident| {
                 stored.version == version
-                    && !stored.object.as_ref().is_some_and(|object| is_deeper(object, MAX_ARCHIVED_DEPTH))
+                    && !stored
+                        .object
+                        .as_ref()
+                        .is_some_and(|object| is_deeper(object, MAX_ARCHIVED_DEPTH))
             };
             if self.resident.get(&key).is_some_and(is_evicted) {
                 let evicted = self.resident.remove(&key)?;
@@ -164,7 +208,9 @@ impl ObjectMap {
 fn is_deeper(value: &Value, levels: usize) -> bool {
     match value {
         Value::Array(items) => levels == 0 || items.iter().any(|item| is_deeper(item, levels - 1)),
-        Value::Object(fields) => levels == 0 || fields.values().any(|field| is_deeper(field, levels - 1)),
+        Value::Object(fields) => {
+            levels == 0 || fields.values().any(|field| is_deeper(field, levels - 1))
+        }
         _ => false,
     }
 }

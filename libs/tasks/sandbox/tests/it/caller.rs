@@ -51,14 +51,32 @@ fn version(kind: &str) -> &'static str {
 impl Caller {
     /// Creates the namespace and returns a caller in it.
     pub async fn new(client: Client, namespace: &str) -> Self {
-        let caller = Self { client, namespace: namespace.to_owned() };
-        caller.send(Method::POST, "/api/v1/namespaces", "", &json!({"metadata": {"name": namespace}})).await;
+        let caller = Self {
+            client,
+            namespace: namespace.to_owned(),
+        };
+        caller
+            .send(
+                Method::POST,
+                "/api/v1/namespaces",
+                "",
+                &json!({"metadata": {"name": namespace}}),
+            )
+            .await;
         caller
     }
 
     pub async fn send(&self, method: Method, uri: &str, kind: &str, body: &Value) -> Answer {
-        let kind = if kind.is_empty() { "application/json" } else { kind };
-        let bytes = if body.is_null() { Vec::new() } else { body.to_string().into_bytes() };
+        let kind = if kind.is_empty() {
+            "application/json"
+        } else {
+            kind
+        };
+        let bytes = if body.is_null() {
+            Vec::new()
+        } else {
+            body.to_string().into_bytes()
+        };
         let request = Request::builder()
             .method(method)
             .uri(uri)
@@ -81,17 +99,29 @@ impl Caller {
         self.apply_with(manager, kind, name, body, "").await
     }
 
-    pub async fn apply_with(&self, manager: &str, kind: &str, name: &str, body: &Value, more: &str) -> Answer {
+    pub async fn apply_with(
+        &self,
+        manager: &str,
+        kind: &str,
+        name: &str,
+        body: &Value,
+        more: &str,
+    ) -> Answer {
         let mut body = body.clone();
         body["kind"] = kind.into();
         body["apiVersion"] = version(kind).into();
         body["metadata"]["name"] = name.into();
-        let uri = format!("{}?fieldManager={manager}&fieldValidation=Strict{more}", self.uri(kind, name));
-        self.send(Method::PATCH, &uri, "application/apply-patch+yaml", &body).await
+        let uri = format!(
+            "{}?fieldManager={manager}&fieldValidation=Strict{more}",
+            self.uri(kind, name)
+        );
+        self.send(Method::PATCH, &uri, "application/apply-patch+yaml", &body)
+            .await
     }
 
     pub async fn get(&self, kind: &str, name: &str) -> Answer {
-        self.send(Method::GET, &self.uri(kind, name), "", &Value::Null).await
+        self.send(Method::GET, &self.uri(kind, name), "", &Value::Null)
+            .await
     }
 
     pub async fn list(&self, kind: &str, query: &str) -> Vec<Value> {
@@ -105,30 +135,44 @@ impl Caller {
         let mut body = body.clone();
         body["kind"] = kind.into();
         body["apiVersion"] = version(kind).into();
-        let uri = format!("{}?fieldManager=maker&fieldValidation=Strict", path(&self.namespace, kind));
+        let uri = format!(
+            "{}?fieldManager=maker&fieldValidation=Strict",
+            path(&self.namespace, kind)
+        );
         self.send(Method::POST, &uri, "", &body).await
     }
 
     pub async fn replace(&self, kind: &str, name: &str, body: &Value) -> Answer {
-        let uri = format!("{}?fieldManager=editor&fieldValidation=Strict", self.uri(kind, name));
+        let uri = format!(
+            "{}?fieldManager=editor&fieldValidation=Strict",
+            self.uri(kind, name)
+        );
         self.send(Method::PUT, &uri, "", body).await
     }
 
     pub async fn merge(&self, kind: &str, name: &str, patch: &Value) -> Answer {
         let uri = format!("{}?fieldManager=merger", self.uri(kind, name));
-        self.send(Method::PATCH, &uri, "application/merge-patch+json", patch).await
+        self.send(Method::PATCH, &uri, "application/merge-patch+json", patch)
+            .await
     }
 
     pub async fn delete(&self, kind: &str, name: &str, options: &Value) -> Answer {
-        self.send(Method::DELETE, &self.uri(kind, name), "", options).await
+        self.send(Method::DELETE, &self.uri(kind, name), "", options)
+            .await
     }
 }
 
 /// Returns the causes of a refusal as sorted pairs of reason and field.
 pub fn causes(body: &Value) -> Vec<(String, String)> {
-    let list = body["details"]["causes"].as_array().cloned().unwrap_or_default();
+    let list = body["details"]["causes"]
+        .as_array()
+        .cloned()
+        .unwrap_or_default();
     let text = |v: &Value| v.as_str().unwrap_or_default().to_owned();
-    let mut causes: Vec<_> = list.iter().map(|c| (text(&c["reason"]), text(&c["field"]))).collect();
+    let mut causes: Vec<_> = list
+        .iter()
+        .map(|c| (text(&c["reason"]), text(&c["field"])))
+        .collect();
     causes.sort();
     causes
 }

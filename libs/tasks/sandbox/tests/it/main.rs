@@ -1,5 +1,8 @@
 //! Tests of the sandbox through `kube::Client`.
-#![expect(clippy::unwrap_used, reason = "the helpers of tests may fail as tests may")]
+#![expect(
+    clippy::unwrap_used,
+    reason = "the helpers of tests may fail as tests may"
+)]
 
 mod archived;
 mod behaviors;

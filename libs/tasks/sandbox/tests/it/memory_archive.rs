@@ -23,7 +23,10 @@ impl MemoryArchive {
     /// Returns options for a sandbox that uses this archive and continues from it. Its log has only `history` changes, so
     /// that older objects leave memory.
     pub fn options(self: &Arc<Self>, options: Options, history: usize) -> Options {
-        let restored = SavedState { version: self.0.lock().unwrap().version, objects: vec![] };
+        let restored = SavedState {
+            version: self.0.lock().unwrap().version,
+            objects: vec![],
+        };
         Options {
             journal: Some(self.clone()),
             archive: Some(self.clone()),
@@ -35,7 +38,13 @@ impl MemoryArchive {
 
     /// Returns the number of index rows with this entry.
     pub fn count_rows(&self, entry: &str) -> usize {
-        self.0.lock().unwrap().index.iter().filter(|(found, _)| found == entry).count()
+        self.0
+            .lock()
+            .unwrap()
+            .index
+            .iter()
+            .filter(|(found, _)| found == entry)
+            .count()
     }
 }
 
@@ -53,7 +62,13 @@ impl Journal for MemoryArchive {
             for row in &change.index.removed {
                 saved.index.remove(&(row.entry.clone(), row.key.clone()));
             }
-            saved.index.extend(change.index.added.iter().map(|row| (row.entry.clone(), row.key.clone())));
+            saved.index.extend(
+                change
+                    .index
+                    .added
+                    .iter()
+                    .map(|row| (row.entry.clone(), row.key.clone())),
+            );
         }
         Ok(())
     }
@@ -66,8 +81,13 @@ impl Archive for MemoryArchive {
 
     fn list_objects(&self, prefix: &str) -> Result<Vec<(String, String)>, Error> {
         let saved = self.0.lock().unwrap();
-        let found = saved.objects.iter().filter(|(key, _)| key.starts_with(prefix));
-        Ok(found.map(|(key, object)| (key.clone(), object.clone())).collect())
+        let found = saved
+            .objects
+            .iter()
+            .filter(|(key, _)| key.starts_with(prefix));
+        Ok(found
+            .map(|(key, object)| (key.clone(), object.clone()))
+            .collect())
     }
 
     fn find_keys(&self, entries: RangeInclusive<&str>) -> Result<Vec<String>, Error> {

@@ -26,32 +26,55 @@ const VARYING: [&str; 12] = [
 
 /// Applies the same random configurations to both servers.
 pub async fn compare(real: &Caller, simulated: &Caller) {
-    let seed = std::env::var("SANDBOX_SEED").ok().and_then(|s| s.parse().ok()).unwrap_or(20_260_102);
+    let seed = std::env::var("SANDBOX_SEED")
+        .ok()
+        .and_then(|s| s.parse().ok())
+        .unwrap_or(20_260_102);
     let mut random = SmallRng::seed_from_u64(seed);
     let mut differences = Vec::new();
     for round in 0..ROUNDS {
-        let (kind, full) = &full_configurations()[random.random_range(0..full_configurations().len())];
+        let (kind, full) =
+            &full_configurations()[random.random_range(0..full_configurations().len())];
         let name = format!("r-{}", random.random_range(0..3));
         let manager = MANAGERS[random.random_range(0..2)];
         let body = random_subset(&mut random, full, true);
-        let force = if random.random_bool(0.3) { "&force=true" } else { "" };
+        let force = if random.random_bool(0.3) {
+            "&force=true"
+        } else {
+            ""
+        };
         let one = real.apply_with(manager, kind, &name, &body, force).await;
-        let two = simulated.apply_with(manager, kind, &name, &body, force).await;
+        let two = simulated
+            .apply_with(manager, kind, &name, &body, force)
+            .await;
         if let Some(difference) = describe_difference(&one, &two) {
-            differences.push(format!("round {round}: {manager} applies {kind}/{name}{force} {body}\n  {difference}"));
+            differences.push(format!(
+                "round {round}: {manager} applies {kind}/{name}{force} {body}\n  {difference}"
+            ));
         }
         // Deletes the object now and then, and whenever the results differ, so that both continue from the same state.
         if random.random_bool(0.1) || one.0 / 100 != two.0 / 100 {
-            real.delete(kind, &name, &json!({"propagationPolicy": "Background"})).await;
-            simulated.delete(kind, &name, &json!({"propagationPolicy": "Background"})).await;
+            real.delete(kind, &name, &json!({"propagationPolicy": "Background"}))
+                .await;
+            simulated
+                .delete(kind, &name, &json!({"propagationPolicy": "Background"}))
+                .await;
         }
     }
-    assert!(differences.is_empty(), "seed {seed}: {} differ:\n{}", differences.len(), differences.join("\n"));
+    assert!(
+        differences.is_empty(),
+        "seed {seed}: {} differ:\n{}",
+        differences.len(),
+        differences.join("\n")
+    );
 }
 
 fn describe_difference(real: &(u16, Value), simulated: &(u16, Value)) -> Option<String> {
     if real.0 != simulated.0 {
-        return Some(format!("code {} {} / {} {}", real.0, real.1["message"], simulated.0, simulated.1["message"]));
+        return Some(format!(
+            "code {} {} / {} {}",
+            real.0, real.1["message"], simulated.0, simulated.1["message"]
+        ));
     }
     if real.0 >= 400 {
         // On an update, the API server validates a Job's template twice and repeats the errors.
@@ -59,7 +82,10 @@ fn describe_difference(real: &(u16, Value), simulated: &(u16, Value)) -> Option<
         let (one, two) = (once(causes(&real.1)), once(causes(&simulated.1)));
         return (one != two).then(|| format!("causes {one:?} / {two:?}"));
     }
-    let (one, two) = (without_varying_fields(&real.1), without_varying_fields(&simulated.1));
+    let (one, two) = (
+        without_varying_fields(&real.1),
+        without_varying_fields(&simulated.1),
+    );
     (one != two).then(|| differing_paths(&one, &two, ""))
 }
 
@@ -67,8 +93,12 @@ fn describe_difference(real: &(u16, Value), simulated: &(u16, Value)) -> Option<
 fn without_varying_fields(value: &Value) -> Value {
     match value {
         Value::Object(map) => {
-            let kept = map.iter().filter(|(key, _)| !VARYING.contains(&key.as_str()));
-            let mut map: Map<String, Value> = kept.map(|(k, v)| (k.clone(), without_varying_fields(v))).collect();
+            let kept = map
+                .iter()
+                .filter(|(key, _)| !VARYING.contains(&key.as_str()));
+            let mut map: Map<String, Value> = kept
+                .map(|(k, v)| (k.clone(), without_varying_fields(v)))
+                .collect();
             if let Some(Value::Array(entries)) = map.get_mut("managedFields") {
                 entries.sort_by_key(|e| (e["manager"].to_string(), e["operation"].to_string()));
             }
@@ -95,7 +125,10 @@ fn differing_paths(one: &Value, two: &Value, path: &str) -> String {
         }
         (Value::Array(a), Value::Array(b)) if a.len() == b.len() => {
             let differing = a.iter().zip(b).enumerate().filter(|(_, (a, b))| a != b);
-            differing.map(|(n, (a, b))| differing_paths(a, b, &format!("{path}[{n}]"))).collect::<Vec<_>>().join("; ")
+            differing
+                .map(|(n, (a, b))| differing_paths(a, b, &format!("{path}[{n}]")))
+                .collect::<Vec<_>>()
+                .join("; ")
         }
         _ => format!("{path}: {one} / {two}"),
     }
@@ -140,11 +173,19 @@ fn randomly_change(random: &mut SmallRng, key: &str, value: &Value) -> Value {
         (_, Value::Object(_)) => random_subset(random, value, false),
         (_, Value::Array(items)) if items.iter().all(Value::is_object) => {
             let last = items.len() - 1;
-            let kept: Vec<usize> = (0..items.len()).filter(|n| *n == last || random.random_bool(0.6)).collect();
-            kept.into_iter().map(|n| random_subset(random, &items[n], false)).collect()
+            let kept: Vec<usize> = (0..items.len())
+                .filter(|n| *n == last || random.random_bool(0.6))
+                .collect();
+            kept.into_iter()
+                .map(|n| random_subset(random, &items[n], false))
+                .collect()
         }
-        ("replicas" | "revisionHistoryLimit" | "minReadySeconds", _) => random.random_range(0..3).into(),
-        ("image", _) => ["i:1", "i", "r.example:5000/i@sha256:aa"][random.random_range(0..3)].into(),
+        ("replicas" | "revisionHistoryLimit" | "minReadySeconds", _) => {
+            random.random_range(0..3).into()
+        }
+        ("image", _) => {
+            ["i:1", "i", "r.example:5000/i@sha256:aa"][random.random_range(0..3)].into()
+        }
         ("cpu" | "memory", _) => ["1000m", "0.5", "2"][random.random_range(0..3)].into(),
         ("value" | "a" | "b" | "c" | "note", _) => ["x", "y", ""][random.random_range(0..3)].into(),
         (_, value) => value.clone(),
@@ -166,15 +207,22 @@ fn full_configurations() -> Vec<(&'static str, Value)> {
         "tolerations": [{"key": "k", "operator": "Exists"}], "securityContext": {"fsGroup": 1},
         "serviceAccountName": "default", "automountServiceAccountToken": false,
     });
-    let template = json!({"metadata": {"labels": {"app": "x"}, "annotations": {"note": "x"}}, "spec": pod});
+    let template =
+        json!({"metadata": {"labels": {"app": "x"}, "annotations": {"note": "x"}}, "spec": pod});
     let metadata = json!({"labels": {"app": "x"}, "annotations": {"a": "x", "note": "y"}});
     let mut job = template.clone();
     job["spec"]["restartPolicy"] = json!("Never");
     let selector = json!({"matchLabels": {"app": "x"}});
     let target = json!({"apiVersion": "apps/v1", "kind": "Deployment", "name": "x"});
     vec![
-        ("ConfigMap", json!({"metadata": metadata, "data": {"a": "x", "b": "y", "c": "z"}})),
-        ("Secret", json!({"metadata": metadata, "stringData": {"a": "x", "b": "y"}, "data": {"c": "eA=="}})),
+        (
+            "ConfigMap",
+            json!({"metadata": metadata, "data": {"a": "x", "b": "y", "c": "z"}}),
+        ),
+        (
+            "Secret",
+            json!({"metadata": metadata, "stringData": {"a": "x", "b": "y"}, "data": {"c": "eA=="}}),
+        ),
         (
             "Service",
             json!({"metadata": metadata, "spec": {

@@ -38,7 +38,13 @@ impl PairingBlobs {
         let database = Database::open_temporary().expect("a database in memory");
         let inner = EmbeddedBlobs::open(database).await.expect("tables");
         let (reads, round_trips, all_reads) = Default::default();
-        Arc::new(Self { inner, pair: Barrier::new(2), reads, round_trips, all_reads })
+        Arc::new(Self {
+            inner,
+            pair: Barrier::new(2),
+            reads,
+            round_trips,
+            all_reads,
+        })
     }
 }
 
@@ -65,7 +71,12 @@ impl Blobs for PairingBlobs {
         self.inner.get(key).await
     }
 
-    async fn list(&self, prefix: &str, after: Option<&str>, limit: usize) -> Result<Vec<BlobEntry>, Error> {
+    async fn list(
+        &self,
+        prefix: &str,
+        after: Option<&str>,
+        limit: usize,
+    ) -> Result<Vec<BlobEntry>, Error> {
         self.inner.list(prefix, after, limit).await
     }
 
@@ -82,20 +93,39 @@ async fn the_revisions_of_a_task_are_read_at_the_same_time() {
     for revision in [1, 2] {
         let command = command(task, revision, Action::Apply { sources: vec![] });
         assert!(records.create_command(&command).await.expect("stored"));
-        assert!(records.put_rendered(&key, revision, &Rendered::default()).await.expect("stored"));
-        assert!(records.put_report(&key, revision, &ValidationReport::default()).await.expect("stored"));
+        assert!(
+            records
+                .put_rendered(&key, revision, &Rendered::default())
+                .await
+                .expect("stored")
+        );
+        assert!(
+            records
+                .put_report(&key, revision, &ValidationReport::default())
+                .await
+                .expect("stored")
+        );
     }
     let history = History::read(&records, &key).await.expect("listed");
     let reading = async {
         assert_eq!(history.written_below(3).await.expect("read"), [2, 1]);
-        let rendered: Vec<_> =
-            history.reduce_rendered(history.accepted_below(3), |rendered| rendered).try_collect().await.expect("read");
+        let rendered: Vec<_> = history
+            .reduce_rendered(history.accepted_below(3), |rendered| rendered)
+            .try_collect()
+            .await
+            .expect("read");
         assert_eq!(rendered.len(), 2);
         let facts = read_facts(&records, &key).await.expect("read");
         let numbers: Vec<_> = facts.iter().map(|fact| fact.revision).collect();
-        assert_eq!(numbers, [1, 1, 2, 2], "each revision was submitted and validated");
+        assert_eq!(
+            numbers,
+            [1, 1, 2, 2],
+            "each revision was submitted and validated"
+        );
     };
-    tokio::time::timeout(HANG_TIMEOUT, reading).await.expect("in time");
+    tokio::time::timeout(HANG_TIMEOUT, reading)
+        .await
+        .expect("in time");
 }
 
 #[tokio::test]
@@ -112,7 +142,10 @@ async fn hundreds_of_reverts_in_a_row_need_few_round_trips() {
     let history = History::read(&records, &key).await.expect("listed");
     let last = history.last_command().await.expect("read").expect("stored");
     let (source, revisions) = history.follow_reverts(last.clone()).await.expect("read");
-    assert_eq!((source, revisions), (first, (1..=500).rev().collect::<Vec<_>>()));
+    assert_eq!(
+        (source, revisions),
+        (first, (1..=500).rev().collect::<Vec<_>>())
+    );
     assert_eq!(history.read_target(&last).await.expect("read"), "");
     let round_trips = blobs.round_trips.load(Ordering::SeqCst);
     assert!(round_trips < 100, "{round_trips}");
@@ -121,11 +154,23 @@ async fn hundreds_of_reverts_in_a_row_need_few_round_trips() {
 #[tokio::test]
 async fn the_live_revision_below_hundreds_of_failures_is_found_with_few_round_trips() {
     let blobs = PairingBlobs::open().await;
-    let (records, key) = (Records::new(blobs.clone()), command(TaskId::new(), 1, Action::Delete).key());
-    let applied = Outcome { live: Some(1), ..create_outcome(Ending::Applied) };
-    records.put_outcome(&key, 1, &applied).await.expect("stored");
+    let (records, key) = (
+        Records::new(blobs.clone()),
+        command(TaskId::new(), 1, Action::Delete).key(),
+    );
+    let applied = Outcome {
+        live: Some(1),
+        ..create_outcome(Ending::Applied)
+    };
+    records
+        .put_outcome(&key, 1, &applied)
+        .await
+        .expect("stored");
     for revision in 2..=500 {
-        records.put_outcome(&key, revision, &create_outcome(Ending::Failed)).await.expect("stored");
+        records
+            .put_outcome(&key, revision, &create_outcome(Ending::Failed))
+            .await
+            .expect("stored");
     }
     let history = History::read(&records, &key).await.expect("listed");
     assert_eq!(history.live_below(501).await.expect("read"), Some(1));
@@ -136,11 +181,25 @@ async fn the_live_revision_below_hundreds_of_failures_is_found_with_few_round_tr
 #[tokio::test]
 async fn a_revision_is_rejected_without_reading_all_earlier_outcomes() {
     let blobs = PairingBlobs::open().await;
-    let (records, key) = (Records::new(blobs.clone()), command(TaskId::new(), 1, Action::Delete).key());
+    let (records, key) = (
+        Records::new(blobs.clone()),
+        command(TaskId::new(), 1, Action::Delete).key(),
+    );
     for revision in 1..=50 {
-        let applied = Outcome { live: Some(revision), ..create_outcome(Ending::Applied) };
-        records.put_outcome(&key, revision, &applied).await.expect("stored");
+        let applied = Outcome {
+            live: Some(revision),
+            ..create_outcome(Ending::Applied)
+        };
+        records
+            .put_outcome(&key, revision, &applied)
+            .await
+            .expect("stored");
     }
-    let rejection = create_rejection(&records, &key, 51, vec![]).await.expect("read");
-    assert_eq!((rejection.live, blobs.all_reads.load(Ordering::SeqCst)), (Some(50), 1));
+    let rejection = create_rejection(&records, &key, 51, vec![])
+        .await
+        .expect("read");
+    assert_eq!(
+        (rejection.live, blobs.all_reads.load(Ordering::SeqCst)),
+        (Some(50), 1)
+    );
 }

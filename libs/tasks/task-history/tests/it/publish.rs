@@ -25,7 +25,9 @@ struct Listener(mpsc::UnboundedSender<(String, Fact)>);
 impl Handler for Listener {
     async fn handle(&self, delivery: Delivery) -> Result<(), HandlerError> {
         let fact = delivery.message.decode_data().map_err(HandlerError::fail)?;
-        self.0.send((delivery.message.id, fact)).map_err(|_| HandlerError::retry("the test ended"))
+        self.0
+            .send((delivery.message.id, fact))
+            .map_err(|_| HandlerError::retry("the test ended"))
     }
 }
 
@@ -48,24 +50,44 @@ pub fn command(task: TaskId, revision: u32, action: Action) -> Command {
 #[tokio::test]
 async fn lost_commands_are_republished_back_to_a_deletion() {
     let database = Database::open_temporary().expect("a database in memory");
-    let records = Records::new(Arc::new(EmbeddedBlobs::open(database.clone()).await.expect("tables")));
+    let records = Records::new(Arc::new(
+        EmbeddedBlobs::open(database.clone()).await.expect("tables"),
+    ));
     let bus: Arc<dyn Bus> = Arc::new(EmbeddedBus::open(database).await.expect("tables"));
     let (sender, mut facts) = mpsc::unbounded_channel();
     let (consuming, stop) = (bus.clone(), CancellationToken::new());
     let stopped = stop.clone().drop_guard();
-    tokio::spawn(async move { consuming.consume(&STATUS_WORKER, Arc::new(Listener(sender)), stop).await });
+    tokio::spawn(async move {
+        consuming
+            .consume(&STATUS_WORKER, Arc::new(Listener(sender)), stop)
+            .await
+    });
     let task = TaskId::new();
-    let commands = [Action::Apply { sources: vec![] }, Action::Delete, Action::Revert { to: 1 }];
-    let commands = [1, 2, 3].into_iter().zip(commands).map(|(n, action)| command(task, n, action));
+    let commands = [
+        Action::Apply { sources: vec![] },
+        Action::Delete,
+        Action::Revert { to: 1 },
+    ];
+    let commands = [1, 2, 3]
+        .into_iter()
+        .zip(commands)
+        .map(|(n, action)| command(task, n, action));
     let commands = commands.collect::<Vec<_>>();
     for command in &commands {
         assert!(records.create_command(command).await.expect("stored"));
     }
     let key = commands[0].key();
-    let unprocessed = History::read(&records, &key).await.expect("listed").unprocessed_above(0);
+    let unprocessed = History::read(&records, &key)
+        .await
+        .expect("listed")
+        .unprocessed_above(0);
     assert_eq!(unprocessed, [1, 2, 3]);
-    republish_lost(&*bus, &records, &[(key, unprocessed)]).await.expect("published");
-    publish_command(&*bus, &commands[0]).await.expect("published");
+    republish_lost(&*bus, &records, &[(key, unprocessed)])
+        .await
+        .expect("published");
+    publish_command(&*bus, &commands[0])
+        .await
+        .expect("published");
     let mut received = vec![];
     for _ in 0..3 {
         let next = tokio::time::timeout(HANG_TIMEOUT, facts.recv()).await;
@@ -87,24 +109,46 @@ struct Step {
 #[tokio::test]
 async fn commands_among_the_dead_letters_are_not_republished() {
     let database = Database::open_temporary().expect("a database in memory");
-    let records = Records::new(Arc::new(EmbeddedBlobs::open(database.clone()).await.expect("tables")));
+    let records = Records::new(Arc::new(
+        EmbeddedBlobs::open(database.clone()).await.expect("tables"),
+    ));
     let bus = EmbeddedBus::open(database).await.expect("tables");
-    let (tasks, apply) = ([TaskId::new(), TaskId::new()], || Action::Apply { sources: vec![] });
+    let (tasks, apply) = ([TaskId::new(), TaskId::new()], || Action::Apply {
+        sources: vec![],
+    });
     let mut lost = vec![];
     for task in tasks {
         for revision in [1, 2] {
-            assert!(records.create_command(&command(task, revision, apply())).await.expect("stored"));
+            assert!(
+                records
+                    .create_command(&command(task, revision, apply()))
+                    .await
+                    .expect("stored")
+            );
         }
         lost.push((command(task, 1, apply()).key(), vec![1, 2]));
     }
     let fact = task_history::to_message(&command(tasks[0], 1, apply()).to_fact());
-    let (id, subject, step) = ("a-step".to_owned(), lost[1].0.to_string(), Step { id: tasks[1], revision: 1 });
+    let (id, subject, step) = (
+        "a-step".to_owned(),
+        lost[1].0.to_string(),
+        Step {
+            id: tasks[1],
+            revision: 1,
+        },
+    );
     let step = Message::event("task.check", id, subject, Timestamp::now(), &step);
     for (queue, message) in [(&YAML_MANAGER, fact), (&CLUSTER_APPLIER, step)] {
         let route = Route::Dead(queue, "its consumer crashed 5 times".to_owned());
         bus.publish(&route, message).await.expect("stored");
     }
-    republish_lost(&bus, &records, &lost).await.expect("published");
-    let published = bus.queue_depth(STATUS_WORKER.name).await.expect("answered").ready;
+    republish_lost(&bus, &records, &lost)
+        .await
+        .expect("published");
+    let published = bus
+        .queue_depth(STATUS_WORKER.name)
+        .await
+        .expect("answered")
+        .ready;
     assert_eq!(published, 2, "only the second command of each task");
 }

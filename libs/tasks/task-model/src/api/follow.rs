@@ -52,13 +52,21 @@ pub struct FollowReport {
 impl FollowReport {
     /// Describes the source, for example `charts/shop in https://git.example/shop.git, branch main`.
     pub fn describe_source(&self) -> String {
-        let branch = if self.branch.is_empty() { String::new() } else { format!(", branch {}", self.branch) };
+        let branch = if self.branch.is_empty() {
+            String::new()
+        } else {
+            format!(", branch {}", self.branch)
+        };
         format!("{} in {}{branch}", self.path, self.repository)
     }
 
     /// Returns the commit that the problem is about; empty if the repository did not answer.
     pub fn blame_commit(&self) -> &str {
-        if self.changed_by.is_empty() { &self.commit } else { &self.changed_by }
+        if self.changed_by.is_empty() {
+            &self.commit
+        } else {
+            &self.changed_by
+        }
     }
 
     /// Returns the problem with its commit, if there is one.
@@ -100,12 +108,24 @@ pub struct FollowStatus {
 impl FollowStatus {
     /// Returns the status after a report.
     pub fn after_report(earlier: Option<&Self>, report: FollowReport, checked: Timestamp) -> Self {
-        let refused_commit = earlier.map(|earlier| earlier.refused_commit.clone()).unwrap_or_default();
-        let mut status = Self { report, checked, refused_commit, failed_checks: 0, failing_since: None };
+        let refused_commit = earlier
+            .map(|earlier| earlier.refused_commit.clone())
+            .unwrap_or_default();
+        let mut status = Self {
+            report,
+            checked,
+            refused_commit,
+            failed_checks: 0,
+            failing_since: None,
+        };
 
         if status.report.is_unreadable() {
-            status.failed_checks = earlier.map_or(0, |earlier| earlier.failed_checks).saturating_add(1);
-            status.failing_since = earlier.and_then(|earlier| earlier.failing_since).or(Some(checked));
+            status.failed_checks = earlier
+                .map_or(0, |earlier| earlier.failed_checks)
+                .saturating_add(1);
+            status.failing_since = earlier
+                .and_then(|earlier| earlier.failing_since)
+                .or(Some(checked));
         }
         status
     }
@@ -113,7 +133,11 @@ impl FollowStatus {
     /// Returns the time by which the client has missed two checks; `None` if it has announced none.
     pub fn find_due_time(&self) -> Option<Timestamp> {
         let pause = SignedDuration::from_secs(self.report.every_seconds.into());
-        if pause.is_zero() { None } else { self.checked.checked_add(pause * 2 + CHECK_TIME).ok() }
+        if pause.is_zero() {
+            None
+        } else {
+            self.checked.checked_add(pause * 2 + CHECK_TIME).ok()
+        }
     }
 
     /// Returns true if the client has announced further checks, and has missed two of them.
@@ -124,7 +148,10 @@ impl FollowStatus {
     /// Returns the reason why new commits do not arrive, if the follower has stalled.
     pub fn describe_stall(&self, now: Timestamp) -> Option<String> {
         if self.is_overdue(now) {
-            return Some(format!("`marea follow` has not reported since {}", self.checked.strftime("%F %R UTC")));
+            return Some(format!(
+                "`marea follow` has not reported since {}",
+                self.checked.strftime("%F %R UTC")
+            ));
         }
 
         let has_lasted = self.checked.duration_since(self.failing_since?) >= MIN_UNREADABLE_TIME;

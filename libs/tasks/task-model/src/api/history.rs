@@ -65,9 +65,13 @@ impl HistoryEntry {
 
 /// Describes a new image, without repeating its repository.
 pub fn describe_image_change(from: Option<&str>, to: &str) -> String {
-    let Some(from) = from else { return to.to_owned() };
+    let Some(from) = from else {
+        return to.to_owned();
+    };
     match (from.rsplit_once(':'), to.rsplit_once(':')) {
-        (Some((earlier, _)), Some((repository, tag))) if earlier == repository && !tag.contains('/') => {
+        (Some((earlier, _)), Some((repository, tag)))
+            if earlier == repository && !tag.contains('/') =>
+        {
             format!("{from} → {tag}")
         }
         _ => format!("{from} → {to}"),

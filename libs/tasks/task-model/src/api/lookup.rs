@@ -67,7 +67,10 @@ pub struct LookupAnswer {
 impl LookupAnswer {
     /// Returns an answer without objects.
     pub fn withhold(reason: Withheld) -> Self {
-        Self { withheld: Some(reason), ..Self::default() }
+        Self {
+            withheld: Some(reason),
+            ..Self::default()
+        }
     }
 }
 

@@ -52,7 +52,11 @@ pub struct PlannedTrial {
 
 impl<K> Default for DryRunResult<K> {
     fn default() -> Self {
-        Self { changes: vec![], problems: vec![], summary: None }
+        Self {
+            changes: vec![],
+            problems: vec![],
+            summary: None,
+        }
     }
 }
 

@@ -24,7 +24,9 @@ pub enum Priority {
 impl Priority {
     /// Returns the priority with this name.
     pub fn parse(name: &str) -> Option<Self> {
-        [Self::Low, Self::Normal, Self::High].into_iter().find(|priority| priority.as_str() == name)
+        [Self::Low, Self::Normal, Self::High]
+            .into_iter()
+            .find(|priority| priority.as_str() == name)
     }
 
     /// Returns its name.

@@ -107,7 +107,12 @@ impl UsageRow {
 
     /// Returns the row's value in a column for people, who know a token by its name.
     pub fn format_label(&self, column: UsageColumn) -> String {
-        format_sender(&self.format_cell(column), self.token_name.as_deref().filter(|_| column == UsageColumn::Person))
+        format_sender(
+            &self.format_cell(column),
+            self.token_name
+                .as_deref()
+                .filter(|_| column == UsageColumn::Person),
+        )
     }
 }
 

@@ -12,7 +12,8 @@ use serde::{
 
 use super::{CommandContext, CommandKind, Fact, FactBody, FactStamps, RevertDetails};
 use crate::{
-    Health, ObjectRef, ObjectStatus, Problem, Provenance, Revision, TaskId, TaskName, TenantName, trial::TrialStep,
+    Health, ObjectRef, ObjectStatus, Problem, Provenance, Revision, TaskId, TaskName, TenantName,
+    trial::TrialStep,
 };
 
 /// Union of the fields of all types. The type decides which are present.
@@ -98,7 +99,9 @@ impl<'de> Visitor<'de> for ObjectsVisitor {
     }
 
     fn visit_u64<E: Error>(self, count: u64) -> Result<CountOrObjects, E> {
-        u32::try_from(count).map(CountOrObjects::Count).map_err(E::custom)
+        u32::try_from(count)
+            .map(CountOrObjects::Count)
+            .map_err(E::custom)
     }
 
     fn visit_seq<A: SeqAccess<'de>>(self, list: A) -> Result<CountOrObjects, A::Error> {
@@ -141,11 +144,25 @@ impl FlatFact {
         let rotate_credentials = self.rotate_credentials.unwrap_or_default();
         let restart = self.restart.unwrap_or_default();
         let rerun = self.rerun.unwrap_or_default();
-        let to = self.to.map(|revision| RevertDetails { revision, rotate_credentials, restart, rerun });
+        let to = self.to.map(|revision| RevertDetails {
+            revision,
+            rotate_credentials,
+            restart,
+            rerun,
+        });
         let take_over = self.take_over.unwrap_or_default();
-        let context =
-            CommandContext { provenance: self.provenance.take().unwrap_or_default(), delete_at: self.delete_at };
-        Ok(FactBody::Submitted { command, files, to, actor: self.actor.take(), take_over, context: Box::new(context) })
+        let context = CommandContext {
+            provenance: self.provenance.take().unwrap_or_default(),
+            delete_at: self.delete_at,
+        };
+        Ok(FactBody::Submitted {
+            command,
+            files,
+            to,
+            actor: self.actor.take(),
+            take_over,
+            context: Box::new(context),
+        })
     }
 
     fn read_validated(&mut self) -> Result<FactBody, MissingField> {
@@ -162,10 +179,22 @@ impl FlatFact {
         let health = require_field("health", self.health)?;
         let objects = self.take_objects()?;
         // Facts of 0.5.0 have the step only as the reason of the copy.
-        let copies = objects.iter().filter(|status| status.object.kind == "Deployment");
-        let trial_step = self.trial_step.or_else(|| copies.filter_map(|copy| TrialStep::parse(&copy.reason)).min());
+        let copies = objects
+            .iter()
+            .filter(|status| status.object.kind == "Deployment");
+        let trial_step = self.trial_step.or_else(|| {
+            copies
+                .filter_map(|copy| TrialStep::parse(&copy.reason))
+                .min()
+        });
         let after_failure = self.after_failure.unwrap_or_default();
-        Ok(FactBody::Progress { observed_version: observed, health, objects, trial_step, after_failure })
+        Ok(FactBody::Progress {
+            observed_version: observed,
+            health,
+            objects,
+            trial_step,
+            after_failure,
+        })
     }
 
     fn read_applied(&mut self) -> Result<FactBody, MissingField> {
@@ -180,24 +209,40 @@ impl FlatFact {
 
     fn read_reverted(&self) -> Result<FactBody, MissingField> {
         let observed_version = self.observed.unwrap_or_default();
-        Ok(FactBody::Reverted { to: require_field("to", self.to)?, observed_version })
+        Ok(FactBody::Reverted {
+            to: require_field("to", self.to)?,
+            observed_version,
+        })
     }
 
     fn read_body(&mut self) -> Result<FactBody, MissingField> {
         match self.kind {
             FactType::Submitted => self.read_submitted(),
             FactType::Validated => self.read_validated(),
-            FactType::Rejected => Ok(FactBody::Rejected { problems: self.take_problems()? }),
-            FactType::ApplyStarted => Ok(FactBody::ApplyStarted { objects: self.take_count()? }),
+            FactType::Rejected => Ok(FactBody::Rejected {
+                problems: self.take_problems()?,
+            }),
+            FactType::ApplyStarted => Ok(FactBody::ApplyStarted {
+                objects: self.take_count()?,
+            }),
             FactType::Progress => self.read_progress(),
             FactType::Applied => self.read_applied(),
-            FactType::Failed => Ok(FactBody::Failed { problems: self.take_problems()?, objects: self.take_objects()? }),
+            FactType::Failed => Ok(FactBody::Failed {
+                problems: self.take_problems()?,
+                objects: self.take_objects()?,
+            }),
             FactType::Reverted => self.read_reverted(),
-            FactType::RollbackRequested => Ok(FactBody::RollbackRequested { actor: self.actor.take() }),
+            FactType::RollbackRequested => Ok(FactBody::RollbackRequested {
+                actor: self.actor.take(),
+            }),
             FactType::RollbackBlocked => {
                 let problems = self.take_problems()?;
                 let objects = self.take_objects()?;
-                Ok(FactBody::RollbackBlocked { problems, objects, since: self.since })
+                Ok(FactBody::RollbackBlocked {
+                    problems,
+                    objects,
+                    since: self.since,
+                })
             }
             FactType::RolledBack => Ok(FactBody::RolledBack {
                 kept: require_field("kept", self.kept.take())?,
@@ -212,7 +257,24 @@ impl TryFrom<FlatFact> for Fact {
 
     fn try_from(mut flat: FlatFact) -> Result<Self, MissingField> {
         let body = flat.read_body()?;
-        let FlatFact { tenant, task, name, revision, time, published, stored, .. } = flat;
-        Ok(Self { tenant, task, name, revision, time, stamps: FactStamps { published, stored }, body })
+        let FlatFact {
+            tenant,
+            task,
+            name,
+            revision,
+            time,
+            published,
+            stored,
+            ..
+        } = flat;
+        Ok(Self {
+            tenant,
+            task,
+            name,
+            revision,
+            time,
+            stamps: FactStamps { published, stored },
+            body,
+        })
     }
 }

@@ -29,7 +29,12 @@ fn object_statuses() -> Vec<ObjectStatus> {
 }
 
 fn revert_to(revision: Revision, rotate_credentials: bool) -> RevertDetails {
-    RevertDetails { revision, rotate_credentials, restart: false, rerun: false }
+    RevertDetails {
+        revision,
+        rotate_credentials,
+        restart: false,
+        rerun: false,
+    }
 }
 
 fn every_body() -> Vec<FactBody> {
@@ -60,8 +65,14 @@ fn every_body() -> Vec<FactBody> {
             take_over: false,
             context: Box::default(),
         },
-        FactBody::Validated { objects: 6, warnings: problems(), added: vec!["1 HPA".into()] },
-        FactBody::Rejected { problems: problems() },
+        FactBody::Validated {
+            objects: 6,
+            warnings: problems(),
+            added: vec!["1 HPA".into()],
+        },
+        FactBody::Rejected {
+            problems: problems(),
+        },
         FactBody::ApplyStarted { objects: 6 },
         FactBody::Progress {
             observed_version: u64::MAX,
@@ -70,13 +81,35 @@ fn every_body() -> Vec<FactBody> {
             trial_step: None,
             after_failure: false,
         },
-        FactBody::Applied { observed_version: 9, objects: object_statuses(), kept: kept(), warnings: problems() },
-        FactBody::Failed { problems: problems(), objects: object_statuses() },
-        FactBody::Reverted { to: 1, observed_version: 7 },
+        FactBody::Applied {
+            observed_version: 9,
+            objects: object_statuses(),
+            kept: kept(),
+            warnings: problems(),
+        },
+        FactBody::Failed {
+            problems: problems(),
+            objects: object_statuses(),
+        },
+        FactBody::Reverted {
+            to: 1,
+            observed_version: 7,
+        },
         FactBody::RollbackRequested { actor: None },
-        FactBody::RollbackBlocked { problems: problems(), objects: object_statuses(), since: None },
-        FactBody::RollbackBlocked { problems: vec![], objects: vec![], since: Some(Timestamp::UNIX_EPOCH) },
-        FactBody::RolledBack { kept: kept(), warnings: vec![] },
+        FactBody::RollbackBlocked {
+            problems: problems(),
+            objects: object_statuses(),
+            since: None,
+        },
+        FactBody::RollbackBlocked {
+            problems: vec![],
+            objects: vec![],
+            since: Some(Timestamp::UNIX_EPOCH),
+        },
+        FactBody::RolledBack {
+            kept: kept(),
+            warnings: vec![],
+        },
     ]
 }
 
@@ -96,7 +129,8 @@ fn fact(body: FactBody) -> Fact {
 const HEAD: &str = r#""tenant":"local","task":"01890a5d-ac96-774b-bcce-b302099a8057","name":"swj","revision":1,"time":"2026-11-22T06:00:00Z""#;
 
 fn parse_fact(rest: &str) -> Result<Fact, String> {
-    serde_json::from_str(&format!("{{{HEAD},{rest}}}")).map_err(|e: serde_json::Error| e.to_string())
+    serde_json::from_str(&format!("{{{HEAD},{rest}}}"))
+        .map_err(|e: serde_json::Error| e.to_string())
 }
 
 #[test]
@@ -104,10 +138,17 @@ fn every_type_survives_serialization() {
     for body in every_body() {
         let fact = fact(body);
         let text = serde_json::to_string(&fact).unwrap();
-        assert!(text.starts_with(&format!("{{{HEAD},\"type\":\"{}\"", fact.body.type_name())), "{text}");
+        assert!(
+            text.starts_with(&format!("{{{HEAD},\"type\":\"{}\"", fact.body.type_name())),
+            "{text}"
+        );
         assert_eq!(serde_json::from_str::<Fact>(&text).unwrap(), fact, "{text}");
         let value = serde_json::to_value(&fact).unwrap();
-        assert_eq!(serde_json::from_value::<Fact>(value).unwrap(), fact, "fields in alphabetical order");
+        assert_eq!(
+            serde_json::from_value::<Fact>(value).unwrap(),
+            fact,
+            "fields in alphabetical order"
+        );
     }
 }
 
@@ -120,10 +161,21 @@ fn the_list_of_type_names_is_complete() {
 #[test]
 fn facts_of_earlier_versions_are_accepted() {
     let applied = parse_fact(r#""type":"task.applied","observed":4,"objects":[]"#).unwrap();
-    let expected = FactBody::Applied { observed_version: 4, objects: vec![], kept: vec![], warnings: vec![] };
+    let expected = FactBody::Applied {
+        observed_version: 4,
+        objects: vec![],
+        kept: vec![],
+        warnings: vec![],
+    };
     assert_eq!(applied, fact(expected));
     let reverted = parse_fact(r#""type":"task.reverted","to":2"#).unwrap();
-    assert_eq!(reverted, fact(FactBody::Reverted { to: 2, observed_version: 0 }));
+    assert_eq!(
+        reverted,
+        fact(FactBody::Reverted {
+            to: 2,
+            observed_version: 0
+        })
+    );
     let revert = r#""type":"task.submitted","command":"revert","files":0,"to":2"#;
     let expected = fact(FactBody::Submitted {
         command: CommandKind::Revert,
@@ -134,12 +186,18 @@ fn facts_of_earlier_versions_are_accepted() {
         context: Box::default(),
     });
     assert_eq!(parse_fact(revert).unwrap(), expected);
-    assert_eq!(serde_json::to_string(&expected).unwrap(), format!("{{{HEAD},{revert}}}"), "earlier versions read it");
+    assert_eq!(
+        serde_json::to_string(&expected).unwrap(),
+        format!("{{{HEAD},{revert}}}"),
+        "earlier versions read it"
+    );
 }
 
 #[test]
 fn fields_of_later_versions_are_ignored() {
-    let started = parse_fact(r#""type":"task.apply_started","objects":4,"colour":{"of":["the","sea"]}"#).unwrap();
+    let started =
+        parse_fact(r#""type":"task.apply_started","objects":4,"colour":{"of":["the","sea"]}"#)
+            .unwrap();
     assert_eq!(started, fact(FactBody::ApplyStarted { objects: 4 }));
 }
 
@@ -150,12 +208,21 @@ fn a_fact_that_lacks_a_field_is_rejected_with_the_fields_name() {
     let refused = parse_fact(r#""type":"task.applied","observed":4,"objects":4"#).unwrap_err();
     assert!(refused.contains("missing field `objects`"), "{refused}");
     let refused = parse_fact(r#""type":"task.painted""#).unwrap_err();
-    assert!(refused.contains("unknown variant `task.painted`"), "{refused}");
+    assert!(
+        refused.contains("unknown variant `task.painted`"),
+        "{refused}"
+    );
 }
 
 #[test]
 fn a_fact_from_a_message_replaces_one_from_the_records() {
     let computed = fact(FactBody::ApplyStarted { objects: 1 });
-    let received = Fact { stamps: FactStamps { published: None, stored: Some(computed.time) }, ..computed.clone() };
+    let received = Fact {
+        stamps: FactStamps {
+            published: None,
+            stored: Some(computed.time),
+        },
+        ..computed.clone()
+    };
     assert!(received.precedence() > computed.precedence());
 }

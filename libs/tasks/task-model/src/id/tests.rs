@@ -15,15 +15,32 @@ fn a_name_is_a_label() {
     for good in ["a", "swj-demo", "a1", &"a".repeat(52)] {
         assert!(good.parse::<TaskName>().is_ok(), "{good}");
     }
-    for bad in ["", "-a", "a-", "A", "1a", "a_b", "a/b", "a b", "é", &"a".repeat(53)] {
+    for bad in [
+        "",
+        "-a",
+        "a-",
+        "A",
+        "1a",
+        "a_b",
+        "a/b",
+        "a b",
+        "é",
+        &"a".repeat(53),
+    ] {
         assert!(bad.parse::<TaskName>().is_err(), "{bad}");
     }
 }
 
 #[test]
 fn a_name_is_derived_from_a_folder() {
-    assert_eq!(TaskName::from_text("SWJ Demo_2").map(String::from), Some("swj-demo-2".into()));
-    assert_eq!(TaskName::from_text("--42-x-").map(String::from), Some("x".into()));
+    assert_eq!(
+        TaskName::from_text("SWJ Demo_2").map(String::from),
+        Some("swj-demo-2".into())
+    );
+    assert_eq!(
+        TaskName::from_text("--42-x-").map(String::from),
+        Some("x".into())
+    );
     assert_eq!(TaskName::from_text("42"), None);
     assert_eq!(TaskName::from_text(""), None);
 }

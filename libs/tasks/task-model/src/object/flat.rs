@@ -21,7 +21,27 @@ pub(super) struct FlatStatus {
 
 impl From<FlatStatus> for ObjectStatus {
     fn from(flat: FlatStatus) -> Self {
-        let FlatStatus { namespace, api_version, kind, name, health, reason, message, since } = flat;
-        Self { object: ObjectRef { namespace, api_version, kind, name }, health, reason, message, since }
+        let FlatStatus {
+            namespace,
+            api_version,
+            kind,
+            name,
+            health,
+            reason,
+            message,
+            since,
+        } = flat;
+        Self {
+            object: ObjectRef {
+                namespace,
+                api_version,
+                kind,
+                name,
+            },
+            health,
+            reason,
+            message,
+            since,
+        }
     }
 }

@@ -6,10 +6,17 @@ use super::{Health, ObjectStatus};
 
 /// Groups unhealthy objects by kind and reason. Returns the first object and the size of each group: degraded groups
 /// first, then the largest.
-pub fn group_unhealthy<'o>(objects: impl IntoIterator<Item = &'o ObjectStatus>) -> Vec<(&'o ObjectStatus, usize)> {
+pub fn group_unhealthy<'o>(
+    objects: impl IntoIterator<Item = &'o ObjectStatus>,
+) -> Vec<(&'o ObjectStatus, usize)> {
     let mut groups = BTreeMap::<_, (&ObjectStatus, usize)>::new();
-    for object in objects.into_iter().filter(|object| object.health != Health::Healthy) {
-        let group = groups.entry((object.health, &object.object.kind, &object.reason)).or_insert((object, 0));
+    for object in objects
+        .into_iter()
+        .filter(|object| object.health != Health::Healthy)
+    {
+        let group = groups
+            .entry((object.health, &object.object.kind, &object.reason))
+            .or_insert((object, 0));
         group.1 += 1;
     }
     let mut groups = groups.into_values().collect::<Vec<_>>();

@@ -30,10 +30,20 @@ pub fn compute_status<'a>(facts: impl IntoIterator<Item = &'a Fact>) -> Option<T
         // replaced.
         version: u64::try_from(set.len()).unwrap_or(u64::MAX),
         // The first revisions may have been removed.
-        created: first.task.find_time().filter(|_| first.revision > 1).map_or(first.time, |made| made.min(first.time)),
-        updated: set.values().map(|fact| fact.time).max().unwrap_or(first.time),
+        created: first
+            .task
+            .find_time()
+            .filter(|_| first.revision > 1)
+            .map_or(first.time, |made| made.min(first.time)),
+        updated: set
+            .values()
+            .map(|fact| fact.time)
+            .max()
+            .unwrap_or(first.time),
         delete_at: set.values().find_map(|fact| match &fact.body {
-            FactBody::Submitted { context, .. } if fact.revision == desired.revision => context.delete_at,
+            FactBody::Submitted { context, .. } if fact.revision == desired.revision => {
+                context.delete_at
+            }
             _ => None,
         }),
         revisions,
@@ -41,9 +51,13 @@ pub fn compute_status<'a>(facts: impl IntoIterator<Item = &'a Fact>) -> Option<T
         kept: vec![],
         logs: vec![],
     };
-    set.values().for_each(|fact| status.update_live_revision(fact));
+    set.values()
+        .for_each(|fact| status.update_live_revision(fact));
     status.update_objects(set.values().copied());
-    let applying = status.revisions.iter().find(|revision| revision.state == State::ApplyingInCluster);
+    let applying = status
+        .revisions
+        .iter()
+        .find(|revision| revision.state == State::ApplyingInCluster);
     status.trial_step = set.values().find_map(|fact| match fact.body {
         FactBody::Progress { trial_step, .. } if fact.revision == applying?.revision => trial_step,
         _ => None,
@@ -66,7 +80,10 @@ fn select_facts<'a>(facts: impl IntoIterator<Item = &'a Fact>) -> FactSet<'a> {
 fn compute_revisions(set: &FactSet<'_>) -> Vec<RevisionStatus> {
     let mut revisions = Vec::<RevisionStatus>::new();
     for (&(number, _), fact) in set {
-        if revisions.last().is_none_or(|revision| revision.revision != number) {
+        if revisions
+            .last()
+            .is_none_or(|revision| revision.revision != number)
+        {
             revisions.push(RevisionStatus::new(fact));
         }
         if let Some(revision) = revisions.last_mut() {
@@ -113,7 +130,14 @@ impl RevisionStatus {
 
     fn apply_fact(&mut self, fact: &Fact) {
         let state = match &fact.body {
-            FactBody::Submitted { command, files, to, actor, take_over, context } => {
+            FactBody::Submitted {
+                command,
+                files,
+                to,
+                actor,
+                take_over,
+                context,
+            } => {
                 self.provenance.clone_from(&context.provenance);
                 self.take_over = *take_over;
                 self.rerun = to.is_some_and(|revert| revert.rerun);
@@ -124,7 +148,9 @@ impl RevisionStatus {
                 self.restart = to.is_some_and(|revert| revert.restart);
                 State::Pending
             }
-            FactBody::Validated { warnings, added, .. } => {
+            FactBody::Validated {
+                warnings, added, ..
+            } => {
                 self.problems.extend_from_slice(warnings);
                 self.added.clone_from(added);
                 State::Pending
@@ -167,10 +193,17 @@ impl RevisionStatus {
         self.state = state;
         let time = match fact.body {
             // Each report replaces the one before.
-            FactBody::RollbackBlocked { since: Some(since), .. } => since,
+            FactBody::RollbackBlocked {
+                since: Some(since), ..
+            } => since,
             _ => fact.time,
         };
-        self.transitions.push(Transition { event: fact.body.type_name().to_owned(), state, time, stamps: fact.stamps });
+        self.transitions.push(Transition {
+            event: fact.body.type_name().to_owned(),
+            state,
+            time,
+            stamps: fact.stamps,
+        });
     }
 
     fn supersede_by(&mut self, other: &Fact) {
@@ -202,25 +235,41 @@ impl TaskStatus {
     /// revision. They are as recent as the `resourceVersion` in `task.reverted`.
     fn update_objects<'a>(&mut self, facts: impl Iterator<Item = &'a Fact> + Clone) {
         let reverted_at = |fact: &Fact| match fact.body {
-            FactBody::Reverted { observed_version, .. } => Some((fact.revision, observed_version)),
+            FactBody::Reverted {
+                observed_version, ..
+            } => Some((fact.revision, observed_version)),
             _ => None,
         };
         let reverted: BTreeMap<_, _> = facts.clone().filter_map(reverted_at).collect();
         let mut latest = None;
         for fact in facts {
             let (version, health, objects) = match &fact.body {
-                FactBody::Progress { health, objects, after_failure: true, .. } => {
-                    (u64::MAX, *health, objects.as_slice())
-                }
-                FactBody::Progress { observed_version, health, objects, .. } => {
-                    (*observed_version, *health, objects.as_slice())
-                }
-                FactBody::Applied { observed_version, objects, .. } => {
-                    (*observed_version, find_worst_health(objects), objects.as_slice())
-                }
-                FactBody::Failed { objects, .. } if reverted.contains_key(&fact.revision) => {
-                    (reverted[&fact.revision], find_worst_health(objects), objects.as_slice())
-                }
+                FactBody::Progress {
+                    health,
+                    objects,
+                    after_failure: true,
+                    ..
+                } => (u64::MAX, *health, objects.as_slice()),
+                FactBody::Progress {
+                    observed_version,
+                    health,
+                    objects,
+                    ..
+                } => (*observed_version, *health, objects.as_slice()),
+                FactBody::Applied {
+                    observed_version,
+                    objects,
+                    ..
+                } => (
+                    *observed_version,
+                    find_worst_health(objects),
+                    objects.as_slice(),
+                ),
+                FactBody::Failed { objects, .. } if reverted.contains_key(&fact.revision) => (
+                    reverted[&fact.revision],
+                    find_worst_health(objects),
+                    objects.as_slice(),
+                ),
                 FactBody::Failed { objects, .. } | FactBody::RollbackBlocked { objects, .. } => {
                     (u64::MAX - 1, Health::Degraded, objects.as_slice())
                 }
@@ -228,7 +277,10 @@ impl TaskStatus {
                 _ => continue,
             };
             let recency = (fact.revision, version, fact.body.rank());
-            if latest.as_ref().is_none_or(|(latest_recency, _, _)| recency >= *latest_recency) {
+            if latest
+                .as_ref()
+                .is_none_or(|(latest_recency, _, _)| recency >= *latest_recency)
+            {
                 latest = Some((recency, health, objects));
             }
         }
@@ -241,5 +293,9 @@ impl TaskStatus {
 
 /// Returns the health of a revision that runs. A Service without pods does not fail it, but is degraded.
 fn find_worst_health(objects: &[ObjectStatus]) -> Health {
-    objects.iter().map(|object| object.health).max().unwrap_or(Health::Healthy)
+    objects
+        .iter()
+        .map(|object| object.health)
+        .max()
+        .unwrap_or(Health::Healthy)
 }

@@ -7,7 +7,9 @@ use crate::{Fact, FactBody, fact::RevertDetails, status::compute_status};
 fn end_revision(revision: Revision, command: CommandKind, is_healthy: bool) -> [Fact; 2] {
     let fact = |body| Fact {
         tenant: "local".parse().expect("a label"),
-        task: "019a0000-0000-7000-8000-000000000001".parse().expect("an id"),
+        task: "019a0000-0000-7000-8000-000000000001"
+            .parse()
+            .expect("an id"),
         name: "shop".parse().expect("a label"),
         revision,
         time: Timestamp::UNIX_EPOCH,
@@ -15,8 +17,16 @@ fn end_revision(revision: Revision, command: CommandKind, is_healthy: bool) -> [
         body,
     };
     let end = match is_healthy {
-        true => FactBody::Applied { observed_version: 1, objects: vec![], kept: vec![], warnings: vec![] },
-        false => FactBody::Failed { problems: vec![], objects: vec![] },
+        true => FactBody::Applied {
+            observed_version: 1,
+            objects: vec![],
+            kept: vec![],
+            warnings: vec![],
+        },
+        false => FactBody::Failed {
+            problems: vec![],
+            objects: vec![],
+        },
     };
     [
         fact(FactBody::Submitted {
@@ -46,8 +56,15 @@ fn the_first_healthy_revision_is_undone_by_a_deletion_and_later_ones_by_a_revert
     ] {
         facts.extend(end_revision(revision, command, is_healthy));
         let status = compute_status(&facts).expect("facts");
-        let found = (suggest_command(&status), find_last_healthy_revision(&status));
-        assert_eq!((found.0.expect("a command").as_str(), found.1), expected, "revision {revision}");
+        let found = (
+            suggest_command(&status),
+            find_last_healthy_revision(&status),
+        );
+        assert_eq!(
+            (found.0.expect("a command").as_str(), found.1),
+            expected,
+            "revision {revision}"
+        );
     }
 }
 
@@ -63,14 +80,30 @@ fn a_restart_is_skipped_and_an_aborted_revision_cannot_be_undone() {
             take_over: false,
             context: Box::default(),
         };
-        let earlier =
-            [end_revision(1, CommandKind::Apply, true), end_revision(2, CommandKind::Apply, is_second_healthy)];
+        let earlier = [
+            end_revision(1, CommandKind::Apply, true),
+            end_revision(2, CommandKind::Apply, is_second_healthy),
+        ];
         compute_status(&[earlier.concat(), third.to_vec()].concat()).expect("facts")
     };
-    let restarted =
-        compute_after(true, RevertDetails { revision: 2, rotate_credentials: false, restart: true, rerun: false });
+    let restarted = compute_after(
+        true,
+        RevertDetails {
+            revision: 2,
+            rotate_credentials: false,
+            restart: true,
+            rerun: false,
+        },
+    );
     assert_eq!(find_last_healthy_revision(&restarted), Some(1));
-    let aborted =
-        compute_after(false, RevertDetails { revision: 1, rotate_credentials: false, restart: false, rerun: false });
+    let aborted = compute_after(
+        false,
+        RevertDetails {
+            revision: 1,
+            rotate_credentials: false,
+            restart: false,
+            rerun: false,
+        },
+    );
     assert_eq!(suggest_command(&aborted), None);
 }

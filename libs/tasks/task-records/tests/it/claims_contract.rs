@@ -20,7 +20,13 @@ pub async fn a_name_has_one_holder(store: Store) {
     assert_eq!(claim(a).await, NameClaim::Claimed);
     assert_eq!(claim(b).await, NameClaim::Taken(a));
     assert_eq!(records.claim_name_of("demo-2", b).await, NameClaim::Claimed);
-    assert_eq!(records.find_name_holder(&tenant(), &name("demo")).await.expect("a read"), Some(a));
+    assert_eq!(
+        records
+            .find_name_holder(&tenant(), &name("demo"))
+            .await
+            .expect("a read"),
+        Some(a)
+    );
 }
 
 /// Shorter versions of the calls in these tests.
@@ -31,25 +37,47 @@ trait Claims {
 
 impl Claims for Records {
     async fn claim_name_of(&self, text: &str, id: TaskId) -> NameClaim {
-        self.claim_name(&tenant(), &name(text), id).await.expect("an answer")
+        self.claim_name(&tenant(), &name(text), id)
+            .await
+            .expect("an answer")
     }
 
     async fn take_over_from(&self, from: TaskId, id: TaskId) -> NameClaim {
-        self.take_over_name(&tenant(), &name("demo"), from, id).await.expect("an answer")
+        self.take_over_name(&tenant(), &name("demo"), from, id)
+            .await
+            .expect("an answer")
     }
 }
 
 pub async fn a_name_can_only_be_taken_over_from_its_last_holder(store: Store) {
-    let (records, [a, b, c]) = (Records::new(store), [TaskId::new(), TaskId::new(), TaskId::new()]);
+    let (records, [a, b, c]) = (
+        Records::new(store),
+        [TaskId::new(), TaskId::new(), TaskId::new()],
+    );
     records.claim_name_of("demo", a).await;
     assert_eq!(records.take_over_from(a, b).await, NameClaim::Claimed);
     assert_eq!(records.take_over_from(a, c).await, NameClaim::Taken(b));
     assert_eq!(records.claim_name_of("demo", a).await, NameClaim::Taken(b));
     assert_eq!(records.take_over_from(b, a).await, NameClaim::Claimed);
     // A claim can be taken over only if there is no newer one.
-    let last = records.find_last_claim(&tenant(), &name("demo")).await.expect("a read").expect("claimed").0;
-    assert!(!records.take_over_claim(&tenant(), &name("demo"), last - 1, b).await.expect("an answer"));
-    assert!(records.take_over_claim(&tenant(), &name("demo"), last, c).await.expect("an answer"));
+    let last = records
+        .find_last_claim(&tenant(), &name("demo"))
+        .await
+        .expect("a read")
+        .expect("claimed")
+        .0;
+    assert!(
+        !records
+            .take_over_claim(&tenant(), &name("demo"), last - 1, b)
+            .await
+            .expect("an answer")
+    );
+    assert!(
+        records
+            .take_over_claim(&tenant(), &name("demo"), last, c)
+            .await
+            .expect("an answer")
+    );
     assert_eq!(records.claim_name_of("demo", b).await, NameClaim::Taken(c));
 }
 
@@ -59,9 +87,17 @@ pub async fn one_of_many_concurrent_claims_gets_the_name(store: Store) {
     records.claim_name_of("demo", first).await;
     let ids: Vec<_> = (0..6).map(|_| TaskId::new()).collect();
     let claims = join_all(ids.iter().map(|id| records.take_over_from(first, *id))).await;
-    let holder = records.find_name_holder(&tenant(), &name("demo")).await.expect("a read").expect("a holder");
+    let holder = records
+        .find_name_holder(&tenant(), &name("demo"))
+        .await
+        .expect("a read")
+        .expect("a holder");
     for (id, claim) in ids.iter().zip(claims) {
-        let expected = if *id == holder { NameClaim::Claimed } else { NameClaim::Taken(holder) };
+        let expected = if *id == holder {
+            NameClaim::Claimed
+        } else {
+            NameClaim::Taken(holder)
+        };
         assert_eq!(claim, expected);
     }
 }
@@ -70,10 +106,18 @@ pub async fn an_idempotency_key_identifies_its_request(store: Store) {
     let (records, [a, b]) = (Records::new(store), [TaskId::new(), TaskId::new()]);
     let ask = |key: &'static str, body: &'static str, id, n| {
         let records = records.clone();
-        async move { records.claim_idempotency_key(&tenant(), key, body, id, n).await.expect("an answer") }
+        async move {
+            records
+                .claim_idempotency_key(&tenant(), key, body, id, n)
+                .await
+                .expect("an answer")
+        }
     };
     assert_eq!(ask("aa", "b0", a, 3).await, IdempotencyClaim::New);
-    assert_eq!(ask("aa", "b0", b, 1).await, IdempotencyClaim::Same { id: a, revision: 3 });
+    assert_eq!(
+        ask("aa", "b0", b, 1).await,
+        IdempotencyClaim::Same { id: a, revision: 3 }
+    );
     assert_eq!(ask("aa", "b1", b, 1).await, IdempotencyClaim::OtherRequest);
     assert_eq!(ask("ab", "b1", b, 1).await, IdempotencyClaim::New);
 }
@@ -81,32 +125,58 @@ pub async fn an_idempotency_key_identifies_its_request(store: Store) {
 pub async fn an_expired_idempotency_key_is_free_for_one_of_many_requests(store: Store) {
     let (records, tenant, old) = (Records::new(store.clone()), tenant(), TaskId::new());
     let claim = |id| records.claim_idempotency_key(&tenant, "aa", "b0", id, 1);
-    let earlier = IdempotencyClaim::Same { id: old, revision: 1 };
+    let earlier = IdempotencyClaim::Same {
+        id: old,
+        revision: 1,
+    };
     // Records of earlier versions have no time.
     let mut record = json!({ "body": "b0", "task": old, "revision": 1 });
     for age in [None, Some(SignedDuration::from_hours(23))] {
         if let Some(age) = age {
             record["created"] = json!(Timestamp::now() - age);
         }
-        store.put("acme/idempotency/aa", record.to_string().into()).await.expect("a put");
+        store
+            .put("acme/idempotency/aa", record.to_string().into())
+            .await
+            .expect("a put");
         assert_eq!(claim(TaskId::new()).await.expect("an answer"), earlier);
     }
     record["created"] = json!(Timestamp::now() - SignedDuration::from_hours(25));
-    store.put("acme/idempotency/aa", record.to_string().into()).await.expect("a put");
+    store
+        .put("acme/idempotency/aa", record.to_string().into())
+        .await
+        .expect("a put");
     let ids: Vec<_> = (0..6).map(|_| TaskId::new()).collect();
     let claims = join_all(ids.iter().map(|id| claim(*id))).await;
-    let claims: Vec<_> = claims.into_iter().map(|claim| claim.expect("an answer")).collect();
-    let first = ids[claims.iter().position(|claim| *claim == IdempotencyClaim::New).expect("a first request")];
+    let claims: Vec<_> = claims
+        .into_iter()
+        .map(|claim| claim.expect("an answer"))
+        .collect();
+    let first = ids[claims
+        .iter()
+        .position(|claim| *claim == IdempotencyClaim::New)
+        .expect("a first request")];
     for (id, claim) in ids.iter().zip(claims) {
-        let expected =
-            if *id == first { IdempotencyClaim::New } else { IdempotencyClaim::Same { id: first, revision: 1 } };
+        let expected = if *id == first {
+            IdempotencyClaim::New
+        } else {
+            IdempotencyClaim::Same {
+                id: first,
+                revision: 1,
+            }
+        };
         assert_eq!(claim, expected);
     }
 }
 
 fn tenant_with(name: &str, namespaces: &[&str]) -> Tenant {
     let namespaces = namespaces.iter().map(|n| (*n).to_owned()).collect();
-    Tenant { name: name.parse().expect("a label"), namespaces, every_namespace: false, ..Tenant::local() }
+    Tenant {
+        name: name.parse().expect("a label"),
+        namespaces,
+        every_namespace: false,
+        ..Tenant::local()
+    }
 }
 
 pub async fn a_namespace_has_one_tenant(store: Store) {
@@ -114,36 +184,75 @@ pub async fn a_namespace_has_one_tenant(store: Store) {
     let (a, b) = (tenant_with("a", &["shared"]), tenant_with("b", &[]));
     let claim = |tenant: &TenantName| {
         let (records, tenant) = (records.clone(), tenant.clone());
-        async move { records.claim_namespace("shared", &tenant, now).await.expect("an answer") }
+        async move {
+            records
+                .claim_namespace("shared", &tenant, now)
+                .await
+                .expect("an answer")
+        }
     };
     assert_eq!(claim(&a.name).await, NamespaceClaim::Claimed);
     assert_eq!(claim(&a.name).await, NamespaceClaim::Kept);
-    assert_eq!(claim(&b.name).await, NamespaceClaim::BeingClaimed(a.name.clone()));
+    assert_eq!(
+        claim(&b.name).await,
+        NamespaceClaim::BeingClaimed(a.name.clone())
+    );
     records.put_tenant(&a).await.expect("a put");
     assert_eq!(claim(&b.name).await, NamespaceClaim::Taken(a.name.clone()));
-    records.release_namespace("shared", &b.name).await.expect("done");
-    assert_eq!(records.find_namespace_holder("shared").await.expect("a read"), Some(a.name.clone()));
-    records.release_namespace("shared", &a.name).await.expect("done");
+    records
+        .release_namespace("shared", &b.name)
+        .await
+        .expect("done");
+    assert_eq!(
+        records
+            .find_namespace_holder("shared")
+            .await
+            .expect("a read"),
+        Some(a.name.clone())
+    );
+    records
+        .release_namespace("shared", &a.name)
+        .await
+        .expect("done");
     assert_eq!(claim(&b.name).await, NamespaceClaim::Claimed);
 }
 
 pub async fn a_claim_without_a_tenants_record_can_be_taken_over(store: Store) {
     let (records, now) = (Records::new(store), Timestamp::now());
     let (a, b) = (tenant_with("a", &["shared"]), tenant_with("b", &["shared"]));
-    records.claim_namespace("shared", &a.name, now).await.expect("an answer");
+    records
+        .claim_namespace("shared", &a.name, now)
+        .await
+        .expect("an answer");
     let later = now + CLAIM_TAKEOVER_AGE + CLAIM_TAKEOVER_AGE;
-    let claim = records.claim_namespace("shared", &b.name, later).await.expect("an answer");
+    let claim = records
+        .claim_namespace("shared", &b.name, later)
+        .await
+        .expect("an answer");
     assert_eq!(claim, NamespaceClaim::Claimed);
     records.put_tenant(&b).await.expect("a put");
     // Claims with a tenant's record do not expire.
-    let claim = records.claim_namespace("shared", &a.name, later + CLAIM_TAKEOVER_AGE * 9).await.expect("an answer");
+    let claim = records
+        .claim_namespace("shared", &a.name, later + CLAIM_TAKEOVER_AGE * 9)
+        .await
+        .expect("an answer");
     assert_eq!(claim, NamespaceClaim::Taken(b.name));
 }
 
 pub async fn one_of_many_concurrent_claims_gets_the_namespace(store: Store) {
     let (records, now) = (Records::new(store), Timestamp::now());
-    let names: Vec<TenantName> = (0..8).map(|n| format!("t{n}").parse().expect("a label")).collect();
-    let claims = join_all(names.iter().map(|name| records.claim_namespace("shared", name, now))).await;
-    let won = claims.into_iter().filter(|c| matches!(c, Ok(NamespaceClaim::Claimed))).count();
+    let names: Vec<TenantName> = (0..8)
+        .map(|n| format!("t{n}").parse().expect("a label"))
+        .collect();
+    let claims = join_all(
+        names
+            .iter()
+            .map(|name| records.claim_namespace("shared", name, now)),
+    )
+    .await;
+    let won = claims
+        .into_iter()
+        .filter(|c| matches!(c, Ok(NamespaceClaim::Claimed)))
+        .count();
     assert_eq!(won, 1);
 }

@@ -7,7 +7,8 @@ use bytes::Bytes;
 use futures::future::join_all;
 use jiff::Timestamp;
 use task_model::{
-    Action, Command, Options, Outcome, Rendered, Revision, SourceFile, TaskId, TaskKey, TaskName, Tenant, TenantName,
+    Action, Command, Options, Outcome, Rendered, Revision, SourceFile, TaskId, TaskKey, TaskName,
+    Tenant, TenantName,
     access::{Scope, Token},
     record::Ending,
 };
@@ -24,11 +25,17 @@ pub fn name(text: &str) -> TaskName {
 }
 
 pub fn key(id: TaskId) -> TaskKey {
-    TaskKey { tenant: tenant(), id }
+    TaskKey {
+        tenant: tenant(),
+        id,
+    }
 }
 
 pub fn command(id: TaskId, revision: Revision) -> Command {
-    let sources = vec![SourceFile { name: "a.yaml".into(), content: "kind: ConfigMap".into() }];
+    let sources = vec![SourceFile {
+        name: "a.yaml".into(),
+        content: "kind: ConfigMap".into(),
+    }];
     Command {
         tenant: tenant(),
         task: id,
@@ -59,17 +66,37 @@ pub fn outcome(ending: Ending) -> Outcome {
 
 pub async fn a_command_number_is_used_once(store: Store) {
     let (records, id) = (Records::new(store), TaskId::new());
-    let rivals: Vec<_> = (0..6).map(|n| Command { actor: n.to_string(), ..command(id, 1) }).collect();
+    let rivals: Vec<_> = (0..6)
+        .map(|n| Command {
+            actor: n.to_string(),
+            ..command(id, 1)
+        })
+        .collect();
     let won = join_all(rivals.iter().map(|c| records.create_command(c))).await;
-    let won: Vec<_> = rivals.iter().zip(won).filter(|(_, w)| *w.as_ref().expect("an answer")).collect();
+    let won: Vec<_> = rivals
+        .iter()
+        .zip(won)
+        .filter(|(_, w)| *w.as_ref().expect("an answer"))
+        .collect();
     assert_eq!(won.len(), 1);
-    assert_eq!(records.read_command(&key(id), 1).await.expect("a read").as_ref(), Some(won[0].0));
+    assert_eq!(
+        records
+            .read_command(&key(id), 1)
+            .await
+            .expect("a read")
+            .as_ref(),
+        Some(won[0].0)
+    );
 }
 
 /// Returns the number of the task's last command.
 pub async fn last_revision(records: &Records, key: &TaskKey) -> Option<Revision> {
     let contents = records.list_existing_records(key).await.expect("a list");
-    contents.into_iter().rev().find(|(_, of)| of.command).map(|(n, _)| n)
+    contents
+        .into_iter()
+        .rev()
+        .find(|(_, of)| of.command)
+        .map(|(n, _)| n)
 }
 
 pub async fn creating_the_same_command_again_succeeds(store: Store) {
@@ -87,11 +114,24 @@ pub async fn the_highest_revision_is_that_of_the_last_command(store: Store) {
     for command in all.iter().rev() {
         records.create_command(command).await.expect("a create");
     }
-    records.put_outcome(&key, 11, &outcome(Ending::Applied)).await.expect("a put");
-    records.create_command(&command(TaskId::new(), 12)).await.expect("a create");
+    records
+        .put_outcome(&key, 11, &outcome(Ending::Applied))
+        .await
+        .expect("a put");
+    records
+        .create_command(&command(TaskId::new(), 12))
+        .await
+        .expect("a create");
     assert_eq!(last_revision(&records, &key).await, Some(10));
     for command in &all {
-        assert_eq!(records.read_command(&key, command.revision).await.expect("a read").as_ref(), Some(command));
+        assert_eq!(
+            records
+                .read_command(&key, command.revision)
+                .await
+                .expect("a read")
+                .as_ref(),
+            Some(command)
+        );
     }
     let contents = records.list_existing_records(&key).await.expect("a list");
     assert_eq!(contents.keys().copied().collect::<Vec<_>>(), [1, 2, 10, 11]);
@@ -102,33 +142,68 @@ pub async fn the_first_outcome_wins(store: Store) {
     let (records, key) = (Records::new(store), key(TaskId::new()));
     let endings = [Ending::Failed, Ending::Applied, Ending::Superseded].map(outcome);
     let outcomes = join_all(endings.iter().map(|o| records.put_outcome(&key, 1, o))).await;
-    let held = records.read_outcome(&key, 1).await.expect("a read").expect("an outcome");
+    let held = records
+        .read_outcome(&key, 1)
+        .await
+        .expect("a read")
+        .expect("an outcome");
     assert!(outcomes.into_iter().all(|o| o.expect("an answer") == held));
 }
 
 pub async fn the_first_rendering_wins(store: Store) {
     let (records, key) = (Records::new(store), key(TaskId::new()));
-    let rendered = |line: &str| Rendered { added: vec![line.to_owned()], ..Rendered::default() };
-    assert!(records.put_rendered(&key, 1, &rendered("first")).await.expect("a put"));
-    assert!(!records.put_rendered(&key, 1, &rendered("second")).await.expect("a put"));
-    assert_eq!(records.read_rendered(&key, 1).await.expect("a read"), Some(rendered("first")));
+    let rendered = |line: &str| Rendered {
+        added: vec![line.to_owned()],
+        ..Rendered::default()
+    };
+    assert!(
+        records
+            .put_rendered(&key, 1, &rendered("first"))
+            .await
+            .expect("a put")
+    );
+    assert!(
+        !records
+            .put_rendered(&key, 1, &rendered("second"))
+            .await
+            .expect("a put")
+    );
+    assert_eq!(
+        records.read_rendered(&key, 1).await.expect("a read"),
+        Some(rendered("first"))
+    );
 }
 
 pub async fn notes_are_overwritten(store: Store) {
     let (records, key) = (Records::new(store), key(TaskId::new()));
     for note in ["one", "two"] {
-        records.put_note(&key, 1, "applied", &note).await.expect("a put");
+        records
+            .put_note(&key, 1, "applied", &note)
+            .await
+            .expect("a put");
     }
-    assert_eq!(records.read_note::<String>(&key, 1, "applied").await.expect("a read"), Some("two".to_owned()));
+    assert_eq!(
+        records
+            .read_note::<String>(&key, 1, "applied")
+            .await
+            .expect("a read"),
+        Some("two".to_owned())
+    );
     assert_eq!(last_revision(&records, &key).await, None);
 }
 
 pub async fn the_error_about_a_corrupt_record_quotes_no_value(store: Store) {
     let (records, key) = (Records::new(store.clone()), key(TaskId::new()));
     let place = format!("{}/tasks/{}/000001/command", key.tenant, key.id);
-    store.put(&place, Bytes::from_static(b"{\"tenant\":\"S3cret!\"}")).await.expect("a put");
+    store
+        .put(&place, Bytes::from_static(b"{\"tenant\":\"S3cret!\"}"))
+        .await
+        .expect("a put");
     let error = records.read_command(&key, 1).await.expect_err("corrupt");
-    assert!(matches!(&error, Error::Corrupt { key, .. } if *key == place), "{error}");
+    assert!(
+        matches!(&error, Error::Corrupt { key, .. } if *key == place),
+        "{error}"
+    );
     assert!(!error.to_string().contains("S3cret"), "{error}");
 }
 
@@ -139,16 +214,34 @@ pub async fn an_invalid_record_does_not_hide_the_others(store: Store) {
     records.put_token(&token).await.expect("a put");
     let task = TaskId::new();
     records
-        .create_command(&Command { tenant: "zebra".parse().expect("a label"), ..command(task, 1) })
+        .create_command(&Command {
+            tenant: "zebra".parse().expect("a label"),
+            ..command(task, 1)
+        })
         .await
         .expect("a create");
-    for key in ["_access/tenants/broken", "_access/tokens/broken", "old_files/z/1", "old_files/zz/1", "readme.txt"] {
-        store.put(key, Bytes::from_static(b"{}")).await.expect("a put");
+    for key in [
+        "_access/tenants/broken",
+        "_access/tokens/broken",
+        "old_files/z/1",
+        "old_files/zz/1",
+        "readme.txt",
+    ] {
+        store
+            .put(key, Bytes::from_static(b"{}"))
+            .await
+            .expect("a put");
     }
     assert_eq!(records.list_tenants().await.expect("a list"), [tenant]);
     assert_eq!(records.list_tokens().await.expect("a list"), [token]);
-    let tenants = records.list_tenants_with_task_records().await.expect("a list");
-    assert_eq!(tenants.iter().map(TenantName::as_str).collect::<Vec<_>>(), ["zebra"]);
+    let tenants = records
+        .list_tenants_with_task_records()
+        .await
+        .expect("a list");
+    assert_eq!(
+        tenants.iter().map(TenantName::as_str).collect::<Vec<_>>(),
+        ["zebra"]
+    );
 }
 
 pub async fn tasks_and_tenants_are_listed_in_pages(store: Store) {
@@ -156,16 +249,44 @@ pub async fn tasks_and_tenants_are_listed_in_pages(store: Store) {
     let mut ids: Vec<_> = (0..7).map(|_| TaskId::new()).collect();
     ids.sort();
     for (n, id) in ids.iter().enumerate() {
-        let tenant = if n == 6 { "zebra".parse().expect("a label") } else { tenant() };
-        records.create_command(&Command { tenant, ..command(*id, 1) }).await.expect("a create");
-        records.put_outcome(&key(*id), 1, &outcome(Ending::Applied)).await.expect("a put");
+        let tenant = if n == 6 {
+            "zebra".parse().expect("a label")
+        } else {
+            tenant()
+        };
+        records
+            .create_command(&Command {
+                tenant,
+                ..command(*id, 1)
+            })
+            .await
+            .expect("a create");
+        records
+            .put_outcome(&key(*id), 1, &outcome(Ending::Applied))
+            .await
+            .expect("a put");
     }
     records.put_tenant(&Tenant::local()).await.expect("a put");
-    let first = records.list_tasks(&tenant(), None, 4).await.expect("a list");
+    let first = records
+        .list_tasks(&tenant(), None, 4)
+        .await
+        .expect("a list");
     assert_eq!(first, ids[..4]);
-    assert_eq!(records.list_tasks(&tenant(), Some(first[3]), 4).await.expect("a list"), ids[4..]);
-    let tenants = records.list_tenants_with_task_records().await.expect("a list");
-    assert_eq!(tenants.iter().map(TenantName::as_str).collect::<Vec<_>>(), ["acme", "zebra"]);
+    assert_eq!(
+        records
+            .list_tasks(&tenant(), Some(first[3]), 4)
+            .await
+            .expect("a list"),
+        ids[4..]
+    );
+    let tenants = records
+        .list_tenants_with_task_records()
+        .await
+        .expect("a list");
+    assert_eq!(
+        tenants.iter().map(TenantName::as_str).collect::<Vec<_>>(),
+        ["acme", "zebra"]
+    );
 }
 
 pub async fn concurrent_starts_get_the_same_installation_id(store: Store) {
@@ -173,7 +294,13 @@ pub async fn concurrent_starts_get_the_same_installation_id(store: Store) {
     let ids = join_all((0..4).map(|_| records.installation_id())).await;
     let ids: Vec<_> = ids.into_iter().map(|id| id.expect("an id")).collect();
     assert!(ids.iter().all(|id| *id == ids[0]), "{ids:?}");
-    assert_eq!(records.list_tenants_with_task_records().await.expect("a list"), []);
+    assert_eq!(
+        records
+            .list_tenants_with_task_records()
+            .await
+            .expect("a list"),
+        []
+    );
 }
 
 fn token(id: &str) -> Token {
@@ -196,26 +323,73 @@ pub async fn access_records_can_be_stored_and_deleted(store: Store) {
     for id in ["b", "a"] {
         records.put_token(&token(id)).await.expect("a put");
     }
-    assert_eq!(records.read_tenant(&tenant.name).await.expect("a read").as_ref(), Some(&tenant));
-    assert_eq!(records.list_tenants().await.expect("a list"), std::slice::from_ref(&tenant));
-    assert_eq!(records.list_tokens().await.expect("a list"), [token("a"), token("b")]);
-    let ids: Vec<String> = records.list_token_changes().await.expect("a list").into_iter().map(|(id, _)| id).collect();
+    assert_eq!(
+        records
+            .read_tenant(&tenant.name)
+            .await
+            .expect("a read")
+            .as_ref(),
+        Some(&tenant)
+    );
+    assert_eq!(
+        records.list_tenants().await.expect("a list"),
+        std::slice::from_ref(&tenant)
+    );
+    assert_eq!(
+        records.list_tokens().await.expect("a list"),
+        [token("a"), token("b")]
+    );
+    let ids: Vec<String> = records
+        .list_token_changes()
+        .await
+        .expect("a list")
+        .into_iter()
+        .map(|(id, _)| id)
+        .collect();
     assert_eq!(ids, ["a", "b"]);
-    assert_eq!(records.list_tenant_changes().await.expect("a list")[0].0, tenant.name);
+    assert_eq!(
+        records.list_tenant_changes().await.expect("a list")[0].0,
+        tenant.name
+    );
     records.delete_token("a").await.expect("a delete");
     records.delete_tenant(&tenant.name).await.expect("a delete");
     assert_eq!(records.read_token("a").await.expect("a read"), None);
-    assert_eq!(records.read_tenant(&tenant.name).await.expect("a read"), None);
+    assert_eq!(
+        records.read_tenant(&tenant.name).await.expect("a read"),
+        None
+    );
     records.check_ready().await.expect("the store answers");
 }
 
 pub async fn a_token_id_cannot_be_a_path(store: Store) {
     let records = Records::new(store.clone());
-    store.put("_access/tenants/local", Bytes::from_static(b"{}")).await.expect("a put");
+    store
+        .put("_access/tenants/local", Bytes::from_static(b"{}"))
+        .await
+        .expect("a put");
     let endless = "a".repeat(65);
-    for id in ["", ".", "..", "../tenants/local", "a/b", "%2e", "ä", &endless] {
-        assert_eq!(records.read_token(id).await.expect("no such token"), None, "{id}");
+    for id in [
+        "",
+        ".",
+        "..",
+        "../tenants/local",
+        "a/b",
+        "%2e",
+        "ä",
+        &endless,
+    ] {
+        assert_eq!(
+            records.read_token(id).await.expect("no such token"),
+            None,
+            "{id}"
+        );
         records.delete_token(id).await.expect("no such token");
     }
-    assert!(store.get("_access/tenants/local").await.expect("a read").is_some());
+    assert!(
+        store
+            .get("_access/tenants/local")
+            .await
+            .expect("a read")
+            .is_some()
+    );
 }

@@ -56,9 +56,18 @@ pub(super) struct ReadTicket(u64);
 
 impl<V: CacheValue> StatusCache<V> {
     pub(super) fn new(bytes: usize) -> Self {
-        let shard = || Shard { young: HashMap::new(), old: HashMap::new(), bytes: 0, changes: 0 };
+        let shard = || Shard {
+            young: HashMap::new(),
+            old: HashMap::new(),
+            bytes: 0,
+            changes: 0,
+        };
         let shards = (0..SHARD_COUNT).map(|_| Mutex::new(shard())).collect();
-        Self { hasher: RandomState::new(), shards, max_bytes: bytes / SHARD_COUNT / 2 }
+        Self {
+            hasher: RandomState::new(),
+            shards,
+            max_bytes: bytes / SHARD_COUNT / 2,
+        }
     }
 
     fn shard(&self, key: &TaskKey) -> &Mutex<Shard<V>> {
@@ -85,7 +94,10 @@ impl<V: CacheValue> StatusCache<V> {
     pub(super) fn insert_if_unchanged(&self, key: &TaskKey, value: &V, ticket: ReadTicket) {
         let mut shard = self.shard(key).lock();
         if shard.changes == ticket.0 {
-            let entry = CacheEntry { value: value.clone(), bytes: value.size_in_bytes() + entry_overhead::<V>() };
+            let entry = CacheEntry {
+                value: value.clone(),
+                bytes: value.size_in_bytes() + entry_overhead::<V>(),
+            };
             shard.insert(key.clone(), entry, self.max_bytes);
         }
     }
@@ -140,14 +152,34 @@ impl CacheValue for Arc<TaskStatus> {
 }
 
 fn object_size(seen: &ObjectStatus) -> usize {
-    let ObjectStatus { object, reason, message, .. } = seen;
-    let texts = [&object.namespace, &object.api_version, &object.kind, &object.name, reason, message];
+    let ObjectStatus {
+        object,
+        reason,
+        message,
+        ..
+    } = seen;
+    let texts = [
+        &object.namespace,
+        &object.api_version,
+        &object.kind,
+        &object.name,
+        reason,
+        message,
+    ];
     size_of::<ObjectStatus>() + texts.iter().map(|t| text_size(t)).sum::<usize>()
 }
 
 fn revision_size(revision: &RevisionStatus) -> usize {
     let transitions = revision.transitions.len() * (size_of::<Transition>() + 32);
-    let added: usize = revision.added.iter().map(|line| size_of::<String>() + text_size(line)).sum();
-    let problems: usize = revision.problems.iter().map(|p| size_of::<Problem>() + 64 + text_size(&p.message)).sum();
+    let added: usize = revision
+        .added
+        .iter()
+        .map(|line| size_of::<String>() + text_size(line))
+        .sum();
+    let problems: usize = revision
+        .problems
+        .iter()
+        .map(|p| size_of::<Problem>() + 64 + text_size(&p.message))
+        .sum();
     size_of::<RevisionStatus>() + transitions + added + problems
 }

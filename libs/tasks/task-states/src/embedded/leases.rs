@@ -42,9 +42,20 @@ impl Leases {
         let clock = u64::try_from(Timestamp::now().as_millisecond()).unwrap_or(0);
         let epoch = clock.max(table.last_epoch + 1);
         table.last_epoch = epoch;
-        table.by_task.insert(key.clone(), HeldLease { epoch, until: now + ttl });
+        table.by_task.insert(
+            key.clone(),
+            HeldLease {
+                epoch,
+                until: now + ttl,
+            },
+        );
         table.remove_expired(now);
-        Some(Lease { key: key.clone(), epoch, holder: holder.to_owned(), taken_over })
+        Some(Lease {
+            key: key.clone(),
+            epoch,
+            holder: holder.to_owned(),
+            taken_over,
+        })
     }
 
     pub(super) fn renew(&self, lease: &Lease, ttl: Duration) -> bool {

@@ -36,11 +36,14 @@ const INCREASE_VERSION: &str =
     ON CONFLICT DO UPDATE SET version = version + 1";
 const SELECT_FACTS: &str = "SELECT version, body FROM state_tasks JOIN state_facts USING (task)
     WHERE tenant = ?1 AND state_tasks.task = ?2 AND member >= printf('%06d', ?3)";
-const SELECT_LAST_REVISION: &str = "SELECT CAST(max(member) AS INTEGER) FROM state_facts WHERE task = ?1";
-const SELECT_BY_NAME: &str = "SELECT task FROM state_tasks WHERE tenant = ?1 AND name = ?2 ORDER BY task DESC LIMIT 1";
+const SELECT_LAST_REVISION: &str =
+    "SELECT CAST(max(member) AS INTEGER) FROM state_facts WHERE task = ?1";
+const SELECT_BY_NAME: &str =
+    "SELECT task FROM state_tasks WHERE tenant = ?1 AND name = ?2 ORDER BY task DESC LIMIT 1";
 const SELECT_BY_SUFFIX: &str = "SELECT task FROM state_tasks
     WHERE tenant = ?1 AND backwards >= ?2 AND backwards < ?2 || 'g' LIMIT 2";
-const SELECT_IDS: &str = "SELECT task FROM state_tasks WHERE tenant = ?1 AND task < ?2 ORDER BY task DESC LIMIT ?3";
+const SELECT_IDS: &str =
+    "SELECT task FROM state_tasks WHERE tenant = ?1 AND task < ?2 ORDER BY task DESC LIMIT ?3";
 const DELETE_TASK: &str = "DELETE FROM state_tasks WHERE tenant = ?1 AND task = ?2";
 const DELETE_FACTS: &str = "DELETE FROM state_facts WHERE task = ?1";
 
@@ -75,14 +78,22 @@ impl FactRow {
         if tx.prepare_cached(INSERT_FACT)?.execute(fact)? == 0 {
             return Ok(false);
         }
-        let task = params![self.key.tenant.as_str(), task.as_bytes(), self.name.as_str(), self.reversed_id];
+        let task = params![
+            self.key.tenant.as_str(),
+            task.as_bytes(),
+            self.name.as_str(),
+            self.reversed_id
+        ];
         tx.prepare_cached(INCREASE_VERSION)?.execute(task)?;
         Ok(true)
     }
 }
 
 /// Adds facts. Returns for each whether it was stored, and the tasks that changed.
-pub(super) fn add_facts(tx: &Transaction<'_>, rows: Vec<FactRow>) -> rusqlite::Result<(Vec<bool>, Vec<TaskKey>)> {
+pub(super) fn add_facts(
+    tx: &Transaction<'_>,
+    rows: Vec<FactRow>,
+) -> rusqlite::Result<(Vec<bool>, Vec<TaskKey>)> {
     let mut are_new = Vec::with_capacity(rows.len());
     let mut changed = Vec::with_capacity(rows.len());
     for row in rows {
@@ -111,7 +122,11 @@ pub(super) fn read_status(
     on_damage: impl Fn(),
 ) -> rusqlite::Result<Option<TaskStatus>> {
     let mut statement = db.prepare_cached(SELECT_FACTS)?;
-    let mut rows = statement.query(params![key.tenant.as_str(), key.id.uuid().as_bytes(), first])?;
+    let mut rows = statement.query(params![
+        key.tenant.as_str(),
+        key.id.uuid().as_bytes(),
+        first
+    ])?;
     let mut facts = Vec::<Fact>::new();
     let mut version = 0;
     while let Some(row) = rows.next()? {
@@ -130,12 +145,24 @@ fn read_id(row: &rusqlite::Row<'_>) -> rusqlite::Result<TaskId> {
     row.get(0).map(id_suffix::id_from_bytes)
 }
 
-pub(super) fn find_by_name(db: &Connection, tenant: &TenantName, name: &TaskName) -> rusqlite::Result<Option<TaskId>> {
-    db.prepare_cached(SELECT_BY_NAME)?.query_row([tenant.as_str(), name.as_str()], read_id).optional()
+pub(super) fn find_by_name(
+    db: &Connection,
+    tenant: &TenantName,
+    name: &TaskName,
+) -> rusqlite::Result<Option<TaskId>> {
+    db.prepare_cached(SELECT_BY_NAME)?
+        .query_row([tenant.as_str(), name.as_str()], read_id)
+        .optional()
 }
 
-pub(super) fn find_by_suffix(db: &Connection, tenant: &TenantName, reversed_id: &str) -> rusqlite::Result<Vec<TaskId>> {
-    db.prepare_cached(SELECT_BY_SUFFIX)?.query_map([tenant.as_str(), reversed_id], read_id)?.collect()
+pub(super) fn find_by_suffix(
+    db: &Connection,
+    tenant: &TenantName,
+    reversed_id: &str,
+) -> rusqlite::Result<Vec<TaskId>> {
+    db.prepare_cached(SELECT_BY_SUFFIX)?
+        .query_map([tenant.as_str(), reversed_id], read_id)?
+        .collect()
 }
 
 pub(super) fn list_ids(
@@ -146,22 +173,34 @@ pub(super) fn list_ids(
 ) -> rusqlite::Result<Vec<TaskId>> {
     let before = before.map_or_else(|| AFTER_IDS.to_vec(), |id| id.uuid().as_bytes().to_vec());
     let limit = i64::try_from(limit).unwrap_or(i64::MAX);
-    db.prepare_cached(SELECT_IDS)?.query_map(params![tenant.as_str(), before, limit], read_id)?.collect()
+    db.prepare_cached(SELECT_IDS)?
+        .query_map(params![tenant.as_str(), before, limit], read_id)?
+        .collect()
 }
 
 pub(super) fn purge_task(tx: &Transaction<'_>, key: &TaskKey) -> rusqlite::Result<()> {
-    tx.prepare_cached("DELETE FROM state_purged WHERE until < unixepoch()")?.execute([])?;
-    let remember = "INSERT OR REPLACE INTO state_purged (task, until) VALUES (?1, unixepoch() + ?2)";
-    tx.prepare_cached(remember)?.execute(params![key.id.uuid().as_bytes(), PURGE_MEMORY.as_secs_f64()])?;
+    tx.prepare_cached("DELETE FROM state_purged WHERE until < unixepoch()")?
+        .execute([])?;
+    let remember =
+        "INSERT OR REPLACE INTO state_purged (task, until) VALUES (?1, unixepoch() + ?2)";
+    tx.prepare_cached(remember)?.execute(params![
+        key.id.uuid().as_bytes(),
+        PURGE_MEMORY.as_secs_f64()
+    ])?;
     ::embedded::note_erasure(tx)?;
     delete_task(tx, key)
 }
 
-pub(super) fn delete_revisions(tx: &Transaction<'_>, key: &TaskKey, revisions: &[Revision]) -> rusqlite::Result<()> {
+pub(super) fn delete_revisions(
+    tx: &Transaction<'_>,
+    key: &TaskKey,
+    revisions: &[Revision],
+) -> rusqlite::Result<()> {
     let task = key.id.uuid();
     // `0` follows the slash after the revision.
-    let mut delete =
-        tx.prepare_cached("DELETE FROM state_facts WHERE task = ?1 AND member > ?2 AND member < ?2 || '0'")?;
+    let mut delete = tx.prepare_cached(
+        "DELETE FROM state_facts WHERE task = ?1 AND member > ?2 AND member < ?2 || '0'",
+    )?;
     let mut deleted = 0;
     for revision in revisions {
         deleted += delete.execute(params![task.as_bytes(), format!("{revision:06}")])?;
@@ -175,9 +214,12 @@ pub(super) fn delete_revisions(tx: &Transaction<'_>, key: &TaskKey, revisions: &
 
 pub(super) fn delete_task(tx: &Transaction<'_>, key: &TaskKey) -> rusqlite::Result<()> {
     let task = key.id.uuid();
-    let known = tx.prepare_cached(DELETE_TASK)?.execute(params![key.tenant.as_str(), task.as_bytes()])?;
+    let known = tx
+        .prepare_cached(DELETE_TASK)?
+        .execute(params![key.tenant.as_str(), task.as_bytes()])?;
     if known == 1 {
-        tx.prepare_cached(DELETE_FACTS)?.execute([task.as_bytes()])?;
+        tx.prepare_cached(DELETE_FACTS)?
+            .execute([task.as_bytes()])?;
     }
     Ok(())
 }

@@ -22,7 +22,11 @@ pub(super) struct Waiter {
 impl Waiters {
     pub(super) fn register(&self, key: &TaskKey) -> Waiter {
         let notify = Arc::clone(self.0.lock().entry(key.clone()).or_default());
-        Waiter { key: key.clone(), notify, waiting: Arc::clone(&self.0) }
+        Waiter {
+            key: key.clone(),
+            notify,
+            waiting: Arc::clone(&self.0),
+        }
     }
 
     pub(super) fn wake(&self, key: &TaskKey) {

@@ -22,7 +22,10 @@ fn encode_holder(lease: &Lease) -> Vec<u8> {
 
 /// At least 1, because Redis refuses an expiry of 0.
 fn encode_milliseconds(ttl: Duration) -> Vec<u8> {
-    i64::try_from(ttl.as_millis().max(1)).unwrap_or(i64::MAX).to_string().into_bytes()
+    i64::try_from(ttl.as_millis().max(1))
+        .unwrap_or(i64::MAX)
+        .to_string()
+        .into_bytes()
 }
 
 pub(super) async fn acquire(
@@ -32,9 +35,15 @@ pub(super) async fn acquire(
     ttl: Duration,
 ) -> Result<Option<Lease>, Error> {
     let keys = [lease_key(key), epoch_key(key)];
-    let epoch: i64 = scripts::ACQUIRE_LEASE.run(client, &keys, &[holder.into(), encode_milliseconds(ttl)]).await?;
-    let lease =
-        || Lease { key: key.clone(), epoch: epoch.unsigned_abs(), holder: holder.to_owned(), taken_over: epoch < 0 };
+    let epoch: i64 = scripts::ACQUIRE_LEASE
+        .run(client, &keys, &[holder.into(), encode_milliseconds(ttl)])
+        .await?;
+    let lease = || Lease {
+        key: key.clone(),
+        epoch: epoch.unsigned_abs(),
+        holder: holder.to_owned(),
+        taken_over: epoch < 0,
+    };
     Ok((epoch != 0).then(lease))
 }
 
@@ -48,6 +57,8 @@ pub(super) async fn renew(client: &Client, lease: &Lease, ttl: Duration) -> Resu
 pub(super) async fn release(client: &Client, lease: &Lease) -> Result<bool, Error> {
     let keys = [lease_key(&lease.key), epoch_key(&lease.key)];
     let arguments = [encode_holder(lease), lease.epoch.to_string().into_bytes()];
-    let released: i64 = scripts::RELEASE_LEASE.run(client, &keys, &arguments).await?;
+    let released: i64 = scripts::RELEASE_LEASE
+        .run(client, &keys, &arguments)
+        .await?;
     Ok(released == 1)
 }

@@ -1,11 +1,15 @@
 //! Tasks and facts for tests.
 
 use jiff::Timestamp;
-use task_model::{Fact, FactBody, Health, Revision, TaskId, TaskKey, TaskName, TenantName, fact::CommandKind};
+use task_model::{
+    Fact, FactBody, Health, Revision, TaskId, TaskKey, TaskName, TenantName, fact::CommandKind,
+};
 
 /// Returns a new tenant for each test.
 pub fn tenant() -> TenantName {
-    format!("t-{}", TaskId::new().suffix()).parse().expect("a label")
+    format!("t-{}", TaskId::new().suffix())
+        .parse()
+        .expect("a label")
 }
 
 /// A task, and the facts about it.
@@ -21,7 +25,13 @@ impl Task {
     }
 
     pub fn with_id(tenant: &TenantName, name: &str, id: TaskId) -> Self {
-        Self { key: TaskKey { tenant: tenant.clone(), id }, name: name.parse().expect("a label") }
+        Self {
+            key: TaskKey {
+                tenant: tenant.clone(),
+                id,
+            },
+            name: name.parse().expect("a label"),
+        }
     }
 
     pub fn new() -> Self {
@@ -59,13 +69,27 @@ impl Task {
     }
 
     pub fn applied(&self) -> Fact {
-        self.fact(1, FactBody::Applied { observed_version: 9, objects: vec![], kept: vec![], warnings: vec![] })
+        self.fact(
+            1,
+            FactBody::Applied {
+                observed_version: 9,
+                objects: vec![],
+                kept: vec![],
+                warnings: vec![],
+            },
+        )
     }
 
     pub fn progress(&self, observed_version: u64, health: Health) -> Fact {
         self.fact(
             1,
-            FactBody::Progress { observed_version, health, objects: vec![], trial_step: None, after_failure: false },
+            FactBody::Progress {
+                observed_version,
+                health,
+                objects: vec![],
+                trial_step: None,
+                after_failure: false,
+            },
         )
     }
 }

@@ -13,13 +13,18 @@ const LONG: Duration = Duration::from_mins(10);
 const SHORT: Duration = Duration::from_millis(200);
 
 async fn take(store: &Store, task: &Task, holder: &str, ttl: Duration) -> Option<Lease> {
-    store.acquire_lease(&task.key, holder, ttl).await.expect("an answer")
+    store
+        .acquire_lease(&task.key, holder, ttl)
+        .await
+        .expect("an answer")
 }
 
 /// Tries until the lease is free.
 async fn take_when_free(store: &Store, task: &Task, holder: &str) -> Lease {
     let tried = || async { take(store, task, holder, LONG).await.ok_or("held") };
-    testkit::until("the lease ends", Duration::from_secs(20), tried).await.expect("the lease ends")
+    testkit::until("the lease ends", Duration::from_secs(20), tried)
+        .await
+        .expect("the lease ends")
 }
 
 pub async fn a_lease_has_one_holder(store: Store) {

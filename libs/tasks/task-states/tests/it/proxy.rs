@@ -34,16 +34,32 @@ pub struct Proxy {
 
 impl Proxy {
     pub async fn start(redis: u16) -> Self {
-        let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).await.expect("loopback has a free port");
-        let port = listener.local_addr().expect("a bound socket has an address").port();
-        let state = Arc::new(ProxyState { redis: AtomicU16::new(redis), ..ProxyState::default() });
+        let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0))
+            .await
+            .expect("loopback has a free port");
+        let port = listener
+            .local_addr()
+            .expect("a bound socket has an address")
+            .port();
+        let state = Arc::new(ProxyState {
+            redis: AtomicU16::new(redis),
+            ..ProxyState::default()
+        });
         let shared = state.clone();
         let server = tokio::spawn(async move {
             while let Ok((client, _)) = listener.accept().await {
-                tokio::spawn(forward(client, shared.redis.load(Ordering::SeqCst), shared.clone()));
+                tokio::spawn(forward(
+                    client,
+                    shared.redis.load(Ordering::SeqCst),
+                    shared.clone(),
+                ));
             }
         });
-        Self { port, state, server }
+        Self {
+            port,
+            state,
+            server,
+        }
     }
 
     pub fn url(&self) -> String {
@@ -74,7 +90,9 @@ impl Drop for Proxy {
 }
 
 async fn forward(mut client: TcpStream, redis: u16, state: Arc<ProxyState>) {
-    let mut server = TcpStream::connect((Ipv4Addr::LOCALHOST, redis)).await.expect("redis listens");
+    let mut server = TcpStream::connect((Ipv4Addr::LOCALHOST, redis))
+        .await
+        .expect("redis listens");
     let (mut request, mut answer) = (vec![0; 64 << 10], vec![0; 64 << 10]);
     loop {
         tokio::select! {

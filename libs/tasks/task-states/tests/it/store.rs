@@ -25,13 +25,24 @@ impl Store {
         let states: Arc<dyn StateStore> = match kind {
             Kind::Embedded => {
                 let database = Database::open(folder.path()).expect("the database opens");
-                Arc::new(EmbeddedStateStore::open(database).await.expect("the tables are made"))
+                Arc::new(
+                    EmbeddedStateStore::open(database)
+                        .await
+                        .expect("the tables are made"),
+                )
             }
             Kind::Redis => {
                 let cluster = RedisCluster::shared().await?;
-                Arc::new(RedisStateStore::connect(&cluster.url()).await.expect("the cluster answers"))
+                Arc::new(
+                    RedisStateStore::connect(&cluster.url())
+                        .await
+                        .expect("the cluster answers"),
+                )
             }
         };
-        Some(Self { states, _folder: folder })
+        Some(Self {
+            states,
+            _folder: folder,
+        })
     }
 }

@@ -28,12 +28,21 @@ pub(super) struct Programs {
 
 impl Programs {
     pub fn find(controllers: bool) -> Option<Self> {
-        let [etcd, api_server, _openssl] = programs::find_programs(["etcd", "kube-apiserver", "openssl"])?;
+        let [etcd, api_server, _openssl] =
+            programs::find_programs(["etcd", "kube-apiserver", "openssl"])?;
         let controllers = match controllers {
-            true => Some(programs::find_programs(["kube-controller-manager", "kube-scheduler", "kwok"])?),
+            true => Some(programs::find_programs([
+                "kube-controller-manager",
+                "kube-scheduler",
+                "kwok",
+            ])?),
             false => None,
         };
-        Some(Self { etcd, api_server, controllers })
+        Some(Self {
+            etcd,
+            api_server,
+            controllers,
+        })
     }
 }
 
@@ -52,19 +61,35 @@ pub(super) struct ControlPlane {
 
 impl ControlPlane {
     /// Starts etcd and the API server, and returns its URL.
-    pub async fn start(programs: Programs, folder: &Path, pki: &Pki, options: KubernetesOptions) -> (String, Self) {
+    pub async fn start(
+        programs: Programs,
+        folder: &Path,
+        pki: &Pki,
+        options: KubernetesOptions,
+    ) -> (String, Self) {
         let (url, etcd) = start_etcd(&programs.etcd, folder).await;
         let mut command = api_server_command(&programs, pki, &url);
         let port = if options.has_real_node {
             node::assert_own_network();
-            command.args(["--bind-address=0.0.0.0", "--advertise-address", node::NODE_ADDRESS]);
+            command.args([
+                "--bind-address=0.0.0.0",
+                "--advertise-address",
+                node::NODE_ADDRESS,
+            ]);
             USUAL_PORT
         } else {
-            command.args(["--bind-address=127.0.0.1", "--endpoint-reconciler-type=none"]);
+            command.args([
+                "--bind-address=127.0.0.1",
+                "--endpoint-reconciler-type=none",
+            ]);
             free_port()
         };
         command.arg(format!("--secure-port={port}"));
-        let api_server = Process::start("kube-apiserver", command, &folder.join("kube-apiserver.log"));
+        let api_server = Process::start(
+            "kube-apiserver",
+            command,
+            &folder.join("kube-apiserver.log"),
+        );
         let plane = Self {
             controllers: Vec::new(),
             api_server,
@@ -81,8 +106,13 @@ impl ControlPlane {
     /// Waits until every post-start hook has finished.
     pub async fn await_api_server(&self, client: &Client) {
         let probe = || async {
-            let request = axum::http::Request::get("/readyz").body(Vec::new()).expect("a constant path is a URI");
-            client.request_text(request).await.map_err(|e| format!("{e:?}"))
+            let request = axum::http::Request::get("/readyz")
+                .body(Vec::new())
+                .expect("a constant path is a URI");
+            client
+                .request_text(request)
+                .await
+                .map_err(|e| format!("{e:?}"))
         };
         self.api_server.await_ready(START_TIMEOUT, probe).await;
     }
@@ -105,30 +135,54 @@ impl ControlPlane {
         self
     }
 
-    fn controller_manager_command(&self, program: &Path, options: KubernetesOptions) -> (&'static str, Command) {
+    fn controller_manager_command(
+        &self,
+        program: &Path,
+        options: KubernetesOptions,
+    ) -> (&'static str, Command) {
         let mut command = Command::new(program);
-        command.args(["--leader-elect=false", "--secure-port=0", "--kube-api-qps=500", "--kube-api-burst=1000"]);
-        command.arg(format!("--horizontal-pod-autoscaler-sync-period={}ms", options.autoscaler_period.as_millis()));
+        command.args([
+            "--leader-elect=false",
+            "--secure-port=0",
+            "--kube-api-qps=500",
+            "--kube-api-burst=1000",
+        ]);
+        command.arg(format!(
+            "--horizontal-pod-autoscaler-sync-period={}ms",
+            options.autoscaler_period.as_millis()
+        ));
         // Short periods, because tests wait for them.
         command.arg("--pvclaimbinder-sync-period=1s");
-        command.args(["--namespace-sync-period=10s", "--enable-hostpath-provisioner=true"]);
+        command.args([
+            "--namespace-sync-period=10s",
+            "--enable-hostpath-provisioner=true",
+        ]);
         // kwok renews the nodes' leases late when tests keep both cores busy.
         command.args((!options.notices_lost_nodes).then_some("--node-monitor-grace-period=600s"));
-        command.arg("--service-account-private-key-file").arg(&self.service_account_key);
+        command
+            .arg("--service-account-private-key-file")
+            .arg(&self.service_account_key);
         command.arg("--root-ca-file").arg(&self.authority);
         ("kube-controller-manager", command)
     }
 
     fn scheduler_command(&self, program: &Path) -> (&'static str, Command) {
         let mut command = Command::new(program);
-        command.args(["--leader-elect=false", "--secure-port=0", "--kube-api-qps=500", "--kube-api-burst=1000"]);
+        command.args([
+            "--leader-elect=false",
+            "--secure-port=0",
+            "--kube-api-qps=500",
+            "--kube-api-burst=1000",
+        ]);
         ("kube-scheduler", command)
     }
 
     fn kwok_command(&self, program: &Path, ends_pods: bool) -> (&'static str, Command) {
         let mut command = Command::new(program);
         // kwok reads and writes files in its home folder, which must not be the user's.
-        command.env("HOME", &self.folder).args(["--manage-all-nodes", "--node-lease-duration-seconds=120"]);
+        command
+            .env("HOME", &self.folder)
+            .args(["--manage-all-nodes", "--node-lease-duration-seconds=120"]);
         // The API server connects to this address for the logs of pods.
         command.args(["--cidr=10.128.0.0/16", "--node-ip=127.0.0.1"]);
         command.arg("--config").arg(self.write_stages(ends_pods));
@@ -137,10 +191,18 @@ impl ControlPlane {
 
     /// Writes kwok's stages, without those that end pods if a `PodRunner` does it.
     fn write_stages(&self, ends_pods: bool) -> PathBuf {
-        let all = std::fs::read_to_string(workspace().join("libs/testing/testkit/servers/stages.yaml"));
+        let all =
+            std::fs::read_to_string(workspace().join("libs/testing/testkit/servers/stages.yaml"));
         let all = all.expect("the stages are in the repository");
-        let ends = |stage: &str| END_STAGES.iter().any(|name| stage.contains(&format!("metadata: {{name: {name}}}")));
-        let wanted: Vec<&str> = all.split("\n---\n").filter(|stage| ends_pods || !ends(stage)).collect();
+        let ends = |stage: &str| {
+            END_STAGES
+                .iter()
+                .any(|name| stage.contains(&format!("metadata: {{name: {name}}}")))
+        };
+        let wanted: Vec<&str> = all
+            .split("\n---\n")
+            .filter(|stage| ends_pods || !ends(stage))
+            .collect();
         let path = self.folder.join("stages.yaml");
         std::fs::write(&path, wanted.join("\n---\n")).expect("a folder of our own is writable");
         path
@@ -151,29 +213,59 @@ async fn start_etcd(program: &Path, folder: &Path) -> (String, Process) {
     let url = format!("http://127.0.0.1:{}", free_port());
     let peers = format!("http://127.0.0.1:{}", free_port());
     let mut command = Command::new(program);
-    command.args(["--name=test", "--log-level=warn", "--unsafe-no-fsync"]).arg("--data-dir").arg(folder.join("etcd"));
-    command.args(["--listen-client-urls", &url, "--advertise-client-urls", &url]);
-    command.args(["--listen-peer-urls", &peers, "--initial-advertise-peer-urls", &peers]);
+    command
+        .args(["--name=test", "--log-level=warn", "--unsafe-no-fsync"])
+        .arg("--data-dir")
+        .arg(folder.join("etcd"));
+    command.args([
+        "--listen-client-urls",
+        &url,
+        "--advertise-client-urls",
+        &url,
+    ]);
+    command.args([
+        "--listen-peer-urls",
+        &peers,
+        "--initial-advertise-peer-urls",
+        &peers,
+    ]);
     command.args(["--initial-cluster", &format!("test={peers}")]);
     let process = Process::start("etcd", command, &folder.join("etcd.log"));
-    let probe =
-        || async { http().get(format!("{url}/health")).send().await.and_then(reqwest::Response::error_for_status) };
+    let probe = || async {
+        http()
+            .get(format!("{url}/health"))
+            .send()
+            .await
+            .and_then(reqwest::Response::error_for_status)
+    };
     process.await_ready(START_TIMEOUT, probe).await;
     (url, process)
 }
 
 fn api_server_command(programs: &Programs, pki: &Pki, etcd: &str) -> Command {
     let mut command = Command::new(&programs.api_server);
-    command.args(["--etcd-servers", etcd, "--authorization-mode=RBAC", "--allow-privileged=true"]);
-    command
-        .args(["--service-cluster-ip-range=10.96.0.0/12", "--service-account-issuer=https://kubernetes.default.svc"]);
+    command.args([
+        "--etcd-servers",
+        etcd,
+        "--authorization-mode=RBAC",
+        "--allow-privileged=true",
+    ]);
+    command.args([
+        "--service-cluster-ip-range=10.96.0.0/12",
+        "--service-account-issuer=https://kubernetes.default.svc",
+    ]);
     // The default range has 2,768 ports, enough for all NodePort and LoadBalancer Services of a test run.
     command.args(["--service-node-port-range=30000-32767", "--profiling=false"]);
     // No DNS knows the names of nodes.
     command.arg("--kubelet-preferred-address-types=InternalIP");
-    command.args(["--requestheader-allowed-names=front-proxy", "--requestheader-username-headers=X-Remote-User"]);
-    command
-        .args(["--requestheader-group-headers=X-Remote-Group", "--requestheader-extra-headers-prefix=X-Remote-Extra-"]);
+    command.args([
+        "--requestheader-allowed-names=front-proxy",
+        "--requestheader-username-headers=X-Remote-User",
+    ]);
+    command.args([
+        "--requestheader-group-headers=X-Remote-Group",
+        "--requestheader-extra-headers-prefix=X-Remote-Extra-",
+    ]);
     if programs.controllers.is_none() {
         // This plug-in needs the ServiceAccount `default`, which only a controller creates.
         command.arg("--disable-admission-plugins=ServiceAccount");

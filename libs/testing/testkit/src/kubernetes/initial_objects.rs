@@ -22,7 +22,11 @@ pub(super) async fn create_nodes(client: &Client, nodes: usize, kubelet_port: u1
         return;
     }
     for number in 0..nodes {
-        create_object(&Api::<Node>::all(client.clone()), node_manifest(number, kubelet_port)).await;
+        create_object(
+            &Api::<Node>::all(client.clone()),
+            node_manifest(number, kubelet_port),
+        )
+        .await;
     }
     let default = json!({"storageclass.kubernetes.io/is-default-class": "true"});
     let metadata = json!({"name": "standard", "annotations": default});
@@ -33,8 +37,14 @@ pub(super) async fn create_nodes(client: &Client, nodes: usize, kubelet_port: u1
 
 /// Creates a namespace. If controllers run, waits until it is ready for pods.
 pub(super) async fn create_namespace(client: &Client, name: &str) {
-    create_object(&Api::<Namespace>::all(client.clone()), json!({"metadata": {"name": name}})).await;
-    let nodes = Api::<Node>::all(client.clone()).list_metadata(&kube::api::ListParams::default()).await;
+    create_object(
+        &Api::<Namespace>::all(client.clone()),
+        json!({"metadata": {"name": name}}),
+    )
+    .await;
+    let nodes = Api::<Node>::all(client.clone())
+        .list_metadata(&kube::api::ListParams::default())
+        .await;
     if nodes.is_ok_and(|nodes| !nodes.items.is_empty()) {
         await_account(client, name).await;
     }
@@ -59,6 +69,9 @@ where
 /// Waits for the ServiceAccount, without which pods are rejected.
 async fn await_account(client: &Client, namespace: &str) {
     let accounts = Api::<ServiceAccount>::namespaced(client.clone(), namespace);
-    let account = until("the ServiceAccount `default`", ACCOUNT_TIMEOUT, || accounts.get_metadata("default")).await;
+    let account = until("the ServiceAccount `default`", ACCOUNT_TIMEOUT, || {
+        accounts.get_metadata("default")
+    })
+    .await;
     account.unwrap_or_else(|e| panic!("{e}"));
 }

@@ -53,7 +53,13 @@ pub(super) struct Node {
 
 impl Node {
     /// Starts a member of a replica set.
-    pub fn start_mongod(program: &Path, port: u16, folder: &Path, set: &str, arguments: &[&str]) -> Self {
+    pub fn start_mongod(
+        program: &Path,
+        port: u16,
+        folder: &Path,
+        set: &str,
+        arguments: &[&str],
+    ) -> Self {
         let arguments = [&["--replSet", set], &MONGOD_ARGUMENTS[..], arguments].concat();
         Self::start(program, port, folder, &arguments)
     }
@@ -63,9 +69,20 @@ impl Node {
         let folder = folder.join(port.to_string());
         std::fs::create_dir_all(&folder).expect("a folder of our own is writable");
         let mut command = Command::new("/bin/sh");
-        command.current_dir(&folder).args(["-c", RAISE_FILE_LIMIT]).arg(program);
-        command.args(["--bind_ip", "127.0.0.1", "--port", &port.to_string(), "--nounixsocket"]);
-        command.args(["--setParameter", "diagnosticDataCollectionEnabled=false"]).args(arguments);
+        command
+            .current_dir(&folder)
+            .args(["-c", RAISE_FILE_LIMIT])
+            .arg(program);
+        command.args([
+            "--bind_ip",
+            "127.0.0.1",
+            "--port",
+            &port.to_string(),
+            "--nounixsocket",
+        ]);
+        command
+            .args(["--setParameter", "diagnosticDataCollectionEnabled=false"])
+            .args(arguments);
         let process = Process::start(format!("mongodb {port}"), command, &folder.join("log"));
         Self { port, process }
     }
@@ -88,14 +105,22 @@ impl Node {
     /// Runs a command on the database `admin`.
     pub async fn run_command(&self, command: Document) -> Result<Document, String> {
         // Fails at once if nothing listens; the driver would wait.
-        TcpStream::connect(self.address()).await.map_err(|e| e.to_string())?;
+        TcpStream::connect(self.address())
+            .await
+            .map_err(|e| e.to_string())?;
         let url = format!(
             "mongodb://{}/?directConnection=true&serverSelectionTimeoutMS={SELECTION_TIMEOUT_MS}",
             self.address()
         );
         // Boxed, because the driver's future is large.
-        let client = Box::pin(Client::with_uri_str(url)).await.map_err(|e| e.to_string())?;
-        client.database("admin").run_command(command).await.map_err(|e| e.to_string())
+        let client = Box::pin(Client::with_uri_str(url))
+            .await
+            .map_err(|e| e.to_string())?;
+        client
+            .database("admin")
+            .run_command(command)
+            .await
+            .map_err(|e| e.to_string())
     }
 
     /// Repeats a command until it succeeds.
@@ -103,14 +128,20 @@ impl Node {
     /// # Panics
     /// If that takes too long.
     pub async fn run_until_done(&self, command: Document) {
-        self.process.await_ready(START_TIMEOUT, || self.run_command(command.clone())).await;
+        self.process
+            .await_ready(START_TIMEOUT, || self.run_command(command.clone()))
+            .await;
     }
 
     /// Checks that the node has one of these roles, which are fields of the response to `hello`.
     pub async fn check_role(&self, roles: &[&str]) -> Result<(), String> {
         let hello = self.run_command(doc! { "hello": 1 }).await?;
         let has_role = |role: &&str| hello.get_bool(role).unwrap_or(false);
-        if roles.iter().any(has_role) { Ok(()) } else { Err(hello.to_string()) }
+        if roles.iter().any(has_role) {
+            Ok(())
+        } else {
+            Err(hello.to_string())
+        }
     }
 
     /// Waits until the node has one of these roles.
@@ -118,13 +149,18 @@ impl Node {
     /// # Panics
     /// If that takes too long.
     pub async fn await_role(&self, roles: &[&str]) {
-        self.process.await_ready(START_TIMEOUT, || self.check_role(roles)).await;
+        self.process
+            .await_ready(START_TIMEOUT, || self.check_role(roles))
+            .await;
     }
 }
 
 /// Forms a replica set of running members, without waiting for its first primary.
 pub(super) async fn form_set(name: &str, members: &[Node]) {
-    let hosts = members.iter().zip(0_i32..).map(|(member, id)| doc! { "_id": id, "host": member.address() });
+    let hosts = members
+        .iter()
+        .zip(0_i32..)
+        .map(|(member, id)| doc! { "_id": id, "host": member.address() });
     let config = doc! {
         "_id": name,
         "configsvr": name == CONFIG_SET,
@@ -134,5 +170,7 @@ pub(super) async fn form_set(name: &str, members: &[Node]) {
             "heartbeatIntervalMillis": HEARTBEAT_INTERVAL_MS,
         },
     };
-    members[0].run_until_done(doc! { "replSetInitiate": config }).await;
+    members[0]
+        .run_until_done(doc! { "replSetInitiate": config })
+        .await;
 }

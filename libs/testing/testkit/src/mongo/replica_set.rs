@@ -26,7 +26,10 @@ impl MongoReplicaSet {
         for member in &members {
             member.await_role(&["isWritablePrimary", "secondary"]).await;
         }
-        let set = Self { members, _folder: folder };
+        let set = Self {
+            members,
+            _folder: folder,
+        };
         set.find_primary(None).await;
         Some(set)
     }
@@ -34,7 +37,10 @@ impl MongoReplicaSet {
     /// Returns the URL of a database, which names all members.
     pub fn url(&self, database: &str) -> String {
         let members: Vec<String> = self.members.iter().map(Node::address).collect();
-        format!("mongodb://{}/{database}?replicaSet={SET_NAME}", members.join(","))
+        format!(
+            "mongodb://{}/{database}?replicaSet={SET_NAME}",
+            members.join(",")
+        )
     }
 
     /// Kills the primary by SIGKILL, waits until another member replaces it, and returns its number.
@@ -57,7 +63,9 @@ impl MongoReplicaSet {
     /// Restarts a killed member on its data, and waits until it serves.
     pub async fn restart(&self, member: usize) {
         self.members[member].process.restart();
-        self.members[member].await_role(&["isWritablePrimary", "secondary"]).await;
+        self.members[member]
+            .await_role(&["isWritablePrimary", "secondary"])
+            .await;
     }
 
     /// Resumes a member by SIGCONT. It may act as primary for a moment until it hears of the election.
@@ -70,10 +78,15 @@ impl MongoReplicaSet {
     async fn await_replication(&self) {
         let members = i32::try_from(self.members.len()).expect("a few members");
         let concern = doc! { "w": members, "wtimeout": 5_000 };
-        let note = doc! { "appendOplogNote": 1, "data": { "msg": "test" }, "writeConcern": concern };
+        let note =
+            doc! { "appendOplogNote": 1, "data": { "msg": "test" }, "writeConcern": concern };
         let copied = until("a write on all members", START_TIMEOUT, || async {
-            let answer = self.members[self.find_primary(None).await].run_command(note.clone()).await?;
-            answer.get("writeConcernError").map_or(Ok(()), |error| Err(error.to_string()))
+            let answer = self.members[self.find_primary(None).await]
+                .run_command(note.clone())
+                .await?;
+            answer
+                .get("writeConcernError")
+                .map_or(Ok(()), |error| Err(error.to_string()))
         });
         copied.await.unwrap_or_else(|e| panic!("{e}"));
     }
@@ -89,7 +102,12 @@ impl MongoReplicaSet {
     async fn find_primary(&self, stopped: Option<usize>) -> usize {
         let found = until("a primary", START_TIMEOUT, || async {
             let mut last = "no member runs".to_owned();
-            for (number, member) in self.members.iter().enumerate().filter(|(number, _)| Some(*number) != stopped) {
+            for (number, member) in self
+                .members
+                .iter()
+                .enumerate()
+                .filter(|(number, _)| Some(*number) != stopped)
+            {
                 match member.check_role(&["isWritablePrimary"]).await {
                     Ok(()) => return Ok(number),
                     Err(error) => last = error,

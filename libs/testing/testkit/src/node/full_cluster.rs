@@ -10,7 +10,9 @@ use std::{
 use serde_json::{Value, json};
 
 use super::{NODE_ADDRESS, Node, programs_folder, run_command};
-use crate::{Folder, Kubernetes, KubernetesOptions, Process, binary, cache_folder, programs, workspace};
+use crate::{
+    Folder, Kubernetes, KubernetesOptions, Process, binary, cache_folder, programs, workspace,
+};
 
 /// Address of the Service of the DNS server.
 const DNS_ADDRESS: &str = "10.96.0.10";
@@ -41,21 +43,49 @@ impl FullCluster {
     /// # Panics
     /// If something does not start.
     pub async fn start() -> Option<Self> {
-        let [enforcer, kubectl, ..] = programs::find_programs(["network-policies", "kubectl", "iptables", "ipset"])?;
-        let options = KubernetesOptions { autoscaler_period: AUTOSCALER_PERIOD, ..KubernetesOptions::for_real_node() };
+        let [enforcer, kubectl, ..] =
+            programs::find_programs(["network-policies", "kubectl", "iptables", "ipset"])?;
+        let options = KubernetesOptions {
+            autoscaler_period: AUTOSCALER_PERIOD,
+            ..KubernetesOptions::for_real_node()
+        };
         let kubernetes = Kubernetes::start(options).await?;
-        let settings = super::NodeSettings { dns: DNS_ADDRESS, ..Default::default() };
+        let settings = super::NodeSettings {
+            dns: DNS_ADDRESS,
+            ..Default::default()
+        };
         let node = Node::start_with(&kubernetes, &settings, None).await?;
         let folder = Folder::new("cluster");
         let mut command = node.enter();
-        command.arg(enforcer).arg(kubernetes.kubeconfig()).arg("node");
-        let policies = Process::start("network policies", command, &folder.path().join("policies.log"));
-        fs::copy(kubernetes.kubeconfig(), folder.path().join("kubeconfig")).expect("a folder of our own is writable");
-        let programs = [kubectl, binary("marea")].map(|path| path.parent().expect("in a folder").to_owned());
-        let cluster = Self { policies, node, kubernetes, programs, folder };
-        cluster.node.load_program(DNS_IMAGE, &programs_folder().join("conda/bin/coredns"));
+        command
+            .arg(enforcer)
+            .arg(kubernetes.kubeconfig())
+            .arg("node");
+        let policies = Process::start(
+            "network policies",
+            command,
+            &folder.path().join("policies.log"),
+        );
+        fs::copy(kubernetes.kubeconfig(), folder.path().join("kubeconfig"))
+            .expect("a folder of our own is writable");
+        let programs =
+            [kubectl, binary("marea")].map(|path| path.parent().expect("in a folder").to_owned());
+        let cluster = Self {
+            policies,
+            node,
+            kubernetes,
+            programs,
+            folder,
+        };
+        cluster
+            .node
+            .load_program(DNS_IMAGE, &programs_folder().join("conda/bin/coredns"));
         cluster.load_stand_ins("images");
-        cluster.create_objects(describe_dns().into_iter().chain(describe_volumes(cluster.folder.path())));
+        cluster.create_objects(
+            describe_dns()
+                .into_iter()
+                .chain(describe_volumes(cluster.folder.path())),
+        );
         cluster.kubectl("--namespace kube-system wait --for condition=Ready pod/dns --timeout 3m");
         assert!(!cluster.policies.has_ended(), "{}", cluster.policies.tail());
         Some(cluster)
@@ -67,7 +97,11 @@ impl FullCluster {
     /// If the script has not built it. That needs the network, which a test does not have.
     pub fn load_stand_ins(&self, name: &str) {
         let archive = cache_folder().join(format!("stand-ins/{name}.tar"));
-        assert!(archive.exists(), "{} is missing; run libs/testing/testkit/servers/stand-ins.sh", archive.display());
+        assert!(
+            archive.exists(),
+            "{} is missing; run libs/testing/testkit/servers/stand-ins.sh",
+            archive.display()
+        );
         self.node.load_archive(&archive);
     }
 
@@ -80,18 +114,41 @@ impl FullCluster {
         let work = Folder::new("images");
         let base = work.path().join("base");
         let own = work.path().join("own");
-        run_command(Command::new(workspace().join("docker/collect")).arg(programs).arg(work.path()));
-        run_command(Command::new("install").args(["-d", "-o", "65532", "-g", "65532"]).arg(base.join("data")));
+        run_command(
+            Command::new(workspace().join("docker/collect"))
+                .arg(programs)
+                .arg(work.path()),
+        );
+        run_command(
+            Command::new("install")
+                .args(["-d", "-o", "65532", "-g", "65532"])
+                .arg(base.join("data")),
+        );
         fs::create_dir_all(own.join("bin")).expect("a folder of our own is writable");
-        let listed = fs::read_to_string(workspace().join("docker/programs")).expect("it is in the repository");
-        let names: Vec<String> =
-            listed.lines().filter(|name| !["marea", "swj"].contains(name)).map(str::to_owned).collect();
-        let config = json!({"Entrypoint": ["/bin/program"], "User": "65532:65532", "WorkingDir": "/data"});
+        let listed = fs::read_to_string(workspace().join("docker/programs"))
+            .expect("it is in the repository");
+        let names: Vec<String> = listed
+            .lines()
+            .filter(|name| !["marea", "swj"].contains(name))
+            .map(str::to_owned)
+            .collect();
+        let config =
+            json!({"Entrypoint": ["/bin/program"], "User": "65532:65532", "WorkingDir": "/data"});
         for name in &names {
             // Debug information would be most of the image. The symbols stay, for profiles.
             let program = work.path().join("bin").join(name);
-            run_command(Command::new("strip").arg("--strip-debug").arg(program).arg("-o").arg(own.join("bin/program")));
-            self.node.load_image(&format!("localhost/marea/{name}:{tag}"), &config, &[&base, &own]);
+            run_command(
+                Command::new("strip")
+                    .arg("--strip-debug")
+                    .arg(program)
+                    .arg("-o")
+                    .arg(own.join("bin/program")),
+            );
+            self.node.load_image(
+                &format!("localhost/marea/{name}:{tag}"),
+                &config,
+                &[&base, &own],
+            );
         }
         names
     }
@@ -99,10 +156,20 @@ impl FullCluster {
     /// Returns a command of a user of this cluster, who has kubectl and marea, and a home folder of their own.
     pub fn command(&self, program: impl AsRef<Path>) -> Command {
         let system = std::env::var_os("PATH").unwrap_or_default();
-        let path = std::env::join_paths(self.programs.iter().cloned().chain(std::env::split_paths(&system)));
+        let path = std::env::join_paths(
+            self.programs
+                .iter()
+                .cloned()
+                .chain(std::env::split_paths(&system)),
+        );
         let mut command = Command::new(program.as_ref());
-        command.env_clear().env("PATH", path.expect("no colons")).current_dir(self.home());
-        command.env("HOME", self.home()).env("KUBECONFIG", self.home().join("kubeconfig"));
+        command
+            .env_clear()
+            .env("PATH", path.expect("no colons"))
+            .current_dir(self.home());
+        command
+            .env("HOME", self.home())
+            .env("KUBECONFIG", self.home().join("kubeconfig"));
         command
     }
 
@@ -121,12 +188,17 @@ impl FullCluster {
 
     /// Returns the address of the installation's proxy.
     pub fn find_front(&self) -> String {
-        format!("http://{}:8080", self.kubectl("--namespace marea get service front -o jsonpath={.spec.clusterIP}"))
+        format!(
+            "http://{}:8080",
+            self.kubectl("--namespace marea get service front -o jsonpath={.spec.clusterIP}")
+        )
     }
 
     /// Returns the token in a Secret of the installation.
     pub fn read_token(&self, secret: &str) -> String {
-        self.kubectl(&format!("--namespace marea get secret {secret} -o go-template={{{{.data.token|base64decode}}}}"))
+        self.kubectl(&format!(
+            "--namespace marea get secret {secret} -o go-template={{{{.data.token|base64decode}}}}"
+        ))
     }
 
     /// Creates objects in the cluster.
@@ -144,7 +216,8 @@ impl FullCluster {
 fn describe_dns() -> [Value; 4] {
     let metadata = json!({"name": "dns", "namespace": "kube-system", "labels": {"app": "dns"}});
     let corefile = format!(".:53 {{\n forward . {NODE_ADDRESS}\n}}\n");
-    let ports = ["UDP", "TCP"].map(|name| json!({"name": name.to_lowercase(), "protocol": name, "port": 53}));
+    let ports = ["UDP", "TCP"]
+        .map(|name| json!({"name": name.to_lowercase(), "protocol": name, "port": 53}));
     let container = json!({
         "name": "dns", "image": DNS_IMAGE, "args": ["-conf", "/settings/Corefile"],
         // A pod without a request has the lowest share of the CPU, and all other pods depend on this one.
@@ -167,7 +240,8 @@ fn describe_volumes(parent: &Path) -> Vec<Value> {
     let default = json!({"storageclass.kubernetes.io/is-default-class": "true"});
     let class = json!({"apiVersion": "storage.k8s.io/v1", "kind": "StorageClass",
         "metadata": {"name": "local", "annotations": default}, "provisioner": "kubernetes.io/no-provisioner"});
-    let any_node = json!({"matchExpressions": [{"key": "kubernetes.io/hostname", "operator": "Exists"}]});
+    let any_node =
+        json!({"matchExpressions": [{"key": "kubernetes.io/hostname", "operator": "Exists"}]});
     let volumes = (0..VOLUMES).map(|number| {
         let name = format!("volume-{number}");
         fs::create_dir(parent.join(&name)).expect("a folder of our own is writable");

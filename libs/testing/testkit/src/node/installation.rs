@@ -5,7 +5,9 @@ use std::{process::Command, time::Duration};
 use serde_json::json;
 
 use super::{LOOPBACK_ADDRESS, Node, NodeSettings, run_command};
-use crate::{Folder, Kubernetes, KubernetesOptions, Process, RabbitMq, S3, binary, free_port, http};
+use crate::{
+    Folder, Kubernetes, KubernetesOptions, Process, RabbitMq, S3, binary, free_port, http,
+};
 
 /// Name under which the node has the runner.
 const RUNNER_IMAGE: &str = "marea/runner:test";
@@ -56,16 +58,34 @@ impl NodeInstallation {
     pub async fn start_with(options: InstallationOptions) -> Option<Self> {
         let start_node = async {
             let notices_lost_nodes = options.has_default_times;
-            let cluster =
-                Kubernetes::start(KubernetesOptions { notices_lost_nodes, ..KubernetesOptions::for_real_node() })
-                    .await?;
-            let kubelet = if options.has_default_times { json!({"crashLoopBackOff": {}}) } else { json!({}) };
+            let cluster = Kubernetes::start(KubernetesOptions {
+                notices_lost_nodes,
+                ..KubernetesOptions::for_real_node()
+            })
+            .await?;
+            let kubelet = if options.has_default_times {
+                json!({"crashLoopBackOff": {}})
+            } else {
+                json!({})
+            };
             Some((
-                Node::start_with(&cluster, &NodeSettings { kubelet, ..NodeSettings::default() }, None).await?,
+                Node::start_with(
+                    &cluster,
+                    &NodeSettings {
+                        kubelet,
+                        ..NodeSettings::default()
+                    },
+                    None,
+                )
+                .await?,
                 cluster,
             ))
         };
-        let (started, rabbit, s3) = tokio::join!(start_node, RabbitMq::start(1), S3::start_sized(options.storage_size));
+        let (started, rabbit, s3) = tokio::join!(
+            start_node,
+            RabbitMq::start(1),
+            S3::start_sized(options.storage_size)
+        );
         let (node, cluster) = started?;
         let rabbit = rabbit?;
         let s3 = s3?;
@@ -73,11 +93,31 @@ impl NodeInstallation {
         node.load_program(RUNNER_IMAGE, &binary("runner"));
         let listen = format!("127.0.0.1:{}", free_port());
         let mut command = Command::new(binary("marea"));
-        command.args(["up", "--kube-context", "test", "--listen", &listen, "--data"]).arg(folder.path().join("data"));
-        command.env_clear().env("KUBECONFIG", cluster.kubeconfig()).envs(list_settings(&rabbit, &s3));
+        command
+            .args([
+                "up",
+                "--kube-context",
+                "test",
+                "--listen",
+                &listen,
+                "--data",
+            ])
+            .arg(folder.path().join("data"));
+        command
+            .env_clear()
+            .env("KUBECONFIG", cluster.kubeconfig())
+            .envs(list_settings(&rabbit, &s3));
         command.envs(options.variables);
         let marea = Process::start("marea up", command, &folder.path().join("log"));
-        let installation = Self { marea, url: format!("http://{listen}"), node, cluster, rabbit, s3, folder };
+        let installation = Self {
+            marea,
+            url: format!("http://{listen}"),
+            node,
+            cluster,
+            rabbit,
+            s3,
+            folder,
+        };
         installation.name_broker()?;
         installation.await_ready().await;
         Some(installation)
@@ -95,7 +135,13 @@ impl NodeInstallation {
 
     /// Waits until Marea answers, also after a restart.
     pub async fn await_ready(&self) {
-        let probe = || async { http().get(format!("{}/readyz", self.url)).send().await?.error_for_status() };
+        let probe = || async {
+            http()
+                .get(format!("{}/readyz", self.url))
+                .send()
+                .await?
+                .error_for_status()
+        };
         self.marea.await_ready(START_TIMEOUT, probe).await;
     }
 
@@ -107,8 +153,15 @@ impl NodeInstallation {
             "metadata": {"name": BROKER_HOST, "labels": {"kubernetes.io/service-name": BROKER_HOST}},
             "endpoints": [{"addresses": [LOOPBACK_ADDRESS]}], "ports": [{"name": "any", "port": 1}],
         });
-        let file = self.folder.write("broker.json", &format!("{service}\n{endpoints}"));
-        run_command(self.cluster.kubectl()?.args(["apply", "--filename"]).arg(file));
+        let file = self
+            .folder
+            .write("broker.json", &format!("{service}\n{endpoints}"));
+        run_command(
+            self.cluster
+                .kubectl()?
+                .args(["apply", "--filename"])
+                .arg(file),
+        );
         Some(())
     }
 }
@@ -120,12 +173,17 @@ fn list_settings(rabbit: &RabbitMq, s3: &S3) -> [(&'static str, String); 7] {
     [
         ("MAREA_RUNNER_IMAGE", RUNNER_IMAGE.to_owned()),
         ("MAREA_TASK_SECRET", "0123456789abcdef".repeat(2)),
-        ("MAREA_TASK_RABBITMQ", rabbit.authorities()[0].replace("guest:guest@127.0.0.1", BROKER_HOST)),
+        (
+            "MAREA_TASK_RABBITMQ",
+            rabbit.authorities()[0].replace("guest:guest@127.0.0.1", BROKER_HOST),
+        ),
         ("MAREA_TASK_RABBITMQ_ADMIN", rabbit.management(0).to_owned()),
         ("MAREA_TASK_STORAGE", s3.create_bucket("tasks")),
         (
             "MAREA_TASK_STORAGE_OPTIONS",
-            format!("aws_endpoint={endpoint},aws_access_key_id={key},aws_secret_access_key={secret}"),
+            format!(
+                "aws_endpoint={endpoint},aws_access_key_id={key},aws_secret_access_key={secret}"
+            ),
         ),
         ("MAREA_TASK_STORAGE_IAM", s3.iam_url().to_owned()),
     ]

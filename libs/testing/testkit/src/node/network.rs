@@ -35,11 +35,15 @@ pub fn in_own_network<T: Send>(test: impl AsyncFnOnce() -> Option<T> + Send) -> 
     let run = move || {
         enter_namespace(&namespace);
         configure_network();
-        let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build().expect("a runtime");
+        let runtime = tokio::runtime::Builder::new_multi_thread()
+            .enable_all()
+            .build()
+            .expect("a runtime");
         runtime.block_on(Box::pin(test()))
     };
     // With the name of the test, under which it may be reported as skipped.
-    let thread = std::thread::Builder::new().name(std::thread::current().name().unwrap_or_default().to_owned());
+    let thread = std::thread::Builder::new()
+        .name(std::thread::current().name().unwrap_or_default().to_owned());
     std::thread::scope(|scope| {
         thread
             .spawn_scoped(scope, run)
@@ -54,9 +58,18 @@ pub fn in_own_network<T: Send>(test: impl AsyncFnOnce() -> Option<T> + Send) -> 
 pub(super) fn create_namespace() -> Option<File> {
     let mut command = Command::new("unshare");
     command.args(["--net", "--mount", "sh", "-c", "echo && cat"]);
-    let mut holder = command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::null()).spawn().ok()?;
-    let is_inside = BufReader::new(holder.stdout.take()?).read_line(&mut String::new()).is_ok_and(|read| read > 0);
-    let namespace = File::open(format!("/proc/{}/ns/net", holder.id())).ok().filter(|_| is_inside);
+    let mut holder = command
+        .stdin(Stdio::piped())
+        .stdout(Stdio::piped())
+        .stderr(Stdio::null())
+        .spawn()
+        .ok()?;
+    let is_inside = BufReader::new(holder.stdout.take()?)
+        .read_line(&mut String::new())
+        .is_ok_and(|read| read > 0);
+    let namespace = File::open(format!("/proc/{}/ns/net", holder.id()))
+        .ok()
+        .filter(|_| is_inside);
     // Closes its input first.
     holder.wait().ok()?;
     namespace
@@ -82,32 +95,53 @@ pub(super) fn run_tool(name: &str, arguments: &str) {
 fn configure_network() {
     run_tool("ip", "link set lo up");
     run_tool("ip", &format!("link add {INTERFACE} type bridge"));
-    run_tool("ip", &format!("address add {NODE_ADDRESS}/24 dev {INTERFACE}"));
+    run_tool(
+        "ip",
+        &format!("address add {NODE_ADDRESS}/24 dev {INTERFACE}"),
+    );
     run_tool("ip", &format!("link set {INTERFACE} up"));
     // Leads nowhere, but the addresses of Services need a route.
     run_tool("ip", &format!("route add default dev {INTERFACE}"));
     // Each network namespace has its own values.
     for setting in ["ip_forward", "conf/all/route_localnet"] {
-        fs::write(format!("/proc/sys/net/ipv4/{setting}"), "1").expect("root may change its namespace");
+        fs::write(format!("/proc/sys/net/ipv4/{setting}"), "1")
+            .expect("root may change its namespace");
     }
     run_tool("nft", "add table ip testkit");
     for hook in ["prerouting", "output"] {
-        run_tool("nft", &format!("add chain ip testkit {hook} {{ type nat hook {hook} priority 0 ; }}"));
-        run_tool("nft", &format!("add rule ip testkit {hook} ip daddr {LOOPBACK_ADDRESS} dnat to 127.0.0.1"));
+        run_tool(
+            "nft",
+            &format!("add chain ip testkit {hook} {{ type nat hook {hook} priority 0 ; }}"),
+        );
+        run_tool(
+            "nft",
+            &format!("add rule ip testkit {hook} ip daddr {LOOPBACK_ADDRESS} dnat to 127.0.0.1"),
+        );
     }
-    run_tool("nft", "add chain ip testkit input { type filter hook input priority 0 ; }");
+    run_tool(
+        "nft",
+        "add chain ip testkit input { type filter hook input priority 0 ; }",
+    );
 }
 
 /// Panics unless this thread is in the network of a test. Elsewhere, a node would change the machine's firewall.
 pub(crate) fn assert_own_network() {
     let interfaces = fs::read_to_string("/proc/thread-self/net/dev").unwrap_or_default();
-    assert!(interfaces.contains(INTERFACE), "a node runs only within testkit::in_own_network");
+    assert!(
+        interfaces.contains(INTERFACE),
+        "a node runs only within testkit::in_own_network"
+    );
 }
 
 pub(super) fn refuse_connections(refuses: bool) {
     assert_own_network();
     run_tool("nft", "flush chain ip testkit input");
     if refuses {
-        run_tool("nft", &format!("add rule ip testkit input ip saddr {POD_NETWORK} ip daddr 127.0.0.1 counter reject"));
+        run_tool(
+            "nft",
+            &format!(
+                "add rule ip testkit input ip saddr {POD_NETWORK} ip daddr 127.0.0.1 counter reject"
+            ),
+        );
     }
 }

@@ -35,12 +35,20 @@ impl Registry {
             "auth": {"htpasswd": {"realm": "test", "path": folder.write("users", USERS)}},
         });
         let mut command = Command::new(program);
-        command.arg("serve").arg(folder.write("settings.json", &settings.to_string()));
+        command
+            .arg("serve")
+            .arg(folder.write("settings.json", &settings.to_string()));
         let process = Process::start("registry", command, &folder.path().join("log"));
         process
-            .await_ready(Duration::from_secs(60), || http().get(format!("http://127.0.0.1:{port}/v2/")).send())
+            .await_ready(Duration::from_secs(60), || {
+                http().get(format!("http://127.0.0.1:{port}/v2/")).send()
+            })
             .await;
-        Self { host: format!("localhost:{port}"), _process: process, _folder: folder }
+        Self {
+            host: format!("localhost:{port}"),
+            _process: process,
+            _folder: folder,
+        }
     }
 
     /// Moves an image, whose name begins with [`Registry::host`], from a node into the registry.

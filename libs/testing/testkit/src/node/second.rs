@@ -57,13 +57,27 @@ impl SecondNode {
             // By default, the node then refuses pods for five minutes.
             "evictionPressureTransitionPeriod": "1s",
         });
-        Self::start_with(cluster, NodeSettings { disk: "800m", kubelet, ..NodeSettings::default() }).await
+        Self::start_with(
+            cluster,
+            NodeSettings {
+                disk: "800m",
+                kubelet,
+                ..NodeSettings::default()
+            },
+        )
+        .await
     }
 
     async fn start_with(cluster: &Kubernetes, settings: NodeSettings) -> Option<Self> {
         super::assert_own_network();
         let network = create_namespace()?;
-        run_tool("ip", &format!("link add second type veth peer name first netns {}", locate(&network)));
+        run_tool(
+            "ip",
+            &format!(
+                "link add second type veth peer name first netns {}",
+                locate(&network)
+            ),
+        );
         run_tool("ip", &format!("address add {GATEWAY}/24 dev second"));
         run_tool("ip", "link set second up");
         run_tool("ip", &format!("route add {POD_NETWORK} via {ADDRESS}"));
@@ -72,8 +86,16 @@ impl SecondNode {
              ip route add default via {GATEWAY}; echo 1 >/proc/sys/net/ipv4/ip_forward"
         );
         run_script(&network, &script);
-        let settings = NodeSettings { name: "second", address: ADDRESS, pod_network: POD_NETWORK, ..settings };
-        Some(Self { node: Node::start_with(cluster, &settings, Some(&locate(&network))).await?, network })
+        let settings = NodeSettings {
+            name: "second",
+            address: ADDRESS,
+            pod_network: POD_NETWORK,
+            ..settings
+        };
+        Some(Self {
+            node: Node::start_with(cluster, &settings, Some(&locate(&network))).await?,
+            network,
+        })
     }
 
     /// Drops all packets from and to the node. Its containers keep running.

@@ -38,8 +38,18 @@ impl Default for NodeSettings {
 }
 
 /// Writes the files that `servers/node.sh` expects.
-pub(super) fn write_settings(folder: &Folder, cgroup: &str, kubeconfig: &Path, settings: &NodeSettings) {
-    let NodeSettings { address, pod_network, dns, .. } = settings;
+pub(super) fn write_settings(
+    folder: &Folder,
+    cgroup: &str,
+    kubeconfig: &Path,
+    settings: &NodeSettings,
+) {
+    let NodeSettings {
+        address,
+        pod_network,
+        dns,
+        ..
+    } = settings;
     let own = folder.path().display();
     let plugins = programs_folder().join("conda/lib/cni");
     // A process without CAP_SYS_RESOURCE, as in many build machines, may not lower scores for the OOM killer.
@@ -82,9 +92,15 @@ cni = {{ bin_dir = {plugins:?}, conf_dir = "{own}" }}
         "imageGCHighThresholdPercent": 100,
         "evictionHard": {"nodefs.available": "0%", "imagefs.available": "0%"},
     });
-    settings.kubelet.as_object().into_iter().flatten().for_each(|(field, value)| kubelet[field] = value.clone());
+    settings
+        .kubelet
+        .as_object()
+        .into_iter()
+        .flatten()
+        .for_each(|(field, value)| kubelet[field] = value.clone());
     folder.write("kubelet.json", &kubelet.to_string());
-    let addresses = json!({"type": "host-local", "subnet": pod_network, "routes": [{"dst": "0.0.0.0/0"}]});
+    let addresses =
+        json!({"type": "host-local", "subnet": pod_network, "routes": [{"dst": "0.0.0.0/0"}]});
     let network = json!({"cniVersion": "1.0.0", "name": "pods", "plugins": [{"type": "ptp", "ipam": addresses}]});
     // containerd takes the first file by name.
     folder.write("00-pods.conflist", &network.to_string());

@@ -33,16 +33,41 @@ impl ContainerFiles<'_> {
     }
 
     /// Returns the files of a ConfigMap's volume; none for other volumes and missing ConfigMaps.
-    async fn read_volume(&self, client: &Client, name: &str) -> Result<BTreeMap<String, Vec<u8>>, String> {
-        let mut volumes = self.pod.spec.iter().flat_map(|spec| spec.volumes.iter().flatten());
-        let Some(source) = volumes.find(|volume| volume.name == name).and_then(|volume| volume.config_map.as_ref())
+    async fn read_volume(
+        &self,
+        client: &Client,
+        name: &str,
+    ) -> Result<BTreeMap<String, Vec<u8>>, String> {
+        let mut volumes = self
+            .pod
+            .spec
+            .iter()
+            .flat_map(|spec| spec.volumes.iter().flatten());
+        let Some(source) = volumes
+            .find(|volume| volume.name == name)
+            .and_then(|volume| volume.config_map.as_ref())
         else {
             return Ok(BTreeMap::new());
         };
         let maps: Api<ConfigMap> = Api::namespaced(client.clone(), &self.namespace());
-        let map = maps.get_opt(&source.name).await.map_err(to_text)?.unwrap_or_default();
-        let texts = map.data.unwrap_or_default().into_iter().map(|(name, text)| (name, text.into_bytes()));
-        Ok(texts.chain(map.binary_data.unwrap_or_default().into_iter().map(|(name, bytes)| (name, bytes.0))).collect())
+        let map = maps
+            .get_opt(&source.name)
+            .await
+            .map_err(to_text)?
+            .unwrap_or_default();
+        let texts = map
+            .data
+            .unwrap_or_default()
+            .into_iter()
+            .map(|(name, text)| (name, text.into_bytes()));
+        Ok(texts
+            .chain(
+                map.binary_data
+                    .unwrap_or_default()
+                    .into_iter()
+                    .map(|(name, bytes)| (name, bytes.0)),
+            )
+            .collect())
     }
 
     /// Returns the container's variables; a later one replaces an earlier one of the same name. Paths of mounted
@@ -50,7 +75,11 @@ impl ContainerFiles<'_> {
     ///
     /// # Errors
     /// If a ConfigMap, Secret or key is missing that is not optional, or the API server does not answer.
-    pub async fn read_variables(&self, client: &Client, address: Ipv4Addr) -> Result<Vec<(String, String)>, String> {
+    pub async fn read_variables(
+        &self,
+        client: &Client,
+        address: Ipv4Addr,
+    ) -> Result<Vec<(String, String)>, String> {
         let mut variables = vec![];
         for source in self.container.env_from.iter().flatten() {
             variables.extend(self.read_source(client, source).await?);
@@ -70,22 +99,42 @@ impl ContainerFiles<'_> {
     /// Replaces the path of a mounted folder at the start of a text.
     pub fn replace_mount(&self, text: &str) -> String {
         let mounts = self.container.volume_mounts.iter().flatten();
-        let mount = mounts.map(|mount| &*mount.mount_path).find(|path| text.starts_with(path));
-        let here = |path: &str| self.folder.join(path.trim_start_matches('/')).to_string_lossy().into_owned();
-        mount.map_or_else(|| text.to_owned(), |path| text.replacen(path, &here(path), 1))
+        let mount = mounts
+            .map(|mount| &*mount.mount_path)
+            .find(|path| text.starts_with(path));
+        let here = |path: &str| {
+            self.folder
+                .join(path.trim_start_matches('/'))
+                .to_string_lossy()
+                .into_owned()
+        };
+        mount.map_or_else(
+            || text.to_owned(),
+            |path| text.replacen(path, &here(path), 1),
+        )
     }
 
     /// Returns the variables of an item of `envFrom`.
-    async fn read_source(&self, client: &Client, source: &EnvFromSource) -> Result<BTreeMap<String, String>, String> {
+    async fn read_source(
+        &self,
+        client: &Client,
+        source: &EnvFromSource,
+    ) -> Result<BTreeMap<String, String>, String> {
         if let Some(reference) = &source.config_map_ref {
             let maps: Api<ConfigMap> = Api::namespaced(client.clone(), &self.namespace());
             let map = maps.get_opt(&reference.name).await.map_err(to_text)?;
-            check(map.is_some() || reference.optional == Some(true), || format!("no ConfigMap {}", reference.name))?;
+            check(map.is_some() || reference.optional == Some(true), || {
+                format!("no ConfigMap {}", reference.name)
+            })?;
             return Ok(map.and_then(|map| map.data).unwrap_or_default());
         }
-        let Some(reference) = &source.secret_ref else { return Ok(BTreeMap::new()) };
+        let Some(reference) = &source.secret_ref else {
+            return Ok(BTreeMap::new());
+        };
         let data = self.read_secret(client, &reference.name).await?;
-        check(data.is_some() || reference.optional == Some(true), || format!("no Secret {}", reference.name))?;
+        check(data.is_some() || reference.optional == Some(true), || {
+            format!("no Secret {}", reference.name)
+        })?;
         Ok(data.unwrap_or_default())
     }
 
@@ -96,7 +145,10 @@ impl ContainerFiles<'_> {
         address: Ipv4Addr,
     ) -> Result<Option<String>, String> {
         let source = variable.value_from.as_ref();
-        match source.and_then(|from| from.field_ref.as_ref()).map(|field| &*field.field_path) {
+        match source
+            .and_then(|from| from.field_ref.as_ref())
+            .map(|field| &*field.field_path)
+        {
             Some("status.podIP") => return Ok(Some(address.to_string())),
             Some("metadata.name") => return Ok(Some(self.pod.name_any())),
             _ => {}
@@ -111,11 +163,21 @@ impl ContainerFiles<'_> {
         Ok(value)
     }
 
-    async fn read_secret(&self, client: &Client, name: &str) -> Result<Option<BTreeMap<String, String>>, String> {
+    async fn read_secret(
+        &self,
+        client: &Client,
+        name: &str,
+    ) -> Result<Option<BTreeMap<String, String>>, String> {
         let secrets: Api<Secret> = Api::namespaced(client.clone(), &self.namespace());
-        let Some(secret) = secrets.get_opt(name).await.map_err(to_text)? else { return Ok(None) };
+        let Some(secret) = secrets.get_opt(name).await.map_err(to_text)? else {
+            return Ok(None);
+        };
         let values = secret.data.unwrap_or_default().into_iter();
-        Ok(Some(values.map(|(key, value)| (key, String::from_utf8_lossy(&value.0).into_owned())).collect()))
+        Ok(Some(
+            values
+                .map(|(key, value)| (key, String::from_utf8_lossy(&value.0).into_owned()))
+                .collect(),
+        ))
     }
 
     fn namespace(&self) -> String {
@@ -125,7 +187,9 @@ impl ContainerFiles<'_> {
 
 /// Replaces `$(NAME)` by the values of earlier variables.
 pub(super) fn expand(text: String, variables: &[(String, String)]) -> String {
-    variables.iter().fold(text, |text, (name, value)| text.replace(&format!("$({name})"), value))
+    variables.iter().fold(text, |text, (name, value)| {
+        text.replace(&format!("$({name})"), value)
+    })
 }
 
 fn check(condition: bool, message: impl FnOnce() -> String) -> Result<(), String> {

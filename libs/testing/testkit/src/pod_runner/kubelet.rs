@@ -69,7 +69,11 @@ impl Kubelet {
     }
 
     pub fn list_processes(&self) -> Vec<PodProcess> {
-        lock(&self.processes).values().filter(|pod| pod.stage != PodStage::Ended).cloned().collect()
+        lock(&self.processes)
+            .values()
+            .filter(|pod| pod.stage != PodStage::Ended)
+            .cloned()
+            .collect()
     }
 
     pub fn folder(&self) -> &Path {
@@ -90,7 +94,11 @@ impl Kubelet {
     async fn follow_pods(&self) -> kube::Result<()> {
         let listed = self.api.list(&ListParams::default()).await?;
         let version = listed.metadata.resource_version.unwrap_or_default();
-        let mut pods: BTreeMap<String, Pod> = listed.items.into_iter().map(|pod| (uid(&pod), pod)).collect();
+        let mut pods: BTreeMap<String, Pod> = listed
+            .items
+            .into_iter()
+            .map(|pod| (uid(&pod), pod))
+            .collect();
         let mut events = pin!(self.api.watch(&WatchParams::default(), &version).await?);
 
         loop {
@@ -99,7 +107,9 @@ impl Kubelet {
             let next_check = Instant::now() + CHECK_INTERVAL;
             while let Ok(event) = timeout_at(next_check, events.try_next()).await {
                 match event? {
-                    Some(WatchEvent::Added(pod) | WatchEvent::Modified(pod)) => drop(pods.insert(uid(&pod), pod)),
+                    Some(WatchEvent::Added(pod) | WatchEvent::Modified(pod)) => {
+                        drop(pods.insert(uid(&pod), pod))
+                    }
                     Some(WatchEvent::Deleted(pod)) => drop(pods.remove(&uid(&pod))),
                     Some(WatchEvent::Bookmark(_)) => {}
                     Some(WatchEvent::Error(_)) | None => return Ok(()),
@@ -121,7 +131,11 @@ impl Kubelet {
         let results = join_all(pods.values().map(|pod| self.sync_pod(pod))).await;
         for (pod, result) in pods.values().zip(results) {
             let Err(error) = result else { continue };
-            if lock(&self.failures).insert(pod.name_any(), error.clone()).as_ref() != Some(&error) {
+            if lock(&self.failures)
+                .insert(pod.name_any(), error.clone())
+                .as_ref()
+                != Some(&error)
+            {
                 eprintln!("pods: {}: {error}", pod.name_any());
             }
         }
@@ -131,13 +145,20 @@ impl Kubelet {
         let is_deleted = pod.metadata.deletion_timestamp.is_some();
         let known = lock(&self.processes).get(&uid(pod)).cloned();
         let Some(mut known) = known else {
-            return if is_deleted { self.remove_pod(pod).await } else { self.start_process(pod).await };
+            return if is_deleted {
+                self.remove_pod(pod).await
+            } else {
+                self.start_process(pod).await
+            };
         };
 
         let result = match known.process.exit_code() {
             _ if is_deleted => self.stop_process(pod, &mut known).await,
             _ if known.stage == PodStage::Ended => Ok(()),
-            Some(code) => self.handle_end(pod, &mut known, code.unwrap_or(KILLED)).await,
+            Some(code) => {
+                self.handle_end(pod, &mut known, code.unwrap_or(KILLED))
+                    .await
+            }
             None => self.update_readiness(pod, &mut known).await,
         };
         lock(&self.processes).insert(uid(pod), known);
@@ -146,14 +167,24 @@ impl Kubelet {
 
     /// Starts a process once kwok reports the pod as running, if its image has a program.
     async fn start_process(&self, pod: &Pod) -> Result<(), String> {
-        if pod.status.as_ref().and_then(|status| status.phase.as_deref()) != Some("Running") {
+        if pod
+            .status
+            .as_ref()
+            .and_then(|status| status.phase.as_deref())
+            != Some("Running")
+        {
             return Ok(());
         }
-        let image = first_container(pod).and_then(|container| container.image.as_deref()).unwrap_or_default();
-        let Some(program) = lock(&self.programs).get(image).cloned() else { return Ok(()) };
+        let image = first_container(pod)
+            .and_then(|container| container.image.as_deref())
+            .unwrap_or_default();
+        let Some(program) = lock(&self.programs).get(image).cloned() else {
+            return Ok(());
+        };
 
         let address = Ipv4Addr::from_bits(self.next_address.fetch_add(1, Ordering::Relaxed));
-        let started = PodProcess::start(&self.client, pod, &program, address, self.folder()).await?;
+        let started =
+            PodProcess::start(&self.client, pod, &program, address, self.folder()).await?;
         lock(&self.processes).insert(uid(pod), started);
         Ok(())
     }
@@ -170,9 +201,20 @@ impl Kubelet {
     }
 
     /// Reports the end of a process, and restarts it if the pod asks for that.
-    async fn handle_end(&self, pod: &Pod, known: &mut PodProcess, exit_code: i32) -> Result<(), String> {
+    async fn handle_end(
+        &self,
+        pod: &Pod,
+        known: &mut PodProcess,
+        exit_code: i32,
+    ) -> Result<(), String> {
         // Before the restart: if the status is not written, the next check repeats both.
-        if !self.write_status(pod, pod_status::describe_end(pod, exit_code, known.restarts)).await? {
+        if !self
+            .write_status(
+                pod,
+                pod_status::describe_end(pod, exit_code, known.restarts),
+            )
+            .await?
+        {
             return Ok(());
         }
 
@@ -195,22 +237,41 @@ impl Kubelet {
         }
 
         known.continue_stop();
-        if known.stage == PodStage::Ended { self.remove_pod(pod).await } else { Ok(()) }
+        if known.stage == PodStage::Ended {
+            self.remove_pod(pod).await
+        } else {
+            Ok(())
+        }
     }
 
     /// Returns false if the pod has changed or is gone; the watch then brings that change.
     async fn write_status(&self, pod: &Pod, status: Value) -> Result<bool, String> {
-        let patch = json!({"metadata": {"resourceVersion": pod.resource_version()}, "status": status});
-        match self.api.patch_status(&pod.name_any(), &PatchParams::default(), &Patch::Strategic(patch)).await {
+        let patch =
+            json!({"metadata": {"resourceVersion": pod.resource_version()}, "status": status});
+        match self
+            .api
+            .patch_status(
+                &pod.name_any(),
+                &PatchParams::default(),
+                &Patch::Strategic(patch),
+            )
+            .await
+        {
             Ok(_) => Ok(true),
-            Err(kube::Error::Api(status)) if status.is_not_found() || status.is_conflict() => Ok(false),
+            Err(kube::Error::Api(status)) if status.is_not_found() || status.is_conflict() => {
+                Ok(false)
+            }
             Err(error) => Err(error.to_string()),
         }
     }
 
     /// Removes a deleted pod that has no process from the API server.
     async fn remove_pod(&self, pod: &Pod) -> Result<(), String> {
-        match self.api.delete(&pod.name_any(), &DeleteParams::default().grace_period(0)).await {
+        match self
+            .api
+            .delete(&pod.name_any(), &DeleteParams::default().grace_period(0))
+            .await
+        {
             Err(kube::Error::Api(status)) if status.is_not_found() => Ok(()),
             result => result.map(drop).map_err(|e| e.to_string()),
         }

@@ -74,7 +74,11 @@ impl PodProcess {
         let folder = parent.join(&name);
         std::fs::create_dir_all(&folder).map_err(|e| e.to_string())?;
 
-        let files = ContainerFiles { pod, container, folder: &folder };
+        let files = ContainerFiles {
+            pod,
+            container,
+            folder: &folder,
+        };
         files.write(client).await?;
         let variables = files.read_variables(client, address).await?;
 
@@ -88,13 +92,25 @@ impl PodProcess {
         words.extend(container.args.iter().flatten().cloned());
 
         let mut command = Command::new(&words[0]);
-        command.args(words[1..].iter().map(|word| files.replace_mount(&expand(word.clone(), &variables))));
+        command.args(
+            words[1..]
+                .iter()
+                .map(|word| files.replace_mount(&expand(word.clone(), &variables))),
+        );
         // A container does not inherit the variables of the machine; PATH stands for the image's own.
-        command.env_clear().envs(std::env::var_os("PATH").map(|path| ("PATH", path)));
+        command
+            .env_clear()
+            .envs(std::env::var_os("PATH").map(|path| ("PATH", path)));
         let variables: BTreeMap<String, String> = variables.into_iter().collect();
-        command.env("HOSTNAME", &name).envs(&variables).current_dir(&folder);
+        command
+            .env("HOSTNAME", &name)
+            .envs(&variables)
+            .current_dir(&folder);
 
-        let grace = pod.spec.as_ref().and_then(|spec| spec.termination_grace_period_seconds);
+        let grace = pod
+            .spec
+            .as_ref()
+            .and_then(|spec| spec.termination_grace_period_seconds);
         Ok(Self {
             process: Arc::new(Process::start(&name, command, &log_path(parent, &name))),
             name,
@@ -162,13 +178,27 @@ fn find_probe(container: &Container, address: Ipv4Addr) -> Option<String> {
     let port = match &request.port {
         IntOrString::Int(number) => *number,
         IntOrString::String(name) => {
-            container.ports.iter().flatten().find(|port| port.name.as_ref() == Some(name))?.container_port
+            container
+                .ports
+                .iter()
+                .flatten()
+                .find(|port| port.name.as_ref() == Some(name))?
+                .container_port
         }
     };
-    Some(format!("http://{address}:{port}{}", request.path.as_deref().unwrap_or("/")))
+    Some(format!(
+        "http://{address}:{port}{}",
+        request.path.as_deref().unwrap_or("/")
+    ))
 }
 
 fn find_pre_stop(container: &Container) -> Option<Duration> {
-    let sleep = container.lifecycle.as_ref()?.pre_stop.as_ref()?.sleep.as_ref()?;
+    let sleep = container
+        .lifecycle
+        .as_ref()?
+        .pre_stop
+        .as_ref()?
+        .sleep
+        .as_ref()?;
     Some(to_duration(sleep.seconds))
 }

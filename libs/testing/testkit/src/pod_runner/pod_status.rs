@@ -5,7 +5,11 @@ use serde_json::{Value, json};
 
 /// Returns true if `restartPolicy` asks for a restart after this exit code.
 pub(super) fn needs_restart(pod: &Pod, exit_code: i32) -> bool {
-    match pod.spec.as_ref().and_then(|spec| spec.restart_policy.as_deref()) {
+    match pod
+        .spec
+        .as_ref()
+        .and_then(|spec| spec.restart_policy.as_deref())
+    {
         Some("Never") => false,
         Some("OnFailure") => exit_code != 0,
         _ => true,
@@ -52,9 +56,14 @@ pub(super) fn correct_readiness(pod: &Pod, is_ready: bool) -> Option<Value> {
 fn describe_conditions(is_ready: bool) -> [Value; 2] {
     let status = if is_ready { "True" } else { "False" };
     let now = Timestamp::now().to_string();
-    ["ContainersReady", "Ready"].map(|kind| json!({"type": kind, "status": status, "lastTransitionTime": now}))
+    ["ContainersReady", "Ready"]
+        .map(|kind| json!({"type": kind, "status": status, "lastTransitionTime": now}))
 }
 
 fn container_statuses(pod: &Pod) -> Value {
-    json!(pod.status.as_ref().and_then(|status| status.container_statuses.as_ref()))
+    json!(
+        pod.status
+            .as_ref()
+            .and_then(|status| status.container_statuses.as_ref())
+    )
 }

@@ -20,24 +20,45 @@ pub struct QueueDepth {
 }
 
 pub(super) async fn create_vhost(management: &str, name: &str) -> Result<(), String> {
-    let existing = get_json(&format!("{management}/api/vhosts/{name}")).await.unwrap_or_default();
-    if let Some(owner) = read_owner(&existing).filter(|owner| *owner != getpid() && test_kill_process(*owner).is_ok()) {
-        return Err(format!("the process {owner:?} uses the vhost {name}; give each test a name of its own"));
+    let existing = get_json(&format!("{management}/api/vhosts/{name}"))
+        .await
+        .unwrap_or_default();
+    if let Some(owner) = read_owner(&existing)
+        .filter(|owner| *owner != getpid() && test_kill_process(*owner).is_ok())
+    {
+        return Err(format!(
+            "the process {owner:?} uses the vhost {name}; give each test a name of its own"
+        ));
     }
     delete_vhost(management, name).await?;
     let owner = json!({"description": format!("{OWNER_PREFIX}{}", std::process::id())});
-    let created = http().put(format!("{management}/api/vhosts/{name}")).json(&owner).send().await;
+    let created = http()
+        .put(format!("{management}/api/vhosts/{name}"))
+        .json(&owner)
+        .send()
+        .await;
     let created = created.and_then(reqwest::Response::error_for_status);
-    created.map(drop).map_err(|e| format!("cannot create the vhost {name}: {e}"))
+    created
+        .map(drop)
+        .map_err(|e| format!("cannot create the vhost {name}: {e}"))
 }
 
 /// Returns the process that created a vhost.
 fn read_owner(vhost: &Value) -> Option<Pid> {
-    Pid::from_raw(vhost["description"].as_str()?.strip_prefix(OWNER_PREFIX)?.parse().ok()?)
+    Pid::from_raw(
+        vhost["description"]
+            .as_str()?
+            .strip_prefix(OWNER_PREFIX)?
+            .parse()
+            .ok()?,
+    )
 }
 
 pub(super) async fn delete_vhost(management: &str, name: &str) -> Result<(), String> {
-    let deleted = http().delete(format!("{management}/api/vhosts/{name}")).send().await;
+    let deleted = http()
+        .delete(format!("{management}/api/vhosts/{name}"))
+        .send()
+        .await;
     let deleted = deleted.map_err(|e| format!("cannot delete the vhost {name}: {e}"))?;
     match deleted.status().as_u16() {
         204 | 404 => Ok(()),
@@ -46,7 +67,12 @@ pub(super) async fn delete_vhost(management: &str, name: &str) -> Result<(), Str
 }
 
 pub(super) async fn delete_abandoned_vhosts(management: &str) -> Result<(), String> {
-    for vhost in get_json(&format!("{management}/api/vhosts")).await?.as_array().into_iter().flatten() {
+    for vhost in get_json(&format!("{management}/api/vhosts"))
+        .await?
+        .as_array()
+        .into_iter()
+        .flatten()
+    {
         if read_owner(vhost).is_some_and(|owner| test_kill_process(owner).is_err()) {
             delete_vhost(management, vhost["name"].as_str().unwrap_or_default()).await?;
         }
@@ -55,9 +81,13 @@ pub(super) async fn delete_abandoned_vhosts(management: &str) -> Result<(), Stri
 }
 
 pub(super) async fn queue_depths(management: &str, vhost: &str) -> Result<Vec<QueueDepth>, String> {
-    let queues =
-        get_json(&format!("{management}/api/queues/{vhost}?disable_stats=true&enable_queue_totals=true")).await?;
-    let queues = queues.as_array().ok_or_else(|| format!("not a list of queues: {queues}"))?;
+    let queues = get_json(&format!(
+        "{management}/api/queues/{vhost}?disable_stats=true&enable_queue_totals=true"
+    ))
+    .await?;
+    let queues = queues
+        .as_array()
+        .ok_or_else(|| format!("not a list of queues: {queues}"))?;
     Ok(queues.iter().map(parse_depth).collect())
 }
 
@@ -74,7 +104,9 @@ fn parse_depth(queue: &Value) -> QueueDepth {
 pub(super) async fn check_nodes(management: &str, wanted: usize) -> Result<(), String> {
     let nodes = get_json(&format!("{management}/api/nodes")).await?;
     let running = |node: &&Value| node["running"].as_bool().unwrap_or(false);
-    let running = nodes.as_array().map_or(0, |nodes| nodes.iter().filter(running).count());
+    let running = nodes
+        .as_array()
+        .map_or(0, |nodes| nodes.iter().filter(running).count());
     if running < wanted {
         return Err(format!("{running} of {wanted} nodes run"));
     }
@@ -82,7 +114,11 @@ pub(super) async fn check_nodes(management: &str, wanted: usize) -> Result<(), S
 }
 
 async fn get_json(url: &str) -> Result<Value, String> {
-    let response = http().get(url).send().await.and_then(reqwest::Response::error_for_status);
+    let response = http()
+        .get(url)
+        .send()
+        .await
+        .and_then(reqwest::Response::error_for_status);
     let response = response.map_err(|e| e.to_string())?;
     response.json().await.map_err(|e| e.to_string())
 }

@@ -7,10 +7,12 @@ use std::process::Command;
 use crate::{Process, free_port};
 
 /// Restricts Erlang's distribution to loopback, and disables busy waiting, because tests share few cores.
-const ERLANG_ARGUMENTS: &str = "-kernel inet_dist_use_interface {127,0,0,1} +sbwt none +sbwtdcpu none +sbwtdio none";
+const ERLANG_ARGUMENTS: &str =
+    "-kernel inet_dist_use_interface {127,0,0,1} +sbwt none +sbwtdcpu none +sbwtdio none";
 /// Milliseconds after which a delayed message that its target queue rejected is sent again, as in the deployment. The
 /// default is 3 minutes.
-const ADVANCED_CONFIG: &str = "[{rabbit, [{dead_letter_worker_publisher_confirm_timeout, 10000}]}].\n";
+const ADVANCED_CONFIG: &str =
+    "[{rabbit, [{dead_letter_worker_publisher_confirm_timeout, 10000}]}].\n";
 
 #[derive(Debug)]
 pub(super) struct Node {
@@ -36,11 +38,24 @@ pub(super) struct Cluster {
 impl Cluster {
     pub fn new(server: PathBuf, folder: &Path, epmd: u16, nodes: usize, settings: &str) -> Self {
         // Otherwise each node creates this file, and another one may find it before it has its permissions.
-        write_file(folder, ".erlang.cookie", &rand::random::<u128>().to_string());
+        write_file(
+            folder,
+            ".erlang.cookie",
+            &rand::random::<u128>().to_string(),
+        );
         let private = std::os::unix::fs::PermissionsExt::from_mode(0o400);
-        std::fs::set_permissions(folder.join(".erlang.cookie"), private).expect("a file of our own");
-        let names = (0..nodes).map(|number| format!("r{number}@localhost")).collect();
-        Self { server, folder: folder.to_owned(), epmd, names, settings: settings.to_owned() }
+        std::fs::set_permissions(folder.join(".erlang.cookie"), private)
+            .expect("a file of our own");
+        let names = (0..nodes)
+            .map(|number| format!("r{number}@localhost"))
+            .collect();
+        Self {
+            server,
+            folder: folder.to_owned(),
+            epmd,
+            names,
+            settings: settings.to_owned(),
+        }
     }
 
     /// Starts a node. The nodes form a cluster by themselves.
@@ -50,10 +65,22 @@ impl Cluster {
         let amqp = free_port();
         let management = free_port();
         let metrics = free_port();
-        write_file(&folder, "rabbitmq.conf", &self.node_config(amqp, management, metrics));
+        write_file(
+            &folder,
+            "rabbitmq.conf",
+            &self.node_config(amqp, management, metrics),
+        );
         write_file(&folder, "advanced.config", ADVANCED_CONFIG);
-        write_file(&folder, "enabled_plugins", "[rabbitmq_management,rabbitmq_prometheus].\n");
-        let process = Process::start(&self.names[number], self.node_command(number, &folder), &folder.join("log"));
+        write_file(
+            &folder,
+            "enabled_plugins",
+            "[rabbitmq_management,rabbitmq_prometheus].\n",
+        );
+        let process = Process::start(
+            &self.names[number],
+            self.node_command(number, &folder),
+            &folder.join("log"),
+        );
         Node {
             amqp: format!("amqp://guest:guest@127.0.0.1:{amqp}"),
             management: format!("http://guest:guest@127.0.0.1:{management}"),
@@ -76,8 +103,14 @@ impl Cluster {
             .env("RABBITMQ_CONFIG_FILE", folder.join("rabbitmq.conf"))
             // Otherwise the machine's own files in /etc/rabbitmq/conf.d apply.
             .env("RABBITMQ_CONFIG_FILES", folder.join("conf.d/*.conf"))
-            .env("RABBITMQ_ADVANCED_CONFIG_FILE", folder.join("advanced.config"))
-            .env("RABBITMQ_ENABLED_PLUGINS_FILE", folder.join("enabled_plugins"))
+            .env(
+                "RABBITMQ_ADVANCED_CONFIG_FILE",
+                folder.join("advanced.config"),
+            )
+            .env(
+                "RABBITMQ_ENABLED_PLUGINS_FILE",
+                folder.join("enabled_plugins"),
+            )
             .env("RABBITMQ_MNESIA_BASE", folder.join("mnesia"))
             .env("RABBITMQ_LOG_BASE", folder.join("logs"))
             .env("RABBITMQ_PID_FILE", folder.join("pid"))
@@ -103,8 +136,12 @@ impl Cluster {
              net_ticktime = 15\n"
         );
         for (number, name) in self.names.iter().enumerate() {
-            writeln!(config, "cluster_formation.classic_config.nodes.{} = {name}", number + 1)
-                .expect("a String takes all that is written");
+            writeln!(
+                config,
+                "cluster_formation.classic_config.nodes.{} = {name}",
+                number + 1
+            )
+            .expect("a String takes all that is written");
         }
         config + &self.settings
     }

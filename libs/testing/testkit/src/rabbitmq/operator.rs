@@ -19,7 +19,10 @@ pub struct BrokerOperator {
 impl RabbitMq {
     /// Returns an operator of a vhost; `%2F` is the default one.
     pub fn operate(&self, vhost: &str) -> BrokerOperator {
-        BrokerOperator { management: self.management(0).to_owned(), vhost: vhost.to_owned() }
+        BrokerOperator {
+            management: self.management(0).to_owned(),
+            vhost: vhost.to_owned(),
+        }
     }
 }
 
@@ -27,25 +30,50 @@ impl RabbitMq {
 impl BrokerOperator {
     /// Creates a queue that gets a copy of the exchange's messages with matching keys.
     pub async fn bind_own_queue(&self, exchange: &str, key: &str) -> Result<(), String> {
-        self.send(Method::PUT, "queues/{vhost}/own", Some(json!({"durable": true}))).await?;
+        self.send(
+            Method::PUT,
+            "queues/{vhost}/own",
+            Some(json!({"durable": true})),
+        )
+        .await?;
         let path = format!("bindings/{{vhost}}/e/{exchange}/q/own");
-        self.send(Method::POST, &path, Some(json!({"routing_key": key}))).await.map(drop)
+        self.send(Method::POST, &path, Some(json!({"routing_key": key})))
+            .await
+            .map(drop)
     }
 
     /// Deletes a queue with its messages.
     pub async fn delete_queue(&self, queue: &str) -> Result<(), String> {
-        self.send(Method::DELETE, &format!("queues/{{vhost}}/{queue}"), None).await.map(drop)
+        self.send(Method::DELETE, &format!("queues/{{vhost}}/{queue}"), None)
+            .await
+            .map(drop)
     }
 
     /// Deletes the messages that wait in a queue.
     pub async fn purge_queue(&self, queue: &str) -> Result<(), String> {
-        self.send(Method::DELETE, &format!("queues/{{vhost}}/{queue}/contents"), None).await.map(drop)
+        self.send(
+            Method::DELETE,
+            &format!("queues/{{vhost}}/{queue}/contents"),
+            None,
+        )
+        .await
+        .map(drop)
     }
 
     /// Returns the keys with which a queue is bound to an exchange, as paths of the API contain them.
     pub async fn list_bindings(&self, exchange: &str, queue: &str) -> Result<Vec<String>, String> {
-        let bindings = self.send(Method::GET, &format!("bindings/{{vhost}}/e/{exchange}/q/{queue}"), None).await?;
-        let keys = bindings.as_array().into_iter().flatten().filter_map(|binding| binding["properties_key"].as_str());
+        let bindings = self
+            .send(
+                Method::GET,
+                &format!("bindings/{{vhost}}/e/{exchange}/q/{queue}"),
+                None,
+            )
+            .await?;
+        let keys = bindings
+            .as_array()
+            .into_iter()
+            .flatten()
+            .filter_map(|binding| binding["properties_key"].as_str());
         Ok(keys.map(|key| key.replace('%', "%25")).collect())
     }
 
@@ -53,14 +81,24 @@ impl BrokerOperator {
     pub async fn delete_bindings(&self, exchange: &str, queue: &str) -> Result<(), String> {
         let keys = self.list_bindings(exchange, queue).await?;
         for key in &keys {
-            self.send(Method::DELETE, &format!("bindings/{{vhost}}/e/{exchange}/q/{queue}/{key}"), None).await?;
+            self.send(
+                Method::DELETE,
+                &format!("bindings/{{vhost}}/e/{exchange}/q/{queue}/{key}"),
+                None,
+            )
+            .await?;
         }
-        if keys.is_empty() { Err(format!("{queue} is not bound")) } else { Ok(()) }
+        if keys.is_empty() {
+            Err(format!("{queue} is not bound"))
+        } else {
+            Ok(())
+        }
     }
 
     /// Sets a limit such as `max-length` for all of Marea's queues, in place of the last one.
     pub async fn set_limit(&self, name: &str, value: u64) -> Result<(), String> {
-        let policy = json!({"pattern": "^marea", "apply-to": "queues", "definition": {name: value}});
+        let policy =
+            json!({"pattern": "^marea", "apply-to": "queues", "definition": {name: value}});
         self.send(Method::PUT, POLICY, Some(policy)).await.map(drop)
     }
 
@@ -70,8 +108,19 @@ impl BrokerOperator {
     }
 
     async fn send(&self, method: Method, path: &str, body: Option<Value>) -> Result<Value, String> {
-        let request =
-            http().request(method, format!("{}/api/{}", self.management, path.replace("{vhost}", &self.vhost)));
-        fetch_json(if let Some(body) = body { request.json(&body) } else { request }).await
+        let request = http().request(
+            method,
+            format!(
+                "{}/api/{}",
+                self.management,
+                path.replace("{vhost}", &self.vhost)
+            ),
+        );
+        fetch_json(if let Some(body) = body {
+            request.json(&body)
+        } else {
+            request
+        })
+        .await
     }
 }

@@ -38,9 +38,19 @@ impl RabbitMq {
         );
         let broker = Self::start_nodes(1, folder, &settings).await?;
         // This listener starts last.
-        broker.process(0).await_ready(START_TIMEOUT, || TcpStream::connect(("127.0.0.1", port))).await;
+        broker
+            .process(0)
+            .await_ready(START_TIMEOUT, || TcpStream::connect(("127.0.0.1", port)))
+            .await;
         let url = format!("amqps://guest:guest@localhost:{port}/%2f");
-        Some((broker, TlsListener { url, management: format!("https://guest:guest@localhost:{management}"), files }))
+        Some((
+            broker,
+            TlsListener {
+                url,
+                management: format!("https://guest:guest@localhost:{management}"),
+                files,
+            },
+        ))
     }
 }
 

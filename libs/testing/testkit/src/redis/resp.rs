@@ -12,7 +12,9 @@ const RESPONSE_TIMEOUT: Duration = Duration::from_secs(1);
 /// Returns the response as text, with one line per element of an array.
 pub(super) async fn send_command(port: u16, words: &[&str]) -> Result<String, String> {
     let response = timeout(RESPONSE_TIMEOUT, exchange(port, words)).await;
-    response.map_err(|_| format!("port {port} is silent"))?.map_err(|e| format!("port {port}: {e}"))
+    response
+        .map_err(|_| format!("port {port} is silent"))?
+        .map_err(|e| format!("port {port}: {e}"))
 }
 
 async fn exchange(port: u16, words: &[&str]) -> std::io::Result<String> {
@@ -28,7 +30,10 @@ async fn exchange(port: u16, words: &[&str]) -> std::io::Result<String> {
 }
 
 /// Reads one element, and returns the number of elements inside it.
-async fn read_element(connection: &mut BufReader<TcpStream>, lines: &mut Vec<String>) -> std::io::Result<usize> {
+async fn read_element(
+    connection: &mut BufReader<TcpStream>,
+    lines: &mut Vec<String>,
+) -> std::io::Result<usize> {
     let mut head = String::new();
     connection.read_line(&mut head).await?;
     let (kind, rest) = head.trim_end().split_at_checked(1).unwrap_or_default();
@@ -48,6 +53,11 @@ async fn read_element(connection: &mut BufReader<TcpStream>, lines: &mut Vec<Str
 }
 
 fn encode_command(words: &[&str]) -> Vec<u8> {
-    let elements = words.iter().map(|word| format!("${}\r\n{word}\r\n", word.len()));
-    std::iter::once(format!("*{}\r\n", words.len())).chain(elements).collect::<String>().into_bytes()
+    let elements = words
+        .iter()
+        .map(|word| format!("${}\r\n{word}\r\n", word.len()));
+    std::iter::once(format!("*{}\r\n", words.len()))
+        .chain(elements)
+        .collect::<String>()
+        .into_bytes()
 }

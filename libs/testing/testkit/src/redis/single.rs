@@ -29,7 +29,8 @@ impl RedisServer {
     /// If the server does not start.
     pub async fn start_from(dump: &std::path::Path) -> Option<Self> {
         let folder = Folder::for_server("single-redis");
-        std::fs::copy(dump, folder.path().join("dump.rdb")).expect("a folder of our own is writable");
+        std::fs::copy(dump, folder.path().join("dump.rdb"))
+            .expect("a folder of our own is writable");
         Self::run(folder, |_| {}).await
     }
 
@@ -44,23 +45,46 @@ impl RedisServer {
         let port = free_port();
         let files = TlsFiles::create(folder.path());
         let add_tls = |command: &mut Command| {
-            command.args(["--tls-port", &port.to_string(), "--tls-ca-cert-file"]).arg(&files.authority);
-            command.arg("--tls-cert-file").arg(&files.server_certificate).arg("--tls-key-file").arg(&files.server_key);
+            command
+                .args(["--tls-port", &port.to_string(), "--tls-ca-cert-file"])
+                .arg(&files.authority);
+            command
+                .arg("--tls-cert-file")
+                .arg(&files.server_certificate)
+                .arg("--tls-key-file")
+                .arg(&files.server_key);
         };
         let server = Self::run(folder, add_tls).await?;
         Some((server, format!("rediss://localhost:{port}"), files))
     }
 
     async fn run(folder: Folder, add_options: impl FnOnce(&mut Command)) -> Option<Self> {
-        let name = if programs::uses_newer_servers() { "valkey-server" } else { "redis-server" };
+        let name = if programs::uses_newer_servers() {
+            "valkey-server"
+        } else {
+            "redis-server"
+        };
         let [program] = programs::find_programs([name])?;
         let port = free_port();
         let mut command = Command::new(program);
-        command.current_dir(folder.path()).args(["--bind", "127.0.0.1", "--port", &port.to_string(), "--save", ""]);
+        command.current_dir(folder.path()).args([
+            "--bind",
+            "127.0.0.1",
+            "--port",
+            &port.to_string(),
+            "--save",
+            "",
+        ]);
         add_options(&mut command);
         let process = Process::start(format!("redis {port}"), command, &folder.path().join("log"));
-        process.await_ready(START_TIMEOUT, || resp::send_command(port, &["PING"])).await;
-        Some(Self { port, _process: process, _folder: folder })
+        process
+            .await_ready(START_TIMEOUT, || resp::send_command(port, &["PING"]))
+            .await;
+        Some(Self {
+            port,
+            _process: process,
+            _folder: folder,
+        })
     }
 
     /// Returns the port on 127.0.0.1, without TLS.

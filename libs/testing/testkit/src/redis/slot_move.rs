@@ -48,19 +48,42 @@ impl RedisCluster {
     /// # Errors
     /// If a node does not respond, or the slot has no master.
     pub async fn start_slot_move(&self, key: &str) -> Result<SlotMove<'_>, String> {
-        assert!(!self.processes.is_empty(), "the lock does not reach other tests; move slots in a cluster of your own");
+        assert!(
+            !self.processes.is_empty(),
+            "the lock does not reach other tests; move slots in a cluster of your own"
+        );
         let lock = self.slot_moves.lock().await;
         let slot = self.ask_any_node(&["CLUSTER", "KEYSLOT", key]).await?;
         let masters = self.list_masters(&slot).await?;
-        let from =
-            masters.iter().find(|master| master.owns_slot).ok_or_else(|| format!("slot {slot} has no master"))?;
+        let from = masters
+            .iter()
+            .find(|master| master.owns_slot)
+            .ok_or_else(|| format!("slot {slot} has no master"))?;
         let others = masters.iter().filter(|master| !master.owns_slot);
-        let next =
-            others.min_by_key(|master| (!master.is_importing, (master.node + NODE_COUNT - from.node) % NODE_COUNT));
+        let next = others.min_by_key(|master| {
+            (
+                !master.is_importing,
+                (master.node + NODE_COUNT - from.node) % NODE_COUNT,
+            )
+        });
         let to = next.ok_or("the cluster has only one master")?;
-        self.ask(to.node, &["CLUSTER", "SETSLOT", &slot, "IMPORTING", &from.id]).await?;
-        self.ask(from.node, &["CLUSTER", "SETSLOT", &slot, "MIGRATING", &to.id]).await?;
-        Ok(SlotMove { cluster: self, slot, from: from.node, to: to.node, _lock: lock })
+        self.ask(
+            to.node,
+            &["CLUSTER", "SETSLOT", &slot, "IMPORTING", &from.id],
+        )
+        .await?;
+        self.ask(
+            from.node,
+            &["CLUSTER", "SETSLOT", &slot, "MIGRATING", &to.id],
+        )
+        .await?;
+        Ok(SlotMove {
+            cluster: self,
+            slot,
+            from: from.node,
+            to: to.node,
+            _lock: lock,
+        })
     }
 
     async fn list_masters(&self, slot: &str) -> Result<Vec<Master>, String> {
@@ -69,11 +92,16 @@ impl RedisCluster {
         for node in (0..NODE_COUNT).filter(|node| self.is_running(*node)) {
             let view = self.ask(node, &["CLUSTER", "NODES"]).await?;
             let own = view.lines().find(|line| line.contains("myself,master"));
-            let Some(fields) = own.map(|line| line.split(' ').collect::<Vec<_>>()) else { continue };
+            let Some(fields) = own.map(|line| line.split(' ').collect::<Vec<_>>()) else {
+                continue;
+            };
             masters.push(Master {
                 node,
                 id: fields[0].to_owned(),
-                owns_slot: fields.iter().skip(8).any(|range| contains_slot(range, number)),
+                owns_slot: fields
+                    .iter()
+                    .skip(8)
+                    .any(|range| contains_slot(range, number)),
                 is_importing: view.contains(&format!("[{slot}-<-")),
             });
         }
@@ -89,11 +117,26 @@ impl SlotMove<'_> {
     pub async fn move_keys(&self) -> Result<(), String> {
         let to = self.cluster.ports[self.to].to_string();
         loop {
-            let keys = self.cluster.ask(self.from, &["CLUSTER", "GETKEYSINSLOT", &self.slot, KEYS_PER_MIGRATE]).await?;
+            let keys = self
+                .cluster
+                .ask(
+                    self.from,
+                    &["CLUSTER", "GETKEYSINSLOT", &self.slot, KEYS_PER_MIGRATE],
+                )
+                .await?;
             if keys.is_empty() {
                 return Ok(());
             }
-            let mut command = vec!["MIGRATE", "127.0.0.1", &to, "", "0", MIGRATE_TIMEOUT, "REPLACE", "KEYS"];
+            let mut command = vec![
+                "MIGRATE",
+                "127.0.0.1",
+                &to,
+                "",
+                "0",
+                MIGRATE_TIMEOUT,
+                "REPLACE",
+                "KEYS",
+            ];
             command.extend(keys.lines());
             self.cluster.ask(self.from, &command).await?;
         }
@@ -107,7 +150,9 @@ impl SlotMove<'_> {
         let id = self.cluster.ask(self.to, &["CLUSTER", "MYID"]).await?;
         // The new owner first: if the second command fails, it informs the other nodes.
         for node in [self.to, self.from] {
-            self.cluster.ask(node, &["CLUSTER", "SETSLOT", &self.slot, "NODE", &id]).await?;
+            self.cluster
+                .ask(node, &["CLUSTER", "SETSLOT", &self.slot, "NODE", &id])
+                .await?;
         }
         Ok(())
     }

@@ -1,8 +1,7 @@
 use super::*;
 
 const RELEASED: &str = "schema A\nschema A.size\nup\nupgrade\nupgrade --all\n";
-const BREAKS: &str =
-    "# A comment\nlist | upgrade | | no upgrade\nlist | schema A | schema B | A is B\nother | up | | x";
+const BREAKS: &str = "# A comment\nlist | upgrade | | no upgrade\nlist | schema A | schema B | A is B\nother | up | | x";
 const CHANGELOG: &str = "# Changelog\n## 2\nno\n  upgrade; A is B\n## 1\n";
 
 fn check(names: &[&str], changelog: &str) -> Vec<String> {
@@ -15,13 +14,19 @@ fn only_listed_and_announced_breaks_pass() {
     let names = ["schema B", "schema B.size", "up", "new"];
     assert_eq!(check(&names, CHANGELOG), [""; 0]);
 
-    assert_eq!(check(&names[..2], CHANGELOG), ["users rely on `up`; keep it, or list it in breaks.txt"]);
+    assert_eq!(
+        check(&names[..2], CHANGELOG),
+        ["users rely on `up`; keep it, or list it in breaks.txt"]
+    );
     assert_eq!(
         check(&["schema B", "up"], CHANGELOG),
         ["users rely on `schema A.size`; keep it, or list it in breaks.txt"]
     );
     assert_eq!(
-        check(&[&names[..], &["upgrade", "upgrade --all"]].concat(), CHANGELOG),
+        check(
+            &[&names[..], &["upgrade", "upgrade --all"]].concat(),
+            CHANGELOG
+        ),
         ["`upgrade` is not gone; remove it from breaks.txt"]
     );
     assert_eq!(

@@ -26,9 +26,11 @@ async fn read_grandchild_id(process: &Process) -> String {
 }
 
 async fn await_end(pid: &str) {
-    until("the end of a grandchild", SOON, || async { if is_alive(pid) { Err(pid) } else { Ok(()) } })
-        .await
-        .expect("it was killed");
+    until("the end of a grandchild", SOON, || async {
+        if is_alive(pid) { Err(pid) } else { Ok(()) }
+    })
+    .await
+    .expect("it was killed");
 }
 
 #[tokio::test]
@@ -63,7 +65,11 @@ const PARENT: &str = "TESTKIT_PARENT_TO_BE_KILLED";
 async fn wait_to_be_killed() {
     let folder = Folder::new("ends");
     let process = start_family(&folder);
-    println!("{} {}", read_grandchild_id(&process).await, folder.path().display());
+    println!(
+        "{} {}",
+        read_grandchild_id(&process).await,
+        folder.path().display()
+    );
     std::future::pending::<()>().await;
 }
 
@@ -73,10 +79,23 @@ async fn a_killed_parent_leaves_nothing_behind() {
         return wait_to_be_killed().await;
     }
     let mut parent = Command::new(std::env::current_exe().unwrap());
-    parent.args(["--exact", "ends::a_killed_parent_leaves_nothing_behind", "--nocapture"]).env(PARENT, "1");
-    let mut parent = parent.stdout(Stdio::piped()).stderr(Stdio::null()).spawn().unwrap();
+    parent
+        .args([
+            "--exact",
+            "ends::a_killed_parent_leaves_nothing_behind",
+            "--nocapture",
+        ])
+        .env(PARENT, "1");
+    let mut parent = parent
+        .stdout(Stdio::piped())
+        .stderr(Stdio::null())
+        .spawn()
+        .unwrap();
     let lines = BufReader::new(parent.stdout.take().unwrap()).lines();
-    let line = lines.map_while(Result::ok).find(|line| line.contains("marea-test-ends")).unwrap();
+    let line = lines
+        .map_while(Result::ok)
+        .find(|line| line.contains("marea-test-ends"))
+        .unwrap();
     // The harness prints `test name ... ` in front of the test's output.
     let (pid, folder) = line.rsplit_once(' ').unwrap();
     let pid = pid.rsplit(' ').next().unwrap();
@@ -86,7 +105,11 @@ async fn a_killed_parent_leaves_nothing_behind() {
     parent.wait().unwrap();
     await_end(pid).await;
     until("the end of its folder", SOON, || async {
-        if Path::new(folder).exists() { Err("it is there") } else { Ok(()) }
+        if Path::new(folder).exists() {
+            Err("it is there")
+        } else {
+            Ok(())
+        }
     })
     .await
     .unwrap();

@@ -4,9 +4,18 @@ use super::{HistoryEntry, ReportEffect, ReportSource, ServiceHistory};
 use crate::{Name, Release};
 
 fn entry(second: i64, version: &str) -> HistoryEntry {
-    let release = Release { version: Some(version.to_owned()), ..Release::default() };
+    let release = Release {
+        version: Some(version.to_owned()),
+        ..Release::default()
+    };
     let at = Timestamp::from_second(1_700_000_000 + second).unwrap();
-    HistoryEntry { at, release: Some(release), by: None, link: None, source: ReportSource::Pipeline }
+    HistoryEntry {
+        at,
+        release: Some(release),
+        by: None,
+        link: None,
+        source: ReportSource::Pipeline,
+    }
 }
 
 fn pro() -> Name {
@@ -14,8 +23,15 @@ fn pro() -> Name {
 }
 
 fn versions(history: &ServiceHistory) -> Vec<String> {
-    let all = history.deployments().flat_map(|(_, deployments)| deployments);
-    all.map(|entry| entry.release.map_or("-".to_owned(), |release| release.label().to_owned())).collect()
+    let all = history
+        .deployments()
+        .flat_map(|(_, deployments)| deployments);
+    all.map(|entry| {
+        entry
+            .release
+            .map_or("-".to_owned(), |release| release.label().to_owned())
+    })
+    .collect()
 }
 
 #[test]
@@ -53,7 +69,12 @@ fn every_order_of_arrival_gives_the_same_deployments() {
     };
     let expected = in_order(&[0, 1, 2, 3, 4]);
     assert_eq!(expected, ["1", "2", "1", "3"]);
-    for order in [[4, 3, 2, 1, 0], [0, 2, 3, 1, 4], [0, 3, 4, 2, 1], [3, 0, 2, 4, 1]] {
+    for order in [
+        [4, 3, 2, 1, 0],
+        [0, 2, 3, 1, 4],
+        [0, 3, 4, 2, 1],
+        [3, 0, 2, 4, 1],
+    ] {
         assert_eq!(in_order(&order), expected, "{order:?}");
     }
 }
@@ -62,7 +83,10 @@ fn every_order_of_arrival_gives_the_same_deployments() {
 fn a_later_deployment_of_an_unknown_release_is_a_new_one() {
     let mut history = ServiceHistory::default();
     let mut insert = |second| {
-        let unknown = HistoryEntry { release: Some(Release::default()), ..entry(second, "") };
+        let unknown = HistoryEntry {
+            release: Some(Release::default()),
+            ..entry(second, "")
+        };
         history.insert(pro(), unknown)
     };
     assert_eq!([1, 2].map(&mut insert), [ReportEffect::Current; 2]);
@@ -78,15 +102,41 @@ fn details_of_a_second_report_are_added() {
         image: Some("checkout@sha256:0b31".to_owned()),
         ..Release::default()
     };
-    history.insert(pro(), HistoryEntry { release: Some(image), by: Some("Ada".to_owned()), ..entry(1, "") });
+    history.insert(
+        pro(),
+        HistoryEntry {
+            release: Some(image),
+            by: Some("Ada".to_owned()),
+            ..entry(1, "")
+        },
+    );
     // A CDEvent names only the digest.
     let event = Release::of_image("checkout@sha256:0b31");
-    history.insert("dev".parse().unwrap(), HistoryEntry { release: Some(event.clone()), ..entry(2, "") });
+    history.insert(
+        "dev".parse().unwrap(),
+        HistoryEntry {
+            release: Some(event.clone()),
+            ..entry(2, "")
+        },
+    );
     assert_eq!(versions(&history), ["1.4.2", "1.4.2"]);
     let link = Some("https://ci.example/1".to_owned());
-    history.insert(pro(), HistoryEntry { release: Some(event), link, ..entry(3, "") });
-    let (_, deployments) = history.deployments().find(|(name, _)| name.as_str() == "pro").unwrap();
-    assert_eq!((deployments.len(), deployments[0].by.as_deref()), (1, Some("Ada")));
+    history.insert(
+        pro(),
+        HistoryEntry {
+            release: Some(event),
+            link,
+            ..entry(3, "")
+        },
+    );
+    let (_, deployments) = history
+        .deployments()
+        .find(|(name, _)| name.as_str() == "pro")
+        .unwrap();
+    assert_eq!(
+        (deployments.len(), deployments[0].by.as_deref()),
+        (1, Some("Ada"))
+    );
     assert_eq!(deployments[0].link.as_deref(), Some("https://ci.example/1"));
 }
 
@@ -94,7 +144,13 @@ fn details_of_a_second_report_are_added() {
 fn a_removal_ends_a_deployment() {
     let mut history = ServiceHistory::default();
     history.insert(pro(), entry(1, "1"));
-    history.insert(pro(), HistoryEntry { release: None, ..entry(2, "") });
+    history.insert(
+        pro(),
+        HistoryEntry {
+            release: None,
+            ..entry(2, "")
+        },
+    );
     history.insert(pro(), entry(3, "1"));
     assert_eq!(versions(&history), ["1", "-", "1"]);
 }
@@ -116,9 +172,18 @@ fn environments_that_the_service_left_long_ago_are_dropped() {
     for number in 1..=300 {
         let preview: Name = format!("pr-{number}").parse().unwrap();
         history.insert(preview.clone(), entry(2 * number, "1"));
-        history.insert(preview, HistoryEntry { release: None, ..entry(2 * number + 1, "") });
+        history.insert(
+            preview,
+            HistoryEntry {
+                release: None,
+                ..entry(2 * number + 1, "")
+            },
+        );
     }
-    let names: Vec<_> = history.deployments().map(|(name, _)| name.as_str()).collect();
+    let names: Vec<_> = history
+        .deployments()
+        .map(|(name, _)| name.as_str())
+        .collect();
     assert_eq!(names.len(), 100);
     assert!(names.contains(&"pro") && names.contains(&"pr-300") && !names.contains(&"pr-1"));
 }

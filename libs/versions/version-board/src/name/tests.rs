@@ -3,7 +3,12 @@ use super::Name;
 #[test]
 fn spelling_in_capitals_is_the_same_name() {
     assert_eq!("PRO".parse::<Name>(), "pro".parse());
-    assert_eq!(" Check-out_2.web ".parse::<Name>().map(|name| name.to_string()), Ok("check-out_2.web".to_owned()));
+    assert_eq!(
+        " Check-out_2.web "
+            .parse::<Name>()
+            .map(|name| name.to_string()),
+        Ok("check-out_2.web".to_owned())
+    );
 }
 
 #[test]

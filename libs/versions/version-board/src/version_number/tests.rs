@@ -22,7 +22,11 @@ fn versions_are_ordered_by_their_numbers() {
         ("2026-11-30", "2026-12-01"),
     ] {
         assert_eq!(order(older, newer), Some(Ordering::Less), "{older} {newer}");
-        assert_eq!(order(newer, older), Some(Ordering::Greater), "{older} {newer}");
+        assert_eq!(
+            order(newer, older),
+            Some(Ordering::Greater),
+            "{older} {newer}"
+        );
     }
 }
 

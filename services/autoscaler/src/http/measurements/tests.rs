@@ -17,6 +17,9 @@ fn peaks_and_gaps_remain_in_reduced_series() {
         (time(75), missing),
     ];
     let points = reduce_points(values.into_iter(), SignedDuration::from_secs(60));
-    let expected = [(0, Some(9.0)), (60, None)].map(|(at, value)| MeasuredPoint { at: time(at), value });
+    let expected = [(0, Some(9.0)), (60, None)].map(|(at, value)| MeasuredPoint {
+        at: time(at),
+        value,
+    });
     assert_eq!(points, expected);
 }

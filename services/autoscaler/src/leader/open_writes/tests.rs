@@ -3,7 +3,11 @@ use scaling::WorkloadKind;
 use super::*;
 
 fn workload(name: &str) -> WorkloadRef {
-    WorkloadRef { kind: WorkloadKind::Deployment, namespace: "shop".into(), name: name.into() }
+    WorkloadRef {
+        kind: WorkloadKind::Deployment,
+        namespace: "shop".into(),
+        name: name.into(),
+    }
 }
 
 #[test]

@@ -1,17 +1,27 @@
 use super::*;
 
 fn block(hour: i64, bytes: u64) -> RecordingBlock {
-    RecordingBlock { start: Timestamp::UNIX_EPOCH + SignedDuration::from_hours(hour), bytes }
+    RecordingBlock {
+        start: Timestamp::UNIX_EPOCH + SignedDuration::from_hours(hour),
+        bytes,
+    }
 }
 
 fn outdated(blocks: &[RecordingBlock], bytes: u64) -> Vec<RecordingBlock> {
     let now = Timestamp::UNIX_EPOCH + SignedDuration::from_hours(100);
-    Retention { age: SignedDuration::from_hours(48), bytes }.find_outdated(blocks, now)
+    Retention {
+        age: SignedDuration::from_hours(48),
+        bytes,
+    }
+    .find_outdated(blocks, now)
 }
 
 #[test]
 fn old_blocks_are_deleted() {
-    assert_eq!(outdated(&[block(10, 1), block(51, 1), block(53, 1)], 100), [block(51, 1), block(10, 1)]);
+    assert_eq!(
+        outdated(&[block(10, 1), block(51, 1), block(53, 1)], 100),
+        [block(51, 1), block(10, 1)]
+    );
 }
 
 #[test]

@@ -16,8 +16,14 @@ async fn a_path_selects_one_number() {
     let server = Mock::constant(answer).await;
     let sources = open(&rule_file(&server.url));
     let stats = |json_path| query(&[("path", "/stats?queue=a b"), ("json_path", json_path)]);
-    assert_eq!(measure(&sources, stats("$.depth")).await, Measurement::Value(7.0));
-    assert_eq!(measure(&sources, stats("$.text")).await, Measurement::Value(7.5));
+    assert_eq!(
+        measure(&sources, stats("$.depth")).await,
+        Measurement::Value(7.0)
+    );
+    assert_eq!(
+        measure(&sources, stats("$.text")).await,
+        Measurement::Value(7.5)
+    );
     assert_eq!(server.received()[0].path, "/api/stats?queue=a+b");
     for (json_path, reason) in [
         ("$.nothing", MissingReason::Empty),
@@ -26,17 +32,32 @@ async fn a_path_selects_one_number() {
         ("$.all", MissingReason::NotANumber),
         ("$.all[*]", MissingReason::ManySeries { count: 2 }),
     ] {
-        assert_eq!(find_reason(&sources, stats(json_path)).await, reason, "{json_path}");
+        assert_eq!(
+            find_reason(&sources, stats(json_path)).await,
+            reason,
+            "{json_path}"
+        );
     }
-    let stale = find_reason(&sources, query(&[("json_path", "$.depth"), ("time_path", "$.old")])).await;
+    let stale = find_reason(
+        &sources,
+        query(&[("json_path", "$.depth"), ("time_path", "$.old")]),
+    )
+    .await;
     assert!(matches!(stale, MissingReason::Stale { .. }), "{stale:?}");
 }
 
 #[tokio::test]
 async fn an_error_status_and_another_format_are_errors() {
     let server = Mock::start(|_| (StatusCode::SERVICE_UNAVAILABLE, json!({"depth": 7}))).await;
-    let error = find_error(&open(&rule_file(&server.url)), query(&[("json_path", "$.depth")])).await;
-    assert!(error.ends_with("answered: 503 Service Unavailable"), "{error}");
+    let error = find_error(
+        &open(&rule_file(&server.url)),
+        query(&[("json_path", "$.depth")]),
+    )
+    .await;
+    assert!(
+        error.ends_with("answered: 503 Service Unavailable"),
+        "{error}"
+    );
     let url = super::mock::serve(axum::Router::new().fallback(|| async { "<html>" })).await;
     let error = find_error(&open(&rule_file(&url)), query(&[("json_path", "$.depth")])).await;
     assert!(error.starts_with("unexpected answer: "), "{error}");
@@ -45,8 +66,14 @@ async fn an_error_status_and_another_format_are_errors() {
 /// Returns the path that the server receives for a source with the path `base` in its URL, and a query with `path`.
 async fn find_requested_path(base: &str, path: &str) -> String {
     let server = Mock::constant(json!(7)).await;
-    let sources = open(&format!("sources: {{source: {{type: http, url: '{}{base}'}}}}", server.url));
-    assert_eq!(measure(&sources, query(&[("path", path), ("json_path", "$")])).await, Measurement::Value(7.0));
+    let sources = open(&format!(
+        "sources: {{source: {{type: http, url: '{}{base}'}}}}",
+        server.url
+    ));
+    assert_eq!(
+        measure(&sources, query(&[("path", path), ("json_path", "$")])).await,
+        Measurement::Value(7.0)
+    );
     server.received()[0].path.clone()
 }
 
@@ -58,10 +85,18 @@ async fn a_slash_at_the_end_and_escapes_are_sent_as_written() {
         ("/api/", "stats", "/api/stats"),
         ("/api", "/", "/api"),
         ("/api", "/stats/", "/api/stats/"),
-        ("/api", "projects/group%2Fname", "/api/projects/group%2Fname"),
+        (
+            "/api",
+            "projects/group%2Fname",
+            "/api/projects/group%2Fname",
+        ),
         ("/api", "a b/50%", "/api/a%20b/50%25"),
     ] {
-        assert_eq!(find_requested_path(base, path).await, expected, "{base} {path}");
+        assert_eq!(
+            find_requested_path(base, path).await,
+            expected,
+            "{base} {path}"
+        );
     }
 }
 
@@ -75,7 +110,11 @@ async fn a_path_cannot_lead_out_of_the_url_of_its_source() {
         ("stats/..%2F..%2Fother", "/api/shop/stats"),
         ("stats/..%5C..%5Cother", "/api/shop/stats"),
     ] {
-        assert_eq!(find_requested_path("/api/shop", path).await, expected, "{path}");
+        assert_eq!(
+            find_requested_path("/api/shop", path).await,
+            expected,
+            "{path}"
+        );
     }
 }
 
@@ -84,7 +123,10 @@ async fn a_number_can_be_a_quantity() {
     let server = Mock::constant(json!({"cores": "1500m", "bytes": "2Ki"})).await;
     let sources = open(&rule_file(&server.url));
     for (path, expected) in [("$.cores", 1.5), ("$.bytes", 2_048.0)] {
-        assert_eq!(measure(&sources, query(&[("json_path", path)])).await, Measurement::Value(expected));
+        assert_eq!(
+            measure(&sources, query(&[("json_path", path)])).await,
+            Measurement::Value(expected)
+        );
     }
 }
 
@@ -92,13 +134,22 @@ async fn a_number_can_be_a_quantity() {
 async fn a_refusal_shows_the_message_of_the_server() {
     for (body, expected) in [
         ("no tenant\n", ": no tenant"),
-        (r#"{"error": {"code": 403, "message": "no tenant"}}"#, ": no tenant"),
-        (r#"{"error": "forbidden", "message": "no tenant"}"#, ": no tenant"),
+        (
+            r#"{"error": {"code": 403, "message": "no tenant"}}"#,
+            ": no tenant",
+        ),
+        (
+            r#"{"error": "forbidden", "message": "no tenant"}"#,
+            ": no tenant",
+        ),
         ("<html>403</html>", ""),
     ] {
         let refuse = move || async move { (StatusCode::FORBIDDEN, body) };
         let url = super::mock::serve(axum::Router::new().fallback(refuse)).await;
         let error = find_error(&open(&rule_file(&url)), query(&[("json_path", "$")])).await;
-        assert!(error.ends_with(&format!("answered: 403 Forbidden{expected}")), "{error}");
+        assert!(
+            error.ends_with(&format!("answered: 403 Forbidden{expected}")),
+            "{error}"
+        );
     }
 }

@@ -23,7 +23,9 @@ impl Received {
     /// Returns a parameter of a form.
     pub fn parameter(&self, name: &str) -> Option<String> {
         let mut pairs = url::form_urlencoded::parse(self.body.as_bytes());
-        pairs.find(|(key, _)| key == name).map(|(_, value)| value.into_owned())
+        pairs
+            .find(|(key, _)| key == name)
+            .map(|(_, value)| value.into_owned())
     }
 
     /// Returns the body as JSON.
@@ -33,7 +35,9 @@ impl Received {
 
     /// Returns a header as text; empty if absent.
     pub fn header(&self, name: &str) -> &str {
-        self.headers.get(name).map_or("", |value| value.to_str().unwrap())
+        self.headers
+            .get(name)
+            .map_or("", |value| value.to_str().unwrap())
     }
 }
 
@@ -45,7 +49,9 @@ pub struct Mock {
 
 impl Mock {
     /// Starts a server that answers each request with a status and JSON.
-    pub async fn start(answer: impl Fn(&Received) -> (StatusCode, Value) + Clone + Send + Sync + 'static) -> Self {
+    pub async fn start(
+        answer: impl Fn(&Received) -> (StatusCode, Value) + Clone + Send + Sync + 'static,
+    ) -> Self {
         let received = Arc::<Mutex<Vec<Received>>>::default();
         let kept = received.clone();
         let handle = move |request: Request<Body>| {
@@ -54,13 +60,20 @@ impl Mock {
                 let (head, body) = request.into_parts();
                 let body = to_bytes(body, usize::MAX).await.unwrap();
                 let body = String::from_utf8(body.to_vec()).unwrap();
-                let request = Received { path: head.uri.to_string(), headers: head.headers, body };
+                let request = Received {
+                    path: head.uri.to_string(),
+                    headers: head.headers,
+                    body,
+                };
                 let (status, json) = answer(&request);
                 kept.lock().push(request);
                 (status, Json(json))
             }
         };
-        Self { url: serve(Router::new().fallback(handle)).await, received }
+        Self {
+            url: serve(Router::new().fallback(handle)).await,
+            received,
+        }
     }
 
     /// Starts a server that always answers with the same JSON.

@@ -31,11 +31,23 @@ async fn start_prometheus(folder: &Folder) -> Option<(Process, String)> {
     let config = json!({"global": {"scrape_interval": "1s"}, "scrape_configs": [job]});
     let listen = format!("127.0.0.1:{}", free_port());
     let mut command = Command::new(program);
-    command.arg("--config.file").arg(folder.write("prometheus.yml", &config.to_string()));
-    command.arg("--storage.tsdb.path").arg(folder.path().join("tsdb")).arg(format!("--web.listen-address={listen}"));
+    command
+        .arg("--config.file")
+        .arg(folder.write("prometheus.yml", &config.to_string()));
+    command
+        .arg("--storage.tsdb.path")
+        .arg(folder.path().join("tsdb"))
+        .arg(format!("--web.listen-address={listen}"));
     let process = Process::start("prometheus", command, &folder.path().join("log"));
     let url = format!("http://{listen}");
-    let probe = || async { http().get(format!("{url}/-/ready")).send().await?.error_for_status().map(drop) };
+    let probe = || async {
+        http()
+            .get(format!("{url}/-/ready"))
+            .send()
+            .await?
+            .error_for_status()
+            .map(drop)
+    };
     process.await_ready(START_TIMEOUT, probe).await;
     Some((process, url))
 }
@@ -44,7 +56,9 @@ async fn start_prometheus(folder: &Folder) -> Option<(Process, String)> {
 #[ignore = "servers"]
 async fn a_real_server_answers_with_one_number_or_a_reason() {
     let folder = Folder::new("prometheus");
-    let Some((_server, url)) = start_prometheus(&folder).await else { return };
+    let Some((_server, url)) = start_prometheus(&folder).await else {
+        return;
+    };
     let sources = open(&rule_file(&url));
     let scraped = until("the first samples", START_TIMEOUT, || async {
         match measure(&sources, query(&[("query", "sum(jobs)")])).await {
@@ -53,19 +67,36 @@ async fn a_real_server_answers_with_one_number_or_a_reason() {
         }
     });
     assert_eq!(scraped.await, Ok(2.0));
-    assert_eq!(measure(&sources, query(&[("query", "scalar(sum(jobs)) # a comment")])).await, Measurement::Value(2.0));
+    assert_eq!(
+        measure(
+            &sources,
+            query(&[("query", "scalar(sum(jobs)) # a comment")])
+        )
+        .await,
+        Measurement::Value(2.0)
+    );
     for (text, reason) in [
         ("jobs", MissingReason::ManySeries { count: 2 }),
         ("broken", MissingReason::NotANumber),
         ("absent_metric", MissingReason::Empty),
         ("absent_metric # a comment", MissingReason::Empty),
     ] {
-        assert_eq!(find_reason(&sources, query(&[("query", text)])).await, reason, "{text}");
+        assert_eq!(
+            find_reason(&sources, query(&[("query", text)])).await,
+            reason,
+            "{text}"
+        );
     }
     let error = find_error(&sources, query(&[("query", "sum(")])).await;
     assert!(error.contains("parse error"), "{error}");
-    let pods = sources.measure_pods(&query(&[("query", "jobs")]), "pod").await.unwrap();
-    assert_eq!(pods.into_iter().collect::<Vec<_>>(), [("a".to_owned(), 2.0), ("b".to_owned(), 0.0)]);
+    let pods = sources
+        .measure_pods(&query(&[("query", "jobs")]), "pod")
+        .await
+        .unwrap();
+    assert_eq!(
+        pods.into_iter().collect::<Vec<_>>(),
+        [("a".to_owned(), 2.0), ("b".to_owned(), 0.0)]
+    );
 }
 
 fn vector(series: Value) -> Value {
@@ -82,7 +113,10 @@ async fn samples_that_are_too_old_are_stale_and_not_empty() {
     let server = Mock::start(|request| {
         let is_limited = request.parameter("lookback_delta").is_some();
         let newest = json!([{"metric": {}, "value": [now(), (now() - 180).to_string()]}]);
-        (StatusCode::OK, vector(if is_limited { json!([]) } else { newest }))
+        (
+            StatusCode::OK,
+            vector(if is_limited { json!([]) } else { newest }),
+        )
     });
     let server = server.await;
     let sources = open(&rule_file(&server.url));
@@ -91,8 +125,13 @@ async fn samples_that_are_too_old_are_stale_and_not_empty() {
     // The sample ages while the answer is on its way.
     let is_late = now() - asked > 1 && matches!(reason, MissingReason::Stale { .. });
     let mark = if is_late { testkit::TIMED_OUT } else { "" };
-    assert!(matches!(reason, MissingReason::Stale { seconds: 180..=181 }), "{mark}{reason:?}");
-    let pods = sources.measure_pods(&query(&[("query", "jobs")]), "pod").await;
+    assert!(
+        matches!(reason, MissingReason::Stale { seconds: 180..=181 }),
+        "{mark}{reason:?}"
+    );
+    let pods = sources
+        .measure_pods(&query(&[("query", "jobs")]), "pod")
+        .await;
     assert!(matches!(pods, Err(MissingReason::Stale { .. })), "{pods:?}");
 }
 
@@ -100,17 +139,30 @@ async fn samples_that_are_too_old_are_stale_and_not_empty() {
 async fn an_answer_from_an_old_cache_is_stale() {
     let server = Mock::constant(vector(json!([{"metric": {}, "value": [now() - 600, "5"]}]))).await;
     let reason = find_reason(&open(&rule_file(&server.url)), query(&[("query", "jobs")])).await;
-    assert!(matches!(reason, MissingReason::Stale { seconds: 600.. }), "{reason:?}");
+    assert!(
+        matches!(reason, MissingReason::Stale { seconds: 600.. }),
+        "{reason:?}"
+    );
 }
 
 #[tokio::test]
 async fn partial_answers_are_refused_and_headers_are_sent() {
     let server = Mock::constant(vector(json!([{"metric": {}, "value": [now(), "5"]}]))).await;
     let url = &server.url;
-    let file =
-        format!("sources: {{source: {{type: prometheus, url: '{url}/prometheus', headers: {{X-Scope-OrgID: shop}}}}}}");
-    assert_eq!(measure(&open(&file), query(&[("query", "jobs")])).await, Measurement::Value(5.0));
+    let file = format!(
+        "sources: {{source: {{type: prometheus, url: '{url}/prometheus', headers: {{X-Scope-OrgID: shop}}}}}}"
+    );
+    assert_eq!(
+        measure(&open(&file), query(&[("query", "jobs")])).await,
+        Measurement::Value(5.0)
+    );
     let request = &server.received()[0];
-    assert_eq!((request.path.as_str(), request.header("x-scope-orgid")), ("/prometheus/api/v1/query", "shop"));
-    assert_eq!(request.parameter("partial_response").as_deref(), Some("false"));
+    assert_eq!(
+        (request.path.as_str(), request.header("x-scope-orgid")),
+        ("/prometheus/api/v1/query", "shop")
+    );
+    assert_eq!(
+        request.parameter("partial_response").as_deref(),
+        Some("false")
+    );
 }

@@ -44,8 +44,17 @@ fn rates_and_percentiles_cover_only_the_time_between_two_samples() {
         (Measure::CountedTotal, BALLOTS, 350.0),
     ];
     for (measure, part, value) in expected {
-        assert_eq!(reading.get(measure, part), Some(value), "{measure:?} of {part}");
+        assert_eq!(
+            reading.get(measure, part),
+            Some(value),
+            "{measure:?} of {part}"
+        );
     }
-    assert_eq!(reading.get(Measure::P99, "tally").map(|seconds| (seconds * 1_000.0).round()), Some(300.0));
+    assert_eq!(
+        reading
+            .get(Measure::P99, "tally")
+            .map(|seconds| (seconds * 1_000.0).round()),
+        Some(300.0)
+    );
     assert_eq!(reading.get(Measure::P99, "entrypoint"), None);
 }

@@ -10,7 +10,11 @@ use super::*;
 const SETTLED: Duration = Duration::from_mins(5);
 
 async fn new_states() -> Arc<EmbeddedStateStore> {
-    Arc::new(EmbeddedStateStore::open(Database::open_temporary().unwrap()).await.unwrap())
+    Arc::new(
+        EmbeddedStateStore::open(Database::open_temporary().unwrap())
+            .await
+            .unwrap(),
+    )
 }
 
 struct Replica {
@@ -22,11 +26,21 @@ struct Replica {
 impl Replica {
     /// Starts a replica, and waits until it has decided whether a search is due.
     async fn start(states: &Arc<EmbeddedStateStore>) -> Self {
-        let (search_due, shutdown) = (Arc::new(watch::Sender::new(false)), CancellationToken::new());
+        let (search_due, shutdown) = (
+            Arc::new(watch::Sender::new(false)),
+            CancellationToken::new(),
+        );
         let (states, due, token) = (states.clone(), search_due.clone(), shutdown.clone());
-        let running = tokio::spawn(async move { hold_watch_lease(&*states, "a replica", &due, &token).await });
+        let running =
+            tokio::spawn(
+                async move { hold_watch_lease(&*states, "a replica", &due, &token).await },
+            );
         tokio::time::sleep(SETTLED).await;
-        Self { search_due, shutdown, running }
+        Self {
+            search_due,
+            shutdown,
+            running,
+        }
     }
 
     fn is_search_due(&self) -> bool {
@@ -53,12 +67,21 @@ async fn a_replica_searches_only_if_no_other_one_was_watching_before() {
     let second = Replica::start(&states).await;
     assert!(!second.is_search_due(), "the first replica is watching");
     first.stop().await;
-    assert!(!second.is_search_due(), "the second replica was watching when the first one stopped");
+    assert!(
+        !second.is_search_due(),
+        "the second replica was watching when the first one stopped"
+    );
     let third = Replica::start(&states).await;
-    assert!(!third.is_search_due(), "the second replica has taken over the lease");
+    assert!(
+        !third.is_search_due(),
+        "the second replica has taken over the lease"
+    );
     third.stop().await;
     second.stop().await;
-    assert!(Replica::start(&states).await.is_search_due(), "all other replicas have stopped");
+    assert!(
+        Replica::start(&states).await.is_search_due(),
+        "all other replicas have stopped"
+    );
 }
 
 #[tokio::test(start_paused = true)]

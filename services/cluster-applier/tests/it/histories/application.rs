@@ -176,13 +176,29 @@ fn build_job_spec(name: &str, image: &str, env: Value) -> Value {
 }
 
 fn build_service(name: &str, app: &str) -> Value {
-    build_object("v1", "Service", name, "spec", json!({"selector": {"app": app}, "ports": [{"port": 80}]}))
+    build_object(
+        "v1",
+        "Service",
+        name,
+        "spec",
+        json!({"selector": {"app": app}, "ports": [{"port": 80}]}),
+    )
 }
 
 /// Builds a CronJob that is not due during any history.
 pub fn build_schedule(name: &str, setting: &str) -> Value {
-    let job = build_job_spec(name, "tool:1", json!([read_key("configMapKeyRef", setting, "MODE")]));
-    build_object("batch/v1", "CronJob", name, "spec", json!({"schedule": "0 0 29 2 *", "jobTemplate": {"spec": job}}))
+    let job = build_job_spec(
+        name,
+        "tool:1",
+        json!([read_key("configMapKeyRef", setting, "MODE")]),
+    );
+    build_object(
+        "batch/v1",
+        "CronJob",
+        name,
+        "spec",
+        json!({"schedule": "0 0 29 2 *", "jobTemplate": {"spec": job}}),
+    )
 }
 
 fn read_key(source: &str, name: &str, key: &str) -> Value {
@@ -194,10 +210,14 @@ fn read_password() -> Value {
 }
 
 impl Application {
-    pub fn build_manifests(&self, files: &Files, fault: Option<Fault>, namespace: &str) -> Vec<Value> {
+    pub fn build_manifests(
+        &self,
+        files: &Files,
+        fault: Option<Fault>,
+        namespace: &str,
+    ) -> Vec<Value> {
         let setting = |name, data| build_object("v1", "ConfigMap", name, "data", data);
-        let login =
-            json!({"PASSWORD": format!("password-{}", files.password), "MAIL_KEY": format!("key-{}", files.mail_key)});
+        let login = json!({"PASSWORD": format!("password-{}", files.password), "MAIL_KEY": format!("key-{}", files.mail_key)});
         let mut settings = json!({"MODE": files.mode});
         if files.has_banner {
             settings["BANNER"] = "on".into();
@@ -205,23 +225,54 @@ impl Application {
 
         let mut all = vec![
             self.build_web(files, fault),
-            build_service(if files.is_renamed { "storefront" } else { "web" }, "web"),
+            build_service(
+                if files.is_renamed {
+                    "storefront"
+                } else {
+                    "web"
+                },
+                "web",
+            ),
             setting("settings", settings),
             build_object("v1", "Secret", "login", "stringData", login),
         ];
-        all.extend(files.has_shared.then(|| setting("shared", json!({"MODE": "shared"}))));
-        all.extend(files.has_optional.then(|| setting("flags", json!({"FLAG": "on"}))));
-        all.extend(self.has_schedule.then(|| build_schedule("nightly", "settings")));
+        all.extend(
+            files
+                .has_shared
+                .then(|| setting("shared", json!({"MODE": "shared"}))),
+        );
+        all.extend(
+            files
+                .has_optional
+                .then(|| setting("flags", json!({"FLAG": "on"}))),
+        );
+        all.extend(
+            self.has_schedule
+                .then(|| build_schedule("nightly", "settings")),
+        );
         if files.has_worker {
-            let mut template =
-                build_template("worker", "worker:1", json!([read_key("secretKeyRef", "login", "MAIL_KEY")]));
-            template["spec"]["volumes"] = json!([{"name": "files", "persistentVolumeClaim": {"claimName": "files"}}]);
+            let mut template = build_template(
+                "worker",
+                "worker:1",
+                json!([read_key("secretKeyRef", "login", "MAIL_KEY")]),
+            );
+            template["spec"]["volumes"] =
+                json!([{"name": "files", "persistentVolumeClaim": {"claimName": "files"}}]);
             all.push(build_workload("Deployment", "worker", template));
-            all.push(build_object("v1", "PersistentVolumeClaim", "files", "spec", build_claim_spec()));
+            all.push(build_object(
+                "v1",
+                "PersistentVolumeClaim",
+                "files",
+                "spec",
+                build_claim_spec(),
+            ));
         }
         if self.has_database {
-            let mut database =
-                build_workload("StatefulSet", "db", build_template("db", "db:1", json!([read_password()])));
+            let mut database = build_workload(
+                "StatefulSet",
+                "db",
+                build_template("db", "db:1", json!([read_password()])),
+            );
             database["spec"]["serviceName"] = "db".into();
             database["spec"]["volumeClaimTemplates"] =
                 json!([{"metadata": {"name": "data"}, "spec": build_claim_spec()}]);
@@ -230,18 +281,36 @@ impl Application {
         if self.has_ingress {
             let backend = json!({"service": {"name": "web", "port": {"number": 80}}});
             let rule = json!({"host": "shop.example.test", "http": {"paths": [{"path": "/", "pathType": "Prefix", "backend": backend}]}});
-            all.push(build_object("networking.k8s.io/v1", "Ingress", "shop", "spec", json!({"rules": [rule]})));
+            all.push(build_object(
+                "networking.k8s.io/v1",
+                "Ingress",
+                "shop",
+                "spec",
+                json!({"rules": [rule]}),
+            ));
         }
         if self.has_autoscaler {
-            let cpu = json!({"name": "cpu", "target": {"type": "Utilization", "averageUtilization": 70}});
+            let cpu =
+                json!({"name": "cpu", "target": {"type": "Utilization", "averageUtilization": 70}});
             let spec = json!({"scaleTargetRef": {"apiVersion": "apps/v1", "kind": "Deployment", "name": "web"},
                 "minReplicas": 1, "maxReplicas": 4, "metrics": [{"type": "Resource", "resource": cpu}],
                 "behavior": {"scaleDown": {"stabilizationWindowSeconds": 10}}});
-            all.push(build_object("autoscaling/v2", "HorizontalPodAutoscaler", "web", "spec", spec));
+            all.push(build_object(
+                "autoscaling/v2",
+                "HorizontalPodAutoscaler",
+                "web",
+                "spec",
+                spec,
+            ));
         }
         if self.has_check {
-            let mut check =
-                build_object("batch/v1", "Job", "smoke", "spec", build_job_spec("smoke", "tool:1", json!([])));
+            let mut check = build_object(
+                "batch/v1",
+                "Job",
+                "smoke",
+                "spec",
+                build_job_spec("smoke", "tool:1", json!([])),
+            );
             check["metadata"]["annotations"] =
                 json!({"marea.dev/role": "check", "marea.dev/depends-on": "Deployment/web"});
             all.push(check);
@@ -251,38 +320,58 @@ impl Application {
                 "database",
                 json!({if fault == Some(Fault::MissingKey) { "HOTS" } else { "HOST" }: "db"}),
             ));
-            all.extend(self.build_hooks(files, fault).into_iter().filter(|_| files.has_hooks));
+            all.extend(
+                self.build_hooks(files, fault)
+                    .into_iter()
+                    .filter(|_| files.has_hooks),
+            );
         }
-        all.iter_mut().for_each(|object| object["metadata"]["namespace"] = namespace.into());
+        all.iter_mut()
+            .for_each(|object| object["metadata"]["namespace"] = namespace.into());
         all
     }
 
     fn build_web(&self, files: &Files, fault: Option<Fault>) -> Value {
-        let variable = files.has_variable.then(|| json!({"name": VARIABLE, "value": "on"}));
-        let mut template = build_template("web", &files.image, [read_password()].into_iter().chain(variable).collect());
-        template["spec"]["containers"][0]["envFrom"] =
-            json!([{"configMapRef": {"name": "settings"}}, {"configMapRef": {"name": "flags", "optional": true}}]);
+        let variable = files
+            .has_variable
+            .then(|| json!({"name": VARIABLE, "value": "on"}));
+        let mut template = build_template(
+            "web",
+            &files.image,
+            [read_password()].into_iter().chain(variable).collect(),
+        );
+        template["spec"]["containers"][0]["envFrom"] = json!([{"configMapRef": {"name": "settings"}}, {"configMapRef": {"name": "flags", "optional": true}}]);
         if fault == Some(Fault::BadImage) {
-            template["metadata"]["annotations"] = json!({sandbox::names::OUTCOME: "ImagePullBackOff"});
+            template["metadata"]["annotations"] =
+                json!({sandbox::names::OUTCOME: "ImagePullBackOff"});
         }
         let mut web = build_workload("Deployment", "web", template);
         // With an autoscaler, an update takes long enough for it to shrink an idle Deployment.
-        web["spec"][if self.has_autoscaler { "minReadySeconds" } else { "replicas" }] =
-            if self.has_autoscaler { 10 } else { 2 }.into();
+        web["spec"][if self.has_autoscaler {
+            "minReadySeconds"
+        } else {
+            "replicas"
+        }] = if self.has_autoscaler { 10 } else { 2 }.into();
         web["metadata"]["annotations"] = match self.rollout {
             Rollout::Rolling => json!({}),
             Rollout::Canary => json!({"marea.dev/rollout": "canary", "marea.dev/canary-for": "5s"}),
-            Rollout::ManualCanary => json!({"marea.dev/rollout": "canary", "marea.dev/canary-for": "manual"}),
+            Rollout::ManualCanary => {
+                json!({"marea.dev/rollout": "canary", "marea.dev/canary-for": "manual"})
+            }
             Rollout::BlueGreen => json!({"marea.dev/rollout": "blue-green"}),
         };
         web
     }
 
     fn build_hooks(&self, files: &Files, fault: Option<Fault>) -> Vec<Value> {
-        let env = json!([read_password(), read_key("configMapKeyRef", "database", "HOST")]);
+        let env = json!([
+            read_password(),
+            read_key("configMapKeyRef", "database", "HOST")
+        ]);
         let mut spec = build_job_spec("migrate", &files.image, env);
         if fault == Some(Fault::FailingHook) {
-            spec["template"]["metadata"]["annotations"] = json!({sandbox::names::OUTCOME: "OOMKilled"});
+            spec["template"]["metadata"]["annotations"] =
+                json!({sandbox::names::OUTCOME: "OOMKilled"});
         }
         if self.hook == Hook::WithTtl {
             spec["ttlSecondsAfterFinished"] = 30.into();
@@ -292,13 +381,25 @@ impl Application {
         if matches!(self.hook, Hook::EachRevision | Hook::AroundEachRevision) {
             migrate["metadata"]["annotations"]["marea.dev/run"] = "each-revision".into();
         }
-        let mut seed = build_object("batch/v1", "Job", "seed", "spec", build_job_spec("seed", "tool:1", json!([])));
+        let mut seed = build_object(
+            "batch/v1",
+            "Job",
+            "seed",
+            "spec",
+            build_job_spec("seed", "tool:1", json!([])),
+        );
         seed["metadata"]["annotations"] = json!({"helm.sh/hook": "post-install"});
         if self.hook != Hook::AroundEachRevision {
             return vec![migrate, seed];
         }
 
-        let mut warm = build_object("batch/v1", "Job", "warm", "spec", build_job_spec("warm", "tool:1", json!([])));
+        let mut warm = build_object(
+            "batch/v1",
+            "Job",
+            "warm",
+            "spec",
+            build_job_spec("warm", "tool:1", json!([])),
+        );
         warm["metadata"]["annotations"] =
             json!({"helm.sh/hook": "post-install,post-upgrade", "marea.dev/run": "each-revision"});
         vec![migrate, seed, warm]

@@ -39,8 +39,9 @@ impl Journal for ModelJournal {
     async fn append(&self, changes: &[ObjectChange]) -> Result<(), sandbox::Error> {
         let mut names = self.names.lock();
         for ObjectChange { key, object, .. } in changes {
-            if let Some(object) =
-                object.as_ref().filter(|object| !["Event", "Namespace"].contains(&text(&object["kind"])))
+            if let Some(object) = object
+                .as_ref()
+                .filter(|object| !["Event", "Namespace"].contains(&text(&object["kind"])))
             {
                 names.insert(key.clone(), name_object(object));
             }
@@ -55,14 +56,31 @@ impl Journal for ModelJournal {
 impl Backend {
     pub fn simulated() -> Self {
         let model = Arc::<Mutex<Model>>::default();
-        let journal = Arc::new(ModelJournal { model: model.clone(), names: Mutex::default() });
+        let journal = Arc::new(ModelJournal {
+            model: model.clone(),
+            names: Mutex::default(),
+        });
         let clock = Clock::Manual("2030-01-01T00:00:00Z".parse().unwrap());
-        let sandbox = Sandbox::new(sandbox::Options { clock, journal: Some(journal), ..sandbox::Options::default() });
-        Self { client: sandbox.client(), namespace: "default".to_owned(), model, sandbox: Some(sandbox) }
+        let sandbox = Sandbox::new(sandbox::Options {
+            clock,
+            journal: Some(journal),
+            ..sandbox::Options::default()
+        });
+        Self {
+            client: sandbox.client(),
+            namespace: "default".to_owned(),
+            model,
+            sandbox: Some(sandbox),
+        }
     }
 
     pub fn real(client: Client, namespace: String) -> Self {
-        Self { client, namespace, model: Arc::default(), sandbox: None }
+        Self {
+            client,
+            namespace,
+            model: Arc::default(),
+            sandbox: None,
+        }
     }
 
     pub fn clock(&self) -> impl Fn() -> Timestamp + Send + Sync + use<> {
@@ -81,15 +99,25 @@ impl Backend {
             if tokio::time::Instant::now() >= end {
                 return;
             }
-            tokio::time::sleep_until(end.min(tokio::time::Instant::now() + Duration::from_secs(2))).await;
+            tokio::time::sleep_until(end.min(tokio::time::Instant::now() + Duration::from_secs(2)))
+                .await;
         }
     }
 
     async fn list_objects(&self) {
         let mut found = vec![];
-        for kind in ALLOWED_KINDS.iter().filter(|kind| !kind.id.gives_permissions()) {
-            let mut list = self.send(Method::GET, &self.locate(kind.kind, ""), &Value::Null).await;
-            for mut object in list["items"].as_array_mut().map(std::mem::take).unwrap_or_default() {
+        for kind in ALLOWED_KINDS
+            .iter()
+            .filter(|kind| !kind.id.gives_permissions())
+        {
+            let mut list = self
+                .send(Method::GET, &self.locate(kind.kind, ""), &Value::Null)
+                .await;
+            for mut object in list["items"]
+                .as_array_mut()
+                .map(std::mem::take)
+                .unwrap_or_default()
+            {
                 object["kind"] = kind.kind.into();
                 found.push(object);
             }
@@ -99,26 +127,58 @@ impl Backend {
 
     /// Returns the path of an object, or of all of a kind if the name is empty.
     pub fn locate(&self, kind: &str, name: &str) -> String {
-        let kind = ALLOWED_KINDS.iter().find(|known| known.kind == kind).unwrap();
+        let kind = ALLOWED_KINDS
+            .iter()
+            .find(|known| known.kind == kind)
+            .unwrap();
         let root = if kind.group.is_empty() { "api" } else { "apis" };
-        let path = format!("/{root}/{}/namespaces/{}/{}/{name}", kind.api_version(), self.namespace, kind.plural);
+        let path = format!(
+            "/{root}/{}/namespaces/{}/{}/{name}",
+            kind.api_version(),
+            self.namespace,
+            kind.plural
+        );
         path.trim_end_matches('/').to_owned()
     }
 
     pub async fn send(&self, method: Method, path: &str, body: &Value) -> Value {
-        let kind = if method == Method::PATCH { "application/merge-patch+json" } else { "application/json" };
-        let body = if body.is_null() { vec![] } else { body.to_string().into_bytes() };
-        let request = Request::builder().method(method).uri(path).header("content-type", kind).body(body).unwrap();
-        self.client.request(request).await.unwrap_or_else(|error| panic!("{path}: {error}"))
+        let kind = if method == Method::PATCH {
+            "application/merge-patch+json"
+        } else {
+            "application/json"
+        };
+        let body = if body.is_null() {
+            vec![]
+        } else {
+            body.to_string().into_bytes()
+        };
+        let request = Request::builder()
+            .method(method)
+            .uri(path)
+            .header("content-type", kind)
+            .body(body)
+            .unwrap();
+        self.client
+            .request(request)
+            .await
+            .unwrap_or_else(|error| panic!("{path}: {error}"))
     }
 
     pub async fn create(&self, manifest: &Value, manager: &str) {
-        let path = format!("{}?fieldManager={manager}", self.locate(text(&manifest["kind"]), ""));
+        let path = format!(
+            "{}?fieldManager={manager}",
+            self.locate(text(&manifest["kind"]), "")
+        );
         self.send(Method::POST, &path, manifest).await;
     }
 
     pub async fn patch(&self, kind: &str, name: &str, manager: &str, patch: &Value) {
-        self.send(Method::PATCH, &format!("{}?fieldManager={manager}", self.locate(kind, name)), patch).await;
+        self.send(
+            Method::PATCH,
+            &format!("{}?fieldManager={manager}", self.locate(kind, name)),
+            patch,
+        )
+        .await;
     }
 
     /// Returns the content that a first installation gives an object, by a dry run under another name.

@@ -48,15 +48,32 @@ struct Repertoire {
 
 /// Returns the history of a seed, and the runner that can shrink it.
 pub fn generate_tree(seed: u64) -> (impl ValueTree<Value = Script>, TestRunner) {
-    let config = Config { max_shrink_iters: MAX_SHRINK_ATTEMPTS, failure_persistence: None, ..Config::default() };
+    let config = Config {
+        max_shrink_iters: MAX_SHRINK_ATTEMPTS,
+        failure_persistence: None,
+        ..Config::default()
+    };
     let random = TestRng::from_seed(RngAlgorithm::ChaCha, &seed.to_le_bytes().repeat(4));
     let mut runner = TestRunner::new_with_rng(config, random);
 
-    let repertoire = generate_repertoire().new_tree(&mut runner).unwrap().current();
+    let repertoire = generate_repertoire()
+        .new_tree(&mut runner)
+        .unwrap()
+        .current();
     let first_crash = sometimes(repertoire.crashes, 0.2, 1..20_u32);
-    let parts = (generate_application(), first_crash, vec(generate_step(repertoire), 0..8));
+    let parts = (
+        generate_application(),
+        first_crash,
+        vec(generate_step(repertoire), 0..8),
+    );
     let script = parts.prop_map(|(application, crash_after, mut steps)| {
-        steps.insert(0, Step { crash_after, ..Act::apply(Change::Nothing).into() });
+        steps.insert(
+            0,
+            Step {
+                crash_after,
+                ..Act::apply(Change::Nothing).into()
+            },
+        );
         Script { application, steps }
     });
     (script.new_tree(&mut runner).unwrap(), runner)
@@ -67,47 +84,122 @@ pub fn generate_script(seed: u64) -> Script {
 }
 
 fn generate_repertoire() -> impl Strategy<Value = Repertoire> {
-    let fault = prop::option::weighted(0.45, select(&[Fault::BadImage, Fault::FailingHook, Fault::MissingKey][..]));
+    let fault = prop::option::weighted(
+        0.45,
+        select(&[Fault::BadImage, Fault::FailingHook, Fault::MissingKey][..]),
+    );
     let flags = [0.5, 0.25, 0.25, 0.35].map(prop::bool::weighted);
-    let parts = (subsequence(Change::ALL, 1..=3), subsequence(OTHER_ACTS, 1..=2), fault, flags);
-    parts.prop_map(|(changes, other_acts, fault, [reverts, takes_over, crashes, interrupts])| Repertoire {
-        changes,
-        other_acts,
+    let parts = (
+        subsequence(Change::ALL, 1..=3),
+        subsequence(OTHER_ACTS, 1..=2),
         fault,
-        reverts,
-        takes_over,
-        crashes,
-        interrupts,
-    })
+        flags,
+    );
+    parts.prop_map(
+        |(changes, other_acts, fault, [reverts, takes_over, crashes, interrupts])| Repertoire {
+            changes,
+            other_acts,
+            fault,
+            reverts,
+            takes_over,
+            crashes,
+            interrupts,
+        },
+    )
 }
 
 /// Simpler values come first, because proptest shrinks towards them.
 fn generate_application() -> impl Strategy<Value = Application> {
-    let origins = [Origin::New, Origin::New, Origin::New, Origin::New, Origin::HelmTemplate, Origin::HelmManifest];
-    let rollouts = [Rollout::Rolling, Rollout::Rolling, Rollout::Canary, Rollout::ManualCanary, Rollout::BlueGreen];
-    let hooks = [Hook::None, Hook::None, Hook::Plain, Hook::WithTtl, Hook::AroundEachRevision];
+    let origins = [
+        Origin::New,
+        Origin::New,
+        Origin::New,
+        Origin::New,
+        Origin::HelmTemplate,
+        Origin::HelmManifest,
+    ];
+    let rollouts = [
+        Rollout::Rolling,
+        Rollout::Rolling,
+        Rollout::Canary,
+        Rollout::ManualCanary,
+        Rollout::BlueGreen,
+    ];
+    let hooks = [
+        Hook::None,
+        Hook::None,
+        Hook::Plain,
+        Hook::WithTtl,
+        Hook::AroundEachRevision,
+    ];
     let flags = [0.25, 0.2, 0.25, 0.2, 0.35].map(prop::bool::weighted);
 
-    let parts = (select(origins.to_vec()), select(rollouts.to_vec()), select(hooks.to_vec()), flags);
-    parts.prop_map(|(origin, rollout, hook, [has_database, has_schedule, has_ingress, has_autoscaler, has_check])| {
-        Application { origin, rollout, hook, has_database, has_schedule, has_ingress, has_autoscaler, has_check }
-    })
+    let parts = (
+        select(origins.to_vec()),
+        select(rollouts.to_vec()),
+        select(hooks.to_vec()),
+        flags,
+    );
+    parts.prop_map(
+        |(
+            origin,
+            rollout,
+            hook,
+            [
+                has_database,
+                has_schedule,
+                has_ingress,
+                has_autoscaler,
+                has_check,
+            ],
+        )| {
+            Application {
+                origin,
+                rollout,
+                hook,
+                has_database,
+                has_schedule,
+                has_ingress,
+                has_autoscaler,
+                has_check,
+            }
+        },
+    )
 }
 
 fn generate_step(repertoire: Repertoire) -> impl Strategy<Value = Step> {
     let fault = select(vec![None, None, repertoire.fault]);
-    let flags = [repertoire.reverts, repertoire.takes_over].map(|is_used| select(vec![false, is_used]));
-    let apply = (select(repertoire.changes), fault, flags)
-        .prop_map(|(change, fault, [reverts, takes_over])| Act::Apply { change, fault, reverts, takes_over });
+    let flags =
+        [repertoire.reverts, repertoire.takes_over].map(|is_used| select(vec![false, is_used]));
+    let apply = (select(repertoire.changes), fault, flags).prop_map(
+        |(change, fault, [reverts, takes_over])| Act::Apply {
+            change,
+            fault,
+            reverts,
+            takes_over,
+        },
+    );
 
     let act = prop_oneof![3 => apply, 2 => select(repertoire.other_acts)];
     let crash_after = sometimes(repertoire.crashes, 0.4, 1..40_u32);
-    let until = sometimes(repertoire.interrupts, 0.4, select(&[TrialStep::StartingCopy, TrialStep::Updating][..]));
-    (act, crash_after, until).prop_map(|(act, crash_after, until)| Step { act, crash_after, until })
+    let until = sometimes(
+        repertoire.interrupts,
+        0.4,
+        select(&[TrialStep::StartingCopy, TrialStep::Updating][..]),
+    );
+    (act, crash_after, until).prop_map(|(act, crash_after, until)| Step {
+        act,
+        crash_after,
+        until,
+    })
 }
 
 /// Gives a value with this probability, or never if the history does not use the feature.
-fn sometimes<S: Strategy>(is_used: bool, probability: f64, values: S) -> impl Strategy<Value = Option<S::Value>> {
+fn sometimes<S: Strategy>(
+    is_used: bool,
+    probability: f64,
+    values: S,
+) -> impl Strategy<Value = Option<S::Value>> {
     let occurs = prop::bool::weighted(if is_used { probability } else { 0.0 });
     (occurs, values).prop_map(|(occurs, value)| occurs.then_some(value))
 }

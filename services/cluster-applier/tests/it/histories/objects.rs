@@ -19,15 +19,25 @@ pub fn items(value: &Value) -> impl Iterator<Item = &Value> {
 }
 
 pub fn name_object(object: &Value) -> String {
-    format!("{}/{}", text(&object["kind"]), text(&object["metadata"]["name"]))
+    format!(
+        "{}/{}",
+        text(&object["kind"]),
+        text(&object["metadata"]["name"])
+    )
 }
 
 pub fn index_objects(objects: impl IntoIterator<Item = Value>) -> Objects {
-    objects.into_iter().map(|object| (name_object(&object), Arc::new(object))).collect()
+    objects
+        .into_iter()
+        .map(|object| (name_object(&object), Arc::new(object)))
+        .collect()
 }
 
 pub fn of_kind<'a>(objects: &'a Objects, kind: &'a str) -> impl Iterator<Item = &'a Value> {
-    objects.values().map(|object| &**object).filter(move |object| object["kind"] == kind && !is_terminating(object))
+    objects
+        .values()
+        .map(|object| &**object)
+        .filter(move |object| object["kind"] == kind && !is_terminating(object))
 }
 
 pub fn is_terminating(object: &Value) -> bool {
@@ -35,43 +45,60 @@ pub fn is_terminating(object: &Value) -> bool {
 }
 
 pub fn has_condition(object: &Value, kind: &str) -> bool {
-    items(&object["status"]["conditions"]).any(|condition| condition["type"] == kind && condition["status"] == "True")
+    items(&object["status"]["conditions"])
+        .any(|condition| condition["type"] == kind && condition["status"] == "True")
 }
 
 pub fn selects(service: &Value, pod: &Value) -> bool {
-    let mut selector = service["spec"]["selector"].as_object().into_iter().flatten();
+    let mut selector = service["spec"]["selector"]
+        .as_object()
+        .into_iter()
+        .flatten();
     selector.all(|(key, value)| pod["metadata"]["labels"][key] == *value)
 }
 
 pub fn count_ready_pods(service: &Value, objects: &Objects) -> usize {
-    of_kind(objects, "Pod").filter(|pod| selects(service, pod) && has_condition(pod, "Ready")).count()
+    of_kind(objects, "Pod")
+        .filter(|pod| selects(service, pod) && has_condition(pod, "Ready"))
+        .count()
 }
 
 fn read_setting(objects: &Objects, kind: &str, reference: &Value) -> PodView {
-    let Some(setting) = objects.get(&format!("{kind}/{}", text(&reference["name"]))) else { return PodView::new() };
+    let Some(setting) = objects.get(&format!("{kind}/{}", text(&reference["name"]))) else {
+        return PodView::new();
+    };
     let read = |map: &str, is_encoded: bool| {
         let entries = setting[map].as_object().into_iter().flatten();
         entries.map(move |(key, value)| match is_encoded {
-            true => (key.clone(), String::from_utf8(STANDARD.decode(text(value)).unwrap()).unwrap()),
+            true => (
+                key.clone(),
+                String::from_utf8(STANDARD.decode(text(value)).unwrap()).unwrap(),
+            ),
             false => (key.clone(), text(value).to_owned()),
         })
     };
-    read("data", kind == "Secret").chain(read("stringData", false)).collect()
+    read("data", kind == "Secret")
+        .chain(read("stringData", false))
+        .collect()
 }
 
 /// Returns what a pod with this spec sees if it starts now.
 pub fn view_pod(spec: &Value, objects: &Objects) -> PodView {
     let container = &spec["containers"][0];
     let sources = items(&container["envFrom"]);
-    let mut view: PodView =
-        sources.flat_map(|source| read_setting(objects, "ConfigMap", &source["configMapRef"])).collect();
+    let mut view: PodView = sources
+        .flat_map(|source| read_setting(objects, "ConfigMap", &source["configMapRef"]))
+        .collect();
     for variable in items(&container["env"]) {
         let read = |kind, field| {
             let reference = &variable["valueFrom"][field];
             read_setting(objects, kind, reference).remove(text(&reference["key"]))
         };
         let value = read("Secret", "secretKeyRef").or_else(|| read("ConfigMap", "configMapKeyRef"));
-        view.insert(text(&variable["name"]).to_owned(), value.unwrap_or_else(|| text(&variable["value"]).to_owned()));
+        view.insert(
+            text(&variable["name"]).to_owned(),
+            value.unwrap_or_else(|| text(&variable["value"]).to_owned()),
+        );
     }
     view.insert("image".to_owned(), text(&container["image"]).to_owned());
     view
@@ -103,9 +130,14 @@ pub fn needs(spec: &Value, wanted: &str) -> bool {
 pub fn extract_content(object: &Value) -> Value {
     let mut content = object.get("spec").unwrap_or(&object["data"]).clone();
     if let Some(spec) = content.as_object_mut() {
-        spec.retain(|key, _| !["clusterIP", "clusterIPs", "volumeName", "storageClassName"].contains(&key.as_str()));
+        spec.retain(|key, _| {
+            !["clusterIP", "clusterIPs", "volumeName", "storageClassName"].contains(&key.as_str())
+        });
         // An autoscaler chooses the number, and only then does the manifest have a time.
-        if spec.get("minReadySeconds").is_some_and(|seconds| seconds != 0) {
+        if spec
+            .get("minReadySeconds")
+            .is_some_and(|seconds| seconds != 0)
+        {
             spec.remove("replicas");
         }
     }
@@ -113,7 +145,9 @@ pub fn extract_content(object: &Value) -> Value {
         && let Some(Value::Object(mut annotations)) = metadata.remove("annotations")
     {
         annotations.retain(|key, _| !key.starts_with("marea.dev/"));
-        metadata.extend((!annotations.is_empty()).then(|| ("annotations".to_owned(), annotations.into())));
+        metadata.extend(
+            (!annotations.is_empty()).then(|| ("annotations".to_owned(), annotations.into())),
+        );
     }
     content
 }

@@ -26,12 +26,19 @@ pub struct Reach {
 impl Reach {
     pub fn see_command(&mut self, act: Act) {
         self.command = match act {
-            Act::Apply { change: Change::Password | Change::MailKey, .. } => "new secret".to_owned(),
-            Act::Apply { change: Change::Mode, .. } => "new setting".to_owned(),
+            Act::Apply {
+                change: Change::Password | Change::MailKey,
+                ..
+            } => "new secret".to_owned(),
+            Act::Apply {
+                change: Change::Mode,
+                ..
+            } => "new setting".to_owned(),
             Act::Apply { .. } => "Apply".to_owned(),
             other => format!("{other:?}"),
         };
-        self.situations.insert(format!("{} after {}", self.command, self.state));
+        self.situations
+            .insert(format!("{} after {}", self.command, self.state));
         self.starts.clear();
     }
 
@@ -39,32 +46,46 @@ impl Reach {
     pub fn see_write<B>(&mut self, request: &http::Request<B>) {
         let path = request.uri().path();
         // Pods have generated names.
-        let path = if path.contains("/pods/") { "a pod" } else { path };
+        let path = if path.contains("/pods/") {
+            "a pod"
+        } else {
+            path
+        };
         // They tell the kinds of patches apart.
         let headers = ["content-type", "accept"].map(|name| request.headers().get(name));
-        self.situations.insert(format!("{} {path} {headers:?}", request.method()));
+        self.situations
+            .insert(format!("{} {path} {headers:?}", request.method()));
     }
 
     pub fn see_start(&mut self, application: &str) {
         // These two start together with `web`, and would only multiply the orders.
-        if !["db", "worker"].contains(&application) && !self.starts.iter().any(|known| known == application) {
+        if !["db", "worker"].contains(&application)
+            && !self.starts.iter().any(|known| known == application)
+        {
             self.starts.push(application.to_owned());
         }
     }
 
     pub fn see_crash(&mut self, rollout: Rollout) {
-        self.situations.insert(format!("crash in {} with {rollout:?}", self.command));
+        self.situations
+            .insert(format!("crash in {} with {rollout:?}", self.command));
     }
 
     pub fn see_interruption(&mut self, rollout: Rollout, step: Option<TrialStep>) {
-        self.state = step.map_or("an unfinished command".to_owned(), |step| format!("{rollout:?} at {step:?}"));
+        self.state = step.map_or("an unfinished command".to_owned(), |step| {
+            format!("{rollout:?} at {step:?}")
+        });
     }
 
     pub fn see_outcome(&mut self, outcome: &Outcome) {
         self.state = format!("{:?}", outcome.ending);
-        self.situations.insert(format!("{} starts {:?} and ends as {}", self.command, self.starts, self.state));
+        self.situations.insert(format!(
+            "{} starts {:?} and ends as {}",
+            self.command, self.starts, self.state
+        ));
         for problem in &outcome.problems {
-            self.situations.insert(format!("{} for {}", problem.code, problem.object));
+            self.situations
+                .insert(format!("{} for {}", problem.code, problem.object));
         }
     }
 }
@@ -78,7 +99,10 @@ pub fn choose_seeds(reached: &BTreeMap<u64, Situations>, min_count: usize) -> BT
     let mut missing: Situations = reached.values().flatten().cloned().collect();
     let mut chosen = BTreeSet::new();
     while !missing.is_empty() {
-        let (seed, added) = reached.iter().max_by_key(|(_, own)| own.intersection(&missing).count()).unwrap();
+        let (seed, added) = reached
+            .iter()
+            .max_by_key(|(_, own)| own.intersection(&missing).count())
+            .unwrap();
         missing.retain(|situation| !added.contains(situation));
         chosen.insert(*seed);
     }

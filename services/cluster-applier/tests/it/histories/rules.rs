@@ -11,8 +11,8 @@ use task_model::{Problem, Rendered, annotations};
 use super::{
     application::VARIABLE,
     objects::{
-        Objects, PodView, count_ready_pods, extract_content, has_condition, is_terminating, name_object, needs,
-        of_kind, selects, text, view_pod,
+        Objects, PodView, count_ready_pods, extract_content, has_condition, is_terminating,
+        name_object, needs, of_kind, selects, text, view_pod,
     },
     reach::Reach,
 };
@@ -63,7 +63,10 @@ pub struct Violation {
 
 impl Rule {
     pub fn broken(self, detail: impl Into<String>) -> Violation {
-        Violation { rule: self, detail: detail.into() }
+        Violation {
+            rule: self,
+            detail: detail.into(),
+        }
     }
 }
 
@@ -103,13 +106,17 @@ pub struct Model {
 fn identify_job(spec: &Value) -> String {
     let template = &spec["template"];
     let outcome = &template["metadata"]["annotations"][sandbox::names::OUTCOME];
-    format!("{} {} {outcome}", template["metadata"]["labels"]["app"], template["spec"]["containers"][0]["image"])
+    format!(
+        "{} {} {outcome}",
+        template["metadata"]["labels"]["app"], template["spec"]["containers"][0]["image"]
+    )
 }
 
 fn identify_template(pod: &Value) -> String {
     format!(
         "{} {}",
-        pod["metadata"]["labels"]["pod-template-hash"], pod["metadata"]["labels"]["controller-revision-hash"]
+        pod["metadata"]["labels"]["pod-template-hash"],
+        pod["metadata"]["labels"]["controller-revision-hash"]
     )
 }
 
@@ -119,7 +126,9 @@ fn is_of_job(pod: &Value) -> bool {
 
 impl Model {
     pub fn expect(&mut self, expected: Expectation) {
-        self.earlier_templates = of_kind(&self.objects, "Pod").map(identify_template).collect();
+        self.earlier_templates = of_kind(&self.objects, "Pod")
+            .map(identify_template)
+            .collect();
         self.has_seen_copy = false;
         self.expected = expected;
     }
@@ -145,7 +154,9 @@ impl Model {
             self.see_update(name, earlier, object);
         }
         match object.filter(|object| !is_terminating(object)) {
-            Some(object) if self.note_run(&object, earlier.as_deref()) => self.check_start(name, &object),
+            Some(object) if self.note_run(&object, earlier.as_deref()) => {
+                self.check_start(name, &object)
+            }
             Some(_) => {}
             None => self.check_removal(name),
         }
@@ -156,14 +167,22 @@ impl Model {
     }
 
     fn see_update(&mut self, name: &str, earlier: &Value, object: &Value) {
-        if ["Secret/login", "ConfigMap/database"].contains(&name) && earlier["data"] != object["data"] {
+        if ["Secret/login", "ConfigMap/database"].contains(&name)
+            && earlier["data"] != object["data"]
+        {
             self.current_migrations.clear();
         }
 
-        if self.expected.ready_pods.contains_key(name) && count_ready_pods(earlier, &self.objects) > 0 {
-            let keeps_pod = of_kind(&self.objects, "Pod").any(|pod| selects(earlier, pod) && selects(object, pod));
+        if self.expected.ready_pods.contains_key(name)
+            && count_ready_pods(earlier, &self.objects) > 0
+        {
+            let keeps_pod = of_kind(&self.objects, "Pod")
+                .any(|pod| selects(earlier, pod) && selects(object, pod));
             if !keeps_pod {
-                self.report(Rule::ServicesOverlap, format!("{name} swaps all its pods at once"));
+                self.report(
+                    Rule::ServicesOverlap,
+                    format!("{name} swaps all its pods at once"),
+                );
             }
         }
     }
@@ -175,23 +194,33 @@ impl Model {
             let is_new = earlier.is_none_or(|earlier| earlier["metadata"]["uid"] != uid);
             *self.runs.entry(name_object(object)).or_default() += u32::from(is_new);
             if has_condition(object, "Complete") {
-                self.results.extend(self.views.get(uid).map(|view| (identify_job(&object["spec"]), view.clone())));
+                self.results.extend(
+                    self.views
+                        .get(uid)
+                        .map(|view| (identify_job(&object["spec"]), view.clone())),
+                );
             }
             return is_new;
         }
-        let has_started =
-            object["kind"] == "Pod" && matches!(text(&object["status"]["phase"]), "Running" | "Succeeded");
-        let uid = if is_of_job(object) { text(&object["metadata"]["ownerReferences"][0]["uid"]) } else { uid };
+        let has_started = object["kind"] == "Pod"
+            && matches!(text(&object["status"]["phase"]), "Running" | "Succeeded");
+        let uid = if is_of_job(object) {
+            text(&object["metadata"]["ownerReferences"][0]["uid"])
+        } else {
+            uid
+        };
         let is_new = has_started && !self.views.contains_key(uid);
         if is_new {
-            self.views.insert(uid.to_owned(), view_pod(&object["spec"], &self.objects));
+            self.views
+                .insert(uid.to_owned(), view_pod(&object["spec"], &self.objects));
         }
         is_new
     }
 
     fn check_start(&mut self, name: &str, object: &Value) {
         if name == "Job/migrate" {
-            self.current_migrations.insert(identify_job(&object["spec"]));
+            self.current_migrations
+                .insert(identify_job(&object["spec"]));
         }
         if self.expected.forbidden_jobs.contains(&name) {
             self.report(Rule::JobsRunWhenAsked, format!("{name} runs"));
@@ -199,21 +228,35 @@ impl Model {
         if LATE_JOBS.contains(&name) && !self.has_ready_pod(&self.expected.checked_view) {
             self.report(
                 Rule::LateJobsSeeNewPods,
-                format!("{name} starts, but no pod has {:?}", self.expected.checked_view),
+                format!(
+                    "{name} starts, but no pod has {:?}",
+                    self.expected.checked_view
+                ),
             );
         }
         if object["kind"] == "Pod" {
             let is_copy = name.starts_with("Pod/web-trial");
-            self.reach.see_start(if is_copy { "copy" } else { text(&object["metadata"]["labels"]["app"]) });
+            self.reach.see_start(if is_copy {
+                "copy"
+            } else {
+                text(&object["metadata"]["labels"]["app"])
+            });
         }
 
         let is_new = object["kind"] == "Pod"
             && !is_of_job(object)
             && !self.earlier_templates.contains(&identify_template(object));
         if is_new
-            && self.expected.awaited_job.as_ref().is_some_and(|job| !self.results.contains_key(&identify_job(job)))
+            && self
+                .expected
+                .awaited_job
+                .as_ref()
+                .is_some_and(|job| !self.results.contains_key(&identify_job(job)))
         {
-            self.report(Rule::JobsComeFirst, format!("{name} starts before the migration has succeeded"));
+            self.report(
+                Rule::JobsComeFirst,
+                format!("{name} starts before the migration has succeeded"),
+            );
         }
     }
 
@@ -221,7 +264,9 @@ impl Model {
     fn has_ready_pod(&self, wanted: &PodView) -> bool {
         let ready = of_kind(&self.objects, "Pod").filter(|pod| has_condition(pod, "Ready"));
         let mut views = ready.filter_map(|pod| self.views.get(text(&pod["metadata"]["uid"])));
-        views.any(|view| view == wanted || view.iter().filter(|(key, _)| *key != VARIABLE).eq(wanted))
+        views.any(|view| {
+            view == wanted || view.iter().filter(|(key, _)| *key != VARIABLE).eq(wanted)
+        })
     }
 
     /// Called when the revision has failed. The pods of a revert wait for the Jobs of the live revision.
@@ -236,10 +281,15 @@ impl Model {
         let mut users = ["Deployment", "StatefulSet", "CronJob", "Ingress"]
             .into_iter()
             .flat_map(|kind| of_kind(&self.objects, kind));
-        let user = users.find(|user| !self.expected.may_delete_all && needs(&user["spec"], name)).map(name_object);
+        let user = users
+            .find(|user| !self.expected.may_delete_all && needs(&user["spec"], name))
+            .map(name_object);
         drop(users);
         if let Some(user) = user {
-            self.report(Rule::NeededObjectsStay, format!("{name} is deleted, but {user} needs it"));
+            self.report(
+                Rule::NeededObjectsStay,
+                format!("{name} is deleted, but {user} needs it"),
+            );
         }
     }
 
@@ -248,7 +298,9 @@ impl Model {
             let ready = count_ready_pods(self.objects.get(name)?, &self.objects);
             (ready < *wanted).then(|| format!("{name} has {ready} ready pods instead of {wanted}"))
         });
-        short.into_iter().for_each(|detail| self.report(Rule::ServicesKeepPods, detail));
+        short
+            .into_iter()
+            .for_each(|detail| self.report(Rule::ServicesKeepPods, detail));
     }
 
     /// Compares the cluster with a first installation: `files` are the rendered objects, and `fresh` their contents.
@@ -259,47 +311,86 @@ impl Model {
         fresh: &BTreeMap<String, Value>,
         warnings: &[Problem],
     ) -> Result<(), Violation> {
-        let stale =
-            warnings.iter().find(|warning| warning.object == "Job/migrate" && warning.message.contains("ran before"));
+        let stale = warnings.iter().find(|warning| {
+            warning.object == "Job/migrate" && warning.message.contains("ran before")
+        });
         if let Some(warning) = stale
-            && self.current_migrations.contains(&identify_job(&files["Job/migrate"]["spec"]))
+            && self
+                .current_migrations
+                .contains(&identify_job(&files["Job/migrate"]["spec"]))
         {
             return Err(Rule::WarningsAreTrue.broken(warning.to_string()));
         }
 
         let check = |rule: Rule, name: &str, difference: Option<String>| {
-            let is_named = warnings.iter().any(|warning| warning.object == name || warning.message.contains(name));
+            let is_named = warnings
+                .iter()
+                .any(|warning| warning.object == name || warning.message.contains(name));
             difference
                 .filter(|_| !is_named)
-                .map_or(Ok(()), |difference| Err(rule.broken(format!("{name}: {difference}"))))
+                .map_or(Ok(()), |difference| {
+                    Err(rule.broken(format!("{name}: {difference}")))
+                })
         };
         for (name, wanted) in fresh {
-            let live = self.objects.get(name).map(|live| extract_content(live)).unwrap_or_default();
-            check(Rule::ObjectsAsInstalled, name, (live != *wanted).then(|| format!("{live} instead of {wanted}")))?;
+            let live = self
+                .objects
+                .get(name)
+                .map(|live| extract_content(live))
+                .unwrap_or_default();
+            check(
+                Rule::ObjectsAsInstalled,
+                name,
+                (live != *wanted).then(|| format!("{live} instead of {wanted}")),
+            )?;
         }
         for (name, live) in &self.objects {
             let metadata = &live["metadata"];
             let is_own = metadata["labels"][annotations::TASK].is_string()
                 && metadata["labels"]["marea.dev/parent"].is_null()
                 && metadata["ownerReferences"][0]["controller"] != true;
-            let is_known = files.contains_key(name) || rendered.left_out.iter().any(|hook| hook.to_string() == *name);
+            let is_known = files.contains_key(name)
+                || rendered
+                    .left_out
+                    .iter()
+                    .any(|hook| hook.to_string() == *name);
             // The claims of a StatefulSet are in no file.
-            let is_left = is_own && !is_known && !is_terminating(live) && !name.contains("/data-db-");
-            check(Rule::ObjectsAsInstalled, name, is_left.then(|| "is left over".to_owned()))?;
+            let is_left =
+                is_own && !is_known && !is_terminating(live) && !name.contains("/data-db-");
+            check(
+                Rule::ObjectsAsInstalled,
+                name,
+                is_left.then(|| "is left over".to_owned()),
+            )?;
         }
-        for (name, manifest) in files.iter().filter(|(_, manifest)| manifest["spec"]["template"].is_object()) {
+        for (name, manifest) in files
+            .iter()
+            .filter(|(_, manifest)| manifest["spec"]["template"].is_object())
+        {
             let template = &manifest["spec"]["template"];
             let wanted = view_pod(&template["spec"], files);
-            let describe =
-                |seen: Option<&PodView>| (seen != Some(&wanted)).then(|| format!("{seen:?} instead of {wanted:?}"));
+            let describe = |seen: Option<&PodView>| {
+                (seen != Some(&wanted)).then(|| format!("{seen:?} instead of {wanted:?}"))
+            };
             if manifest["kind"] != "Job" {
-                let pods = of_kind(&self.objects, "Pod")
-                    .filter(|pod| pod["metadata"]["labels"]["app"] == template["metadata"]["labels"]["app"]);
-                let views: Vec<_> = pods.map(|pod| self.views.get(text(&pod["metadata"]["uid"]))).collect();
-                let difference = if views.is_empty() { describe(None) } else { views.into_iter().find_map(describe) };
+                let pods = of_kind(&self.objects, "Pod").filter(|pod| {
+                    pod["metadata"]["labels"]["app"] == template["metadata"]["labels"]["app"]
+                });
+                let views: Vec<_> = pods
+                    .map(|pod| self.views.get(text(&pod["metadata"]["uid"])))
+                    .collect();
+                let difference = if views.is_empty() {
+                    describe(None)
+                } else {
+                    views.into_iter().find_map(describe)
+                };
                 check(Rule::PodsAsInstalled, name, difference)?;
             } else if name != "Job/smoke" {
-                check(Rule::JobsAsInstalled, name, describe(self.results.get(&identify_job(&manifest["spec"]))))?;
+                check(
+                    Rule::JobsAsInstalled,
+                    name,
+                    describe(self.results.get(&identify_job(&manifest["spec"]))),
+                )?;
             }
         }
         Ok(())

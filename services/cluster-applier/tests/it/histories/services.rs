@@ -17,7 +17,8 @@ use cluster_applier::Clusters;
 use jiff::Timestamp;
 use kube::{Client, client::Body};
 use messaging::{
-    BrokerError, Bus, DeadLetter, DeadLetterError, Delivery, Handler, Message, PublishError, QueueDepth, Route,
+    BrokerError, Bus, DeadLetter, DeadLetterError, Delivery, Handler, Message, PublishError,
+    QueueDepth, Route,
     topology::{CLUSTER_APPLIER, QueueSet, YAML_MANAGER},
 };
 use parking_lot::Mutex;
@@ -61,7 +62,13 @@ impl Stores {
     }
 
     async fn count_effect(&self) {
-        if self.effects_left.fetch_update(Ordering::Relaxed, Ordering::Relaxed, |left| left.checked_sub(1)) == Ok(1) {
+        if self
+            .effects_left
+            .fetch_update(Ordering::Relaxed, Ordering::Relaxed, |left| {
+                left.checked_sub(1)
+            })
+            == Ok(1)
+        {
             self.crashed.notify_one();
             std::future::pending::<()>().await;
         }
@@ -80,18 +87,34 @@ impl Stores {
     /// Starts both services without any memory of earlier processes, or of their leases.
     pub async fn start_services(self: &Arc<Self>, backend: &Backend) -> (Context, Clusters) {
         let records = task_records::Records::new(self.clone());
-        let states = EmbeddedStateStore::open(embedded::Database::open_temporary().unwrap()).await.unwrap();
+        let states = EmbeddedStateStore::open(embedded::Database::open_temporary().unwrap())
+            .await
+            .unwrap();
         let access = Access::allow_local(records.clone(), Tenant::local());
-        let mut context = Context::new("histories", self.clone(), records, Arc::new(states), access);
+        let mut context =
+            Context::new("histories", self.clone(), records, Arc::new(states), access);
         context.internal_token = "between-us".into();
         let engine = Engine::new(self.count_writes(backend), Limits::default());
         let clusters = Clusters::single(engine.with_clock(backend.clock()));
         // The services only hand their handlers to the bus.
         let stop = CancellationToken::new();
         stop.cancel();
-        yaml_manager::run((*context).clone(), yaml_manager::Config { listen: None }, stop.clone()).await.unwrap();
+        yaml_manager::run(
+            (*context).clone(),
+            yaml_manager::Config { listen: None },
+            stop.clone(),
+        )
+        .await
+        .unwrap();
         let config = cluster_applier::Config::default();
-        Box::pin(cluster_applier::run_on(context.clone(), clusters.clone(), SERVERS.clone(), config, stop)).await;
+        Box::pin(cluster_applier::run_on(
+            context.clone(),
+            clusters.clone(),
+            SERVERS.clone(),
+            config,
+            stop,
+        ))
+        .await;
         (context, clusters)
     }
 
@@ -103,7 +126,8 @@ impl Stores {
     fn count_writes(self: &Arc<Self>, backend: &Backend) -> Client {
         let (stores, client, model) = (self.clone(), backend.client.clone(), backend.model.clone());
         let service = tower::service_fn(move |request: http::Request<Body>| {
-            let is_write = request.method() != http::Method::GET && !request.uri().to_string().contains("dryRun");
+            let is_write = request.method() != http::Method::GET
+                && !request.uri().to_string().contains("dryRun");
             if is_write {
                 model.lock().reach.see_write(&request);
             }
@@ -142,10 +166,23 @@ impl Blobs for Stores {
         Ok(self.blobs.lock().get(key).cloned())
     }
 
-    async fn list(&self, prefix: &str, after: Option<&str>, limit: usize) -> Result<Vec<BlobEntry>, blobs::Error> {
+    async fn list(
+        &self,
+        prefix: &str,
+        after: Option<&str>,
+        limit: usize,
+    ) -> Result<Vec<BlobEntry>, blobs::Error> {
         let blobs = self.blobs.lock();
-        let keys = blobs.keys().filter(|key| key.starts_with(prefix) && Some(key.as_str()) > after).take(limit);
-        Ok(keys.map(|key| BlobEntry { key: key.clone(), modified: Timestamp::now() }).collect())
+        let keys = blobs
+            .keys()
+            .filter(|key| key.starts_with(prefix) && Some(key.as_str()) > after)
+            .take(limit);
+        Ok(keys
+            .map(|key| BlobEntry {
+                key: key.clone(),
+                modified: Timestamp::now(),
+            })
+            .collect())
     }
 
     async fn delete(&self, key: &str) -> Result<(), blobs::Error> {
@@ -161,26 +198,47 @@ impl Bus for Stores {
         let now = (self.clock)();
         let target = match route {
             Route::Fact("task.submitted") => Some((now, YAML_MANAGER.name)),
-            Route::Fact("task.validated" | "task.rollback_requested") => Some((now, CLUSTER_APPLIER.name)),
+            Route::Fact("task.validated" | "task.rollback_requested") => {
+                Some((now, CLUSTER_APPLIER.name))
+            }
             Route::Delayed(delay, queue) => Some((now + delay.duration(), queue.name)),
             _ => None,
         };
         if matches!(route, Route::Fact(_)) {
             self.facts.lock().push(message.decode_data().unwrap());
         }
-        let delivery = Delivery { message, redeliveries: 0, maybe_repeated: false };
-        self.messages.lock().extend(target.map(|(due, queue)| (due, queue, delivery)));
+        let delivery = Delivery {
+            message,
+            redeliveries: 0,
+            maybe_repeated: false,
+        };
+        self.messages
+            .lock()
+            .extend(target.map(|(due, queue)| (due, queue, delivery)));
         self.count_effect().await;
         Ok(())
     }
 
-    async fn consume(&self, queue: &'static QueueSet, handler: Arc<dyn Handler>, _: CancellationToken) {
+    async fn consume(
+        &self,
+        queue: &'static QueueSet,
+        handler: Arc<dyn Handler>,
+        _: CancellationToken,
+    ) {
         self.handlers.lock().insert(queue.name, handler);
     }
 
     async fn queue_depth(&self, queue: &str) -> Result<QueueDepth, BrokerError> {
-        let ready = self.messages.lock().iter().filter(|(_, name, _)| *name == queue).count() as u64;
-        Ok(QueueDepth { ready, ..QueueDepth::default() })
+        let ready = self
+            .messages
+            .lock()
+            .iter()
+            .filter(|(_, name, _)| *name == queue)
+            .count() as u64;
+        Ok(QueueDepth {
+            ready,
+            ..QueueDepth::default()
+        })
     }
 
     fn has_read_until(&self, _: Instant) -> bool {

@@ -16,6 +16,10 @@ pub struct Trace {
 
 impl Trace {
     pub fn compare(&self, other: &Self) -> Result<(), String> {
-        if self.lines == other.lines { Ok(()) } else { Err(format!("{:#?} instead of {:#?}", self.lines, other.lines)) }
+        if self.lines == other.lines {
+            Ok(())
+        } else {
+            Err(format!("{:#?} instead of {:#?}", self.lines, other.lines))
+        }
     }
 }

@@ -32,9 +32,13 @@ impl CodesQuery {
             return Ok((*from, *count));
         }
         let describe = |(field, read): (&str, Result<u32, String>)| {
-            read.err().map(|message| Problem::error("out_of_range", message).at(field))
+            read.err()
+                .map(|message| Problem::error("out_of_range", message).at(field))
         };
-        Err([("from", from), ("count", count)].into_iter().filter_map(describe).collect())
+        Err([("from", from), ("count", count)]
+            .into_iter()
+            .filter_map(describe)
+            .collect())
     }
 }
 
@@ -47,16 +51,28 @@ pub async fn show_sheet(
 ) -> Result<Response, PageError> {
     let (from, count) = match asked.parse(MAX_PRINTED_CODES) {
         Ok(range) => range,
-        Err(problems) => return show_with_problems(&reader, &name, &headers, &uri, &problems).await,
+        Err(problems) => {
+            return show_with_problems(&reader, &name, &headers, &uri, &problems).await;
+        }
     };
     let contest = reader.client.contest(&name).await?;
     let codes = reader.client.get_codes(&name, from, count).await?;
-    let base_url = audience::find_base_url(codes.public_url.as_deref().unwrap_or_default(), &headers, &uri);
-    let sheet = CodeSheet { contest, codes, base_url };
+    let base_url = audience::find_base_url(
+        codes.public_url.as_deref().unwrap_or_default(),
+        &headers,
+        &uri,
+    );
+    let sheet = CodeSheet {
+        contest,
+        codes,
+        base_url,
+    };
     let texts = audience::Texts::for_request(&headers);
     // Hundreds of QR codes would delay the votes that share this thread in `marea up`.
-    let rendered =
-        tokio::task::spawn_blocking(move || organize::render_code_sheet(&sheet, texts, reader.signed_in())).await;
+    let rendered = tokio::task::spawn_blocking(move || {
+        organize::render_code_sheet(&sheet, texts, reader.signed_in())
+    })
+    .await;
     Ok(rendered.expect("rendering does not panic").into_response())
 }
 
@@ -69,10 +85,16 @@ pub async fn send_codes(
 ) -> Result<Response, PageError> {
     let (from, count) = match asked.parse(MAX_EXPORTED_CODES) {
         Ok(range) => range,
-        Err(problems) => return show_with_problems(&reader, &name, &headers, &uri, &problems).await,
+        Err(problems) => {
+            return show_with_problems(&reader, &name, &headers, &uri, &problems).await;
+        }
     };
     let codes = reader.client.get_codes(&name, from, count).await?;
-    let base_url = audience::find_base_url(codes.public_url.as_deref().unwrap_or_default(), &headers, &uri);
+    let base_url = audience::find_base_url(
+        codes.public_url.as_deref().unwrap_or_default(),
+        &headers,
+        &uri,
+    );
     let table = audience::format_codes("url", &base_url, &name, codes.from, &codes.codes);
     Ok(send_table(&format!("{name}-codes-{from}"), &table))
 }

@@ -36,12 +36,19 @@ pub(super) const NAME_TAKEN: &str = "name-taken";
 pub async fn show_form(reader: PageReader) -> Result<Markup, PageError> {
     // Leads to the login before anything is typed.
     reader.client.contests().await?;
-    let form = NewContestForm { opens_at_once: true, ..NewContestForm::default() };
+    let form = NewContestForm {
+        opens_at_once: true,
+        ..NewContestForm::default()
+    };
     Ok(organize::render_new_form(&form, &[], reader.signed_in()))
 }
 
 /// Shows the form that phones will get. Stores nothing.
-pub async fn show_preview(reader: PageReader, headers: HeaderMap, Form(form): Form<NewContestForm>) -> Response {
+pub async fn show_preview(
+    reader: PageReader,
+    headers: HeaderMap,
+    Form(form): Form<NewContestForm>,
+) -> Response {
     match check_form(&form) {
         Ok((_, definition)) => {
             let definition = &definition;
@@ -49,29 +56,55 @@ pub async fn show_preview(reader: PageReader, headers: HeaderMap, Form(form): Fo
             let texts = Texts::for_request(&headers);
             let notice = Some(Notice::Preview);
             let preview = match has_sheet(definition) {
-                true => Sheet { definition, round: Round::FIRST, voter: "", answers, closes: None }.render(
-                    texts,
+                true => Sheet {
+                    definition,
+                    round: Round::FIRST,
+                    voter: "",
+                    answers,
+                    closes: None,
+                }
+                .render(texts, notice, &[]),
+                false => audience::Form {
                     notice,
-                    &[],
-                ),
-                false => audience::Form { notice, ..audience::Form::new(definition, answers) }.render(texts),
+                    ..audience::Form::new(definition, answers)
+                }
+                .render(texts),
             };
             preview.into_response()
         }
-        Err(problems) => show_form_again(&form, StatusCode::UNPROCESSABLE_ENTITY, &problems, &reader),
+        Err(problems) => {
+            show_form_again(&form, StatusCode::UNPROCESSABLE_ENTITY, &problems, &reader)
+        }
     }
 }
 
 pub async fn create_contest(reader: PageReader, Form(form): Form<NewContestForm>) -> Response {
     let (answers, definition) = match check_form(&form) {
         Ok(checked) => checked,
-        Err(problems) => return show_form_again(&form, StatusCode::UNPROCESSABLE_ENTITY, &problems, &reader),
+        Err(problems) => {
+            return show_form_again(&form, StatusCode::UNPROCESSABLE_ENTITY, &problems, &reader);
+        }
     };
-    let names = if form.name.trim().is_empty() { list_variants(&definition.name) } else { vec![definition.name] };
-    match Box::pin(store_contest(&reader.client, &answers, names, form.opens_at_once)).await {
+    let names = if form.name.trim().is_empty() {
+        list_variants(&definition.name)
+    } else {
+        vec![definition.name]
+    };
+    match Box::pin(store_contest(
+        &reader.client,
+        &answers,
+        names,
+        form.opens_at_once,
+    ))
+    .await
+    {
         Ok(Some(name)) => Redirect::to(&organize::manage_path(&name)).into_response(),
         Ok(None) => {
-            let problem = Problem::error(NAME_TAKEN, "another contest has this name; choose another one").at("name");
+            let problem = Problem::error(
+                NAME_TAKEN,
+                "another contest has this name; choose another one",
+            )
+            .at("name");
             show_form_again(&form, StatusCode::CONFLICT, &[problem], &reader)
         }
         Err(error) => {
@@ -96,23 +129,46 @@ fn check_form(form: &NewContestForm) -> Result<(TemplateAnswers, Definition), Ve
         problems.push(Problem::error("missing", "enter the choices, one per line").at("choices"));
     }
     let mut max_choices = None;
-    if form.template == Template::SeveralChoices && !form.max_choices.trim().is_empty() && !choices.is_empty() {
-        match parse_number(&form.max_choices, u32::try_from(choices.len()).unwrap_or(u32::MAX)) {
+    if form.template == Template::SeveralChoices
+        && !form.max_choices.trim().is_empty()
+        && !choices.is_empty()
+    {
+        match parse_number(
+            &form.max_choices,
+            u32::try_from(choices.len()).unwrap_or(u32::MAX),
+        ) {
             Ok(number) => max_choices = Some(number as usize),
-            Err(message) => problems.push(Problem::error("out_of_range", message).at("max_choices")),
+            Err(message) => {
+                problems.push(Problem::error("out_of_range", message).at("max_choices"))
+            }
         }
     }
-    let name = if form.name.trim().is_empty() { derive_name(&title) } else { form.name.trim().to_owned() };
-    let NewContestForm { template, standings, .. } = *form;
-    let voters = form.jury_voters.filter(|_| template == Template::Judges).unwrap_or(form.voters);
+    let name = if form.name.trim().is_empty() {
+        derive_name(&title)
+    } else {
+        form.name.trim().to_owned()
+    };
+    let NewContestForm {
+        template,
+        standings,
+        ..
+    } = *form;
+    let voters = form
+        .jury_voters
+        .filter(|_| template == Template::Judges)
+        .unwrap_or(form.voters);
     let mut judges = None;
-    if template == Template::Judges && voters != VoterProof::Anyone && !form.judges.trim().is_empty() {
+    if template == Template::Judges
+        && voters != VoterProof::Anyone
+        && !form.judges.trim().is_empty()
+    {
         match parse_number(&form.judges, MAX_JUDGES) {
             Ok(number) => judges = Some(number),
             Err(message) => problems.push(Problem::error("out_of_range", message).at("judges")),
         }
     }
-    let drop_extremes = form.drop_extremes && matches!(template, Template::Judges | Template::Stars);
+    let drop_extremes =
+        form.drop_extremes && matches!(template, Template::Judges | Template::Stars);
     let answers = TemplateAnswers {
         template,
         title,
@@ -143,9 +199,15 @@ async fn store_contest(
     names: Vec<String>,
     opens_at_once: bool,
 ) -> Result<Option<String>, Error> {
-    let options = PutContestOptions { must_be_new: true, ..PutContestOptions::default() };
+    let options = PutContestOptions {
+        must_be_new: true,
+        ..PutContestOptions::default()
+    };
     for name in names {
-        match client.put_contest(&name, ContestSource::Template(answers), options).await {
+        match client
+            .put_contest(&name, ContestSource::Template(answers), options)
+            .await
+        {
             Ok(_) => {}
             Err(error) if !error.has_code(NAME_TAKEN) => return Err(error),
             Err(_) => {
@@ -163,16 +225,38 @@ async fn store_contest(
 }
 
 /// Returns true if the caller already has this contest and nobody has voted in it, as after a double click.
-async fn is_repeat(client: &Client, answers: &TemplateAnswers, name: &str, opens_at_once: bool) -> bool {
-    let Ok((contest, stored)) = client.contest_defined(name).await else { return false };
-    let is_same = answers.to_definition(name).is_ok_and(|wanted| wanted.revision() == stored.revision());
-    let is_fresh = contest.state == ContestState::Open || (contest.state == ContestState::Upcoming && !opens_at_once);
+async fn is_repeat(
+    client: &Client,
+    answers: &TemplateAnswers,
+    name: &str,
+    opens_at_once: bool,
+) -> bool {
+    let Ok((contest, stored)) = client.contest_defined(name).await else {
+        return false;
+    };
+    let is_same = answers
+        .to_definition(name)
+        .is_ok_and(|wanted| wanted.revision() == stored.revision());
+    let is_fresh = contest.state == ContestState::Open
+        || (contest.state == ContestState::Upcoming && !opens_at_once);
     if !(is_same && is_fresh && contest.is_manageable() && contest.owner().is_some()) {
         return false;
     }
-    client.standings(name, &[("top", "1")]).await.is_ok_and(|standings| standings.totals.received() == 0)
+    client
+        .standings(name, &[("top", "1")])
+        .await
+        .is_ok_and(|standings| standings.totals.received() == 0)
 }
 
-fn show_form_again(form: &NewContestForm, status: StatusCode, problems: &[Problem], reader: &PageReader) -> Response {
-    (status, organize::render_new_form(form, problems, reader.signed_in())).into_response()
+fn show_form_again(
+    form: &NewContestForm,
+    status: StatusCode,
+    problems: &[Problem],
+    reader: &PageReader,
+) -> Response {
+    (
+        status,
+        organize::render_new_form(form, problems, reader.signed_in()),
+    )
+        .into_response()
 }

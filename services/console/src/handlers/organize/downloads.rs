@@ -44,14 +44,26 @@ pub async fn send_ranking(
 ) -> Result<Response, PageError> {
     let round = asked.round.map(|round| round.to_string());
     let given = [("tally", &asked.tally), ("round", &round)];
-    let query: Vec<_> = given.iter().filter_map(|(key, value)| Some((*key, value.as_deref()?))).collect();
+    let query: Vec<_> = given
+        .iter()
+        .filter_map(|(key, value)| Some((*key, value.as_deref()?)))
+        .collect();
     let standings = reader.client.standings(&name, &query).await?;
     let tally = asked.tally.as_ref().unwrap_or(&standings.board);
-    let ranking = standings.tallies.get(tally).ok_or_else(|| Error::Name { name: tally.clone() })?;
+    let ranking = standings.tallies.get(tally).ok_or_else(|| Error::Name {
+        name: tally.clone(),
+    })?;
 
     // A table has no room for a warning.
-    let subject = if ranking.list_warnings().is_empty() { tally.clone() } else { format!("{tally}-incomplete") };
-    Ok(send_table(&name_file(&standings.contest, asked.round, &subject), &CsvWriter::new(true).format_ranking(ranking)))
+    let subject = if ranking.list_warnings().is_empty() {
+        tally.clone()
+    } else {
+        format!("{tally}-incomplete")
+    };
+    Ok(send_table(
+        &name_file(&standings.contest, asked.round, &subject),
+        &CsvWriter::new(true).format_ranking(ranking),
+    ))
 }
 
 /// Sends the log page by page. An error on the first page is an error page. A later one aborts the response, so that
@@ -62,22 +74,41 @@ pub async fn send_ballots(
     Query(asked): Query<DownloadQuery>,
 ) -> Result<Response, PageError> {
     let (_, definition) = reader.client.contest_defined(&name).await?;
-    let log = LogReader { client: reader.client, name, round: asked.round };
+    let log = LogReader {
+        client: reader.client,
+        name,
+        round: asked.round,
+    };
     let first = log.read_page(None).await?;
-    let heading = format!("{BYTE_ORDER_MARK}{}", BallotTable::new(&definition, true).format_heading());
+    let heading = format!(
+        "{BYTE_ORDER_MARK}{}",
+        BallotTable::new(&definition, true).format_heading()
+    );
     let file_name = name_file(&definition.name, asked.round, "ballots");
     let pages = log.stream_pages(first);
     let lines = if definition.is_secret() {
-        stream::once(sort_ballots(definition, pages)).try_flatten().boxed()
+        stream::once(sort_ballots(definition, pages))
+            .try_flatten()
+            .boxed()
     } else {
-        pages.map_ok(move |page| add_page(&mut BallotTable::new(&definition, true), &page)).boxed()
+        pages
+            .map_ok(move |page| add_page(&mut BallotTable::new(&definition, true), &page))
+            .boxed()
     };
     let lines = lines.inspect_err(|error| tracing::warn!(%error, "download of ballots aborted"));
-    Ok(send_file(&file_name, Body::from_stream(stream::iter([Ok(heading)]).chain(lines))))
+    Ok(send_file(
+        &file_name,
+        Body::from_stream(stream::iter([Ok(heading)]).chain(lines)),
+    ))
 }
 
 fn name_file(contest: &str, round: Option<Round>, content: &str) -> String {
-    format!("{contest}-{}{content}", round.map(|round| format!("round-{round}-")).unwrap_or_default())
+    format!(
+        "{contest}-{}{content}",
+        round
+            .map(|round| format!("round-{round}-"))
+            .unwrap_or_default()
+    )
 }
 
 /// Reads the log of one round.
@@ -91,19 +122,33 @@ struct LogReader {
 impl LogReader {
     async fn read_page(&self, cursor: Option<&str>) -> Result<LogPage, Error> {
         let round = self.round.map(|round| round.to_string());
-        let given = [("limit", Some(PAGE_SIZE)), ("cursor", cursor), (ROUND_PARAMETER, round.as_deref())];
-        let query: Vec<_> = given.into_iter().filter_map(|(key, value)| Some((key, value?))).collect();
+        let given = [
+            ("limit", Some(PAGE_SIZE)),
+            ("cursor", cursor),
+            (ROUND_PARAMETER, round.as_deref()),
+        ];
+        let query: Vec<_> = given
+            .into_iter()
+            .filter_map(|(key, value)| Some((key, value?)))
+            .collect();
         self.client.ballots(&self.name, &query).await
     }
 
     fn stream_pages(self, first: LogPage) -> Parts<LogPage> {
-        let further = stream::try_unfold(first.next.clone(), move |cursor| self.clone().read_next_page(cursor));
+        let further = stream::try_unfold(first.next.clone(), move |cursor| {
+            self.clone().read_next_page(cursor)
+        });
         stream::iter([Ok(first)]).chain(further).boxed()
     }
 
     /// Returns the page at a cursor and the next cursor; `None` without a cursor.
-    async fn read_next_page(self, cursor: Option<String>) -> Result<Option<(LogPage, Option<String>)>, Error> {
-        let Some(cursor) = cursor else { return Ok(None) };
+    async fn read_next_page(
+        self,
+        cursor: Option<String>,
+    ) -> Result<Option<(LogPage, Option<String>)>, Error> {
+        let Some(cursor) = cursor else {
+            return Ok(None);
+        };
         let page = self.read_page(Some(&cursor)).await?;
         let next = page.next.clone();
         Ok(Some((page, next)))
@@ -112,16 +157,25 @@ impl LogReader {
 
 /// Adds ballots to a table, and returns the lines that can be sent at once.
 fn add_page(table: &mut BallotTable<'_>, page: &LogPage) -> String {
-    page.ballots.iter().filter_map(|ballot| table.add_ballot(ballot)).collect()
+    page.ballots
+        .iter()
+        .filter_map(|ballot| table.add_ballot(ballot))
+        .collect()
 }
 
 /// Reads all ballots of a secret contest, and returns their lines in an order that identifies no voter.
-async fn sort_ballots(definition: Definition, mut pages: Parts<LogPage>) -> Result<Parts<String>, Error> {
+async fn sort_ballots(
+    definition: Definition,
+    mut pages: Parts<LogPage>,
+) -> Result<Parts<String>, Error> {
     let mut table = BallotTable::new(&definition, true);
     while let Some(page) = pages.try_next().await? {
         add_page(&mut table, &page);
     }
-    Ok(stream::iter(table.finish()).chunks(LINES_PER_PART).map(|lines| Ok(lines.concat())).boxed())
+    Ok(stream::iter(table.finish())
+        .chunks(LINES_PER_PART)
+        .map(|lines| Ok(lines.concat()))
+        .boxed())
 }
 
 /// Sends a whole table as a file. The name has no extension, and consists of names that the API has accepted.
@@ -132,7 +186,10 @@ pub(super) fn send_table(name: &str, table: &str) -> Response {
 fn send_file(name: &str, body: Body) -> Response {
     let headers = [
         (header::CONTENT_TYPE, "text/csv; charset=utf-8".to_owned()),
-        (header::CONTENT_DISPOSITION, format!("attachment; filename=\"{name}.csv\"")),
+        (
+            header::CONTENT_DISPOSITION,
+            format!("attachment; filename=\"{name}.csv\""),
+        ),
     ];
     (headers, body).into_response()
 }

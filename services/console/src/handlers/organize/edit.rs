@@ -23,10 +23,17 @@ pub async fn show_form(reader: PageReader, Path(name): Path<String>) -> Result<M
     let form = EditForm {
         revision: definition.revision().to_string(),
         title: definition.title.clone(),
-        names: find_choice_field(&definition).map(|field| field.field_type.values().to_vec()).unwrap_or_default(),
+        names: find_choice_field(&definition)
+            .map(|field| field.field_type.values().to_vec())
+            .unwrap_or_default(),
         ..EditForm::default()
     };
-    Ok(organize::render_edit_form(&name, &form, &[], reader.signed_in()))
+    Ok(organize::render_edit_form(
+        &name,
+        &form,
+        &[],
+        reader.signed_in(),
+    ))
 }
 
 pub async fn rename_choices(
@@ -37,9 +44,11 @@ pub async fn rename_choices(
     let form = read_form(sent);
     match Box::pin(store_names(&reader, &name, &form)).await {
         Ok(()) => Redirect::to(&organize::manage_path(&name)).into_response(),
-        Err((status, problems)) => {
-            (status, organize::render_edit_form(&name, &form, &problems, reader.signed_in())).into_response()
-        }
+        Err((status, problems)) => (
+            status,
+            organize::render_edit_form(&name, &form, &problems, reader.signed_in()),
+        )
+            .into_response(),
     }
 }
 
@@ -58,22 +67,48 @@ fn read_form(sent: Vec<(String, String)>) -> EditForm {
     form
 }
 
-async fn store_names(reader: &PageReader, name: &str, form: &EditForm) -> Result<(), (StatusCode, Vec<Problem>)> {
-    let (_, definition) = reader.client.contest_defined(name).await.map_err(explain_failure)?;
+async fn store_names(
+    reader: &PageReader,
+    name: &str,
+    form: &EditForm,
+) -> Result<(), (StatusCode, Vec<Problem>)> {
+    let (_, definition) = reader
+        .client
+        .contest_defined(name)
+        .await
+        .map_err(explain_failure)?;
     // Names belong to choices by their position, so an outdated form could give one choice the votes of another.
     if definition.revision().to_string() != form.revision {
-        let message = "the contest was changed in the meantime; open this form again from the contest's page";
-        return Err((StatusCode::CONFLICT, vec![Problem::error("changed", message)]));
+        let message =
+            "the contest was changed in the meantime; open this form again from the contest's page";
+        return Err((
+            StatusCode::CONFLICT,
+            vec![Problem::error("changed", message)],
+        ));
     }
-    let changed = apply_form(&definition, form).map_err(|problems| (StatusCode::UNPROCESSABLE_ENTITY, problems))?;
+    let changed = apply_form(&definition, form)
+        .map_err(|problems| (StatusCode::UNPROCESSABLE_ENTITY, problems))?;
     let source = ContestSource::File(changed.canonical_json());
-    reader.client.put_contest(name, source, PutContestOptions::default()).await.map(drop).map_err(explain_failure)
+    reader
+        .client
+        .put_contest(name, source, PutContestOptions::default())
+        .await
+        .map(drop)
+        .map_err(explain_failure)
 }
 
 fn apply_form(definition: &Definition, form: &EditForm) -> Result<Definition, Vec<Problem>> {
     let field = find_choice_field(definition).map_or("", |field| field.name.as_str());
-    let renamed =
-        definition.rename(form.title.trim(), field, &[form.names.clone(), split_lines(&form.added)].concat())?;
-    let mut removed = form.removed.iter().filter_map(|position| form.names.get(*position));
-    removed.try_fold(renamed, |changed, name| changed.remove_choice(field, name.trim()))
+    let renamed = definition.rename(
+        form.title.trim(),
+        field,
+        &[form.names.clone(), split_lines(&form.added)].concat(),
+    )?;
+    let mut removed = form
+        .removed
+        .iter()
+        .filter_map(|position| form.names.get(*position));
+    removed.try_fold(renamed, |changed, name| {
+        changed.remove_choice(field, name.trim())
+    })
 }

@@ -19,11 +19,20 @@ pub struct RevealForm {
     place: u64,
 }
 
-pub async fn show_clear_form(reader: PageReader, Path(name): Path<String>) -> Result<Markup, PageError> {
-    let (contest, standings) =
-        tokio::join!(reader.client.contest(&name), reader.client.standings(&name, &[("top", "1")]));
+pub async fn show_clear_form(
+    reader: PageReader,
+    Path(name): Path<String>,
+) -> Result<Markup, PageError> {
+    let (contest, standings) = tokio::join!(
+        reader.client.contest(&name),
+        reader.client.standings(&name, &[("top", "1")])
+    );
     let counted = standings.ok().map(|standings| standings.totals.counted);
-    Ok(organize::confirm_clear(&contest?, counted, reader.signed_in()))
+    Ok(organize::confirm_clear(
+        &contest?,
+        counted,
+        reader.signed_in(),
+    ))
 }
 
 /// The form names the new round, so a double click clears once.
@@ -42,14 +51,23 @@ pub async fn reveal_place(
     Form(RevealForm { place }): Form<RevealForm>,
 ) -> Result<Redirect, PageError> {
     let reveal = reader.client.reveal(&name, place).await?;
-    wait_for_gate(&reader.client, &name, move |gate| gate.revealed_from == reveal.shown_from).await;
+    wait_for_gate(&reader.client, &name, move |gate| {
+        gate.revealed_from == reveal.shown_from
+    })
+    .await;
     Ok(Redirect::to(&manage_path(&name)))
 }
 
 /// Stores a copy under the first free name, and leads to it.
-pub async fn copy_contest(reader: PageReader, Path(name): Path<String>) -> Result<Redirect, PageError> {
+pub async fn copy_contest(
+    reader: PageReader,
+    Path(name): Path<String>,
+) -> Result<Redirect, PageError> {
     let (_, original) = reader.client.contest_defined(&name).await?;
-    let options = PutContestOptions { must_be_new: true, ..PutContestOptions::default() };
+    let options = PutContestOptions {
+        must_be_new: true,
+        ..PutContestOptions::default()
+    };
     let mut names = list_copy_names(&original.name).into_iter().peekable();
     loop {
         let name = names.next().expect("the loop ends at the last name");
@@ -58,7 +76,11 @@ pub async fn copy_contest(reader: PageReader, Path(name): Path<String>) -> Resul
             .copy(&name, &format!("{} (copy)", original.title))
             .or_else(|_| original.copy(&name, &original.title));
         let copy = copy.map_err(|_| client::Error::Name { name: name.clone() })?;
-        match reader.client.put_contest(&name, ContestSource::File(copy.canonical_json()), options).await {
+        match reader
+            .client
+            .put_contest(&name, ContestSource::File(copy.canonical_json()), options)
+            .await
+        {
             Err(error) if error.has_code(NAME_TAKEN) && names.peek().is_some() => {}
             stored => return Ok(Redirect::to(&manage_path(&stored?.contest))),
         }

@@ -20,7 +20,11 @@ use crate::{
 pub async fn show_form(reader: PageReader) -> Result<Markup, PageError> {
     // Leads to the login before anything is typed.
     reader.client.contests().await?;
-    Ok(organize::render_file_form(&ContestFileForm::default(), &[], reader.signed_in()))
+    Ok(organize::render_file_form(
+        &ContestFileForm::default(),
+        &[],
+        reader.signed_in(),
+    ))
 }
 
 pub async fn store_file(reader: PageReader, multipart: Multipart) -> Response {
@@ -29,24 +33,42 @@ pub async fn store_file(reader: PageReader, multipart: Multipart) -> Response {
     let (status, problems) = match read.and_then(|()| Definition::parse(&form.text)) {
         Err(problems) => (StatusCode::UNPROCESSABLE_ENTITY, problems),
         Ok(definition) => {
-            let options = PutContestOptions { must_be_new: !form.replaces, ..PutContestOptions::default() };
-            match reader.client.put_contest(&definition.name, ContestSource::File(&form.text), options).await {
+            let options = PutContestOptions {
+                must_be_new: !form.replaces,
+                ..PutContestOptions::default()
+            };
+            match reader
+                .client
+                .put_contest(&definition.name, ContestSource::File(&form.text), options)
+                .await
+            {
                 Ok(stored) if stored.warnings.is_empty() => {
                     return Redirect::to(&organize::manage_path(&definition.name)).into_response();
                 }
                 Ok(stored) => {
-                    return organize::render_warnings(&definition, &stored.warnings, reader.signed_in())
-                        .into_response();
+                    return organize::render_warnings(
+                        &definition,
+                        &stored.warnings,
+                        reader.signed_in(),
+                    )
+                    .into_response();
                 }
                 Err(error) => explain_failure(error),
             }
         }
     };
-    (status, organize::render_file_form(&form, &problems, reader.signed_in())).into_response()
+    (
+        status,
+        organize::render_file_form(&form, &problems, reader.signed_in()),
+    )
+        .into_response()
 }
 
 /// Reads the form. A chosen file replaces the pasted text, so that its errors can be corrected on the page.
-async fn read_form(mut multipart: Multipart, form: &mut ContestFileForm) -> Result<(), Vec<Problem>> {
+async fn read_form(
+    mut multipart: Multipart,
+    form: &mut ContestFileForm,
+) -> Result<(), Vec<Problem>> {
     let unreadable = |error: MultipartError| vec![Problem::error("unreadable", error.body_text())];
     let mut chosen = None;
     let mut problems = Vec::new();
@@ -69,5 +91,9 @@ async fn read_form(mut multipart: Multipart, form: &mut ContestFileForm) -> Resu
     if problems.is_empty() && form.text.trim().is_empty() {
         problems.push(Problem::error("empty", "choose a file or paste its text"));
     }
-    if problems.is_empty() { Ok(()) } else { Err(problems) }
+    if problems.is_empty() {
+        Ok(())
+    } else {
+        Err(problems)
+    }
 }

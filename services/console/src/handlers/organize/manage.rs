@@ -57,13 +57,28 @@ pub(super) async fn show_with_problems(
     problems: &[Problem],
 ) -> Result<Response, PageError> {
     let managed = Box::pin(read_contest(&reader.client, name)).await?;
-    let base_url = audience::find_base_url(managed.contest.public_url().unwrap_or_default(), headers, uri);
-    let status = if problems.is_empty() { StatusCode::OK } else { StatusCode::UNPROCESSABLE_ENTITY };
-    Ok((status, organize::render_manage_page(&managed, &base_url, problems, reader.signed_in())).into_response())
+    let base_url = audience::find_base_url(
+        managed.contest.public_url().unwrap_or_default(),
+        headers,
+        uri,
+    );
+    let status = if problems.is_empty() {
+        StatusCode::OK
+    } else {
+        StatusCode::UNPROCESSABLE_ENTITY
+    };
+    Ok((
+        status,
+        organize::render_manage_page(&managed, &base_url, problems, reader.signed_in()),
+    )
+        .into_response())
 }
 
 /// Returns the live part of the page as a response to the script.
-pub async fn show_changes(reader: PageReader, Path(name): Path<String>) -> Result<(HeaderMap, Markup), PageError> {
+pub async fn show_changes(
+    reader: PageReader,
+    Path(name): Path<String>,
+) -> Result<(HeaderMap, Markup), PageError> {
     let managed = Box::pin(read_contest(&reader.client, &name)).await?;
     let headers = HeaderMap::from_iter([(PAUSE_HEADER, HeaderValue::from_static("2000"))]);
     Ok((headers, organize::manage_live(&managed)))
@@ -71,11 +86,29 @@ pub async fn show_changes(reader: PageReader, Path(name): Path<String>) -> Resul
 
 async fn read_contest(client: &Client, name: &str) -> Result<ManagedContest, Error> {
     let (contest, definition) = client.contest_defined(name).await?;
-    let top = if organize::list_typed_fields(&definition).next().is_some() { MAX_MANAGED_TEXTS } else { 1 };
+    let top = if organize::list_typed_fields(&definition).next().is_some() {
+        MAX_MANAGED_TEXTS
+    } else {
+        1
+    };
     // A contest can be closed even if its standings cannot be read.
-    let standings = client.standings(name, &[("top", &top.to_string())]).await.ok();
-    let jury = if definition.voters.is_jury { client.jury(name).await.ok() } else { None };
-    Ok(ManagedContest { gate: contest.gate(), contest, definition, standings, jury, now: Timestamp::now() })
+    let standings = client
+        .standings(name, &[("top", &top.to_string())])
+        .await
+        .ok();
+    let jury = if definition.voters.is_jury {
+        client.jury(name).await.ok()
+    } else {
+        None
+    };
+    Ok(ManagedContest {
+        gate: contest.gate(),
+        contest,
+        definition,
+        standings,
+        jury,
+        now: Timestamp::now(),
+    })
 }
 
 pub async fn set_gate(
@@ -85,8 +118,15 @@ pub async fn set_gate(
     uri: Uri,
     Form(form): Form<GateForm>,
 ) -> Result<Response, PageError> {
-    let at = match form.minutes.as_deref().map(|minutes| parse_number(minutes, MAX_MINUTES)).transpose() {
-        Ok(minutes) => minutes.map(|minutes| Timestamp::now() + SignedDuration::from_mins(minutes.into())),
+    let at = match form
+        .minutes
+        .as_deref()
+        .map(|minutes| parse_number(minutes, MAX_MINUTES))
+        .transpose()
+    {
+        Ok(minutes) => {
+            minutes.map(|minutes| Timestamp::now() + SignedDuration::from_mins(minutes.into()))
+        }
         Err(message) => {
             let problems = [Problem::error("out_of_range", message).at("minutes")];
             return show_with_problems(&reader, &name, &headers, &uri, &problems).await;
@@ -94,11 +134,21 @@ pub async fn set_gate(
     };
     if !form.open && !form.is_confirmed {
         // Most contests have no jury, and any contest must close even if `tally` does not answer.
-        let jury = tokio::time::timeout(GATE_TIMEOUT, reader.client.jury(&name)).await.ok().and_then(Result::ok);
-        if let Some(gaps) = jury.map(|jury| jury.describe_gaps()).filter(|gaps| !gaps.is_empty()) {
-            return Ok(
-                organize::confirm_close(&name, &gaps, form.minutes.as_deref(), reader.signed_in()).into_response()
-            );
+        let jury = tokio::time::timeout(GATE_TIMEOUT, reader.client.jury(&name))
+            .await
+            .ok()
+            .and_then(Result::ok);
+        if let Some(gaps) = jury
+            .map(|jury| jury.describe_gaps())
+            .filter(|gaps| !gaps.is_empty())
+        {
+            return Ok(organize::confirm_close(
+                &name,
+                &gaps,
+                form.minutes.as_deref(),
+                reader.signed_in(),
+            )
+            .into_response());
         }
     }
     change_gate(&reader.client, &name, form.open, at).await?;
@@ -106,26 +156,48 @@ pub async fn set_gate(
 }
 
 /// Opens or closes a contest, and waits until the next page would show that.
-pub(super) async fn change_gate(client: &Client, name: &str, open: bool, at: Option<Timestamp>) -> Result<(), Error> {
+pub(super) async fn change_gate(
+    client: &Client,
+    name: &str,
+    open: bool,
+    at: Option<Timestamp>,
+) -> Result<(), Error> {
     let change = client.set_gate(name, open, at).await?;
-    wait_for_gate(client, name, move |gate| gate.steps.last() == change.gate.steps.last()).await;
+    wait_for_gate(client, name, move |gate| {
+        gate.steps.last() == change.gate.steps.last()
+    })
+    .await;
     Ok(())
 }
 
-pub async fn withdraw_contest(reader: PageReader, Path(name): Path<String>) -> Result<Redirect, PageError> {
+pub async fn withdraw_contest(
+    reader: PageReader,
+    Path(name): Path<String>,
+) -> Result<Redirect, PageError> {
     reader.client.withdraw_contest(&name).await?;
     wait_for_gate(&reader.client, &name, |gate| gate.withdrawn.is_some()).await;
     Ok(Redirect::to(&organize::manage_path(&name)))
 }
 
 /// Waits until the API shows a changed gate, for at most [`GATE_TIMEOUT`].
-pub(super) async fn wait_for_gate(client: &Client, name: &str, is_changed: impl Fn(&Gate) -> bool + Send + Sync) {
+pub(super) async fn wait_for_gate(
+    client: &Client,
+    name: &str,
+    is_changed: impl Fn(&Gate) -> bool + Send + Sync,
+) {
     let wait = async {
-        while client.contest(name).await.is_ok_and(|contest| !is_changed(&contest.gate())) {
+        while client
+            .contest(name)
+            .await
+            .is_ok_and(|contest| !is_changed(&contest.gate()))
+        {
             tokio::time::sleep(GATE_PAUSE).await;
         }
     };
-    if tokio::time::timeout(GATE_TIMEOUT, Box::pin(wait)).await.is_err() {
+    if tokio::time::timeout(GATE_TIMEOUT, Box::pin(wait))
+        .await
+        .is_err()
+    {
         tracing::debug!(contest = name, "changed gate not visible yet");
     }
 }

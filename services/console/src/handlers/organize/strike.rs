@@ -33,19 +33,38 @@ pub async fn show_form(
     let is_shown = has_shown_result(&definition, &gate, contest.state);
     if !asked.concerns_judge(&definition) {
         let state = reader.client.find_strike_state(&name, &asked).await?;
-        let command = StrikeCommand { round: Some(gate.round), ..asked };
-        return Ok(
-            organize::confirm_ballots(&definition, &command, Some(state), is_shown, reader.signed_in()).into_response()
-        );
+        let command = StrikeCommand {
+            round: Some(gate.round),
+            ..asked
+        };
+        return Ok(organize::confirm_ballots(
+            &definition,
+            &command,
+            Some(state),
+            is_shown,
+            reader.signed_in(),
+        )
+        .into_response());
     }
     let jury = reader.client.jury(&name).await?;
-    Ok(match jury.judges.iter().find(|judge| Some(&judge.voter) == asked.voter.as_ref()) {
-        Some(judge) => {
-            organize::confirm_strike(&definition, judge, gate.round, is_shown, reader.signed_in()).into_response()
-        }
-        // The judge was struck meanwhile, or the votes were cleared.
-        None => Redirect::to(&manage_path(&name)).into_response(),
-    })
+    Ok(
+        match jury
+            .judges
+            .iter()
+            .find(|judge| Some(&judge.voter) == asked.voter.as_ref())
+        {
+            Some(judge) => organize::confirm_strike(
+                &definition,
+                judge,
+                gate.round,
+                is_shown,
+                reader.signed_in(),
+            )
+            .into_response(),
+            // The judge was struck meanwhile, or the votes were cleared.
+            None => Redirect::to(&manage_path(&name)).into_response(),
+        },
+    )
 }
 
 /// Leads to a page with the new state of the ballots.
@@ -61,14 +80,29 @@ pub async fn apply_strike(
         false => Some(reader.client.find_strike_state(&name, &command).await?),
     };
     if !is_confirmed && has_shown_result(&definition, &contest.gate(), contest.state) {
-        return Ok(organize::confirm_ballots(&definition, &command, state, true, reader.signed_in()).into_response());
+        return Ok(organize::confirm_ballots(
+            &definition,
+            &command,
+            state,
+            true,
+            reader.signed_in(),
+        )
+        .into_response());
     }
     let Some(state) = state else {
         reader.client.strike_judge(&name, &command).await?;
         return Ok(Redirect::to(&manage_path(&name)).into_response());
     };
     reader.client.strike_ballots(&name, &command, state).await?;
-    let (key, value) = command.ballot.map_or(("voter", command.voter.unwrap_or_default()), |id| ("ballot", id));
-    let next = format!("{}/strike?{key}={}", manage_path(&name), utf8_percent_encode(&value, NON_ALPHANUMERIC));
+    let (key, value) = command
+        .ballot
+        .map_or(("voter", command.voter.unwrap_or_default()), |id| {
+            ("ballot", id)
+        });
+    let next = format!(
+        "{}/strike?{key}={}",
+        manage_path(&name),
+        utf8_percent_encode(&value, NON_ALPHANUMERIC)
+    );
     Ok(Redirect::to(&next).into_response())
 }

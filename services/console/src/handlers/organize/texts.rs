@@ -41,7 +41,9 @@ pub struct TextForm {
 
 impl TextForm {
     fn apply(&self, current: &Definition) -> Result<Definition, Vec<Problem>> {
-        let removed = current.field_position(&self.field).map(|position| current.fields[position].removed.len());
+        let removed = current
+            .field_position(&self.field)
+            .map(|position| current.fields[position].removed.len());
         match (&self.remove, &self.rename) {
             (Some(text), _) => current.remove_choice(&self.field, text),
             (_, Some(text)) => current.rename_text(&self.field, text, &self.name),
@@ -59,10 +61,23 @@ pub async fn show_page(
     render_page(&reader, &name, &asked.search, &[]).await
 }
 
-async fn render_page(reader: &PageReader, name: &str, search: &str, problems: &[Problem]) -> Result<Markup, PageError> {
-    let ((_, definition), standings) =
-        tokio::try_join!(reader.client.contest_defined(name), reader.client.standings(name, &[]))?;
-    Ok(organize::render_texts_page(&definition, &standings, search, problems, reader.signed_in()))
+async fn render_page(
+    reader: &PageReader,
+    name: &str,
+    search: &str,
+    problems: &[Problem],
+) -> Result<Markup, PageError> {
+    let ((_, definition), standings) = tokio::try_join!(
+        reader.client.contest_defined(name),
+        reader.client.standings(name, &[])
+    )?;
+    Ok(organize::render_texts_page(
+        &definition,
+        &standings,
+        search,
+        problems,
+        reader.signed_in(),
+    ))
 }
 
 pub async fn change_text(
@@ -71,11 +86,22 @@ pub async fn change_text(
     Query(asked): Query<TextsQuery>,
     Form(form): Form<TextForm>,
 ) -> Result<Response, PageError> {
-    if let Err(problems) = Box::pin(reader.client.edit_contest(&name, |current| form.apply(current))).await? {
+    if let Err(problems) = Box::pin(
+        reader
+            .client
+            .edit_contest(&name, |current| form.apply(current)),
+    )
+    .await?
+    {
         let problems: Vec<_> = problems.into_iter().map(|problem| problem.at("")).collect();
-        return Ok(
-            (StatusCode::UNPROCESSABLE_ENTITY, render_page(&reader, &name, "", &problems).await?).into_response()
-        );
+        return Ok((
+            StatusCode::UNPROCESSABLE_ENTITY,
+            render_page(&reader, &name, "", &problems).await?,
+        )
+            .into_response());
     }
-    Ok(Redirect::to(&(manage_path(&name) + if asked.to == "manage" { "" } else { "/texts" })).into_response())
+    Ok(
+        Redirect::to(&(manage_path(&name) + if asked.to == "manage" { "" } else { "/texts" }))
+            .into_response(),
+    )
 }

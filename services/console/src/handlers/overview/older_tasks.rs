@@ -19,8 +19,13 @@ use crate::page::{TaskCoverage, needs_attention};
 /// Maximum number of tasks in each state.
 const MAX_TASKS: usize = 10;
 /// States in which a task may need attention.
-const STATES: [State; 5] =
-    [State::Failed, State::RollbackBlocked, State::Rejected, State::ApplyingInCluster, State::Done];
+const STATES: [State; 5] = [
+    State::Failed,
+    State::RollbackBlocked,
+    State::Rejected,
+    State::ApplyingInCluster,
+    State::Done,
+];
 /// Number of tasks per request in states in which most are fine. The API has no filter for health.
 const PAGE_SIZE: usize = 100;
 /// Maximum number of requests per state.
@@ -51,7 +56,10 @@ impl Search {
     fn start(client: Client, state: State) -> Self {
         let search = tokio::spawn(search_state(client, state));
         let tasks = AbortOnDropHandle::new(search).map(|ended| ended.ok().flatten());
-        Self { start: Instant::now(), tasks: tasks.boxed().shared() }
+        Self {
+            start: Instant::now(),
+            tasks: tasks.boxed().shared(),
+        }
     }
 
     /// Returns true if the search began less than `max_age` ago and has not failed.
@@ -62,32 +70,58 @@ impl Search {
 
 /// Reads the newest tasks that need attention in one state. Returns `None` if a request fails.
 async fn search_state(client: Client, state: State) -> Option<FoundTasks> {
-    let limit = if matches!(state, State::Done | State::ApplyingInCluster) { PAGE_SIZE } else { MAX_TASKS };
+    let limit = if matches!(state, State::Done | State::ApplyingInCluster) {
+        PAGE_SIZE
+    } else {
+        MAX_TASKS
+    };
     let mut tasks = vec![];
     let mut cursor = None;
 
     for _ in 0..MAX_PAGES {
-        let filter = TaskFilter { state: Some(state.as_str()), name: None };
-        let page = client.list_tasks(filter, cursor.as_deref(), limit).await.ok()?;
+        let filter = TaskFilter {
+            state: Some(state.as_str()),
+            name: None,
+        };
+        let page = client
+            .list_tasks(filter, cursor.as_deref(), limit)
+            .await
+            .ok()?;
 
         tasks.extend(page.tasks.into_iter().filter(needs_attention));
         cursor = page.next;
         if cursor.is_none() || tasks.len() >= MAX_TASKS {
             tasks.truncate(MAX_TASKS);
-            return Some(FoundTasks { tasks, coverage: TaskCoverage::All });
+            return Some(FoundTasks {
+                tasks,
+                coverage: TaskCoverage::All,
+            });
         }
     }
 
-    Some(FoundTasks { tasks, coverage: TaskCoverage::Newest })
+    Some(FoundTasks {
+        tasks,
+        coverage: TaskCoverage::Newest,
+    })
 }
 
 impl OlderTasks {
     /// Returns the newest tasks that need attention, as they were at most `max_age` ago.
     /// The token of `client` must belong to this tenant. Leaves out tasks that are not found before `deadline`; a later
     /// call can return them.
-    pub async fn find(&self, client: &Client, tenant: &TenantName, max_age: Duration, deadline: Instant) -> FoundTasks {
-        let searches = STATES.map(|state| timeout_at(deadline, self.find_in_state(client, tenant, state, max_age)));
-        let mut all = FoundTasks { tasks: vec![], coverage: TaskCoverage::All };
+    pub async fn find(
+        &self,
+        client: &Client,
+        tenant: &TenantName,
+        max_age: Duration,
+        deadline: Instant,
+    ) -> FoundTasks {
+        let searches = STATES
+            .map(|state| timeout_at(deadline, self.find_in_state(client, tenant, state, max_age)));
+        let mut all = FoundTasks {
+            tasks: vec![],
+            coverage: TaskCoverage::All,
+        };
 
         for outcome in join_all(searches).await {
             if let Ok(Some(found)) = outcome {
@@ -112,7 +146,9 @@ impl OlderTasks {
         let key = (tenant.clone(), state);
         let mut searches = self.0.lock().await;
         searches.retain(|_, search| search.is_usable(MAX_AGE));
-        let known = searches.get(&key).filter(|search| search.is_usable(max_age));
+        let known = searches
+            .get(&key)
+            .filter(|search| search.is_usable(max_age));
         let tasks = match known.map(|search| search.tasks.clone()) {
             Some(tasks) => tasks,
             None => {

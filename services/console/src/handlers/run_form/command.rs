@@ -6,7 +6,9 @@ use axum::{
     response::{IntoResponse as _, Redirect, Response},
 };
 use client::{AttachedFile, Client, Error, RevisionOptions, SentRun};
-use computation::{CommandRun, DEFAULT_MAX_WORKERS, FileRole, SecretValues, Workers, read_run_spec};
+use computation::{
+    CommandRun, DEFAULT_MAX_WORKERS, FileRole, SecretValues, Workers, read_run_spec,
+};
 use pieces::{Parsed, RunOptions};
 use task_model::{Problem, TaskId, TaskName, limits::MAX_BODY_BYTES};
 use uuid::Uuid;
@@ -27,7 +29,9 @@ pub async fn show_form(
     Query(query): Query<FormQuery>,
 ) -> Result<Response, PageError> {
     let last = match &query.task {
-        Some(task) => read_last_run(&reader.client, task).await?.map(|run| (task, run)),
+        Some(task) => read_last_run(&reader.client, task)
+            .await?
+            .map(|run| (task, run)),
         None => None,
     };
     let texts = match last {
@@ -38,9 +42,19 @@ pub async fn show_form(
             ("max_workers", DEFAULT_MAX_WORKERS.to_string()),
         ],
     };
-    let texts = texts.into_iter().map(|(name, text)| (name.to_owned(), text)).collect();
-    Ok(page::render_command_form(&RunForm { texts, is_simulated, ..RunForm::default() }, reader.signed_in())
-        .into_response())
+    let texts = texts
+        .into_iter()
+        .map(|(name, text)| (name.to_owned(), text))
+        .collect();
+    Ok(page::render_command_form(
+        &RunForm {
+            texts,
+            is_simulated,
+            ..RunForm::default()
+        },
+        reader.signed_in(),
+    )
+    .into_response())
 }
 
 async fn read_last_run(client: &Client, task: &str) -> Result<Option<CommandRun>, Error> {
@@ -50,7 +64,13 @@ async fn read_last_run(client: &Client, task: &str) -> Result<Option<CommandRun>
 fn list_texts(task: &str, run: &CommandRun) -> Vec<(&'static str, String)> {
     let optional = [
         ("upload", &run.options.upload),
-        ("range", &run.options.range.as_ref().map(|range| range.text().to_owned())),
+        (
+            "range",
+            &run.options
+                .range
+                .as_ref()
+                .map(|range| range.text().to_owned()),
+        ),
         ("split", &run.options.split),
         ("join", &run.options.join),
         ("cpu", &run.options.cpu),
@@ -58,15 +78,37 @@ fn list_texts(task: &str, run: &CommandRun) -> Vec<(&'static str, String)> {
         ("time_limit", &run.options.time_limit),
         ("piece_time_limit", &run.options.piece_time_limit),
     ];
-    let number = |number: u16| if number == 0 { String::new() } else { number.to_string() };
+    let number = |number: u16| {
+        if number == 0 {
+            String::new()
+        } else {
+            number.to_string()
+        }
+    };
     let mut texts = vec![
         ("task", task.to_owned()),
         ("name", run.name.to_string()),
         ("image", run.image.clone()),
         ("shell", run.describe(None).show_command()),
-        ("min_workers", run.options.workers.map_or(1, Workers::min).to_string()),
-        ("max_workers", run.options.workers.map_or(DEFAULT_MAX_WORKERS, Workers::max).to_string()),
-        ("set", run.options.set.iter().map(|(name, value)| format!("{name}={value}\n")).collect()),
+        (
+            "min_workers",
+            run.options.workers.map_or(1, Workers::min).to_string(),
+        ),
+        (
+            "max_workers",
+            run.options
+                .workers
+                .map_or(DEFAULT_MAX_WORKERS, Workers::max)
+                .to_string(),
+        ),
+        (
+            "set",
+            run.options
+                .set
+                .iter()
+                .map(|(name, value)| format!("{name}={value}\n"))
+                .collect(),
+        ),
         ("gpu", number(run.options.gpu)),
         ("retries", number(run.options.attempts().retries)),
         ("fail_fast", run.options.fail_fast.to_string()),
@@ -81,8 +123,13 @@ pub async fn run_command(
     reader: PageReader,
     multipart: Multipart,
 ) -> Response {
-    let mut form = RunForm { is_simulated, ..RunForm::default() };
-    let files = read_parts(multipart, &mut form, MAX_BODY_BYTES).await.map_err(|problem| vec![problem]);
+    let mut form = RunForm {
+        is_simulated,
+        ..RunForm::default()
+    };
+    let files = read_parts(multipart, &mut form, MAX_BODY_BYTES)
+        .await
+        .map_err(|problem| vec![problem]);
     let (status, problems) = match files.and_then(|files| Ok((read_run(&form)?, files))) {
         Err(problems) => (StatusCode::UNPROCESSABLE_ENTITY, problems),
         Ok((run, files)) => match Box::pin(send_run(&reader.client, &form, run, files)).await {
@@ -90,17 +137,32 @@ pub async fn run_command(
             Err(error) => {
                 form.taken_by = find_namesake(&reader.client, &form, &error).await;
                 let (status, problems) = explain_failure(error);
-                (status, problems.into_iter().map(explain_taken_name).collect())
+                (
+                    status,
+                    problems.into_iter().map(explain_taken_name).collect(),
+                )
             }
         },
     };
-    (status, page::render_command_form(&RunForm { problems, ..form }, reader.signed_in())).into_response()
+    (
+        status,
+        page::render_command_form(&RunForm { problems, ..form }, reader.signed_in()),
+    )
+        .into_response()
 }
 
 async fn find_namesake(client: &Client, form: &RunForm, error: &Error) -> Option<TaskId> {
-    let Error::Refused(refusal) = error else { return None };
-    let id = refusal.body.id.filter(|_| refusal.body.status == 409 && form.text("task").is_empty())?;
-    read_last_run(client, &id.to_string()).await.ok()?.and(Some(id))
+    let Error::Refused(refusal) = error else {
+        return None;
+    };
+    let id = refusal
+        .body
+        .id
+        .filter(|_| refusal.body.status == 409 && form.text("task").is_empty())?;
+    read_last_run(client, &id.to_string())
+        .await
+        .ok()?
+        .and(Some(id))
 }
 
 async fn send_run(
@@ -110,9 +172,20 @@ async fn send_run(
     files: Vec<(String, computation::InputFile)>,
 ) -> Result<TaskId, Error> {
     let attach = |(field, file): (String, computation::InputFile)| {
-        let roles = [("each", FileRole::Each), ("lines", FileRole::Lines), ("rows", FileRole::Rows)];
-        let role = roles.into_iter().find(|(name, _)| *name == field).map_or(FileRole::Input, |(_, role)| role);
-        AttachedFile { path: file.name, role, content: file.content.into() }
+        let roles = [
+            ("each", FileRole::Each),
+            ("lines", FileRole::Lines),
+            ("rows", FileRole::Rows),
+        ];
+        let role = roles
+            .into_iter()
+            .find(|(name, _)| *name == field)
+            .map_or(FileRole::Input, |(_, role)| role);
+        AttachedFile {
+            path: file.name,
+            role,
+            content: file.content.into(),
+        }
     };
     let files: Vec<AttachedFile> = files.into_iter().map(attach).collect();
     run.options.upload = run.options.upload.filter(|_| files.is_empty());
@@ -124,15 +197,30 @@ async fn send_run(
         run = keep_other_fields(run, last, !files.is_empty());
     }
     let key = derive_key(form.text("key"), &(&run, &files)).filter(|_| task.is_none());
-    let sent = SentRun { run: &run, files: &files, secrets: &SecretValues::default() };
-    Ok(client.start_command_run(task, sent, &RevisionOptions::default(), key.as_deref()).await?.id)
+    let sent = SentRun {
+        run: &run,
+        files: &files,
+        secrets: &SecretValues::default(),
+    };
+    Ok(client
+        .start_command_run(task, sent, &RevisionOptions::default(), key.as_deref())
+        .await?
+        .id)
 }
 
 /// Returns the last computation of a task with the fields of the form, which has only the common ones.
 fn keep_other_fields(form: CommandRun, last: CommandRun, has_files: bool) -> CommandRun {
     let last_command = last.describe(None).show_command();
-    let CommandRun { image, options: form, .. } = form;
-    let CommandRun { name, options: last, .. } = last;
+    let CommandRun {
+        image,
+        options: form,
+        ..
+    } = form;
+    let CommandRun {
+        name,
+        options: last,
+        ..
+    } = last;
     let mut run = RunOptions {
         join: form.join,
         upload: form.upload,
@@ -166,7 +254,11 @@ fn keep_other_fields(form: CommandRun, last: CommandRun, has_files: bool) -> Com
         run.commands = false;
         run.call = None;
     }
-    CommandRun { name, image, options: run }
+    CommandRun {
+        name,
+        image,
+        options: run,
+    }
 }
 
 /// Returns the computation, or the problems of its numbers and names. Marea checks the rest.
@@ -183,7 +275,9 @@ fn read_run(form: &RunForm) -> Result<CommandRun, Vec<Problem>> {
         join: optional("join"),
         upload: optional("upload"),
         workers: accept_value(workers.parse::<Workers>(), "workers", &mut problems),
-        set: read_settings(form.text("set"), &mut problems).into_iter().collect(),
+        set: read_settings(form.text("set"), &mut problems)
+            .into_iter()
+            .collect(),
         cpu: optional("cpu"),
         memory: optional("memory"),
         gpu: read_number(form, "gpu", 0, &mut problems),
@@ -194,5 +288,11 @@ fn read_run(form: &RunForm) -> Result<CommandRun, Vec<Problem>> {
         again: text("again") == "true",
         ..RunOptions::default()
     };
-    name.filter(|_| problems.is_empty()).map(|name| CommandRun { name, image: text("image"), options }).ok_or(problems)
+    name.filter(|_| problems.is_empty())
+        .map(|name| CommandRun {
+            name,
+            image: text("image"),
+            options,
+        })
+        .ok_or(problems)
 }

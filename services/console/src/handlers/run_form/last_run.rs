@@ -18,9 +18,14 @@ const LIST_TIMEOUT: Duration = Duration::from_secs(1);
 /// Returns the newest tasks that run computations; none if the API does not answer soon.
 pub async fn list_computations(client: &Client) -> Vec<(TaskId, TaskName)> {
     let listing = client.list_tasks(TaskFilter::default(), None, MAX_SEARCHED);
-    let Ok(Ok(listed)) = tokio::time::timeout(LIST_TIMEOUT, listing).await else { return vec![] };
+    let Ok(Ok(listed)) = tokio::time::timeout(LIST_TIMEOUT, listing).await else {
+        return vec![];
+    };
     let computations = listed.tasks.into_iter().filter(page::runs_computation);
-    computations.take(MAX_OFFERED).map(|task| (task.id, task.name)).collect()
+    computations
+        .take(MAX_OFFERED)
+        .map(|task| (task.id, task.name))
+        .collect()
 }
 
 /// Returns the last run of a task. Returns `None` if the task runs no computation, or a person has changed its
@@ -28,19 +33,42 @@ pub async fn list_computations(client: &Client) -> Vec<(TaskId, TaskName)> {
 pub async fn read_last_run(client: &Client, task: &str) -> Result<Option<LastRun>, Error> {
     let status = client.get_status(task).await?;
     let files = client.get_sources(task, None).await?;
-    Ok(read_manifests(&files).map(|computation| LastRun { task: status.id, computation }))
+    Ok(read_manifests(&files).map(|computation| LastRun {
+        task: status.id,
+        computation,
+    }))
 }
 
 /// Returns the form with a computation; `None` if the form cannot show all of it, for example a command of its own.
 pub fn fill_form(last: LastRun) -> Option<RunForm> {
-    let Computation { name, image, workers, set, cpu, memory, gpu, time_limit, retries, .. } = &last.computation;
+    let Computation {
+        name,
+        image,
+        workers,
+        set,
+        cpu,
+        memory,
+        gpu,
+        time_limit,
+        retries,
+        ..
+    } = &last.computation;
     if set.values().any(|value| value.contains(['\n', '\r'])) {
         return None;
     }
-    let settings = set.iter().map(|(name, value)| format!("{name}={value}\n")).collect();
+    let settings = set
+        .iter()
+        .map(|(name, value)| format!("{name}={value}\n"))
+        .collect();
     let optional = |text: &Option<String>| text.clone().unwrap_or_default();
     // Empty for the default, so that "More options" stay closed.
-    let number = |number: u16, default: u16| if number == default { String::new() } else { number.to_string() };
+    let number = |number: u16, default: u16| {
+        if number == default {
+            String::new()
+        } else {
+            number.to_string()
+        }
+    };
     let texts = [
         ("name", name.to_string()),
         ("image", image.clone()),
@@ -54,38 +82,67 @@ pub fn fill_form(last: LastRun) -> Option<RunForm> {
         ("retries", number(*retries, DEFAULT_RETRIES)),
         ("keep_inputs", "true".to_owned()),
     ];
-    let mut texts: BTreeMap<String, String> = texts.map(|(name, text)| (name.to_owned(), text)).into();
+    let mut texts: BTreeMap<String, String> =
+        texts.map(|(name, text)| (name.to_owned(), text)).into();
     texts.extend(list_part_texts(&last.computation)?);
     texts.extend(list_server_texts(&last.computation)?);
-    Some(RunForm { texts, last_run: Some(last), ..RunForm::default() })
+    Some(RunForm {
+        texts,
+        last_run: Some(last),
+        ..RunForm::default()
+    })
 }
 
 /// Returns the arguments and the own image of each part; `None` if one has a command of its own.
 fn list_part_texts(computation: &Computation) -> Option<BTreeMap<String, String>> {
     let mut texts = BTreeMap::new();
-    for (name, part) in [("split", &computation.split), ("work", &computation.work), ("join", &computation.join)] {
+    for (name, part) in [
+        ("split", &computation.split),
+        ("work", &computation.work),
+        ("join", &computation.join),
+    ] {
         let (image, arguments) = match part {
             Part::Arguments(text) => (String::new(), text.clone()),
-            Part::Container(own) if own.command.is_empty() => (own.image.clone(), join_arguments(&own.args)?),
+            Part::Container(own) if own.command.is_empty() => {
+                (own.image.clone(), join_arguments(&own.args)?)
+            }
             Part::Container(_) => return None,
         };
-        texts.extend([(format!("{name}_image"), image), (name.to_owned(), arguments)]);
+        texts.extend([
+            (format!("{name}_image"), image),
+            (name.to_owned(), arguments),
+        ]);
     }
     Some(texts)
 }
 
 /// Returns the chosen servers; `None` if there are none, because an empty choice stands for all.
 fn list_server_texts(computation: &Computation) -> Option<BTreeMap<String, String>> {
-    let needs = computation.needs.as_ref().filter(|needs| !needs.is_empty())?;
-    Some(needs.iter().map(|server| (page::name_server_input(*server), "true".to_owned())).collect())
+    let needs = computation
+        .needs
+        .as_ref()
+        .filter(|needs| !needs.is_empty())?;
+    Some(
+        needs
+            .iter()
+            .map(|server| (page::name_server_input(*server), "true".to_owned()))
+            .collect(),
+    )
 }
 
 /// Adds the input files of the last run to the chosen ones, if the form keeps them. A chosen file replaces that of the
 /// same name.
 pub fn keep_inputs(form: &RunForm, mut chosen: Vec<InputFile>) -> Vec<InputFile> {
-    let last = form.last_run.iter().filter(|_| form.text("keep_inputs") == "true");
+    let last = form
+        .last_run
+        .iter()
+        .filter(|_| form.text("keep_inputs") == "true");
     let is_new = |input: &&InputFile| chosen.iter().all(|other| other.name != input.name);
-    let kept: Vec<InputFile> = last.flat_map(|last| &last.computation.inputs).filter(is_new).cloned().collect();
+    let kept: Vec<InputFile> = last
+        .flat_map(|last| &last.computation.inputs)
+        .filter(is_new)
+        .cloned()
+        .collect();
     chosen.extend(kept);
     chosen
 }

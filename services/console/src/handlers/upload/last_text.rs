@@ -13,7 +13,8 @@ const MAX_BYTES: usize = 60_000;
 /// values are not shown, or cannot be read.
 pub async fn read_last_text(client: &Client, task: &str) -> Option<String> {
     let files = client.get_sources(task, None).await.ok()?;
-    Some(join_files(&files)).filter(|text| text.len() <= MAX_BYTES && !text.contains(manifests::REDACTED))
+    Some(join_files(&files))
+        .filter(|text| text.len() <= MAX_BYTES && !text.contains(manifests::REDACTED))
 }
 
 fn join_files(files: &[SourceFile]) -> String {

@@ -33,7 +33,10 @@ pub struct Acceptance {
 
 impl OwnBallot {
     pub fn new() -> Self {
-        Self { id: Uuid::now_v7().to_string(), sent: None }
+        Self {
+            id: Uuid::now_v7().to_string(),
+            sent: None,
+        }
     }
 
     /// Reads the ballot from the request's cookie.
@@ -43,11 +46,16 @@ impl OwnBallot {
 
     fn parse(text: &str) -> Option<Self> {
         let mut parts = text.split('.');
-        let id = percent_decode_str(parts.next()?).decode_utf8().ok().filter(|id| is_ballot_id(id))?.into_owned();
+        let id = percent_decode_str(parts.next()?)
+            .decode_utf8()
+            .ok()
+            .filter(|id| is_ballot_id(id))?
+            .into_owned();
         let sent = match (parts.next(), parts.next()) {
-            (Some(times), Some(seconds)) => {
-                Some(Acceptance { is_repeat: times != "1", at: Timestamp::from_second(seconds.parse().ok()?).ok()? })
-            }
+            (Some(times), Some(seconds)) => Some(Acceptance {
+                is_repeat: times != "1",
+                at: Timestamp::from_second(seconds.parse().ok()?).ok()?,
+            }),
             _ => None,
         };
         Some(Self { id, sent })
@@ -56,7 +64,13 @@ impl OwnBallot {
     /// Returns the cookie that stores the ballot, valid for this contest's voting page only.
     pub fn cookie(&self, contest: &str, secure: bool) -> HeaderValue {
         let id = utf8_percent_encode(&self.id, NON_ALPHANUMERIC);
-        let sent = self.sent.map(|sent| format!(".{}.{}", if sent.is_repeat { 2 } else { 1 }, sent.at.as_second()));
+        let sent = self.sent.map(|sent| {
+            format!(
+                ".{}.{}",
+                if sent.is_repeat { 2 } else { 1 },
+                sent.at.as_second()
+            )
+        });
         let sent = sent.unwrap_or_default();
         let secure = if secure { "; Secure" } else { "" };
         let path = format!("/standings/{contest}/vote");
@@ -66,7 +80,9 @@ impl OwnBallot {
 
     /// Returns the id of a ballot that was sent less than a minute ago.
     pub fn receipt(&self, now: Timestamp) -> Option<&str> {
-        self.sent.filter(|sent| now.duration_since(sent.at) < RECEIPT_TIME).map(|_| self.id.as_str())
+        self.sent
+            .filter(|sent| now.duration_since(sent.at) < RECEIPT_TIME)
+            .map(|_| self.id.as_str())
     }
 }
 

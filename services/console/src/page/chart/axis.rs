@@ -13,7 +13,9 @@ const UNITS: [(f64, &str); 5] = [(1e15, "P"), (1e12, "T"), (1e9, "G"), (1e6, "M"
 /// Smallest value for which labels have such a unit.
 const MIN_SHORTENED: f64 = 10_000.0;
 /// Steps of an axis of times below an hour, in seconds.
-const CLOCK_STEPS: [f64; 10] = [1.0, 2.0, 5.0, 10.0, 30.0, 60.0, 120.0, 300.0, 600.0, 1_800.0];
+const CLOCK_STEPS: [f64; 10] = [
+    1.0, 2.0, 5.0, 10.0, 30.0, 60.0, 120.0, 300.0, 600.0, 1_800.0,
+];
 
 /// Axis of values, whose ends are multiples of a step of 1, 2 or 5 times a power of ten.
 #[derive(Debug, Clone, Copy, PartialEq)]
@@ -29,21 +31,36 @@ pub struct Axis {
 impl Axis {
     /// Returns an axis that covers the values, with steps of at least `min_step`.
     pub fn fit(values: impl IntoIterator<Item = f64>, min_step: f64) -> Self {
-        let bounds = values.into_iter().filter(|value| value.is_finite()).map(|value| (value, value));
-        let (low, high) = bounds.reduce(|all, one| (all.0.min(one.0), all.1.max(one.1))).unwrap_or_default();
+        let bounds = values
+            .into_iter()
+            .filter(|value| value.is_finite())
+            .map(|value| (value, value));
+        let (low, high) = bounds
+            .reduce(|all, one| (all.0.min(one.0), all.1.max(one.1)))
+            .unwrap_or_default();
         let range = if high > low { high - low } else { 1.0 };
         // Beyond twelve digits, a smaller step would get lost in rounding.
-        let wanted = (range / MAX_STEPS).max(min_step).max(high.abs().max(low.abs()) * 1e-12);
+        let wanted = (range / MAX_STEPS)
+            .max(min_step)
+            .max(high.abs().max(low.abs()) * 1e-12);
         let power = 10_f64.powf(wanted.log10().floor());
         let steps = [1.0, 2.0, 5.0].map(|factor| factor * power);
-        let step = steps.into_iter().find(|step| *step >= wanted * 0.999).unwrap_or(10.0 * power);
+        let step = steps
+            .into_iter()
+            .find(|step| *step >= wanted * 0.999)
+            .unwrap_or(10.0 * power);
         Self::cover(low, high, step)
     }
 
     fn cover(low: f64, high: f64, step: f64) -> Self {
         let first = (low / step + 1e-9).floor() as i64;
         let last = ((high / step - 1e-9).ceil() as i64).max(first + 1);
-        Self { ends: [first, last], step, is_reversed: false, shows_times: false }
+        Self {
+            ends: [first, last],
+            step,
+            is_reversed: false,
+            shows_times: false,
+        }
     }
 
     /// Labels the axis with times, if `shows_times`. Its steps are then those of a clock.
@@ -54,14 +71,24 @@ impl Axis {
 
         let [low, high] = self.ends.map(|end| end as f64 * self.step);
         let hours = (self.step / 3_600.0).ceil() * 3_600.0;
-        let step = CLOCK_STEPS.into_iter().find(|step| *step >= self.step).unwrap_or(hours);
+        let step = CLOCK_STEPS
+            .into_iter()
+            .find(|step| *step >= self.step)
+            .unwrap_or(hours);
         let step = if self.step < 1.0 { self.step } else { step };
-        Self { shows_times, is_reversed: self.is_reversed, ..Self::cover(low, high, step) }
+        Self {
+            shows_times,
+            is_reversed: self.is_reversed,
+            ..Self::cover(low, high, step)
+        }
     }
 
     /// Makes the axis run from the highest value to the lowest, if `is_reversed`.
     pub fn reverse_if(self, is_reversed: bool) -> Self {
-        Self { is_reversed, ..self }
+        Self {
+            is_reversed,
+            ..self
+        }
     }
 
     /// Returns the position of a value, from 0 to 1.
@@ -80,14 +107,24 @@ impl Axis {
         };
         let (size, unit) = UNITS.into_iter().find(fits).unwrap_or((1.0, ""));
         let decimals = (-(self.step / size).log10() - 1e-9).ceil().clamp(0.0, 9.0) as u8;
-        let format =
-            |value: f64| format_decimal((value / size * 10_f64.powi(decimals.into())).round() as i64, decimals);
+        let format = |value: f64| {
+            format_decimal(
+                (value / size * 10_f64.powi(decimals.into())).round() as i64,
+                decimals,
+            )
+        };
         let label = |value: f64| match value {
             0.0 => "0".to_owned(),
-            _ if self.shows_times => duration::format((value * 10_f64.powi(decimals.into())).round() as i64, decimals),
+            _ if self.shows_times => duration::format(
+                (value * 10_f64.powi(decimals.into())).round() as i64,
+                decimals,
+            ),
             _ => format(value) + unit,
         };
-        (first..=last).map(|steps| steps as f64 * self.step).map(|value| (self.locate(value), label(value))).collect()
+        (first..=last)
+            .map(|steps| steps as f64 * self.step)
+            .map(|value| (self.locate(value), label(value)))
+            .collect()
     }
 
     /// Renders horizontal grid lines, with their labels left of the image.
@@ -105,7 +142,9 @@ impl Axis {
 
     /// Returns true if the labels need more room than usual.
     pub(super) fn has_long_labels(&self) -> bool {
-        self.list_ticks().iter().any(|(_, label)| label.chars().count() > 5)
+        self.list_ticks()
+            .iter()
+            .any(|(_, label)| label.chars().count() > 5)
     }
 }
 

@@ -41,7 +41,11 @@ pub fn render_bars(summary: &str, bars: &[Bar], axis: &Axis) -> Markup {
 
 fn render_bar(bar: &Bar, grid: &Markup) -> Markup {
     // Then the whole row shows its value, however short the bar is.
-    let own_tip = if let [only] = &bar.segments[..] { Some(&only.tip) } else { None };
+    let own_tip = if let [only] = &bar.segments[..] {
+        Some(&only.tip)
+    } else {
+        None
+    };
     html! {
         li data-key=(bar.name) data-tip=[own_tip] {
             span.rank { @if let Some(place) = bar.place { (place) "." } } " "

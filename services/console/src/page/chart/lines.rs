@@ -19,8 +19,25 @@ const MINUTE: i64 = 60;
 const HOUR: i64 = 60 * MINUTE;
 const DAY: i64 = 24 * HOUR;
 /// Round distances between those labels, in seconds. Longer ones are multiples of days.
-const TIME_STEPS: [i64; 17] =
-    [1, 2, 5, 10, 15, 30, MINUTE, 120, 300, 600, 900, 1_800, HOUR, 2 * HOUR, 3 * HOUR, 6 * HOUR, 12 * HOUR];
+const TIME_STEPS: [i64; 17] = [
+    1,
+    2,
+    5,
+    10,
+    15,
+    30,
+    MINUTE,
+    120,
+    300,
+    600,
+    900,
+    1_800,
+    HOUR,
+    2 * HOUR,
+    3 * HOUR,
+    6 * HOUR,
+    12 * HOUR,
+];
 /// Patterns of the lines that have the hue of an earlier one.
 const DASHES: [&str; 5] = ["8 5", "2 4", "12 4 2 4", "4 8", "1 7"];
 
@@ -77,7 +94,12 @@ impl LineChart<'_> {
 
     /// Returns a line's times and values. If the range begins between two values, it has one there, too.
     fn list_points(&self, line: &Line) -> Vec<(i64, Option<f64>)> {
-        let point = |position: usize| (self.times[position], line.values.get(position).copied().flatten());
+        let point = |position: usize| {
+            (
+                self.times[position],
+                line.values.get(position).copied().flatten(),
+            )
+        };
         let shown = self.select();
         let start = self.range[0];
         let mut points: Vec<_> = shown.clone().map(point).collect();
@@ -85,19 +107,34 @@ impl LineChart<'_> {
             (shown.start.checked_sub(1).map(point), points.first())
             && after > start
         {
-            let share =
-                if line.style == LineStyle::Straight { (start - before) as f64 / (after - before) as f64 } else { 0.0 };
+            let share = if line.style == LineStyle::Straight {
+                (start - before) as f64 / (after - before) as f64
+            } else {
+                0.0
+            };
             points.insert(0, (start, Some(old + (new - old) * share)));
         }
         points
     }
 
     pub fn render(&self) -> Markup {
-        let points: Vec<_> = self.lines.iter().map(|line| self.list_points(line)).collect();
-        let values = points.iter().flatten().filter_map(|(_, value)| *value).chain(self.has_zero.then_some(0.0));
-        let axis = Axis::fit(values, self.min_step).reverse_if(self.is_reversed).show_times_if(self.shows_times);
-        let times: Vec<String> =
-            self.times[self.select()].iter().map(|time| (time - self.range[0]).to_string()).collect();
+        let points: Vec<_> = self
+            .lines
+            .iter()
+            .map(|line| self.list_points(line))
+            .collect();
+        let values = points
+            .iter()
+            .flatten()
+            .filter_map(|(_, value)| *value)
+            .chain(self.has_zero.then_some(0.0));
+        let axis = Axis::fit(values, self.min_step)
+            .reverse_if(self.is_reversed)
+            .show_times_if(self.shows_times);
+        let times: Vec<String> = self.times[self.select()]
+            .iter()
+            .map(|time| (time - self.range[0]).to_string())
+            .collect();
         let content = html! {
             svg aria-hidden="true" focusable="false" data-start=(self.range[0]) data-end=(self.range[1]) data-times=(times.join("|")) {
                 (axis.render_rows())
@@ -111,7 +148,15 @@ impl LineChart<'_> {
                 }
             }
         };
-        render_area(if axis.has_long_labels() { "plot wide" } else { "plot" }, self.summary, &content)
+        render_area(
+            if axis.has_long_labels() {
+                "plot wide"
+            } else {
+                "plot"
+            },
+            self.summary,
+            &content,
+        )
     }
 
     /// Renders the name of each line next to a sample of it.
@@ -132,20 +177,42 @@ impl LineChart<'_> {
 
     fn choose_dashes(&self, number: usize) -> Option<&'static str> {
         let line = &self.lines[number];
-        let is_alike = |other: &&Line| other.color.zip(line.color).is_some_and(|(one, own)| share_hue(one, own));
+        let is_alike = |other: &&Line| {
+            other
+                .color
+                .zip(line.color)
+                .is_some_and(|(one, own)| share_hue(one, own))
+        };
         let earlier = self.lines[..number].iter().filter(is_alike).count();
-        if line.style == LineStyle::Limit { Some("5 4") } else { DASHES.get(earlier.checked_sub(1)?).copied() }
+        if line.style == LineStyle::Limit {
+            Some("5 4")
+        } else {
+            DASHES.get(earlier.checked_sub(1)?).copied()
+        }
     }
 
     fn format_values(&self, line: &Line) -> String {
-        let format = |position| line.values.get(position).copied().flatten().map(self.format).unwrap_or_default();
+        let format = |position| {
+            line.values
+                .get(position)
+                .copied()
+                .flatten()
+                .map(self.format)
+                .unwrap_or_default()
+        };
         self.select().map(format).collect::<Vec<_>>().join("|")
     }
 
     /// Draws a line with gaps for unknown values. Leaves out the inner points of level stretches.
     fn draw(&self, line: &Line, points: &[(i64, Option<f64>)], axis: &Axis) -> String {
         let place = |(time, value): &(i64, Option<f64>)| {
-            Some([self.locate_time(*time) * WIDTH, (1.0 - axis.locate((*value)?)) * HEIGHT].map(|at| at.round() as i32))
+            Some(
+                [
+                    self.locate_time(*time) * WIDTH,
+                    (1.0 - axis.locate((*value)?)) * HEIGHT,
+                ]
+                .map(|at| at.round() as i32),
+            )
         };
         let mut points = points.iter().map(place).peekable();
         let mut path = String::new();
@@ -170,8 +237,17 @@ impl LineChart<'_> {
     /// Renders vertical grid lines at round times. The script changes their labels from UTC to the reader's zone.
     fn render_times(&self) -> Markup {
         let [start, end] = self.range;
-        let wanted = (end - start) / if end - start < 2 * MINUTE { MAX_EXACT_TIMES } else { MAX_TIMES } + 1;
-        let step = TIME_STEPS.into_iter().find(|step| *step >= wanted).unwrap_or((wanted + DAY - 1) / DAY * DAY);
+        let wanted = (end - start)
+            / if end - start < 2 * MINUTE {
+                MAX_EXACT_TIMES
+            } else {
+                MAX_TIMES
+            }
+            + 1;
+        let step = TIME_STEPS
+            .into_iter()
+            .find(|step| *step >= wanted)
+            .unwrap_or((wanted + DAY - 1) / DAY * DAY);
         let (precision, format) = match step {
             ..MINUTE => ("second", "%H:%M:%S"),
             MINUTE..DAY => ("minute", "%H:%M"),

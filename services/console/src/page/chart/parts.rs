@@ -2,7 +2,9 @@
 
 use maud::{Markup, html};
 
-use super::{Axis, Color, axis::render_lower_label, format_percent, name_class, render_area, render_swatch};
+use super::{
+    Axis, Color, axis::render_lower_label, format_percent, name_class, render_area, render_swatch,
+};
 
 /// Share of its place that a column fills.
 const COLUMN_WIDTH: f64 = 0.66;
@@ -20,18 +22,32 @@ pub struct Part {
 
 impl Part {
     fn format_share(&self, whole: f64) -> String {
-        format!("{:.0}\u{a0}%", if whole > 0.0 { (100.0 * self.amount / whole).round() } else { 0.0 })
+        format!(
+            "{:.0}\u{a0}%",
+            if whole > 0.0 {
+                (100.0 * self.amount / whole).round()
+            } else {
+                0.0
+            }
+        )
     }
 
     fn format_tip(&self, whole: f64) -> String {
-        format!("{}: {} ({})", self.name, self.value, self.format_share(whole))
+        format!(
+            "{}: {} ({})",
+            self.name,
+            self.value,
+            self.format_share(whole)
+        )
     }
 }
 
 /// Renders a ring that begins at the top, and a list with the values.
 pub fn render_shares(summary: &str, parts: &[Part]) -> Markup {
     let whole: f64 = parts.iter().map(|part| part.amount).sum();
-    let starts = parts.iter().scan(0.0, |sum, part| Some(std::mem::replace(sum, *sum + part.amount)));
+    let starts = parts.iter().scan(0.0, |sum, part| {
+        Some(std::mem::replace(sum, *sum + part.amount))
+    });
     let content = html! {
         svg viewBox="-50 -50 100 100" aria-hidden="true" focusable="false" {
             @for (part, start) in parts.iter().zip(starts).filter(|(part, _)| part.amount > 0.0) {

@@ -1,7 +1,11 @@
 use super::*;
 
 fn list_labels(values: &[f64], min_step: f64) -> String {
-    Axis::fit(values.iter().copied(), min_step).list_ticks().into_iter().map(|(_, label)| label + " ").collect()
+    Axis::fit(values.iter().copied(), min_step)
+        .list_ticks()
+        .into_iter()
+        .map(|(_, label)| label + " ")
+        .collect()
 }
 
 #[test]
@@ -20,13 +24,26 @@ fn axes_have_round_values_that_cover_all_values() {
     ] {
         assert_eq!(list_labels(values, min_step), expected, "{values:?}");
     }
-    for values in [[i64::MIN as f64, i64::MAX as f64], [9e18, 9e18], [0.0, f64::MAX], [0.0, f64::MIN_POSITIVE]] {
-        assert!((2..=7).contains(&Axis::fit(values, 0.01).list_ticks().len()), "{values:?}");
+    for values in [
+        [i64::MIN as f64, i64::MAX as f64],
+        [9e18, 9e18],
+        [0.0, f64::MAX],
+        [0.0, f64::MIN_POSITIVE],
+    ] {
+        assert!(
+            (2..=7).contains(&Axis::fit(values, 0.01).list_ticks().len()),
+            "{values:?}"
+        );
     }
 }
 
 fn render_line(style: LineStyle, values: &[Option<f64>], start: i64) -> String {
-    let lines = &[Line { name: "depth".to_owned(), color: Some(0), style, values: values.to_vec() }];
+    let lines = &[Line {
+        name: "depth".to_owned(),
+        color: Some(0),
+        style,
+        values: values.to_vec(),
+    }];
     let times = &[0, 30, 60, 90, 120, 150, 180];
     let format = &|value: f64| value.to_string();
     LineChart {
@@ -46,27 +63,53 @@ fn render_line(style: LineStyle, values: &[Option<f64>], start: i64) -> String {
 
 #[test]
 fn an_unknown_value_is_a_gap_and_not_zero() {
-    let chart = render_line(LineStyle::Straight, &[None, None, Some(0.0), Some(0.0), Some(0.0), None, Some(30.0)], 60);
+    let chart = render_line(
+        LineStyle::Straight,
+        &[
+            None,
+            None,
+            Some(0.0),
+            Some(0.0),
+            Some(0.0),
+            None,
+            Some(30.0),
+        ],
+        60,
+    );
     assert!(chart.contains(r#"d="M0 500L500 500M1000 0h1""#), "{chart}");
     assert!(
-        chart.contains(r#"data-times="0|30|60|90|120""#) && chart.contains(r#"data-values="0|0|0||30""#),
+        chart.contains(r#"data-times="0|30|60|90|120""#)
+            && chart.contains(r#"data-values="0|0|0||30""#),
         "{chart}"
     );
-    assert!(chart.contains(">00:01 UTC<") && chart.contains(">00:03<"), "{chart}");
+    assert!(
+        chart.contains(">00:01 UTC<") && chart.contains(">00:03<"),
+        "{chart}"
+    );
 }
 
 #[test]
 fn a_line_begins_at_the_edge_of_a_shorter_period() {
     let values = [900.0, 900.0, 900.0, 900.0, 0.0, 20.0, 40.0].map(Some);
-    assert!(render_line(LineStyle::Straight, &values, 135).contains(r#"d="M0 375L333 250L1000 0""#));
+    assert!(
+        render_line(LineStyle::Straight, &values, 135).contains(r#"d="M0 375L333 250L1000 0""#)
+    );
     assert!(render_line(LineStyle::Steps, &values, 135).contains(r#"d="M0 500H333V250H1000V0""#));
 }
 
 #[test]
 fn the_slices_of_a_ring_follow_each_other() {
-    let part = |amount: f64| Part { name: amount.to_string(), amount, value: amount.to_string(), color: None };
+    let part = |amount: f64| Part {
+        name: amount.to_string(),
+        amount,
+        value: amount.to_string(),
+        color: None,
+    };
     let ring = render_shares("", &[part(3.0), part(0.0), part(1.0)]).0;
-    assert!(ring.contains(r#"stroke-dasharray="25.00 100" stroke-dashoffset="-75.00""#), "{ring}");
+    assert!(
+        ring.contains(r#"stroke-dasharray="25.00 100" stroke-dashoffset="-75.00""#),
+        "{ring}"
+    );
     assert_eq!(ring.matches("<circle").count(), 2);
     assert!(!render_shares("", &[part(0.0)]).0.contains("NaN"));
 }

@@ -14,15 +14,20 @@ pub(super) fn render_figures(page: &ContestPage) -> Markup {
     let standings = &page.standings;
     let totals = &standings.totals;
     let aside = [
-        (totals.duplicate - totals.conflicting.min(totals.duplicate), "repeated"),
+        (
+            totals.duplicate - totals.conflicting.min(totals.duplicate),
+            "repeated",
+        ),
         (totals.conflicting, "conflicting"),
         (totals.over_limit, "over limit"),
         (totals.replaced, "replaced"),
         (totals.struck, "struck"),
         (totals.dead, "invalid"),
     ];
-    let reasons =
-        aside.iter().filter(|(count, _)| *count > 0).map(|(count, why)| format!("{} {why}", format_number(*count)));
+    let reasons = aside
+        .iter()
+        .filter(|(count, _)| *count > 0)
+        .map(|(count, why)| format!("{} {why}", format_number(*count)));
     html! {
         dl.facts.figures {
             div {

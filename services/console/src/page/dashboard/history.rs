@@ -23,19 +23,30 @@ const MAX_LINES: usize = 6;
 
 /// Formats ballots per second.
 pub fn format_rate(rate: f64) -> String {
-    if rate > 0.0 && rate < 9.95 { format!("{rate:.1}") } else { format_number(rate.round() as u64) }
+    if rate > 0.0 && rate < 9.95 {
+        format!("{rate:.1}")
+    } else {
+        format_number(rate.round() as u64)
+    }
 }
 
 /// Returns the times at the edges of the charts; `None` until there are two samples.
 fn find_range(history: &StandingsHistory, period: Option<Period>) -> Option<[i64; 2]> {
     let first = *history.times.first()?;
     let end = *history.times.last()?;
-    (end > first).then(|| [period.map_or(first, |period| first.max(end - period.length().as_secs())), end])
+    (end > first).then(|| {
+        [
+            period.map_or(first, |period| first.max(end - period.length().as_secs())),
+            end,
+        ]
+    })
 }
 
 /// Renders the values of the board's first rows over time. `corner` has the links to other periods.
 pub fn render_course(page: &ContestPage, corner: &Markup) -> Markup {
-    let Some((board, history)) = page.board().zip(page.history.as_ref()) else { return html! {} };
+    let Some((board, history)) = page.board().zip(page.history.as_ref()) else {
+        return html! {};
+    };
     let content = match find_range(history, page.period) {
         Some(range) => render_rows(board, history, range),
         None => html! { p.soft { "The chart begins with the next ballots." } },
@@ -50,7 +61,10 @@ fn render_rows(board: TitledTally<'_>, history: &StandingsHistory, range: [i64; 
     // Such a history has the whole board, so a row without a value had no ballots yet. Only in a count is that 0.
     let starts_at_zero = is_count && history.list_rows().count() < MAX_HISTORY_ROWS;
     let to_line = |row: &RowHistory| {
-        let values = row.values.iter().map(|value| value.or(starts_at_zero.then_some(0)));
+        let values = row
+            .values
+            .iter()
+            .map(|value| value.or(starts_at_zero.then_some(0)));
         Line {
             name: row_label(&row.key),
             color: board.choose_color(&row.key),
@@ -63,14 +77,31 @@ fn render_rows(board: TitledTally<'_>, history: &StandingsHistory, range: [i64; 
         }
     };
     let lines: Vec<Line> = history.list_rows().take(MAX_LINES).map(to_line).collect();
-    let format_units = if board.ranking.is_duration { duration::format } else { format_decimal };
+    let format_units = if board.ranking.is_duration {
+        duration::format
+    } else {
+        format_decimal
+    };
     let format = |value: f64| format_units((value * scale).round() as i64, decimals);
     let describe = |line: &Line| {
-        format!("{} {}", line.name, line.values.last().copied().flatten().map(format).unwrap_or_default())
+        format!(
+            "{} {}",
+            line.name,
+            line.values
+                .last()
+                .copied()
+                .flatten()
+                .map(format)
+                .unwrap_or_default()
+        )
     };
     let is_descending = board.rules.order.is_descending();
     let chart = LineChart {
-        summary: &format!("{} over time: {}", board.title(), lines.iter().map(describe).collect::<Vec<_>>().join(", ")),
+        summary: &format!(
+            "{} over time: {}",
+            board.title(),
+            lines.iter().map(describe).collect::<Vec<_>>().join(", ")
+        ),
         times: &history.times,
         range,
         lines: &lines,
@@ -87,15 +118,31 @@ fn render_rows(board: TitledTally<'_>, history: &StandingsHistory, range: [i64; 
 
 /// Renders the ballots counted per second over time.
 pub(super) fn render_rate_chart(page: &ContestPage) -> Markup {
-    let Some(history) = &page.history else { return html! {} };
-    let Some(range) = find_range(history, page.period) else { return html! {} };
-    let title = if page.standings.kind == ContestKind::Votes { "Votes per second" } else { "Scores per second" };
+    let Some(history) = &page.history else {
+        return html! {};
+    };
+    let Some(range) = find_range(history, page.period) else {
+        return html! {};
+    };
+    let title = if page.standings.kind == ContestKind::Votes {
+        "Votes per second"
+    } else {
+        "Scores per second"
+    };
     let values = list_rates(history);
     let chart = LineChart {
-        summary: &format!("{title}: at most {}", format_rate(values.iter().flatten().copied().fold(0.0, f64::max))),
+        summary: &format!(
+            "{title}: at most {}",
+            format_rate(values.iter().flatten().copied().fold(0.0, f64::max))
+        ),
         times: &history.times,
         range,
-        lines: &[Line { name: "per second".to_owned(), color: None, style: LineStyle::Steps, values }],
+        lines: &[Line {
+            name: "per second".to_owned(),
+            color: None,
+            style: LineStyle::Steps,
+            values,
+        }],
         has_zero: true,
         is_reversed: false,
         shows_times: false,
@@ -110,5 +157,12 @@ fn list_rates(history: &StandingsHistory) -> Vec<Option<f64>> {
     let rate = |(times, counted): (&[i64], &[u64])| {
         counted[1].saturating_sub(counted[0]) as f64 / (times[1] - times[0]).max(1) as f64
     };
-    history.times.windows(2).zip(history.counted.windows(2)).map(rate).chain([history.per_second]).map(Some).collect()
+    history
+        .times
+        .windows(2)
+        .zip(history.counted.windows(2))
+        .map(rate)
+        .chain([history.per_second])
+        .map(Some)
+        .collect()
 }

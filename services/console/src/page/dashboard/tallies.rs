@@ -26,7 +26,9 @@ const STAR_COLOR: usize = 1;
 pub fn render_tally(tally: TitledTally<'_>, corner: &Markup) -> Markup {
     let is_board = tally.rules.name == tally.definition.tallies[tally.definition.board].name;
     let rows = &tally.ranking.rows;
-    let shown = &rows[..rows.len().min(if is_board { MAX_BOARD_ROWS } else { MAX_ROWS })];
+    let shown = &rows[..rows
+        .len()
+        .min(if is_board { MAX_BOARD_ROWS } else { MAX_ROWS })];
     let id = format!("tally-{}", tally.rules.name);
     // These charts add up rows, so they would be wrong with only the first ones.
     let is_whole = rows.len() >= tally.ranking.total && tally.ranking.others.is_none();
@@ -56,8 +58,12 @@ pub fn render_tally(tally: TitledTally<'_>, corner: &Markup) -> Markup {
 pub fn render_ranking(tally: TitledTally<'_>, rows: &[RankingRow]) -> Markup {
     let is_descending = tally.rules.order.is_descending();
     let BarScale { start, end, .. } = BarScale::fit(rows, tally.rules.order);
-    let decimals = rows.iter().find_map(|row| row.value.as_ref()).map_or(0, |value| value.decimals);
-    let axis = Axis::fit([start, end], 1.0 / decimal::scale(decimals) as f64).reverse_if(!is_descending);
+    let decimals = rows
+        .iter()
+        .find_map(|row| row.value.as_ref())
+        .map_or(0, |value| value.decimals);
+    let axis =
+        Axis::fit([start, end], 1.0 / decimal::scale(decimals) as f64).reverse_if(!is_descending);
     let axis = axis.show_times_if(tally.ranking.is_duration);
     let base = if is_descending { axis.locate(0.0) } else { 0.0 };
     let to_bar = |row: &RankingRow| {
@@ -69,13 +75,35 @@ pub fn render_ranking(tally: TitledTally<'_>, rows: &[RankingRow]) -> Markup {
             color: tally.choose_color(&row.key),
             tip: format!("{name}: {value} (place {})", format_number(place)),
         };
-        let segments = row.place.zip(row.value.as_ref()).map(to_segment).into_iter().collect();
-        let later = row.then.iter().map(|value| format!("· {}", format_value(value.as_ref())));
-        let detail =
-            scores.map(|count| format_count(count, "score")).into_iter().chain(later).collect::<Vec<_>>().join(" ");
-        Bar { place: row.place, name, value, detail, segments }
+        let segments = row
+            .place
+            .zip(row.value.as_ref())
+            .map(to_segment)
+            .into_iter()
+            .collect();
+        let later = row
+            .then
+            .iter()
+            .map(|value| format!("· {}", format_value(value.as_ref())));
+        let detail = scores
+            .map(|count| format_count(count, "score"))
+            .into_iter()
+            .chain(later)
+            .collect::<Vec<_>>()
+            .join(" ");
+        Bar {
+            place: row.place,
+            name,
+            value,
+            detail,
+            segments,
+        }
     };
-    render_bars(&tally.title(), &rows.iter().map(to_bar).collect::<Vec<_>>(), &axis)
+    render_bars(
+        &tally.title(),
+        &rows.iter().map(to_bar).collect::<Vec<_>>(),
+        &axis,
+    )
 }
 
 fn render_ring(tally: TitledTally<'_>) -> Markup {
@@ -85,7 +113,10 @@ fn render_ring(tally: TitledTally<'_>) -> Markup {
         value: format_value(row.value.as_ref()),
         color: tally.choose_color(&row.key),
     };
-    render_shares(&tally.title(), &tally.ranking.rows.iter().map(to_part).collect::<Vec<_>>())
+    render_shares(
+        &tally.title(),
+        &tally.ranking.rows.iter().map(to_part).collect::<Vec<_>>(),
+    )
 }
 
 /// Renders how often each number of a part of the key was given. `None` if a row has a number outside of the limits.
@@ -95,7 +126,8 @@ fn render_distribution(tally: TitledTally<'_>, part: usize) -> Option<Markup> {
     let mut counts = vec![0; numbers.len()];
     for row in &tally.ranking.rows {
         if let Some(number) = row.key.get(part).filter(|number| !number.is_empty()) {
-            counts[numbers.iter().position(|own| own == number)?] += row.value.as_ref().map_or(0, |value| value.units);
+            counts[numbers.iter().position(|own| own == number)?] +=
+                row.value.as_ref().map_or(0, |value| value.units);
         }
     }
     let star = if field.has_stars() { "\u{a0}★" } else { "" };
@@ -105,27 +137,53 @@ fn render_distribution(tally: TitledTally<'_>, part: usize) -> Option<Markup> {
         value: format_number(count),
         color: Some(if field.has_stars() { STAR_COLOR } else { 0 }),
     };
-    Some(render_columns(&tally.title(), &numbers.iter().zip(counts).map(to_part).collect::<Vec<_>>()))
+    Some(render_columns(
+        &tally.title(),
+        &numbers.iter().zip(counts).map(to_part).collect::<Vec<_>>(),
+    ))
 }
 
 fn render_stacks(tally: TitledTally<'_>, table: &MedalTable<'_>) -> Markup {
     let rows = &table.rows[..table.rows.len().min(MAX_ROWS)];
     let scale = decimal::scale(table.decimals) as f64;
-    let axis = Axis::fit(rows.iter().filter_map(|row| Some(row.total? as f64 / scale)).chain([0.0]), 1.0 / scale);
-    let color = |column: &str| (!column.is_empty()).then(|| tally.definition.choose_color(table.across, column));
+    let axis = Axis::fit(
+        rows.iter()
+            .filter_map(|row| Some(row.total? as f64 / scale))
+            .chain([0.0]),
+        1.0 / scale,
+    );
+    let color = |column: &str| {
+        (!column.is_empty()).then(|| tally.definition.choose_color(table.across, column))
+    };
     let mut bars = Vec::new();
     for row in rows {
         let name = name_value(row.name).to_owned();
         let mut segments = Vec::new();
         let mut sum = 0_i64;
         for (column, units) in table.columns.iter().zip(&row.values) {
-            let Some(units) = units.filter(|units| *units > 0) else { continue };
-            let ends = [sum, sum.saturating_add(units)].map(|units| axis.locate(units as f64 / scale));
-            let tip = format!("{name} · {}: {}", name_value(column), format_decimal(units, table.decimals));
-            segments.push(Segment { ends, color: color(column), tip });
+            let Some(units) = units.filter(|units| *units > 0) else {
+                continue;
+            };
+            let ends =
+                [sum, sum.saturating_add(units)].map(|units| axis.locate(units as f64 / scale));
+            let tip = format!(
+                "{name} · {}: {}",
+                name_value(column),
+                format_decimal(units, table.decimals)
+            );
+            segments.push(Segment {
+                ends,
+                color: color(column),
+                tip,
+            });
             sum = sum.saturating_add(units);
         }
-        bars.push(Bar { name, value: table.format(row.total), segments, ..Bar::default() });
+        bars.push(Bar {
+            name,
+            value: table.format(row.total),
+            segments,
+            ..Bar::default()
+        });
     }
     html! {
         (render_bars(&tally.title(), &bars, &axis))

@@ -6,10 +6,16 @@ fn a_long_text_continues_on_the_next_page() {
     let long = line.repeat(PAGE_BYTES / line.len() + 1);
     let pages = split_into_pages(["short", long.as_str(), "end"].into_iter());
     let parts = pages.iter().map(|page| {
-        let parts = page.iter().map(|part| (part.index, part.text.len(), part.is_continued));
+        let parts = page
+            .iter()
+            .map(|part| (part.index, part.text.len(), part.is_continued));
         parts.collect::<Vec<_>>()
     });
-    let expected = [vec![(0, 5, false)], vec![(1, PAGE_BYTES, false)], vec![(1, line.len(), true), (2, 3, false)]];
+    let expected = [
+        vec![(0, 5, false)],
+        vec![(1, PAGE_BYTES, false)],
+        vec![(1, line.len(), true), (2, 3, false)],
+    ];
     assert_eq!(parts.collect::<Vec<_>>(), expected);
 }
 

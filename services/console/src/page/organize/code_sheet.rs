@@ -24,7 +24,11 @@ pub struct CodeSheet {
 
 /// Renders the page with the slips. Only they are printed, in the language of `texts`.
 pub fn render_code_sheet(sheet: &CodeSheet, texts: &Texts, signed_in: Option<&str>) -> Markup {
-    let CodeSheet { contest, codes, base_url } = sheet;
+    let CodeSheet {
+        contest,
+        codes,
+        base_url,
+    } = sheet;
     let url = format!("{base_url}{}", audience::vote_path(&contest.name));
     let shared = contest.shared_address();
     let short_address = audience::shorten_address(base_url, &contest.name, shared.is_some());

@@ -31,7 +31,12 @@ pub fn confirm_clear(contest: &Contest, counted: Option<u64>, signed_in: Option<
 }
 
 /// Renders the question whether to close although a jury has these gaps. `minutes` is the time until the close.
-pub fn confirm_close(contest: &str, gaps: &[String], minutes: Option<&str>, signed_in: Option<&str>) -> Markup {
+pub fn confirm_close(
+    contest: &str,
+    gaps: &[String],
+    minutes: Option<&str>,
+    signed_in: Option<&str>,
+) -> Markup {
     let path = manage_path(contest);
     let content = html! {
         h1 { "Scores are missing" }

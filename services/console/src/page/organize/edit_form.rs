@@ -38,13 +38,30 @@ pub struct EditForm {
 
 /// Returns the field whose values the form changes: the board's first one with listed values, or else any such field.
 pub fn find_choice_field(definition: &Definition) -> Option<&BallotField> {
-    let ranked = definition.tallies.get(definition.board)?.by.iter().filter_map(|field| definition.fields.get(*field));
-    ranked.chain(&definition.fields).find(|field| !field.field_type.values().is_empty())
+    let ranked = definition
+        .tallies
+        .get(definition.board)?
+        .by
+        .iter()
+        .filter_map(|field| definition.fields.get(*field));
+    ranked
+        .chain(&definition.fields)
+        .find(|field| !field.field_type.values().is_empty())
 }
 
 /// Renders the page with the form.
-pub fn render_edit_form(contest: &str, form: &EditForm, problems: &[Problem], signed_in: Option<&str>) -> Markup {
-    let [title, choices, added] = FIELDS.map(|(name, label, hint)| Field { name, label, hint, problems });
+pub fn render_edit_form(
+    contest: &str,
+    form: &EditForm,
+    problems: &[Problem],
+    signed_in: Option<&str>,
+) -> Markup {
+    let [title, choices, added] = FIELDS.map(|(name, label, hint)| Field {
+        name,
+        label,
+        hint,
+        problems,
+    });
     let path = manage_path(contest);
     let content = html! {
         h1 { (TITLE) }

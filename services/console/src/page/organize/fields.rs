@@ -38,7 +38,11 @@ impl Field<'_> {
     }
 
     /// Renders radio buttons.
-    pub(super) fn render_radios<T: PartialEq>(self, buttons: &[RadioButton<T>], chosen: &T) -> Markup {
+    pub(super) fn render_radios<T: PartialEq>(
+        self,
+        buttons: &[RadioButton<T>],
+        chosen: &T,
+    ) -> Markup {
         html! {
             fieldset id={ "f-" (self.name) } {
                 legend { (self.label) }
@@ -72,7 +76,10 @@ impl Field<'_> {
     }
 
     fn invalid(self) -> Option<&'static str> {
-        self.problems.iter().any(|problem| is_about(problem, self.name)).then_some("true")
+        self.problems
+            .iter()
+            .any(|problem| is_about(problem, self.name))
+            .then_some("true")
     }
 }
 
@@ -83,7 +90,10 @@ fn is_about(problem: &Problem, name: &str) -> bool {
 
 /// Renders a problem. That of an item begins with the item's number, from 1.
 fn render_problem(problem: &Problem) -> Markup {
-    let index = problem.field.split_once('[').and_then(|(_, rest)| rest.strip_suffix(']')?.parse::<usize>().ok());
+    let index = problem
+        .field
+        .split_once('[')
+        .and_then(|(_, rest)| rest.strip_suffix(']')?.parse::<usize>().ok());
     html! { @if let Some(index) = index { "number " (index + 1) ": " } (render_message(&problem.message)) }
 }
 

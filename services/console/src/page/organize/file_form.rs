@@ -20,7 +20,11 @@ pub struct ContestFileForm {
 }
 
 /// Renders the page with the form.
-pub fn render_file_form(form: &ContestFileForm, problems: &[Problem], signed_in: Option<&str>) -> Markup {
+pub fn render_file_form(
+    form: &ContestFileForm,
+    problems: &[Problem],
+    signed_in: Option<&str>,
+) -> Markup {
     let content = html! {
         h1 { "Contest from a file" }
         p.hint { "For a simple question, " a href=(NEW_PATH) { "use a template" } "." }
@@ -52,7 +56,11 @@ pub fn render_file_form(form: &ContestFileForm, problems: &[Problem], signed_in:
 }
 
 /// Renders the warnings about a file that was stored.
-pub fn render_warnings(definition: &Definition, warnings: &[Problem], signed_in: Option<&str>) -> Markup {
+pub fn render_warnings(
+    definition: &Definition,
+    warnings: &[Problem],
+    signed_in: Option<&str>,
+) -> Markup {
     let content = html! {
         h1 { (definition.title) }
         p role="status" { "The contest is stored, with " (format_count(warnings.len(), "warning")) "." }
@@ -66,7 +74,14 @@ pub fn render_warnings(definition: &Definition, warnings: &[Problem], signed_in:
 fn render_with_lines(problems: &[Problem]) -> Markup {
     let name_file = |problem: &Problem| {
         let is_unnamed = problem.file.is_empty() && problem.line > 0;
-        Problem { file: if is_unnamed { SHOWN_FILE_NAME.to_owned() } else { problem.file.clone() }, ..problem.clone() }
+        Problem {
+            file: if is_unnamed {
+                SHOWN_FILE_NAME.to_owned()
+            } else {
+                problem.file.clone()
+            },
+            ..problem.clone()
+        }
     };
     html! { @for problem in problems { (render_problems(&[name_file(problem)])) } }
 }

@@ -51,7 +51,10 @@ pub fn manage_live(managed: &ManagedContest) -> Markup {
     let standings = managed.standings.as_ref();
     let is_running = matches!(state, ContestState::Open | ContestState::Upcoming);
     let can_change = managed.contest.is_manageable() && !managed.is_withdrawn();
-    let moved = managed.contest.shared_address().and_then(|shared| shared.describe_move(managed.now));
+    let moved = managed
+        .contest
+        .shared_address()
+        .and_then(|shared| shared.describe_move(managed.now));
     html! {
         @if let Some(warning) = moved.filter(|_| managed.definition.audience.is_some()) {
             p #moved .reason.busy role="alert" data-key="moved" { (warning) }
@@ -96,7 +99,11 @@ fn render_commands(managed: &ManagedContest) -> Markup {
             }
         }
     };
-    let has_planned_close = managed.gate.steps.iter().any(|step| !step.open && step.at > managed.now);
+    let has_planned_close = managed
+        .gate
+        .steps
+        .iter()
+        .any(|step| !step.open && step.at > managed.now);
     html! {
         div.commands {
             @if managed.contest.state == ContestState::Open {
@@ -121,7 +128,9 @@ fn render_commands(managed: &ManagedContest) -> Markup {
 }
 
 fn render_reveal(contest: &str, reveal: Reveal, is_final: bool) -> Markup {
-    let Some(next) = reveal.next else { return html! { p.soft data-key="revealed" { "The winner is revealed." } } };
+    let Some(next) = reveal.next else {
+        return html! { p.soft data-key="revealed" { "The winner is revealed." } };
+    };
     if reveal.shown_from.is_none() && !is_final {
         return html! { p.soft data-key="counting" { "Counting the last ballots. Then you can reveal the result." } };
     }

@@ -70,7 +70,11 @@ pub fn confirm_strike(
     signed_in: Option<&str>,
 ) -> Markup {
     let path = manage_path(&definition.name);
-    let choices = definition.voters.per.map(|per| definition.fields[per].field_type.values()).unwrap_or_default();
+    let choices = definition
+        .voters
+        .per
+        .map(|per| definition.fields[per].field_type.values())
+        .unwrap_or_default();
     let voter = utf8_percent_encode(&judge.voter, NON_ALPHANUMERIC);
     let content = html! {
         h1 { "Strike scores of " bdi { (judge.name) } "?" }

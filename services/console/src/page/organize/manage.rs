@@ -5,8 +5,9 @@ use maud::{Markup, html};
 use task_model::Problem;
 
 use super::{
-    FILE_PATH, MAX_EXPORTED_CODES, MAX_PRINTED_CODES, ManagedContest, fields::render_summary, find_choice_field,
-    manage_live, manage_path, render_local_warning, render_page, strike::render_strike_search,
+    FILE_PATH, MAX_EXPORTED_CODES, MAX_PRINTED_CODES, ManagedContest, fields::render_summary,
+    find_choice_field, manage_live, manage_path, render_local_warning, render_page,
+    strike::render_strike_search,
 };
 use crate::page::{
     contest::{Section, section_links},
@@ -20,7 +21,11 @@ const DEFAULT_JUDGES: u32 = 5;
 /// Number of cleared rounds that have links.
 const MAX_EARLIER_ROUNDS: usize = 5;
 /// Name and label of each field.
-const FIELDS: [(&str, &str); 3] = [("minutes", "Minutes"), ("from", "First number"), ("count", "How many")];
+const FIELDS: [(&str, &str); 3] = [
+    ("minutes", "Minutes"),
+    ("from", "First number"),
+    ("count", "How many"),
+];
 
 /// Renders the page. `base_url` is the address at which phones reach Marea.
 pub fn render_manage_page(
@@ -29,10 +34,16 @@ pub fn render_manage_page(
     problems: &[Problem],
     signed_in: Option<&str>,
 ) -> Markup {
-    let ManagedContest { contest, definition, .. } = managed;
+    let ManagedContest {
+        contest,
+        definition,
+        ..
+    } = managed;
     let path = manage_path(&contest.name);
     let can_change = contest.is_manageable() && !managed.is_withdrawn();
-    let has_codes = definition.audience.is_some_and(|audience| audience.voters == VoterProof::Code);
+    let has_codes = definition
+        .audience
+        .is_some_and(|audience| audience.voters == VoterProof::Code);
     let screen = match definition.audience {
         Some(_) => audience::screen_path(&contest.name),
         None => format!("/standings/{}?view=screen", contest.name),
@@ -71,8 +82,14 @@ fn render_address(definition: &Definition, base_url: &str) -> Markup {
 }
 
 fn render_codes_form(definition: &Definition, path: &str) -> Markup {
-    let count =
-        definition.voters.judges.unwrap_or(if definition.voters.is_jury { DEFAULT_JUDGES } else { DEFAULT_CODES });
+    let count = definition
+        .voters
+        .judges
+        .unwrap_or(if definition.voters.is_jury {
+            DEFAULT_JUDGES
+        } else {
+            DEFAULT_CODES
+        });
     html! {
         h2 { "Codes" }
         p.hint {

@@ -15,10 +15,30 @@ use super::{
 };
 
 const TEMPLATES: [RadioButton<Template>; 5] = [
-    (Template::OneChoice, "one-choice", "One choice", "Each voter picks one."),
-    (Template::SeveralChoices, "several-choices", "Several choices", "Each voter ticks several."),
-    (Template::OpenAnswer, "open-answer", "Open answer", "Each voter types an answer."),
-    (Template::Stars, "stars", "Stars", "1 to 5 stars per choice. The best average wins."),
+    (
+        Template::OneChoice,
+        "one-choice",
+        "One choice",
+        "Each voter picks one.",
+    ),
+    (
+        Template::SeveralChoices,
+        "several-choices",
+        "Several choices",
+        "Each voter ticks several.",
+    ),
+    (
+        Template::OpenAnswer,
+        "open-answer",
+        "Open answer",
+        "Each voter types an answer.",
+    ),
+    (
+        Template::Stars,
+        "stars",
+        "Stars",
+        "1 to 5 stars per choice. The best average wins.",
+    ),
     (
         Template::Judges,
         "judges",
@@ -27,31 +47,88 @@ const TEMPLATES: [RadioButton<Template>; 5] = [
     ),
 ];
 const VOTERS: [RadioButton<VoterProof>; 3] = [
-    (VoterProof::Device, "device", "Once per device", "Stops casual repeats, but not a private window or a script."),
-    (VoterProof::Code, "code", "Once per code", "You print codes and hand them out. Only this stops a script."),
-    (VoterProof::Anyone, "anyone", "Anyone, any number of times", "Every ballot counts."),
+    (
+        VoterProof::Device,
+        "device",
+        "Once per device",
+        "Stops casual repeats, but not a private window or a script.",
+    ),
+    (
+        VoterProof::Code,
+        "code",
+        "Once per code",
+        "You print codes and hand them out. Only this stops a script.",
+    ),
+    (
+        VoterProof::Anyone,
+        "anyone",
+        "Anyone, any number of times",
+        "Every ballot counts.",
+    ),
 ];
 const JUDGES: [RadioButton<VoterProof>; 3] = [
-    (VoterProof::Code, "code", "One code per judge", "You print the codes and hand them out. Nobody else can score."),
-    (VoterProof::Device, "device", "Any device", "A spectator who finds the address becomes a judge."),
-    (VoterProof::Anyone, "anyone", "Anyone, without a sheet", "Every score counts, and nobody can correct one."),
+    (
+        VoterProof::Code,
+        "code",
+        "One code per judge",
+        "You print the codes and hand them out. Nobody else can score.",
+    ),
+    (
+        VoterProof::Device,
+        "device",
+        "Any device",
+        "A spectator who finds the address becomes a judge.",
+    ),
+    (
+        VoterProof::Anyone,
+        "anyone",
+        "Anyone, without a sheet",
+        "Every score counts, and nobody can correct one.",
+    ),
 ];
 const STANDINGS: [RadioButton<Visibility>; 3] = [
-    (Visibility::Live, "live", "Live", "While people vote. After the close, you reveal them."),
-    (Visibility::AfterClose, "after_close", "After the close", "Only the number of ballots, until you reveal them."),
-    (Visibility::Never, "never", "Never", "Only for people with a token, unless you reveal them."),
+    (
+        Visibility::Live,
+        "live",
+        "Live",
+        "While people vote. After the close, you reveal them.",
+    ),
+    (
+        Visibility::AfterClose,
+        "after_close",
+        "After the close",
+        "Only the number of ballots, until you reveal them.",
+    ),
+    (
+        Visibility::Never,
+        "never",
+        "Never",
+        "Only for people with a token, unless you reveal them.",
+    ),
 ];
 /// Name, label and hint of each field.
 const FIELDS: [(&str, &str, &str); 9] = [
     ("title", "Question", ""),
     ("choices", "Choices", "One per line."),
     ("template", "Template", ""),
-    ("max_choices", "Maximum choices per ballot", "Optional. By default, a voter may tick all."),
-    ("judges", "Number of judges", "Optional. You are then warned if a judge has sent nothing."),
+    (
+        "max_choices",
+        "Maximum choices per ballot",
+        "Optional. By default, a voter may tick all.",
+    ),
+    (
+        "judges",
+        "Number of judges",
+        "Optional. You are then warned if a judge has sent nothing.",
+    ),
     ("voters", "Who may vote", ""),
     ("jury_voters", "Who may score", ""),
     ("standings", "When standings are public", ""),
-    ("name", "Short name", "Optional. It ends the address for phones: lower-case letters, digits and hyphens."),
+    (
+        "name",
+        "Short name",
+        "Optional. It ends the address for phones: lower-case letters, digits and hyphens.",
+    ),
 ];
 
 /// Input of the form, as it was typed.
@@ -83,9 +160,27 @@ pub struct NewContestForm {
 }
 
 /// Renders the page with the form.
-pub fn render_new_form(form: &NewContestForm, problems: &[Problem], signed_in: Option<&str>) -> Markup {
-    let [title, choices, template, max_choices, judges, voters, jury_voters, standings, name] =
-        FIELDS.map(|(name, label, hint)| Field { name, label, hint, problems });
+pub fn render_new_form(
+    form: &NewContestForm,
+    problems: &[Problem],
+    signed_in: Option<&str>,
+) -> Markup {
+    let [
+        title,
+        choices,
+        template,
+        max_choices,
+        judges,
+        voters,
+        jury_voters,
+        standings,
+        name,
+    ] = FIELDS.map(|(name, label, hint)| Field {
+        name,
+        label,
+        hint,
+        problems,
+    });
     let content = html! {
         h1 { "New contest" }
         p.hint { "For other fields and rankings, " a href=(FILE_PATH) { "use a contest file" } "." }

@@ -23,7 +23,10 @@ pub(super) fn render_result_warning(is_result_shown: bool) -> Markup {
 /// Renders the forms that find ballots to strike.
 pub(super) fn render_strike_search(definition: &Definition) -> Markup {
     let takes_voters = !definition.is_secret() && !definition.voters.is_jury;
-    let inputs = takes_voters.then_some(("voter", "Voter")).into_iter().chain([("ballot", "Ballot ID")]);
+    let inputs = takes_voters
+        .then_some(("voter", "Voter"))
+        .into_iter()
+        .chain([("ballot", "Ballot ID")]);
     html! {
         h2 { "Strike ballots" }
         p.hint {
@@ -48,16 +51,28 @@ pub fn confirm_ballots(
     signed_in: Option<&str>,
 ) -> Markup {
     let [can_strike, can_restore] = state.map_or([!command.undo, command.undo], |state| {
-        [(1..=MAX_STRUCK_BALLOTS as u64).contains(&state.counted), state.struck > 0]
+        [
+            (1..=MAX_STRUCK_BALLOTS as u64).contains(&state.counted),
+            state.struck > 0,
+        ]
     });
     let title = format!(
         "{} {}?",
-        if can_restore && !can_strike { "Restore" } else { "Strike" },
+        if can_restore && !can_strike {
+            "Restore"
+        } else {
+            "Strike"
+        },
         command.describe_subject(definition)
     );
-    let refusal =
-        state.filter(|_| !can_strike && !can_restore).and_then(|state| state.find_refusal(command, definition));
-    let named = [("voter", &command.voter), ("ballot", &command.ballot), ("choice", &command.choice)];
+    let refusal = state
+        .filter(|_| !can_strike && !can_restore)
+        .and_then(|state| state.find_refusal(command, definition));
+    let named = [
+        ("voter", &command.voter),
+        ("ballot", &command.ballot),
+        ("choice", &command.choice),
+    ];
     let content = html! {
         h1 { bdi { (title) } }
         @if let Some(refusal) = refusal { p.bad role="alert" { (render_message(&format_sentence(&refusal))) } }

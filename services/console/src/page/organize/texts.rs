@@ -17,7 +17,12 @@ const MAX_TEXTS: usize = 200;
 
 /// Returns the fields whose typed texts can be in a ranking.
 pub fn list_typed_fields(definition: &Definition) -> impl Iterator<Item = &BallotField> {
-    let is_ranked = |position: &usize| definition.tallies.iter().any(|tally| tally.by.contains(position));
+    let is_ranked = |position: &usize| {
+        definition
+            .tallies
+            .iter()
+            .any(|tally| tally.by.contains(position))
+    };
     (0..definition.fields.len())
         .filter(is_ranked)
         .map(|position| &definition.fields[position])
@@ -106,7 +111,11 @@ pub fn render_texts_page(
             (render_restore(field, &path))
         }
     };
-    render_page(&format!("Answers in {}", definition.title), signed_in, &content)
+    render_page(
+        &format!("Answers in {}", definition.title),
+        signed_in,
+        &content,
+    )
 }
 
 /// Enter presses the first button, so that is not the one that removes.

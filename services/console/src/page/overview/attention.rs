@@ -7,7 +7,8 @@ use task_model::trial::TrialStep;
 use version_board::VersionBoard;
 
 use super::{
-    MAX_OPEN_CONTESTS, OpenContest, Overview, PartError, ScalingSteps, TaskCoverage, is_stuck, services::list_services,
+    MAX_OPEN_CONTESTS, OpenContest, Overview, PartError, ScalingSteps, TaskCoverage, is_stuck,
+    services::list_services,
 };
 use crate::page::{
     format_count,
@@ -45,11 +46,24 @@ pub(super) struct Issue {
 
 impl Issue {
     fn error(subject: impl Into<String>, path: impl Into<String>, text: impl Into<String>) -> Self {
-        Self { level: IssueLevel::Error, subject: subject.into(), path: path.into(), text: text.into(), runbook: None }
+        Self {
+            level: IssueLevel::Error,
+            subject: subject.into(),
+            path: path.into(),
+            text: text.into(),
+            runbook: None,
+        }
     }
 
-    fn warning(subject: impl Into<String>, path: impl Into<String>, text: impl Into<String>) -> Self {
-        Self { level: IssueLevel::Warning, ..Self::error(subject, path, text) }
+    fn warning(
+        subject: impl Into<String>,
+        path: impl Into<String>,
+        text: impl Into<String>,
+    ) -> Self {
+        Self {
+            level: IssueLevel::Warning,
+            ..Self::error(subject, path, text)
+        }
     }
 }
 
@@ -60,7 +74,11 @@ pub(super) fn list_issues(overview: &Overview) -> Vec<Issue> {
     add_outages(&mut issues, overview);
     match &overview.flow {
         Ok(flow) => add_findings(&mut issues, flow),
-        Err(PartError::NotResponding) => issues.push(Issue::warning("System", "/system", "The metrics cannot be read")),
+        Err(PartError::NotResponding) => issues.push(Issue::warning(
+            "System",
+            "/system",
+            "The metrics cannot be read",
+        )),
         Err(PartError::NotInstalled | PartError::NotPermitted) => {}
     }
 
@@ -91,7 +109,10 @@ pub(super) fn list_unchecked(overview: &Overview) -> Vec<&'static str> {
     }
 
     // The findings cover the lost ballots of all contests.
-    let has_more_contests = overview.contests.as_ref().is_ok_and(|shown| shown.len() >= MAX_OPEN_CONTESTS);
+    let has_more_contests = overview
+        .contests
+        .as_ref()
+        .is_ok_and(|shown| shown.len() >= MAX_OPEN_CONTESTS);
     if has_more_contests && overview.flow.is_err() {
         unchecked.push("contests that are not listed below");
     }
@@ -112,7 +133,11 @@ fn add_outages(issues: &mut Vec<Issue>, overview: &Overview) {
 
     for workload in &overview.own_workloads {
         if workload.ready < workload.desired && !workload.text.is_empty() {
-            let subject = format!("{} in {}", workload.name, workload.environment.as_str().to_uppercase());
+            let subject = format!(
+                "{} in {}",
+                workload.name,
+                workload.environment.as_str().to_uppercase()
+            );
             issues.push(Issue::warning(subject, "/releases/marea", &workload.text));
         }
     }
@@ -120,14 +145,26 @@ fn add_outages(issues: &mut Vec<Issue>, overview: &Overview) {
 
 fn add_findings(issues: &mut Vec<Issue>, flow: &Flow) {
     if let Some(problem) = &flow.problem {
-        issues.push(Issue::warning("System", "/system", describe_problem(problem)));
+        issues.push(Issue::warning(
+            "System",
+            "/system",
+            describe_problem(problem),
+        ));
     }
 
     for finding in &flow.findings {
-        let level = if finding.critical { IssueLevel::Error } else { IssueLevel::Warning };
+        let level = if finding.critical {
+            IssueLevel::Error
+        } else {
+            IssueLevel::Warning
+        };
         let runbook = find_runbook_path(&finding.runbook);
 
-        issues.push(Issue { level, runbook, ..Issue::error("System", "/system", &finding.text) });
+        issues.push(Issue {
+            level,
+            runbook,
+            ..Issue::error("System", "/system", &finding.text)
+        });
     }
 }
 
@@ -141,21 +178,37 @@ fn add_tasks_and_runs(issues: &mut Vec<Issue>, overview: &Overview) {
             issues.push(Issue::error(subject, path, text));
         } else if task.trial_step == Some(TrialStep::Canary) {
             // The status does not say whether the canary also ends without an approval.
-            issues.push(Issue::warning(subject, path, "A canary is running, and can be approved or reverted"));
+            issues.push(Issue::warning(
+                subject,
+                path,
+                "A canary is running, and can be approved or reverted",
+            ));
         }
     }
 
     if overview.task_coverage == TaskCoverage::Failed {
-        issues.push(Issue::warning("Tasks", "/tasks", "Some older tasks could not be checked"));
+        issues.push(Issue::warning(
+            "Tasks",
+            "/tasks",
+            "Some older tasks could not be checked",
+        ));
     }
 
-    for run in overview.local_runs.iter().filter(|run| run.status.phase == Phase::Failed) {
+    for run in overview
+        .local_runs
+        .iter()
+        .filter(|run| run.status.phase == Phase::Failed)
+    {
         let pieces = format_count(run.status.total, "piece");
         let text = match run.status.failed {
             0 => format!("Failed after {} of {pieces}", run.status.done),
             failed => format!("{failed} of {pieces} failed"),
         };
-        issues.push(Issue::error(format!("Run {}", run.status.name), format!("/runs/{}", run.key), text));
+        issues.push(Issue::error(
+            format!("Run {}", run.status.name),
+            format!("/runs/{}", run.key),
+            text,
+        ));
     }
 }
 
@@ -163,14 +216,19 @@ fn add_contest(issues: &mut Vec<Issue>, open: &OpenContest, flow: Option<&Flow>)
     let subject = format!("Contest {}", open.contest.name);
     let path = format!("/standings/{}", open.contest.name);
     // The findings cover the lost ballots of all contests, but only administrators may read them.
-    let is_loss_reported = flow.is_some_and(|flow| flow.findings.iter().any(|finding| finding.part == BALLOTS));
+    let is_loss_reported =
+        flow.is_some_and(|flow| flow.findings.iter().any(|finding| finding.part == BALLOTS));
 
     match &open.standings {
         Ok(standings) if standings.lost > 0 && !standings.loss_accepted && !is_loss_reported => {
             let text = format!("{} lost", format_count(standings.lost, "accepted ballot"));
             issues.push(Issue::error(subject, path, text));
         }
-        Err(PartError::NotResponding) => issues.push(Issue::warning(subject, path, "The standings cannot be read")),
+        Err(PartError::NotResponding) => issues.push(Issue::warning(
+            subject,
+            path,
+            "The standings cannot be read",
+        )),
         _ => {}
     }
 }
@@ -185,11 +243,18 @@ fn add_scaling_rules(issues: &mut Vec<Issue>, scaling: &ScalingSteps) {
     }
 
     if scaling.file_errors > 0 {
-        let text = format!("{} in rule files", format_count(scaling.file_errors, "error"));
+        let text = format!(
+            "{} in rule files",
+            format_count(scaling.file_errors, "error")
+        );
         issues.push(Issue::warning("Scaling", "/autoscaling", text));
     }
     if scaling.steps.is_none() {
-        issues.push(Issue::warning("Scaling", "/autoscaling", "The latest decisions cannot be read"));
+        issues.push(Issue::warning(
+            "Scaling",
+            "/autoscaling",
+            "The latest decisions cannot be read",
+        ));
     }
 }
 
@@ -199,17 +264,31 @@ fn add_environments(issues: &mut Vec<Issue>, board: &VersionBoard) {
         let subject = format!("Environment {}", name.as_str().to_uppercase());
 
         if let Some(problem) = &environment.problem {
-            issues.push(Issue::warning(&subject, format!("/releases?environment={name}"), problem));
+            issues.push(Issue::warning(
+                &subject,
+                format!("/releases?environment={name}"),
+                problem,
+            ));
         }
 
-        let cells = board.services.iter().filter_map(|row| Some((&row.name, row.cells.get(name)?)));
+        let cells = board
+            .services
+            .iter()
+            .filter_map(|row| Some((&row.name, row.cells.get(name)?)));
         let problems: Vec<_> = cells.filter(|(_, cell)| cell.state.is_problem()).collect();
         let text = match problems.as_slice() {
             [] => continue,
             [(service, cell)] => format!("{service}: {}", cell.text),
-            several => format!("{} have failed or drifted", format_count(several.len(), "service")),
+            several => format!(
+                "{} have failed or drifted",
+                format_count(several.len(), "service")
+            ),
         };
-        issues.push(Issue::error(subject, format!("/releases?problems=true&environment={name}"), text));
+        issues.push(Issue::error(
+            subject,
+            format!("/releases?problems=true&environment={name}"),
+            text,
+        ));
     }
 }
 

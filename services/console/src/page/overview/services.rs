@@ -7,7 +7,9 @@ use super::{Overview, PartError};
 use crate::page::format_count;
 
 /// Lists the services that answer requests of this page, each with the path of its page.
-pub fn list_services(overview: &Overview) -> impl Iterator<Item = (&'static str, &'static str, Option<PartError>)> {
+pub fn list_services(
+    overview: &Overview,
+) -> impl Iterator<Item = (&'static str, &'static str, Option<PartError>)> {
     [
         ("Tasks", "/tasks", overview.tasks.as_ref().err()),
         ("Contests", "/standings", overview.contests.as_ref().err()),
@@ -47,7 +49,10 @@ pub fn render_services(overview: &Overview) -> Markup {
 
 /// Renders the workloads that are not ready, or how many there are.
 fn render_workloads(workloads: &[ServiceWorkload]) -> Markup {
-    let unready: Vec<_> = workloads.iter().filter(|one| !one.text.is_empty()).collect();
+    let unready: Vec<_> = workloads
+        .iter()
+        .filter(|one| !one.text.is_empty())
+        .collect();
     html! {
         @if unready.is_empty() && !workloads.is_empty() {
             li data-key="workloads" {

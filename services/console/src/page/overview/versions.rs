@@ -21,11 +21,18 @@ struct EnvironmentSummary<'b> {
 
 impl<'b> EnvironmentSummary<'b> {
     fn new(board: &'b VersionBoard, name: &'b Name) -> Self {
-        let cells = || board.services.iter().filter_map(|row| Some((&row.name, row.cells.get(name)?)));
+        let cells = || {
+            board
+                .services
+                .iter()
+                .filter_map(|row| Some((&row.name, row.cells.get(name)?)))
+        };
         let lags = || cells().filter_map(|(_, cell)| cell.behind.as_ref());
         Self {
             name,
-            problems: cells().filter(|(_, cell)| cell.state.is_problem()).collect(),
+            problems: cells()
+                .filter(|(_, cell)| cell.state.is_problem())
+                .collect(),
             behind: lags().count(),
             days: lags().map(|lag| lag.days).max().unwrap_or_default(),
         }
@@ -38,7 +45,10 @@ impl<'b> EnvironmentSummary<'b> {
 
 /// Renders the environments that need attention or are behind.
 pub fn render_versions(board: &VersionBoard) -> Markup {
-    let environments = board.environments.iter().map(|one| EnvironmentSummary::new(board, &one.name));
+    let environments = board
+        .environments
+        .iter()
+        .map(|one| EnvironmentSummary::new(board, &one.name));
     let shown: Vec<_> = environments.filter(|one| !one.is_current()).collect();
     html! {
         @if board.services.is_empty() { p.soft { "No services yet." } }

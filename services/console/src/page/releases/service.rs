@@ -35,7 +35,11 @@ pub fn service(details: &ServiceDetails, signed_in: Option<&str>) -> Markup {
         h1 { (name) }
         div #live data-changes={ (PATH) "/" (name) "/changes" } { (service_live(details)) }
     };
-    Frame { refresh: Some(REFRESH), ..Frame::new(name, NavigationItem::Versions, signed_in) }.around(&content)
+    Frame {
+        refresh: Some(REFRESH),
+        ..Frame::new(name, NavigationItem::Versions, signed_in)
+    }
+    .around(&content)
 }
 
 /// Renders the live part of the page.

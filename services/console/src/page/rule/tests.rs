@@ -29,10 +29,27 @@ fn details(decisions: Vec<RecordedDecision>, points: serde_json::Value) -> RuleD
 
 #[test]
 fn replicas_change_in_steps_between_their_limits() {
-    let page = rule(&details(vec![decision(2_700, 8, 4), decision(1_800, 6, 8)], json!([])), false, None).into_string();
-    assert!(page.contains(r#"d="M0 200H500V100H750V300H1000V300" data-name="replicas""#), "{page}");
-    assert!(page.contains(r#"d="M0 0H1000V0" data-name="maximum""#), "{page}");
-    assert!(page.contains("Replicas: 4 to 8 replicas") && page.contains("8 → 4"), "{page}");
+    let page = rule(
+        &details(
+            vec![decision(2_700, 8, 4), decision(1_800, 6, 8)],
+            json!([]),
+        ),
+        false,
+        None,
+    )
+    .into_string();
+    assert!(
+        page.contains(r#"d="M0 200H500V100H750V300H1000V300" data-name="replicas""#),
+        "{page}"
+    );
+    assert!(
+        page.contains(r#"d="M0 0H1000V0" data-name="maximum""#),
+        "{page}"
+    );
+    assert!(
+        page.contains("Replicas: 4 to 8 replicas") && page.contains("8 → 4"),
+        "{page}"
+    );
 }
 
 #[test]
@@ -46,7 +63,10 @@ fn zero_set_by_hand_is_explained_and_can_be_ended() {
     let mut details = details(vec![], json!([]));
     details.rule.manual = Some(ManualReplicas::Zero);
     let page = rule(&details, false, None).into_string();
-    assert!(page.contains("until a person scales up") && page.contains(">Resume</button>"), "{page}");
+    assert!(
+        page.contains("until a person scales up") && page.contains(">Resume</button>"),
+        "{page}"
+    );
 }
 
 #[test]
@@ -55,12 +75,24 @@ fn the_chart_of_a_metric_without_a_name_has_its_unit_as_title() {
         let mut details = details(vec![], json!([]));
         (details.series[0].name, details.series[0].unit) = (name.to_owned(), unit.to_owned());
         let page = rule(&details, false, None).into_string();
-        page.rsplit("<figcaption>").next().and_then(|rest| rest.split("</figcaption>").next()).map(str::to_owned)
+        page.rsplit("<figcaption>")
+            .next()
+            .and_then(|rest| rest.split("</figcaption>").next())
+            .map(str::to_owned)
     };
     let expected = |text: &str| Some(text.to_owned());
-    assert_eq!(caption("load", "requests/s"), expected("<strong>load</strong> <span class=\"soft\">requests/s</span>"));
-    assert_eq!(caption("target", "requests/s"), expected("<strong>requests/s</strong>"));
-    assert_eq!(caption("threshold-2", ""), expected("<strong>Measured value</strong>"));
+    assert_eq!(
+        caption("load", "requests/s"),
+        expected("<strong>load</strong> <span class=\"soft\">requests/s</span>")
+    );
+    assert_eq!(
+        caption("target", "requests/s"),
+        expected("<strong>requests/s</strong>")
+    );
+    assert_eq!(
+        caption("threshold-2", ""),
+        expected("<strong>Measured value</strong>")
+    );
 }
 
 #[test]
@@ -71,7 +103,10 @@ fn missing_values_are_gaps_in_a_chart() {
         {"at": at(2_700), "value": 5.0}, {"at": at(3_600), "value": 0.0},
     ]);
     let page = rule(&details(vec![], points), false, None).into_string();
-    assert!(page.contains(r#"d="M0 250L250 0M750 375L1000 500""#), "{page}");
+    assert!(
+        page.contains(r#"d="M0 250L250 0M750 375L1000 500""#),
+        "{page}"
+    );
 }
 
 #[test]
@@ -87,5 +122,8 @@ fn the_charts_of_a_new_rule_begin_at_its_first_measurement() {
 #[test]
 fn the_links_of_a_tenant_s_rule_escape_its_slash() {
     let page = rule(&details(vec![], json!([])), false, None).into_string();
-    assert!(page.contains(r#"action="/autoscaling/demo%2Fgateway/pause""#), "{page}");
+    assert!(
+        page.contains(r#"action="/autoscaling/demo%2Fgateway/pause""#),
+        "{page}"
+    );
 }

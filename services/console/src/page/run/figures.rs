@@ -19,9 +19,15 @@ pub(super) fn render_map(view: &RunView) -> Markup {
     let status = &view.status;
     let cells = status.map.len().max(1);
     // A few pieces form one row, and more a figure of 4 by 3, like most pictures.
-    let columns = if cells <= 12 { 12 } else { (cells as f64 * 4.0 / 3.0).sqrt().round() as usize };
+    let columns = if cells <= 12 {
+        12
+    } else {
+        (cells as f64 * 4.0 / 3.0).sqrt().round() as usize
+    };
     let per_cell = status.total.div_ceil(cells as u32);
-    let pictures = view.list_pictures(MAX_THUMBNAIL_BYTES).filter(|_| per_cell == 1 && !status.phase.has_ended());
+    let pictures = view
+        .list_pictures(MAX_THUMBNAIL_BYTES)
+        .filter(|_| per_cell == 1 && !status.phase.has_ended());
     let class = |cell| match cell {
         '#' => "done",
         '+' => "partly",
@@ -48,15 +54,28 @@ pub(super) fn render_map(view: &RunView) -> Markup {
 
 /// Renders the number of workers over time, as steps.
 pub(super) fn render_workers(status: &RunStatus) -> Markup {
-    let most = status.workers.iter().map(|sample| sample.workers).max().unwrap_or_default().max(1);
+    let most = status
+        .workers
+        .iter()
+        .map(|sample| sample.workers)
+        .max()
+        .unwrap_or_default()
+        .max(1);
     let (width, height) = PLOT;
     let mut steps = format!("M0 {height}");
     for sample in &status.workers {
         let x = width * sample.seconds / status.seconds.max(f64::EPSILON);
-        let _ =
-            write!(steps, "H{:.2}V{:.2}", x.min(width), height * (1.0 - f64::from(sample.workers) / f64::from(most)));
+        let _ = write!(
+            steps,
+            "H{:.2}V{:.2}",
+            x.min(width),
+            height * (1.0 - f64::from(sample.workers) / f64::from(most))
+        );
     }
-    let now = format_count(status.workers.last().map_or(0, |sample| sample.workers), "worker");
+    let now = format_count(
+        status.workers.last().map_or(0, |sample| sample.workers),
+        "worker",
+    );
     html! {
         div.plot {
             span.high { (most) }

@@ -27,7 +27,12 @@ pub fn piece_table(
         h1 { "Pieces of " a href=(back) { (name) } }
         (render_table(table, order, base, usize::MAX))
     };
-    Frame::new(&format!("Pieces of {name}"), NavigationItem::Overview, signed_in).around(&content)
+    Frame::new(
+        &format!("Pieces of {name}"),
+        NavigationItem::Overview,
+        signed_in,
+    )
+    .around(&content)
 }
 
 /// Renders the first rows, or only a link if the run is too large to read at each refresh.
@@ -46,13 +51,30 @@ pub(super) fn render_preview(table: Option<&SortedTable>, base: &str) -> Markup 
 fn render_table(table: &SortedTable, order: &TableOrder, base: &str, max_rows: usize) -> Markup {
     let rows = &table.rows[..table.rows.len().min(max_rows)];
     let is_sorted = |at: usize| table.columns[at] == order.sort.as_deref().unwrap_or("index");
-    let cells = |at: usize| table.rows.iter().map(move |row| &row[at]).filter(|cell| !cell.is_empty());
-    let mut shown: Vec<usize> =
-        (0..table.columns.len()).filter(|at| cells(*at).next().is_some() || is_sorted(*at)).collect();
-    shown.sort_by_key(|at| LAST_COLUMNS.iter().position(|name| *name == table.columns[*at]));
-    let shown: Vec<(usize, bool)> =
-        shown.into_iter().map(|at| (at, cells(at).all(|cell| cell.parse::<f64>().is_ok()))).collect();
-    let direction = if order.descending { "descending" } else { "ascending" };
+    let cells = |at: usize| {
+        table
+            .rows
+            .iter()
+            .map(move |row| &row[at])
+            .filter(|cell| !cell.is_empty())
+    };
+    let mut shown: Vec<usize> = (0..table.columns.len())
+        .filter(|at| cells(*at).next().is_some() || is_sorted(*at))
+        .collect();
+    shown.sort_by_key(|at| {
+        LAST_COLUMNS
+            .iter()
+            .position(|name| *name == table.columns[*at])
+    });
+    let shown: Vec<(usize, bool)> = shown
+        .into_iter()
+        .map(|at| (at, cells(at).all(|cell| cell.parse::<f64>().is_ok())))
+        .collect();
+    let direction = if order.descending {
+        "descending"
+    } else {
+        "ascending"
+    };
     html! {
         div.scroll tabindex="0" role="region" aria-label="Pieces" {
             table.pieces {
@@ -81,7 +103,10 @@ fn render_table(table: &SortedTable, order: &TableOrder, base: &str, max_rows: u
 }
 
 fn render_heading(name: &str, base: &str) -> Markup {
-    let address = format!("{base}/pieces?sort={}", utf8_percent_encode(name, NON_ALPHANUMERIC));
+    let address = format!(
+        "{base}/pieces?sort={}",
+        utf8_percent_encode(name, NON_ALPHANUMERIC)
+    );
     html! {
         (if name == "memory_bytes" { "memory" } else { name })
         a.ascending href=(address) aria-label={ "Sort by " (name) ", lowest first" } { "▲" }
@@ -106,5 +131,9 @@ fn render_cell(column: &str, text: &str, base: &str) -> Markup {
 /// Returns a number with six significant digits.
 fn round_number(number: f64) -> String {
     let rounded = format!("{number:.5e}");
-    if (1e-4..1e9).contains(&number.abs()) { rounded.parse::<f64>().unwrap_or(number).to_string() } else { rounded }
+    if (1e-4..1e9).contains(&number.abs()) {
+        rounded.parse::<f64>().unwrap_or(number).to_string()
+    } else {
+        rounded
+    }
 }

@@ -7,7 +7,8 @@ use task_model::limits::MAX_BODY_BYTES;
 use super::{
     PATH, RunForm,
     inputs::{COMMAND_INPUTS, MORE_COMMAND_INPUTS, PIECE_FILES, PIECE_INPUTS, TextInput},
-    render_alert, render_buttons, render_field_problems, render_settings, render_text, render_workers,
+    render_alert, render_buttons, render_field_problems, render_settings, render_text,
+    render_workers,
 };
 use crate::page::{
     frame::{Frame, NavigationItem},
@@ -20,7 +21,11 @@ pub const COMMAND_PATH: &str = "/upload/command";
 /// Renders the page with the form.
 pub fn render_command_form(form: &RunForm, signed_in: Option<&str>) -> Markup {
     let is_again = !form.text("task").is_empty();
-    let title = if is_again { format!("Run {} again", form.text("name")) } else { "Run a command".to_owned() };
+    let title = if is_again {
+        format!("Run {} again", form.text("name"))
+    } else {
+        "Run a command".to_owned()
+    };
     let uses_more = MORE_COMMAND_INPUTS
         .iter()
         .any(|input| !form.text(input.name).is_empty() || form.mark_invalid(input.name).is_some());
@@ -77,7 +82,12 @@ fn render_tick(form: &RunForm, name: &str, label: &str) -> Markup {
     }
 }
 
-fn render_file(form: &RunForm, TextInput { name, label, hint, .. }: &TextInput) -> Markup {
+fn render_file(
+    form: &RunForm,
+    TextInput {
+        name, label, hint, ..
+    }: &TextInput,
+) -> Markup {
     html! {
         div {
             label for=(name) { (label) }

@@ -16,18 +16,32 @@ pub struct TextInput {
 
 impl TextInput {
     const fn required(name: &'static str, label: &'static str, hint: &'static str) -> Self {
-        Self { name, label, hint, required: true }
+        Self {
+            name,
+            label,
+            hint,
+            required: true,
+        }
     }
 
     const fn optional(name: &'static str, label: &'static str, hint: &'static str) -> Self {
-        Self { name, label, hint, required: false }
+        Self {
+            name,
+            label,
+            hint,
+            required: false,
+        }
     }
 }
 
 /// Inputs that are always visible. The arguments are not required, because a part with an image of its own may have
 /// none.
 pub const PROGRAM_INPUTS: [TextInput; 5] = [
-    TextInput::required("name", "Name", "Lower-case letters, digits and hyphens, starting with a letter."),
+    TextInput::required(
+        "name",
+        "Name",
+        "Lower-case letters, digits and hyphens, starting with a letter.",
+    ),
     TextInput::required(
         "image",
         "Container image",
@@ -38,7 +52,11 @@ pub const PROGRAM_INPUTS: [TextInput; 5] = [
         "Splitter arguments",
         "It runs first, and puts one message per piece of work into the queue “work”.",
     ),
-    TextInput::optional("work", "Worker arguments", "They handle the pieces, and store the result of each."),
+    TextInput::optional(
+        "work",
+        "Worker arguments",
+        "They handle the pieces, and store the result of each.",
+    ),
     TextInput::optional(
         "join",
         "Joiner arguments",
@@ -49,8 +67,16 @@ pub const PROGRAM_INPUTS: [TextInput; 5] = [
 /// Inputs below "More options".
 pub const MORE_INPUTS: [TextInput; 8] = [
     TextInput::optional("cpu", "CPU per pod", "For example 2 or 500m."),
-    TextInput::optional("memory", "Memory per pod", "For example 4Gi. A pod that uses more is stopped."),
-    TextInput::optional("gpu", "GPUs per worker", "Number of NVIDIA GPUs, for example 1."),
+    TextInput::optional(
+        "memory",
+        "Memory per pod",
+        "For example 4Gi. A pod that uses more is stopped.",
+    ),
+    TextInput::optional(
+        "gpu",
+        "GPUs per worker",
+        "Number of NVIDIA GPUs, for example 1.",
+    ),
     TextInput::optional(
         "time_limit",
         "Time limit",
@@ -61,14 +87,30 @@ pub const MORE_INPUTS: [TextInput; 8] = [
         "Retries",
         "Number of times that a failed splitter or joiner starts again, by default 3.",
     ),
-    TextInput::optional("split_image", "Splitter image", "Only if it is not in the image above."),
-    TextInput::optional("work_image", "Worker image", "Only if they are not in the image above."),
-    TextInput::optional("join_image", "Joiner image", "Only if it is not in the image above."),
+    TextInput::optional(
+        "split_image",
+        "Splitter image",
+        "Only if it is not in the image above.",
+    ),
+    TextInput::optional(
+        "work_image",
+        "Worker image",
+        "Only if they are not in the image above.",
+    ),
+    TextInput::optional(
+        "join_image",
+        "Joiner image",
+        "Only if it is not in the image above.",
+    ),
 ];
 
 /// Inputs of a command that are always visible.
 pub const COMMAND_INPUTS: [TextInput; 4] = [
-    TextInput::required("name", "Name", "Lower-case letters, digits and hyphens, starting with a letter."),
+    TextInput::required(
+        "name",
+        "Name",
+        "Lower-case letters, digits and hyphens, starting with a letter.",
+    ),
     TextInput::required(
         "image",
         "Container image",
@@ -89,17 +131,45 @@ pub const COMMAND_INPUTS: [TextInput; 4] = [
 /// Inputs of a command below "More options".
 pub const MORE_COMMAND_INPUTS: [TextInput; 6] = [
     TextInput::optional("cpu", "CPU per worker", "For example 2 or 500m."),
-    TextInput::optional("memory", "Memory per worker", "For example 4Gi. A piece that uses more fails."),
-    TextInput::optional("gpu", "GPUs per worker", "Number of NVIDIA GPUs, for example 1."),
-    TextInput::optional("time_limit", "Time limit", "For the whole run, for example 2h."),
-    TextInput::optional("piece_time_limit", "Time limit per piece", "For example 10m."),
-    TextInput::optional("retries", "Retries", "Number of times that a failed piece runs again, by default 0."),
+    TextInput::optional(
+        "memory",
+        "Memory per worker",
+        "For example 4Gi. A piece that uses more fails.",
+    ),
+    TextInput::optional(
+        "gpu",
+        "GPUs per worker",
+        "Number of NVIDIA GPUs, for example 1.",
+    ),
+    TextInput::optional(
+        "time_limit",
+        "Time limit",
+        "For the whole run, for example 2h.",
+    ),
+    TextInput::optional(
+        "piece_time_limit",
+        "Time limit per piece",
+        "For example 10m.",
+    ),
+    TextInput::optional(
+        "retries",
+        "Retries",
+        "Number of times that a failed piece runs again, by default 0.",
+    ),
 ];
 
 /// Sources of pieces that are texts.
 pub const PIECE_INPUTS: [TextInput; 2] = [
-    TextInput::optional("range", "Numbers", "One piece per number, for example 0..99."),
-    TextInput::optional("split", "Command that lists the pieces", "One piece per line that it prints."),
+    TextInput::optional(
+        "range",
+        "Numbers",
+        "One piece per number, for example 0..99.",
+    ),
+    TextInput::optional(
+        "split",
+        "Command that lists the pieces",
+        "One piece per line that it prints.",
+    ),
 ];
 
 /// Files of a command.
@@ -122,8 +192,11 @@ pub const PIECE_FILES: [TextInput; 4] = [
 const OTHER_FIELDS: [&str; 3] = ["workers", "set", "inputs"];
 
 /// Servers that the form offers, with their names for people.
-pub const SERVERS: [(TaskServer, &str); 3] =
-    [(TaskServer::Rabbitmq, "RabbitMQ"), (TaskServer::Redis, "Redis"), (TaskServer::Storage, "Object storage")];
+pub const SERVERS: [(TaskServer, &str); 3] = [
+    (TaskServer::Rabbitmq, "RabbitMQ"),
+    (TaskServer::Redis, "Redis"),
+    (TaskServer::Storage, "Object storage"),
+];
 
 /// Returns the name of the checkbox for a server. Its value is `true`.
 pub fn name_server_input(server: TaskServer) -> String {
@@ -140,6 +213,14 @@ pub fn find_field(problem: &Problem) -> Option<&'static str> {
 }
 
 fn list_fields() -> impl Iterator<Item = &'static str> {
-    let of_commands = COMMAND_INPUTS.iter().chain(&MORE_COMMAND_INPUTS).chain(&PIECE_INPUTS);
-    PROGRAM_INPUTS.iter().chain(&MORE_INPUTS).chain(of_commands).map(|input| input.name).chain(OTHER_FIELDS)
+    let of_commands = COMMAND_INPUTS
+        .iter()
+        .chain(&MORE_COMMAND_INPUTS)
+        .chain(&PIECE_INPUTS);
+    PROGRAM_INPUTS
+        .iter()
+        .chain(&MORE_INPUTS)
+        .chain(of_commands)
+        .map(|input| input.name)
+        .chain(OTHER_FIELDS)
 }

@@ -27,12 +27,21 @@ pub struct Times<'a> {
 impl Times<'_> {
     /// Renders named lines with one value per time. The chart begins with the first whole minute that has a value.
     pub fn render_chart(self, title: &str, lines: &[(LineKind, &str, &[Option<f64>])]) -> Markup {
-        let known = |position: &usize| lines.iter().any(|(.., values)| matches!(values.get(*position), Some(Some(_))));
+        let known = |position: &usize| {
+            lines
+                .iter()
+                .any(|(.., values)| matches!(values.get(*position), Some(Some(_))))
+        };
         let (Some(first), Some(&end)) = ((0..self.all.len()).find(known), self.all.last()) else {
             return html! { p.unknown { (title) ": unknown" } };
         };
-        let start = end - ((end - self.all[first] + 59) / 60 * 60).clamp(60, self.period.length().as_secs());
-        let main = self.all.iter().zip(lines[0].2).filter(|(time, _)| **time >= start);
+        let start = end
+            - ((end - self.all[first] + 59) / 60 * 60).clamp(60, self.period.length().as_secs());
+        let main = self
+            .all
+            .iter()
+            .zip(lines[0].2)
+            .filter(|(time, _)| **time >= start);
         let highest = main.filter_map(|(_, value)| *value).fold(0.0, f64::max);
         let to_line = |(kind, name, values): &(LineKind, &str, &[Option<f64>])| {
             let (color, style) = match kind {
@@ -41,7 +50,12 @@ impl Times<'_> {
                 LineKind::Steps => (Some(0), LineStyle::Steps),
                 LineKind::Target => (None, LineStyle::Limit),
             };
-            Line { name: (*name).to_owned(), color, style, values: values.to_vec() }
+            Line {
+                name: (*name).to_owned(),
+                color,
+                style,
+                values: values.to_vec(),
+            }
         };
         let chart = LineChart {
             summary: &format!("{title}: at most {}", format_value(highest)),
@@ -51,7 +65,11 @@ impl Times<'_> {
             has_zero: true,
             is_reversed: false,
             shows_times: false,
-            min_step: if lines[0].0 == LineKind::Steps { 1.0 } else { 0.5 },
+            min_step: if lines[0].0 == LineKind::Steps {
+                1.0
+            } else {
+                0.5
+            },
             format: &format_value,
         };
         chart.render()

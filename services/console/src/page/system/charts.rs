@@ -38,13 +38,22 @@ pub fn render_ballots(flow: &Flow, period: Period) -> Markup {
 }
 
 pub fn render_ballot_rates(history: &FlowHistory, period: Period) -> Markup {
-    let lines = [(LineKind::Main, "accepted", &*history.accepted), (LineKind::Second, "counted", &history.counted)];
-    Times { all: &history.times, period }.render_chart("Ballots per second", &lines)
+    let lines = [
+        (LineKind::Main, "accepted", &*history.accepted),
+        (LineKind::Second, "counted", &history.counted),
+    ];
+    Times {
+        all: &history.times,
+        period,
+    }
+    .render_chart("Ballots per second", &lines)
 }
 
 /// Renders the workloads that Marea's autoscaler scales.
 pub fn render_rules(flow: &Flow, period: Period) -> Markup {
-    let Some(history) = flow.history.as_ref().filter(|_| !flow.rules.is_empty()) else { return html! {} };
+    let Some(history) = flow.history.as_ref().filter(|_| !flow.rules.is_empty()) else {
+        return html! {};
+    };
     html! {
         section aria-labelledby="flow-rules" #rules {
             h2 #flow-rules { "Scaling rules" }
@@ -56,7 +65,11 @@ pub fn render_rules(flow: &Flow, period: Period) -> Markup {
 }
 
 fn render_rule(rule: &RuleFlow, times: Times<'_>, values: &ScalingHistory) -> Markup {
-    let unit = if rule.unit.is_empty() { "measured value" } else { &rule.unit };
+    let unit = if rule.unit.is_empty() {
+        "measured value"
+    } else {
+        &rule.unit
+    };
     html! {
         figure.chart data-key=(rule.name) {
             figcaption {
@@ -98,22 +111,49 @@ fn render_service(
     period: Period,
     is_one_process: bool,
 ) -> Markup {
-    let is_scaled = matches!(service.scaling, ServiceScaling::Load { .. } | ServiceScaling::Other);
+    let is_scaled = matches!(
+        service.scaling,
+        ServiceScaling::Load { .. } | ServiceScaling::Other
+    );
     let history = history.filter(|_| is_scaled || !OTHER_SERVICES.contains(&service.name.as_str()));
-    let Some((times, values)) =
-        history.and_then(|all| Some((Times { all: &all.times, period }, all.services.get(&service.name)?)))
-    else {
+    let Some((times, values)) = history.and_then(|all| {
+        Some((
+            Times {
+                all: &all.times,
+                period,
+            },
+            all.services.get(&service.name)?,
+        ))
+    }) else {
         return html! {};
     };
-    let unit = if service.queue.is_some() { "queued" } else { "requests/s" };
+    let unit = if service.queue.is_some() {
+        "queued"
+    } else {
+        "requests/s"
+    };
     let (target, note) = match service.scaling {
-        ServiceScaling::Load { target, requests_target: Some(requests), min, max } => {
+        ServiceScaling::Load {
+            target,
+            requests_target: Some(requests),
+            min,
+            max,
+        } => {
             let most = format_count(max, "replica");
-            (Some(target), format!("{min} to {most}, also one per {} requests/s", format_value(requests)))
+            (
+                Some(target),
+                format!(
+                    "{min} to {most}, also one per {} requests/s",
+                    format_value(requests)
+                ),
+            )
         }
-        ServiceScaling::Load { target, min, max, .. } => {
-            (Some(target), format!("{min} to {}", format_count(max, "replica")))
-        }
+        ServiceScaling::Load {
+            target, min, max, ..
+        } => (
+            Some(target),
+            format!("{min} to {}", format_count(max, "replica")),
+        ),
         ServiceScaling::Other => (None, "scaled by another metric".to_owned()),
         ServiceScaling::Nothing => (None, "no HorizontalPodAutoscaler".to_owned()),
         ServiceScaling::Unknown => (None, "target unknown".to_owned()),
@@ -131,10 +171,24 @@ fn render_service(
 }
 
 /// Renders the load with the target of all replicas together, and the replicas beside it.
-fn render_scaling(unit: &str, target: Option<f64>, times: Times<'_>, values: &ScalingHistory) -> Markup {
-    let targets: Vec<_> = values.replicas.iter().map(|replicas| Some((*replicas)? * target?)).collect();
-    let describe_last =
-        |values: &[Option<f64>]| values.last().copied().flatten().map_or(UNKNOWN.to_owned(), format_value);
+fn render_scaling(
+    unit: &str,
+    target: Option<f64>,
+    times: Times<'_>,
+    values: &ScalingHistory,
+) -> Markup {
+    let targets: Vec<_> = values
+        .replicas
+        .iter()
+        .map(|replicas| Some((*replicas)? * target?))
+        .collect();
+    let describe_last = |values: &[Option<f64>]| {
+        values
+            .last()
+            .copied()
+            .flatten()
+            .map_or(UNKNOWN.to_owned(), format_value)
+    };
     html! {
         div.beside {
             div {

@@ -22,14 +22,38 @@ struct Stage {
 }
 
 const TASK_STAGES: [Stage; 4] = [
-    Stage { service: "entrypoint", job: "accepts POST /yaml", stores: &[OBJECT_STORAGE] },
-    Stage { service: "yaml-manager", job: "validates and renders", stores: &[OBJECT_STORAGE] },
-    Stage { service: "cluster-applier", job: "applies and watches", stores: &[KUBERNETES] },
-    Stage { service: "status-worker", job: "serves GET /status", stores: &[REDIS] },
+    Stage {
+        service: "entrypoint",
+        job: "accepts POST /yaml",
+        stores: &[OBJECT_STORAGE],
+    },
+    Stage {
+        service: "yaml-manager",
+        job: "validates and renders",
+        stores: &[OBJECT_STORAGE],
+    },
+    Stage {
+        service: "cluster-applier",
+        job: "applies and watches",
+        stores: &[KUBERNETES],
+    },
+    Stage {
+        service: "status-worker",
+        job: "serves GET /status",
+        stores: &[REDIS],
+    },
 ];
 const CONTEST_STAGES: [Stage; 2] = [
-    Stage { service: "ingest", job: "accepts votes and scores", stores: &[] },
-    Stage { service: "tally", job: "counts each ballot once", stores: &[MONGODB, REDIS] },
+    Stage {
+        service: "ingest",
+        job: "accepts votes and scores",
+        stores: &[],
+    },
+    Stage {
+        service: "tally",
+        job: "counts each ballot once",
+        stores: &[MONGODB, REDIS],
+    },
 ];
 
 pub fn render_tasks(flow: &Flow) -> Markup {
@@ -55,8 +79,13 @@ pub fn render_contests(flow: &Flow, period: Period) -> Markup {
 
 /// Renders a service, after its queue if it has one.
 fn render_stage(flow: &Flow, stage: &Stage) -> Markup {
-    let Some(service) = flow.find_service(stage.service) else { return html! {} };
-    let stores = flow.stores.iter().filter(|store| stage.stores.contains(&store.name.as_str()));
+    let Some(service) = flow.find_service(stage.service) else {
+        return html! {};
+    };
+    let stores = flow
+        .stores
+        .iter()
+        .filter(|store| stage.stores.contains(&store.name.as_str()));
     html! {
         (render_queue(flow, service))
         div #{ "service-" (service.name) } class={ "node " (find_tone(flow, &service.name).unwrap_or_default()) } {
@@ -69,7 +98,9 @@ fn render_stage(flow: &Flow, stage: &Stage) -> Markup {
 }
 
 fn render_queue(flow: &Flow, consumer: &ServiceFlow) -> Markup {
-    let Some(queue) = consumer.queue else { return html! {} };
+    let Some(queue) = consumer.queue else {
+        return html! {};
+    };
     let is_moving = queue.out_per_second.is_some_and(|rate| rate > 0.0);
     let tone = find_tone(flow, &consumer.name).filter(|_| queue.depth != Some(0));
     html! {
@@ -86,7 +117,11 @@ fn render_queue(flow: &Flow, consumer: &ServiceFlow) -> Markup {
 }
 
 fn find_store_tone(store: &StoreFlow) -> &'static str {
-    if store.is_failing() { "bad" } else { store.answers.map_or("soft", |_| "good") }
+    if store.is_failing() {
+        "bad"
+    } else {
+        store.answers.map_or("soft", |_| "good")
+    }
 }
 
 /// Renders the stores, and the dead letters.

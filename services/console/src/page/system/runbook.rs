@@ -14,21 +14,56 @@ mod tests;
 
 /// Names and texts of the pages.
 const RUNBOOKS: [(&str, &str); 9] = [
-    ("ballots-lost", include_str!("../../../../../docs/runbooks/ballots-lost.md")),
-    ("dead-letters", include_str!("../../../../../docs/runbooks/dead-letters.md")),
-    ("error-budget-burns", include_str!("../../../../../docs/runbooks/error-budget-burns.md")),
-    ("outages", include_str!("../../../../../docs/runbooks/outages.md")),
-    ("pods-unavailable", include_str!("../../../../../docs/runbooks/pods-unavailable.md")),
-    ("queue-age", include_str!("../../../../../docs/runbooks/queue-age.md")),
-    ("replicas-missing", include_str!("../../../../../docs/runbooks/replicas-missing.md")),
-    ("scaling-is-blind", include_str!("../../../../../docs/runbooks/scaling-is-blind.md")),
-    ("store-refuses-writes", include_str!("../../../../../docs/runbooks/store-refuses-writes.md")),
+    (
+        "ballots-lost",
+        include_str!("../../../../../docs/runbooks/ballots-lost.md"),
+    ),
+    (
+        "dead-letters",
+        include_str!("../../../../../docs/runbooks/dead-letters.md"),
+    ),
+    (
+        "error-budget-burns",
+        include_str!("../../../../../docs/runbooks/error-budget-burns.md"),
+    ),
+    (
+        "outages",
+        include_str!("../../../../../docs/runbooks/outages.md"),
+    ),
+    (
+        "pods-unavailable",
+        include_str!("../../../../../docs/runbooks/pods-unavailable.md"),
+    ),
+    (
+        "queue-age",
+        include_str!("../../../../../docs/runbooks/queue-age.md"),
+    ),
+    (
+        "replicas-missing",
+        include_str!("../../../../../docs/runbooks/replicas-missing.md"),
+    ),
+    (
+        "scaling-is-blind",
+        include_str!("../../../../../docs/runbooks/scaling-is-blind.md"),
+    ),
+    (
+        "store-refuses-writes",
+        include_str!("../../../../../docs/runbooks/store-refuses-writes.md"),
+    ),
 ];
 
 /// Returns the address of a file of the manual, such as `docs/runbooks/queue-age.md`, if the program contains it.
 pub fn find_runbook_path(file: &str) -> Option<String> {
-    let name = file.split('#').next()?.rsplit('/').next()?.strip_suffix(".md")?;
-    RUNBOOKS.iter().any(|(known, _)| *known == name).then(|| format!("/system/runbooks/{name}"))
+    let name = file
+        .split('#')
+        .next()?
+        .rsplit('/')
+        .next()?
+        .strip_suffix(".md")?;
+    RUNBOOKS
+        .iter()
+        .any(|(known, _)| *known == name)
+        .then(|| format!("/system/runbooks/{name}"))
 }
 
 /// Renders a page by its name.
@@ -39,17 +74,39 @@ pub fn render_runbook(name: &str, signed_in: Option<&str>) -> Option<Markup> {
         article.runbook { (convert_markdown(text)) }
     };
     let frame = Frame::new("Runbook", NavigationItem::System, signed_in);
-    Some(Frame { more_styles: Some(&SYSTEM_STYLES), ..frame }.around(&content))
+    Some(
+        Frame {
+            more_styles: Some(&SYSTEM_STYLES),
+            ..frame
+        }
+        .around(&content),
+    )
 }
 
 /// Converts one of our own pages. A link to a page that the program does not contain becomes its text and its file.
 fn convert_markdown(text: &str) -> Markup {
     let mut missing_page = None;
     let events = Parser::new_ext(text, Options::ENABLE_TABLES).filter_map(|event| match event {
-        Event::Start(Tag::Link { link_type, dest_url, title, id }) => match find_runbook_path(&dest_url) {
-            Some(path) => Some(Event::Start(Tag::Link { link_type, dest_url: path.into(), title, id })),
+        Event::Start(Tag::Link {
+            link_type,
+            dest_url,
+            title,
+            id,
+        }) => match find_runbook_path(&dest_url) {
+            Some(path) => Some(Event::Start(Tag::Link {
+                link_type,
+                dest_url: path.into(),
+                title,
+                id,
+            })),
             None => {
-                missing_page = Some(dest_url.split('#').next().unwrap_or_default().replace("../", "docs/"));
+                missing_page = Some(
+                    dest_url
+                        .split('#')
+                        .next()
+                        .unwrap_or_default()
+                        .replace("../", "docs/"),
+                );
                 None
             }
         },

@@ -11,8 +11,8 @@ use task_model::{Health, Problem, State, TaskStatus, trial::TrialStep};
 
 use super::{EVIL, object, status};
 use crate::page::{
-    ObjectChoice, OpenContest, Overview, PartError, ScalingSteps, TaskCoverage, TaskDetails, announce_overview,
-    overview, task,
+    ObjectChoice, OpenContest, Overview, PartError, ScalingSteps, TaskCoverage, TaskDetails,
+    announce_overview, overview, task,
 };
 
 fn scaling() -> ScalingSteps {
@@ -23,7 +23,8 @@ fn scaling() -> ScalingSteps {
         "limits": limits, "metrics": [], "reason": { "cause": "metric", "text": EVIL },
     });
     let rule = json!({ "name": "shop/web", "workload": workload, "mode": "active", "limits": limits, "problem": EVIL });
-    let rules: ScalingOverview = serde_json::from_value(json!({ "rules": [rule], "problems": [] })).expect("rules");
+    let rules: ScalingOverview =
+        serde_json::from_value(json!({ "rules": [rule], "problems": [] })).expect("rules");
     ScalingSteps {
         rules: rules.rules,
         file_errors: 0,
@@ -33,11 +34,14 @@ fn scaling() -> ScalingSteps {
 
 /// Returns a board on which `pro` has this number of problems and is behind.
 fn board(problems: usize) -> Value {
-    let behind = json!({ "environment": "dev", "releases": 2, "days": 11, "since": Timestamp::UNIX_EPOCH });
-    let failed = json!({ "state": "failed", "text": EVIL, "version": "2", "letter": "A", "behind": behind });
+    let behind =
+        json!({ "environment": "dev", "releases": 2, "days": 11, "since": Timestamp::UNIX_EPOCH });
+    let failed =
+        json!({ "state": "failed", "text": EVIL, "version": "2", "letter": "A", "behind": behind });
     let ready = json!({ "state": "ready", "version": "3", "letter": "B" });
     let row = |number: usize| json!({ "name": format!("service-{number}"), "cells": { "dev": ready, "pro": failed } });
-    let environments = json!([{ "name": "dev", "watched": true }, { "name": "pro", "watched": true }]);
+    let environments =
+        json!([{ "name": "dev", "watched": true }, { "name": "pro", "watched": true }]);
     json!({ "environments": environments, "services": (0..problems).map(row).collect::<Vec<_>>() })
 }
 
@@ -65,8 +69,15 @@ fn example() -> Overview {
     Overview {
         flow: Err(PartError::NotPermitted),
         is_simulated: false,
-        tasks: Ok(TaskPage { tasks: vec![status(EVIL)], next: Some("x".into()) }),
-        contests: Ok(vec![OpenContest { contest, definition: None, standings: Err(PartError::NotResponding) }]),
+        tasks: Ok(TaskPage {
+            tasks: vec![status(EVIL)],
+            next: Some("x".into()),
+        }),
+        contests: Ok(vec![OpenContest {
+            contest,
+            definition: None,
+            standings: Err(PartError::NotResponding),
+        }]),
         task_coverage: TaskCoverage::All,
         scaling: Ok(scaling()),
         versions: Ok(serde_json::from_value(board(5)).expect("a board")),
@@ -79,7 +90,10 @@ fn example() -> Overview {
 
 fn healthy() -> Overview {
     Overview {
-        tasks: Ok(TaskPage { tasks: vec![], next: None }),
+        tasks: Ok(TaskPage {
+            tasks: vec![],
+            next: None,
+        }),
         contests: Ok(vec![]),
         scaling: Err(PartError::NotInstalled),
         versions: Ok(serde_json::from_value(board(0)).expect("a board")),
@@ -109,53 +123,132 @@ fn the_overview_shows_each_part_with_a_link_to_its_page() {
     ] {
         assert!(page.contains(part), "{part}: {page}");
     }
-    assert!(!page.contains(">DEV</a>"), "only environments that are behind or red are listed: {page}");
+    assert!(
+        !page.contains(">DEV</a>"),
+        "only environments that are behind or red are listed: {page}"
+    );
 }
 
 #[test]
 fn the_overview_is_green_only_if_no_part_needs_attention() {
-    let is_green =
-        |shown: &Overview| overview(shown, None).into_string().contains("id=\"attention\" data-tone=\"good\"");
-    let degraded = TaskStatus { state: State::Done, health: Health::Degraded, ..status("") };
-    let canary = TaskStatus { trial_step: Some(TrialStep::Canary), health: Health::Healthy, ..degraded.clone() };
+    let is_green = |shown: &Overview| {
+        overview(shown, None)
+            .into_string()
+            .contains("id=\"attention\" data-tone=\"good\"")
+    };
+    let degraded = TaskStatus {
+        state: State::Done,
+        health: Health::Degraded,
+        ..status("")
+    };
+    let canary = TaskStatus {
+        trial_step: Some(TrialStep::Canary),
+        health: Health::Healthy,
+        ..degraded.clone()
+    };
     let mut unwatched = board(0);
     unwatched["environments"][0]["problem"] = json!("the cluster does not answer");
 
     let cases = [
-        Overview { tasks: Ok(TaskPage { tasks: vec![canary], next: None }), ..healthy() },
-        Overview { tasks: Ok(TaskPage { tasks: vec![degraded], next: None }), ..healthy() },
-        Overview { tasks: Err(PartError::NotResponding), ..healthy() },
-        Overview { task_coverage: TaskCoverage::Failed, ..healthy() },
-        Overview { task_coverage: TaskCoverage::Newest, ..healthy() },
-        Overview { tasks: Err(PartError::NotPermitted), ..healthy() },
-        Overview { flow: Err(PartError::NotResponding), ..healthy() },
-        Overview { flow: Ok(flow_with_dead_letters()), ..healthy() },
-        Overview { contests: example().contests, ..healthy() },
-        Overview { contests: Ok(vec![contest_with_loss(false)]), ..healthy() },
-        Overview { scaling: example().scaling, ..healthy() },
-        Overview { versions: example().versions, ..healthy() },
-        Overview { versions: Ok(serde_json::from_value(unwatched).expect("a board")), ..healthy() },
-        Overview { unresponsive_servers: vec!["redis".into()], ..healthy() },
-        Overview { own_workloads: example().own_workloads, ..healthy() },
+        Overview {
+            tasks: Ok(TaskPage {
+                tasks: vec![canary],
+                next: None,
+            }),
+            ..healthy()
+        },
+        Overview {
+            tasks: Ok(TaskPage {
+                tasks: vec![degraded],
+                next: None,
+            }),
+            ..healthy()
+        },
+        Overview {
+            tasks: Err(PartError::NotResponding),
+            ..healthy()
+        },
+        Overview {
+            task_coverage: TaskCoverage::Failed,
+            ..healthy()
+        },
+        Overview {
+            task_coverage: TaskCoverage::Newest,
+            ..healthy()
+        },
+        Overview {
+            tasks: Err(PartError::NotPermitted),
+            ..healthy()
+        },
+        Overview {
+            flow: Err(PartError::NotResponding),
+            ..healthy()
+        },
+        Overview {
+            flow: Ok(flow_with_dead_letters()),
+            ..healthy()
+        },
+        Overview {
+            contests: example().contests,
+            ..healthy()
+        },
+        Overview {
+            contests: Ok(vec![contest_with_loss(false)]),
+            ..healthy()
+        },
+        Overview {
+            scaling: example().scaling,
+            ..healthy()
+        },
+        Overview {
+            versions: example().versions,
+            ..healthy()
+        },
+        Overview {
+            versions: Ok(serde_json::from_value(unwatched).expect("a board")),
+            ..healthy()
+        },
+        Overview {
+            unresponsive_servers: vec!["redis".into()],
+            ..healthy()
+        },
+        Overview {
+            own_workloads: example().own_workloads,
+            ..healthy()
+        },
     ];
 
     for case in &cases {
         assert!(!is_green(case), "{case:?}");
     }
     assert!(is_green(&healthy()));
-    assert!(is_green(&Overview { contests: Ok(vec![contest_with_loss(true)]), ..healthy() }));
+    assert!(is_green(&Overview {
+        contests: Ok(vec![contest_with_loss(true)]),
+        ..healthy()
+    }));
 }
 
 #[test]
 fn errors_come_before_warnings_and_both_before_all_sections() {
-    let shown =
-        Overview { flow: Ok(flow_with_dead_letters()), contests: Ok(vec![contest_with_loss(false)]), ..healthy() };
+    let shown = Overview {
+        flow: Ok(flow_with_dead_letters()),
+        contests: Ok(vec![contest_with_loss(false)]),
+        ..healthy()
+    };
 
     let page = overview(&shown, None).into_string();
 
-    let places = ["3 accepted ballots lost", "2 dead letters", "/runbooks/dead-letters", "part-system"]
-        .map(|part| page.find(part));
-    assert!(places.iter().all(Option::is_some) && places.is_sorted(), "{places:?}: {page}");
+    let places = [
+        "3 accepted ballots lost",
+        "2 dead letters",
+        "/runbooks/dead-letters",
+        "part-system",
+    ]
+    .map(|part| page.find(part));
+    assert!(
+        places.iter().all(Option::is_some) && places.is_sorted(),
+        "{places:?}: {page}"
+    );
 }
 
 fn flow_with_dead_letters() -> Flow {
@@ -171,10 +264,22 @@ fn flow_with_dead_letters() -> Flow {
 
 fn contest_with_loss(loss_accepted: bool) -> OpenContest {
     let status = StandingsStatus::new(ContestState::Open);
-    let empty = Standings::rank(&::contests::samples::bands(), &Counts::default(), status, StandingsFilter::default());
+    let empty = Standings::rank(
+        &::contests::samples::bands(),
+        &Counts::default(),
+        status,
+        StandingsFilter::default(),
+    );
     let contest = example().contests.expect("contests").remove(0);
 
-    OpenContest { standings: Ok(Standings { lost: 3, loss_accepted, ..empty }), ..contest }
+    OpenContest {
+        standings: Ok(Standings {
+            lost: 3,
+            loss_accepted,
+            ..empty
+        }),
+        ..contest
+    }
 }
 
 #[test]
@@ -191,11 +296,21 @@ fn tasks_that_need_attention_come_first_and_deleted_ones_last() {
         task("broken", State::Done, Health::Degraded),
         task("refused", State::Rejected, Health::Healthy),
     ];
-    let all = Overview { tasks: Ok(TaskPage { tasks, next: None }), ..healthy() };
+    let all = Overview {
+        tasks: Ok(TaskPage { tasks, next: None }),
+        ..healthy()
+    };
     let page = overview(&all, None).into_string();
-    let places = ["broken", "refused", "starting", "newest", "gone"].map(|name| page.find(&format!(">{name}</a>")));
-    assert!(places.iter().all(Option::is_some) && places.is_sorted(), "{places:?}: {page}");
-    assert!(page.contains("ROLLED_BACK</span> <span class=\"soft\">deleted</span></td>"), "{page}");
+    let places = ["broken", "refused", "starting", "newest", "gone"]
+        .map(|name| page.find(&format!(">{name}</a>")));
+    assert!(
+        places.iter().all(Option::is_some) && places.is_sorted(),
+        "{places:?}: {page}"
+    );
+    assert!(
+        page.contains("ROLLED_BACK</span> <span class=\"soft\">deleted</span></td>"),
+        "{page}"
+    );
     assert_eq!(announce_overview(&all), "2 issues need attention");
 }
 
@@ -204,34 +319,59 @@ fn a_task_with_a_broken_image_needs_attention_before_it_fails() {
     let mut broken = status("");
     broken.objects = vec![object("web", Health::Progressing, "ready 0/1")];
     let page = |task: &TaskStatus| {
-        let tasks = Ok(TaskPage { tasks: vec![task.clone()], next: None });
+        let tasks = Ok(TaskPage {
+            tasks: vec![task.clone()],
+            next: None,
+        });
         overview(&Overview { tasks, ..healthy() }, None).into_string()
     };
-    assert!(page(&broken).contains("nothing needs attention"), "a slow start is no problem");
+    assert!(
+        page(&broken).contains("nothing needs attention"),
+        "a slow start is no problem"
+    );
     broken.objects[0].reason = "ImagePullBackOff".into();
     let page = page(&broken);
     assert!(page.contains("1 issue needs attention"), "{page}");
-    assert!(page.contains("Deployment/web is not ready: the image cannot be pulled</td>"), "{page}");
+    assert!(
+        page.contains("Deployment/web is not ready: the image cannot be pulled</td>"),
+        "{page}"
+    );
 }
 
 #[test]
 fn a_broken_image_is_explained_in_plain_words_above_the_message_of_the_cluster() {
     let page = |shown| {
-        task(&shown, &TaskDetails::default(), &ObjectChoice::default(), Timestamp::UNIX_EPOCH, None).into_string()
+        task(
+            &shown,
+            &TaskDetails::default(),
+            &ObjectChoice::default(),
+            Timestamp::UNIX_EPOCH,
+            None,
+        )
+        .into_string()
     };
     let mut shown = status("");
     let message = "container `web`: Back-off pulling image";
-    shown.objects = vec![object("slow", Health::Progressing, ""), object("worker", Health::Progressing, message)];
+    shown.objects = vec![
+        object("slow", Health::Progressing, ""),
+        object("worker", Health::Progressing, message),
+    ];
     shown.objects[1].reason = "ImagePullBackOff".into();
-    let sentence = "Deployment/worker is not ready: the image cannot be pulled; 1 more object is not healthy";
+    let sentence =
+        "Deployment/worker is not ready: the image cannot be pulled; 1 more object is not healthy";
     let shown_message = "container <code>web</code>: Back-off pulling image";
-    let reason =
-        format!("<p class=\"reason bad\" id=\"reason\">{sentence} <span class=\"soft\">{shown_message}</span></p>");
+    let reason = format!(
+        "<p class=\"reason bad\" id=\"reason\">{sentence} <span class=\"soft\">{shown_message}</span></p>"
+    );
     assert!(page(shown.clone()).contains(&reason), "{}", page(shown));
     shown.state = State::Failed;
     shown.revisions[0].state = State::Failed;
-    shown.revisions[0].problems = vec![Problem::error("not_ready_in_time", message).on("Deployment/worker")];
-    assert!(page(shown).contains("Revision 2 failed: Deployment/worker: the image cannot be pulled <span"));
+    shown.revisions[0].problems =
+        vec![Problem::error("not_ready_in_time", message).on("Deployment/worker")];
+    assert!(
+        page(shown)
+            .contains("Revision 2 failed: Deployment/worker: the image cannot be pulled <span")
+    );
 }
 
 #[test]
@@ -244,17 +384,45 @@ fn a_silent_part_is_reported_and_the_others_are_shown() {
         ..example()
     };
     let page = overview(&all, None).into_string();
-    assert!(page.contains("swj-demo") && page.contains("Not responding") && page.contains("no permission"), "{page}");
-    assert!(!page.contains("Open contests") && page.contains("not installed"), "{page}");
+    assert!(
+        page.contains("swj-demo")
+            && page.contains("Not responding")
+            && page.contains("no permission"),
+        "{page}"
+    );
+    assert!(
+        !page.contains("Open contests") && page.contains("not installed"),
+        "{page}"
+    );
     assert!(page.contains("Scaling</a>: Not responding"), "{page}");
 }
 
 #[test]
 fn an_unready_workload_of_marea_itself_is_named_and_ready_ones_are_counted() {
-    let page = |own_workloads| overview(&Overview { own_workloads, ..example() }, None).into_string();
+    let page = |own_workloads| {
+        overview(
+            &Overview {
+                own_workloads,
+                ..example()
+            },
+            None,
+        )
+        .into_string()
+    };
     let ready = page(vec![workload("ingest", ""), workload("tally", "")]);
-    assert!(ready.contains("<a href=\"/releases/marea\">2 workloads</a> <span class=\"badge good\">ready"), "{ready}");
-    let broken = page(vec![workload("ingest", ""), workload("tally", "1 of 2 ready")]);
-    assert!(broken.contains("tally in PRO</a> <span class=\"bad\">1 of 2 ready</span>"), "{broken}");
+    assert!(
+        ready.contains(
+            "<a href=\"/releases/marea\">2 workloads</a> <span class=\"badge good\">ready"
+        ),
+        "{ready}"
+    );
+    let broken = page(vec![
+        workload("ingest", ""),
+        workload("tally", "1 of 2 ready"),
+    ]);
+    assert!(
+        broken.contains("tally in PRO</a> <span class=\"bad\">1 of 2 ready</span>"),
+        "{broken}"
+    );
     assert!(!broken.contains("ingest"), "{broken}");
 }

@@ -20,13 +20,18 @@ fn row(name: &str) -> Value {
 
 /// Returns the board of this number of services.
 fn board(services: usize) -> BoardPage {
-    let services: Vec<_> = (0..services).map(|number| row(&format!("service-{number:04}"))).collect();
+    let services: Vec<_> = (0..services)
+        .map(|number| row(&format!("service-{number:04}")))
+        .collect();
     let environments = json!([
         { "name": "dev", "watched": true }, { "name": "pre", "watched": false },
         { "name": "pro", "watched": true, "problem": EVIL },
     ]);
     BoardPage {
-        board: serde_json::from_value(json!({ "environments": environments, "services": services })).expect("a board"),
+        board: serde_json::from_value(
+            json!({ "environments": environments, "services": services }),
+        )
+        .expect("a board"),
         tag: "7".to_owned(),
         selection: client::BoardSelection {
             search: EVIL.to_owned(),
@@ -57,7 +62,10 @@ pub fn version_pages() -> [(&'static str, String); 2] {
         now: Timestamp::UNIX_EPOCH,
     };
     [
-        ("releases", releases(&board(1), false, Some("")).into_string()),
+        (
+            "releases",
+            releases(&board(1), false, Some("")).into_string(),
+        ),
         ("service", service(&details, Some("")).into_string()),
     ]
 }
@@ -65,11 +73,21 @@ pub fn version_pages() -> [(&'static str, String); 2] {
 #[test]
 fn the_board_shows_letters_reasons_gaps_and_what_would_go_live() {
     let page = releases(&board(1), false, None).into_string();
-    for part in ["rolling out 1 of 3", ">A</span>", ">B</span>", "–", "11 days behind dev", "pending changes"] {
+    for part in [
+        "rolling out 1 of 3",
+        ">A</span>",
+        ">B</span>",
+        "–",
+        "11 days behind dev",
+        "pending changes",
+    ] {
         assert!(page.contains(part), "{part}: {page}");
     }
     assert!(!page.contains("javascript:"), "{page}");
-    assert!(page.contains("problems=true\"><strong>1 problem</strong></a>"), "{page}");
+    assert!(
+        page.contains("problems=true\"><strong>1 problem</strong></a>"),
+        "{page}"
+    );
 }
 
 #[test]
@@ -77,7 +95,9 @@ fn a_reported_version_without_a_workload_is_not_running() {
     let mut page = board(1);
     let mut show = |cell: Value| {
         let cell = serde_json::from_value(cell).expect("a cell");
-        page.board.services[0].cells.insert("pro".parse().expect("a name"), cell);
+        page.board.services[0]
+            .cells
+            .insert("pro".parse().expect("a name"), cell);
         releases(&page, false, None).into_string()
     };
     let mut cell = json!({
@@ -93,6 +113,18 @@ fn a_long_board_has_pages_that_keep_the_filters() {
     let page = releases(&board(101), false, None).into_string();
     assert!(page.contains("service-0099") && !page.contains("service-0100"));
     assert!(page.contains("&amp;page=1\" rel=\"next\""), "{page}");
-    let second = releases(&BoardPage { number: 1, ..board(101) }, false, None).into_string();
-    assert!(second.contains("service-0100") && !second.contains("service-0099") && second.contains("rel=\"prev\""));
+    let second = releases(
+        &BoardPage {
+            number: 1,
+            ..board(101)
+        },
+        false,
+        None,
+    )
+    .into_string();
+    assert!(
+        second.contains("service-0100")
+            && !second.contains("service-0099")
+            && second.contains("rel=\"prev\"")
+    );
 }

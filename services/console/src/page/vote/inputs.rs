@@ -25,7 +25,11 @@ pub(super) struct InputOption {
 impl InputOption {
     /// Creates an option for a text, which is chosen if the voter picked it before.
     pub(super) fn of_text(value: &str, typed: &str) -> Self {
-        Self { value: value.to_owned(), label: html! { (value) }, is_chosen: value == typed }
+        Self {
+            value: value.to_owned(),
+            label: html! { (value) },
+            is_chosen: value == typed,
+        }
     }
 }
 
@@ -37,12 +41,20 @@ pub(super) fn render_field(form: &VoteForm, field: &BallotField) -> Markup {
     match &field.field_type {
         FieldType::Text { values, .. } if (1..=MAX_VISIBLE_OPTIONS).contains(&values.len()) => {
             let typed = typed_text(form, &field.name);
-            let options: Vec<_> = values.iter().map(|value| InputOption::of_text(value, typed)).collect();
+            let options: Vec<_> = values
+                .iter()
+                .map(|value| InputOption::of_text(value, typed))
+                .collect();
             render_options(form, field, &options, "options", &html! {})
         }
         _ => {
             let hint = field_hint(form, field);
-            render_labeled(form, &field.name, &hint, &render_input(form, field, !hint.is_empty()))
+            render_labeled(
+                form,
+                &field.name,
+                &hint,
+                &render_input(form, field, !hint.is_empty()),
+            )
         }
     }
 }
@@ -50,11 +62,20 @@ pub(super) fn render_field(form: &VoteForm, field: &BallotField) -> Markup {
 /// Returns one option per star if the field is a scale from 1. Returns `None` if the user sent something else, which is
 /// then shown in a number field.
 fn list_stars(form: &VoteForm, field: &BallotField) -> Option<Vec<InputOption>> {
-    let FieldType::Integer { min: 1, max: max @ 2..=MAX_STARS } = field.field_type else { return None };
+    let FieldType::Integer {
+        min: 1,
+        max: max @ 2..=MAX_STARS,
+    } = field.field_type
+    else {
+        return None;
+    };
     let typed = typed_text(form, &field.name);
     if field.decimals > 0
         || field.is_duration
-        || (!typed.is_empty() && !typed.parse::<i64>().is_ok_and(|stars| (1..=max).contains(&stars)))
+        || (!typed.is_empty()
+            && !typed
+                .parse::<i64>()
+                .is_ok_and(|stars| (1..=max).contains(&stars)))
     {
         return None;
     }
@@ -86,8 +107,14 @@ pub(super) fn render_options(
     let label = html! { @if field.draw { "by lot" } @else { "none" } };
     // A judge who overlooks the field must not draw a winner, so "by lot" is chosen only if the judge has picked it.
     let is_chosen = typed.is_empty() && (!field.draw || form.typed.contains_key(name));
-    let missing = InputOption { value: String::new(), label, is_chosen };
-    let all = options.iter().chain((field.optional || field.draw).then_some(&missing));
+    let missing = InputOption {
+        value: String::new(),
+        label,
+        is_chosen,
+    };
+    let all = options
+        .iter()
+        .chain((field.optional || field.draw).then_some(&missing));
     html! {
         fieldset role="radiogroup" aria-invalid=[invalid] aria-describedby=[description_ids(form, name, !hint.is_empty())] {
             legend { (form.definition.caption_field(name)) }
@@ -146,7 +173,11 @@ fn field_hint(form: &VoteForm, field: &BallotField) -> String {
             (None, None) => parts.push(format!("{number}.")),
         }
     }
-    if form.choices.get(&field.name).is_some_and(|choices| !choices.is_empty()) {
+    if form
+        .choices
+        .get(&field.name)
+        .is_some_and(|choices| !choices.is_empty())
+    {
         parts.push("Pick one from the list, or type another.".to_owned());
     }
     if field.draw {
@@ -160,18 +191,28 @@ fn field_hint(form: &VoteForm, field: &BallotField) -> String {
 
 /// Explains that the log hides a field; empty if it does not.
 pub(super) fn describe_privacy(form: &VoteForm, name: &str) -> &'static str {
-    if form.definition.is_hidden(name) { "The public log does not show it." } else { "" }
+    if form.definition.is_hidden(name) {
+        "The public log does not show it."
+    } else {
+        ""
+    }
 }
 
 /// Returns the bounds in the definition; the widest possible ones are defaults.
 fn explicit_bounds(min: i64, max: i64) -> (Option<i64>, Option<i64>) {
-    (Some(min).filter(|min| *min > -MAX_INTEGER), Some(max).filter(|max| *max < MAX_INTEGER))
+    (
+        Some(min).filter(|min| *min > -MAX_INTEGER),
+        Some(max).filter(|max| *max < MAX_INTEGER),
+    )
 }
 
 /// Returns the ids of the elements that describe an input: its hint and its problems.
 pub(super) fn description_ids(form: &VoteForm, name: &str, hinted: bool) -> Option<String> {
     let wrong = form.faults_of(name).next().is_some();
-    let parts = [hinted.then(|| format!("h-{name}")), wrong.then(|| format!("e-{name}"))];
+    let parts = [
+        hinted.then(|| format!("h-{name}")),
+        wrong.then(|| format!("e-{name}")),
+    ];
     let parts = parts.into_iter().flatten().collect::<Vec<_>>();
     (!parts.is_empty()).then(|| parts.join(" "))
 }
@@ -205,8 +246,11 @@ fn render_input(form: &VoteForm, field: &BallotField, hinted: bool) -> Markup {
         // Not a number field, in which some browsers drop a comma, so that 4,5 becomes 45. Some numeric keyboards have no
         // minus.
         FieldType::Integer { min, .. } => {
-            let keyboard =
-                (*min >= 0 && !field.is_duration).then_some(if field.decimals > 0 { "decimal" } else { "numeric" });
+            let keyboard = (*min >= 0 && !field.is_duration).then_some(if field.decimals > 0 {
+                "decimal"
+            } else {
+                "numeric"
+            });
             html! {
                 input.medium id=(id) type="text" inputmode=[keyboard] name=(name) value=(typed)
                     autocomplete="off" required[required] aria-invalid=[invalid] aria-describedby=[described];

@@ -32,10 +32,21 @@ pub(super) fn render_known_values(form: &VoteForm, field: &BallotField) -> Optio
     let values = list_known_values(form, field)?;
     let name = field.name.as_str();
     let typed = typed_text(form, &field.name);
-    let other = if values.iter().any(|value| value == typed) { "" } else { typed };
-    let mut options: Vec<_> = values.iter().map(|value| InputOption::of_text(value, typed)).collect();
+    let other = if values.iter().any(|value| value == typed) {
+        ""
+    } else {
+        typed
+    };
+    let mut options: Vec<_> = values
+        .iter()
+        .map(|value| InputOption::of_text(value, typed))
+        .collect();
     let label = html! { "another" };
-    options.push(InputOption { value: String::new(), label, is_chosen: !other.is_empty() });
+    options.push(InputOption {
+        value: String::new(),
+        label,
+        is_chosen: !other.is_empty(),
+    });
     let max_length = match &field.field_type {
         FieldType::Text { max_length, .. } => Some(max_length),
         FieldType::Integer { .. } => None,
@@ -53,8 +64,9 @@ pub(super) fn render_known_values(form: &VoteForm, field: &BallotField) -> Optio
 impl VoteForm {
     /// Returns the input of a form by field. The text for another value counts if no value was picked.
     pub fn collect_input(sent: Vec<(String, String)>) -> BTreeMap<String, String> {
-        let (others, fields): (Vec<_>, Vec<_>) =
-            join_ticked(sent).into_iter().partition(|(name, _)| name.ends_with(OTHER));
+        let (others, fields): (Vec<_>, Vec<_>) = join_ticked(sent)
+            .into_iter()
+            .partition(|(name, _)| name.ends_with(OTHER));
         let mut typed: BTreeMap<String, String> = fields.into_iter().collect();
         for (name, other) in others {
             let field = name.strip_suffix(OTHER).unwrap_or(&name);

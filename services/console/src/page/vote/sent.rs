@@ -58,8 +58,11 @@ pub fn sent(ballot: &SentBallot, signed_in: Option<&str>) -> Markup {
     let title = page_title(&ballot.definition);
     let waits = ballot.state == BallotState::Waiting;
     let changes = waits.then(|| format!("/standings/{name}/vote?changes="));
-    let another =
-        if ballot.definition.kind == ContestKind::Votes { "Cast another ballot" } else { "Send another score" };
+    let another = if ballot.definition.kind == ContestKind::Votes {
+        "Cast another ballot"
+    } else {
+        "Send another score"
+    };
     let content = html! {
         h1 { (title) }
         (section_links(name, ballot.contest, Section::Vote))
@@ -72,7 +75,11 @@ pub fn sent(ballot: &SentBallot, signed_in: Option<&str>) -> Markup {
         }
     };
     let refresh = waits.then_some(REFRESH);
-    Frame { refresh, ..Frame::new(&title, NavigationItem::Contests, signed_in) }.around(&content)
+    Frame {
+        refresh,
+        ..Frame::new(&title, NavigationItem::Contests, signed_in)
+    }
+    .around(&content)
 }
 
 /// Renders the part of the page that changes while the ballot waits.
@@ -109,22 +116,47 @@ fn describe_outcome(ballot: &SentBallot) -> (&'static str, &'static str, String)
             BallotState::Waiting => "The first one was accepted and will be counted soon.",
             BallotState::NotShown => "The first one was accepted.",
         };
-        return ("busy", "Repeat, not counted.", format!("You have already sent this form. {first}"));
+        return (
+            "busy",
+            "Repeat, not counted.",
+            format!("You have already sent this form. {first}"),
+        );
     }
     match ballot.state {
-        BallotState::Counted => ("good", "Counted.", "Your ballot is in the standings.".to_owned()),
+        BallotState::Counted => (
+            "good",
+            "Counted.",
+            "Your ballot is in the standings.".to_owned(),
+        ),
         BallotState::OverLimit => ("bad", "Not counted.", describe_limit(&ballot.definition)),
-        BallotState::Replaced => ("busy", "Replaced.", "A later ballot of this voter counts instead.".to_owned()),
-        BallotState::Struck => ("bad", "Not counted.", "The organizer has struck this ballot.".to_owned()),
-        BallotState::Waiting => {
-            ("busy", "Accepted, not counted yet.", "This page will show whether your ballot counts.".to_owned())
-        }
-        BallotState::NotShown => ("good", "Accepted.", "This page cannot show whether your ballot counts.".to_owned()),
+        BallotState::Replaced => (
+            "busy",
+            "Replaced.",
+            "A later ballot of this voter counts instead.".to_owned(),
+        ),
+        BallotState::Struck => (
+            "bad",
+            "Not counted.",
+            "The organizer has struck this ballot.".to_owned(),
+        ),
+        BallotState::Waiting => (
+            "busy",
+            "Accepted, not counted yet.",
+            "This page will show whether your ballot counts.".to_owned(),
+        ),
+        BallotState::NotShown => (
+            "good",
+            "Accepted.",
+            "This page cannot show whether your ballot counts.".to_owned(),
+        ),
     }
 }
 
 fn describe_limit(definition: &Definition) -> String {
-    let most = definition.voters.max_ballots.map_or(0, |most| most as usize);
+    let most = definition
+        .voters
+        .max_ballots
+        .map_or(0, |most| most as usize);
     let ballots = format_count(most, "ballot");
     let verb = choose_form(most, "counts", "count");
     let period = describe_period(&definition.voters);

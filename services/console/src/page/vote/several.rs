@@ -44,7 +44,10 @@ pub(super) fn join_ticked(sent: Vec<(String, String)>) -> Vec<(String, String)> 
     for (name, value) in sent {
         let field = name.strip_suffix(TICKED);
         // A browser sends the checkboxes of a field one after the other.
-        match joined.last_mut().filter(|(last, _)| Some(last.as_str()) == field) {
+        match joined
+            .last_mut()
+            .filter(|(last, _)| Some(last.as_str()) == field)
+        {
             Some((_, choices)) => {
                 choices.push(CHOICE_SEPARATOR);
                 choices.push_str(&value);

@@ -14,7 +14,10 @@ const VERSION: &str = "4.14.1";
 const FREEZE_PAGE: &str = "window.fetch = () => new Promise(() => {}); \
     window.EventSource = class extends EventTarget { close() {} };";
 /// Color schemes with the options of axe-core. A scheme changes only colors, so the second needs only their rules.
-const SCHEMES: [(&str, &str); 2] = [("light", ""), ("dark", "runOnly: ['color-contrast', 'link-in-text-block']")];
+const SCHEMES: [(&str, &str); 2] = [
+    ("light", ""),
+    ("dark", "runOnly: ['color-contrast', 'link-in-text-block']"),
+];
 const LIST_FINDINGS: &str = "({ violations }) => violations
     .filter((rule) => ['serious', 'critical'].includes(rule.impact))
     .flatMap((rule) => rule.nodes.map((node) => `${rule.id} at ${node.target}: ${node.failureSummary}`))";
@@ -30,15 +33,28 @@ impl Axe {
     /// Starts a browser. Returns `None`, and reports a skipped test, if a program is missing. In CI, that fails.
     pub async fn start() -> Option<Self> {
         let mut browser = Browser::start().await?;
-        let file = testkit::cache_folder().join(format!("axe-core-{VERSION}/node_modules/axe-core/axe.min.js"));
+        let file = testkit::cache_folder().join(format!(
+            "axe-core-{VERSION}/node_modules/axe-core/axe.min.js"
+        ));
         let Ok(script) = std::fs::read_to_string(file) else {
-            testkit::report_skipped("not installed: axe-core (run libs/testing/testkit/servers/install.sh)");
+            testkit::report_skipped(
+                "not installed: axe-core (run libs/testing/testkit/servers/install.sh)",
+            );
             return None;
         };
 
-        browser.call("Page.addScriptToEvaluateOnNewDocument", json!({ "source": FREEZE_PAGE })).await;
+        browser
+            .call(
+                "Page.addScriptToEvaluateOnNewDocument",
+                json!({ "source": FREEZE_PAGE }),
+            )
+            .await;
         browser.resize(1280).await;
-        Some(Self { browser, script, findings: vec![] })
+        Some(Self {
+            browser,
+            script,
+            findings: vec![],
+        })
     }
 
     /// Checks a page once it contains a text. A slow server leaves parts out, so the page is loaded until then.
@@ -50,7 +66,11 @@ impl Axe {
             if shown.contains(text) {
                 break;
             }
-            assert!(began.elapsed() < PAGE_TIMEOUT, "{}{address} lacks {text}: {shown}", testkit::TIMED_OUT);
+            assert!(
+                began.elapsed() < PAGE_TIMEOUT,
+                "{}{address} lacks {text}: {shown}",
+                testkit::TIMED_OUT
+            );
         }
 
         self.check_open_page(address).await;
@@ -58,19 +78,32 @@ impl Axe {
 
     /// Checks the open page in light and dark.
     pub async fn check_open_page(&mut self, name: &str) {
-        self.browser.await_value(&format!("{};null", self.script)).await;
+        self.browser
+            .await_value(&format!("{};null", self.script))
+            .await;
 
         for (scheme, options) in SCHEMES {
             let features = json!([
                 { "name": "prefers-color-scheme", "value": scheme },
                 { "name": "prefers-reduced-motion", "value": "reduce" },
             ]);
-            self.browser.call("Emulation.setEmulatedMedia", json!({ "features": features })).await;
+            self.browser
+                .call(
+                    "Emulation.setEmulatedMedia",
+                    json!({ "features": features }),
+                )
+                .await;
 
-            let run =
-                format!("axe.run({{ preload: false, resultTypes: ['violations'], {options} }}).then({LIST_FINDINGS})");
-            let found: Vec<String> = serde_json::from_value(self.browser.await_value(&run).await).expect("findings");
-            self.findings.extend(found.iter().map(|finding| format!("{name} ({scheme}): {finding}")));
+            let run = format!(
+                "axe.run({{ preload: false, resultTypes: ['violations'], {options} }}).then({LIST_FINDINGS})"
+            );
+            let found: Vec<String> =
+                serde_json::from_value(self.browser.await_value(&run).await).expect("findings");
+            self.findings.extend(
+                found
+                    .iter()
+                    .map(|finding| format!("{name} ({scheme}): {finding}")),
+            );
         }
     }
 

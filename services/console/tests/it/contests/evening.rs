@@ -20,12 +20,19 @@ struct Evening {
 
 impl Evening {
     async fn await_text(&mut self, text: &str) {
-        self.browser.await_true(&format!("document.body?.innerText.includes({})", json!(text))).await;
+        self.browser
+            .await_true(&format!(
+                "document.body?.innerText.includes({})",
+                json!(text)
+            ))
+            .await;
     }
 
     async fn open_on_laptop(&mut self, path: &str) {
         self.browser.switch_to(&self.laptop).await;
-        self.browser.go(&format!("{}{path}", self.organizer.world.page)).await;
+        self.browser
+            .go(&format!("{}{path}", self.organizer.world.page))
+            .await;
     }
 
     async fn fill_in(&mut self, label: &str, text: &str) {
@@ -54,7 +61,9 @@ impl Evening {
         self.await_text("3 judges have not sent any score").await;
         self.browser.click("Edit question and choices").await;
         self.await_text("Add choices").await;
-        self.browser.value("document.querySelector('#f-remove-3').click()").await;
+        self.browser
+            .value("document.querySelector('#f-remove-3').click()")
+            .await;
         save_pictures(&mut self.browser, LAPTOP, "evening-edit").await;
         self.browser.click("Save").await;
         self.await_text("Close now").await;
@@ -70,8 +79,15 @@ impl Evening {
     /// Opens a public page, which may lead to another one.
     async fn visit(&mut self, path: &str) {
         self.browser.go("about:blank").await;
-        self.browser.call("Page.navigate", json!({ "url": format!("{}{path}", self.organizer.world.api) })).await;
-        self.browser.await_true("document.readyState === 'complete' && !!document.querySelector('h1')").await;
+        self.browser
+            .call(
+                "Page.navigate",
+                json!({ "url": format!("{}{path}", self.organizer.world.api) }),
+            )
+            .await;
+        self.browser
+            .await_true("document.readyState === 'complete' && !!document.querySelector('h1')")
+            .await;
     }
 
     async fn vote(&mut self, band: &str) {
@@ -100,14 +116,20 @@ impl Evening {
         for _ in 0..2 {
             self.await_text("Not saved; 6.5 counts").await;
             assert!(!self.browser.text().await.contains("Your scores are saved"));
-            self.browser.value("window.isOld = true; location.reload()").await;
-            self.browser.await_true("!window.isOld && document.readyState === 'complete'").await;
+            self.browser
+                .value("window.isOld = true; location.reload()")
+                .await;
+            self.browser
+                .await_true("!window.isOld && document.readyState === 'complete'")
+                .await;
         }
         assert_eq!(self.read_sheet().await, json!(["8.0", "9.9", ""]));
         save_pictures(&mut self.browser, PHONE, "evening-unsaved").await;
         self.browser.resize_to(PHONE, 320).await;
         self.fill_in("Mar", "11").await;
-        self.browser.value("document.querySelector('button').click()").await;
+        self.browser
+            .value("document.querySelector('button').click()")
+            .await;
         let is_shown = "((box) => box && box.top > 0 && box.bottom < document.querySelector('button').getBoundingClientRect().top)\
             (document.querySelector('[aria-invalid]')?.getBoundingClientRect())";
         self.browser.await_true(is_shown).await;
@@ -116,14 +138,19 @@ impl Evening {
 
     /// Strikes the judge with a spare code, and one score by mistake.
     async fn strike_spectator(&mut self) {
-        self.browser.value("document.querySelector('[aria-label=\"Strike Code 4\"]').click()").await;
+        self.browser
+            .value("document.querySelector('[aria-label=\"Strike Code 4\"]').click()")
+            .await;
         self.await_text("Strike scores of Code 4").await;
         save_pictures(&mut self.browser, LAPTOP, "evening-strike").await;
         self.browser.click("Strike the score for Luna").await;
-        self.await_text("Struck: the score of Code 4 for Luna").await;
+        self.await_text("Struck: the score of Code 4 for Luna")
+            .await;
         self.browser.click("Restore").await;
         self.await_text("Code 4 has not scored Sol").await;
-        self.browser.value("document.querySelector('[aria-label=\"Strike Code 4\"]').click()").await;
+        self.browser
+            .value("document.querySelector('[aria-label=\"Strike Code 4\"]').click()")
+            .await;
         self.browser.click("Strike this judge").await;
         self.await_text("Struck: all scores of Code 4").await;
     }
@@ -134,13 +161,26 @@ impl Evening {
         self.await_text("everybody can vote again").await;
         save_pictures(&mut self.browser, LAPTOP, "evening-clear").await;
         self.browser.click("Clear votes").await;
-        self.browser.await_true("document.querySelector('#round')?.textContent === '2'").await;
-        assert_eq!(self.browser.value("document.querySelector('#counted').textContent").await, "0");
+        self.browser
+            .await_true("document.querySelector('#round')?.textContent === '2'")
+            .await;
+        assert_eq!(
+            self.browser
+                .value("document.querySelector('#counted').textContent")
+                .await,
+            "0"
+        );
     }
 
     /// Checks that no page that may be on the projector names a band, other than in the order of the form.
     async fn assert_no_leader(&self) {
-        for path in ["/", "/standings", "/standings/jury-prize", "/standings/public-prize", PUBLIC] {
+        for path in [
+            "/",
+            "/standings",
+            "/standings/jury-prize",
+            "/standings/public-prize",
+            PUBLIC,
+        ] {
             let (_, page) = self.organizer.read(path).await;
             let mut words = page.split(|letter: char| !letter.is_alphabetic());
             assert!(!words.any(|word| BANDS.contains(&word)), "{path}: {page}");
@@ -151,14 +191,25 @@ impl Evening {
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "servers"]
 async fn an_evening_goes_from_the_rehearsal_to_the_export() {
-    let Some(mut browser) = Browser::start().await else { return };
+    let Some(mut browser) = Browser::start().await else {
+        return;
+    };
     let organizer = Organizer::new().await;
     sign_in(&mut browser, &organizer).await;
-    let mut evening = Evening { laptop: browser.tab(), browser, organizer };
+    let mut evening = Evening {
+        laptop: browser.tab(),
+        browser,
+        organizer,
+    };
     evening.create_contests().await;
-    let (_, table) = evening.organizer.read(&format!("{JURY}/codes.csv?from=1&count=4")).await;
-    let slips =
-        table.lines().skip(1).filter_map(|line| Some(format!("/vote/jury-prize?code={}", line.split(',').nth(1)?)));
+    let (_, table) = evening
+        .organizer
+        .read(&format!("{JURY}/codes.csv?from=1&count=4"))
+        .await;
+    let slips = table
+        .lines()
+        .skip(1)
+        .filter_map(|line| Some(format!("/vote/jury-prize?code={}", line.split(',').nth(1)?)));
     let slips: Vec<String> = slips.collect();
 
     // The rehearsal.
@@ -183,29 +234,45 @@ async fn an_evening_goes_from_the_rehearsal_to_the_export() {
     // The first judge mistypes, and corrects that on another phone. The third one skips a band.
     evening.open_on_new_phone(&slips[0]).await;
     assert_eq!(evening.read_sheet().await, json!(["", "", ""]));
-    assert_eq!(evening.score(&[("Luna", "0.9"), ("Sol", "7"), ("Mar", "7,5")]).await, json!(["0.9", "7.0", "7.5"]));
+    assert_eq!(
+        evening
+            .score(&[("Luna", "0.9"), ("Sol", "7"), ("Mar", "7,5")])
+            .await,
+        json!(["0.9", "7.0", "7.5"])
+    );
     evening.open_on_new_phone(&slips[0]).await;
-    assert_eq!(evening.score(&[("Luna", "9")]).await, json!(["9.0", "7.0", "7.5"]));
+    assert_eq!(
+        evening.score(&[("Luna", "9")]).await,
+        json!(["9.0", "7.0", "7.5"])
+    );
     evening.open_on_new_phone(&slips[1]).await;
-    evening.score(&[("Luna", "8.5"), ("Sol", "6"), ("Mar", "8")]).await;
+    evening
+        .score(&[("Luna", "8.5"), ("Sol", "6"), ("Mar", "8")])
+        .await;
     let forgetful = evening.browser.tab();
     evening.fill_in("Mar", "9").await;
     let spectator = evening.open_on_new_phone(&slips[3]).await;
     evening.score(&[("Luna", "0")]).await;
     let late = evening.open_on_new_phone(&slips[2]).await;
-    evening.score(&[("Your name", "Carla"), ("Luna", "8"), ("Sol", "6.5")]).await;
+    evening
+        .score(&[("Your name", "Carla"), ("Luna", "8"), ("Sol", "6.5")])
+        .await;
     evening.browser.assert_fits().await;
     save_pictures(&mut evening.browser, PHONE, "evening-sheet").await;
     evening.leave_unsaved().await;
     evening.assert_no_leader().await;
 
     evening.open_on_laptop(JURY).await;
-    evening.await_text("Carla (code 3) has not scored Mar").await;
+    evening
+        .await_text("Carla (code 3) has not scored Mar")
+        .await;
     evening.strike_spectator().await;
     save_pictures(&mut evening.browser, LAPTOP, "evening-jury").await;
     evening.browser.switch_to(&spectator).await;
     evening.visit("/vote/jury-prize").await;
-    evening.await_text("The organizer has struck your scores").await;
+    evening
+        .await_text("The organizer has struck your scores")
+        .await;
     assert!(!evening.browser.text().await.contains("Save scores"));
     evening.browser.resize(PROJECTOR).await;
     evening.visit("/screen/jury-prize").await;
@@ -242,13 +309,24 @@ async fn an_evening_goes_from_the_rehearsal_to_the_export() {
     for (button, rows) in [
         ("Reveal place 3", format!("?|?|{third}")),
         ("Reveal place 2", format!("?|{second}|{third}")),
-        ("Reveal the winner", format!("1. Luna 8.50 3 scores|{second}|{third}")),
+        (
+            "Reveal the winner",
+            format!("1. Luna 8.50 3 scores|{second}|{third}"),
+        ),
     ] {
         evening.browser.switch_to(&evening.laptop).await;
         evening.browser.click(button).await;
         evening.browser.switch_to(&screen).await;
-        evening.browser.await_true(&format!("{list} === '{rows}'")).await;
-        save_pictures(&mut evening.browser, PROJECTOR, &format!("evening-{}", button.replace(' ', "-"))).await;
+        evening
+            .browser
+            .await_true(&format!("{list} === '{rows}'"))
+            .await;
+        save_pictures(
+            &mut evening.browser,
+            PROJECTOR,
+            &format!("evening-{}", button.replace(' ', "-")),
+        )
+        .await;
     }
     evening.await_text("Winner Luna").await;
 
@@ -258,15 +336,28 @@ async fn an_evening_goes_from_the_rehearsal_to_the_export() {
     assert_eq!(read(format!("{JURY}/ranking.csv")).await, ranking);
     let votes = "place,choice,count\n1,Sol,2\n2,Luna,0\n2,Mar,0\n2,Drums,0\n";
     assert_eq!(read(format!("{PUBLIC}/ranking.csv")).await, votes);
-    assert_eq!(read(format!("{PUBLIC}/ballots.csv?round=1")).await, "verdict,choice\ncounted,Mar\n");
+    assert_eq!(
+        read(format!("{PUBLIC}/ballots.csv?round=1")).await,
+        "verdict,choice\ncounted,Mar\n"
+    );
     let ballots = read(format!("{JURY}/ballots.csv")).await;
-    let replaced: Vec<&str> = ballots.lines().filter(|line| line.contains(",replaced,")).collect();
-    assert!(ballots.lines().count() == 14 && replaced.len() == 1 && replaced[0].ends_with(",Luna,0.9,"), "{ballots}");
-    organizer.wait_for("/standings/jury-prize/audit", "+ replaced 1 + struck 1 + rulings 3").await;
+    let replaced: Vec<&str> = ballots
+        .lines()
+        .filter(|line| line.contains(",replaced,"))
+        .collect();
+    assert!(
+        ballots.lines().count() == 14 && replaced.len() == 1 && replaced[0].ends_with(",Luna,0.9,"),
+        "{ballots}"
+    );
+    organizer
+        .wait_for(
+            "/standings/jury-prize/audit",
+            "+ replaced 1 + struck 1 + rulings 3",
+        )
+        .await;
     // The browser reports the status with which a refused form came back.
-    evening
-        .browser
-        .complaints
-        .retain(|complaint| !complaint.contains("status of 409") && !complaint.contains("status of 422"));
+    evening.browser.complaints.retain(|complaint| {
+        !complaint.contains("status of 409") && !complaint.contains("status of 422")
+    });
     assert_eq!(evening.browser.complaints, Vec::<String>::new());
 }

@@ -18,22 +18,60 @@ tallies:
 #[tokio::test(flavor = "multi_thread")]
 async fn a_judge_sends_a_time_with_a_decimal_comma_and_several_choices() {
     // Without a token, the person at the computer may both organize and judge.
-    let organizer = Organizer { world: World::new().await, token: String::new() };
-    assert_eq!(header(&organizer.paste_file(RACE).await, "location"), "/organize/contests/race");
+    let organizer = Organizer {
+        world: World::new().await,
+        token: String::new(),
+    };
+    assert_eq!(
+        header(&organizer.paste_file(RACE).await, "location"),
+        "/organize/contests/race"
+    );
     let (_, form) = organizer.read("/standings/race/vote").await;
-    for part in ["up to 2 decimals from 1.00 to 100.00", "type=\"checkbox\"", "name=\"heat\" required", "choose …"] {
+    for part in [
+        "up to 2 decimals from 1.00 to 100.00",
+        "type=\"checkbox\"",
+        "name=\"heat\" required",
+        "choose …",
+    ] {
         assert!(form.contains(part), "{part}: {form}");
     }
-    assert!(!form.contains(" selected") && !form.contains(" checked"), "nothing is chosen in advance: {form}");
+    assert!(
+        !form.contains(" selected") && !form.contains(" checked"),
+        "nothing is chosen in advance: {form}"
+    );
     for (runner, seconds) in [("Ana", "12,5"), ("Bea", "9.75")] {
-        let typed = [("id", runner), ("runner", runner), ("seconds", seconds), ("heat", " ")];
-        let fields = [&typed[..], &[("days.ticked", "Mon"), ("days.ticked", "Tue")]].concat();
+        let typed = [
+            ("id", runner),
+            ("runner", runner),
+            ("seconds", seconds),
+            ("heat", " "),
+        ];
+        let fields = [
+            &typed[..],
+            &[("days.ticked", "Mon"), ("days.ticked", "Tue")],
+        ]
+        .concat();
         let answer = organizer.send("/standings/race/vote", &fields).await;
-        assert_eq!(answer.status(), 303, "{}", answer.text().await.expect("text"));
+        assert_eq!(
+            answer.status(),
+            303,
+            "{}",
+            answer.text().await.expect("text")
+        );
     }
-    let page = organizer.wait_for("/standings/race", "id=\"counted\">2<").await;
-    assert!(page.contains("Best seconds per runner · Lowest wins"), "{page}");
-    assert!(page.find(">9.75<").expect("Bea") < page.find(">12.50<").expect("Ana"), "{page}");
-    let log = organizer.wait_for("/standings/race/ballots", ">12.50<").await;
+    let page = organizer
+        .wait_for("/standings/race", "id=\"counted\">2<")
+        .await;
+    assert!(
+        page.contains("Best seconds per runner · Lowest wins"),
+        "{page}"
+    );
+    assert!(
+        page.find(">9.75<").expect("Bea") < page.find(">12.50<").expect("Ana"),
+        "{page}"
+    );
+    let log = organizer
+        .wait_for("/standings/race/ballots", ">12.50<")
+        .await;
     assert!(log.contains(">Mon; Tue<"), "{log}");
 }

@@ -20,10 +20,21 @@ const SMALLEST_TEXT: &str = "Math.min(...[...document.querySelectorAll('h1, li *
 
 /// The first two names have 90 characters and differ only at their ends.
 fn name_choices(count: usize) -> Vec<String> {
-    let long = "The Remarkably Patient Marimba Orchestra of the Western Highlands and Their Guests, Part";
-    let others = ["Luna", "Los Tiburones del Pacífico", "Coro de la Facultad de Agronomía y Ciencias Ambientales"];
+    let long =
+        "The Remarkably Patient Marimba Orchestra of the Western Highlands and Their Guests, Part";
+    let others = [
+        "Luna",
+        "Los Tiburones del Pacífico",
+        "Coro de la Facultad de Agronomía y Ciencias Ambientales",
+    ];
     (0..count)
-        .map(|at| if at < 2 { format!("{long} {}", at + 1) } else { format!("{} {at}", others[at % 3]) })
+        .map(|at| {
+            if at < 2 {
+                format!("{long} {}", at + 1)
+            } else {
+                format!("{} {at}", others[at % 3])
+            }
+        })
         .collect()
 }
 
@@ -33,54 +44,96 @@ async fn check_page(browser: &mut Browser, address: &str, name: &str) {
         browser.go(address).await;
         save_pictures(browser, width, &format!("{name}-{device}")).await;
         browser.assert_fits().await;
-        assert_eq!(browser.value(CUT_ROWS).await, json!([]), "{name} on a {device}");
-        let smallest = browser.value(SMALLEST_TEXT).await.as_f64().expect("a number");
-        assert!(smallest >= min_pixels, "{name} on a {device} has text of {smallest} px");
+        assert_eq!(
+            browser.value(CUT_ROWS).await,
+            json!([]),
+            "{name} on a {device}"
+        );
+        let smallest = browser
+            .value(SMALLEST_TEXT)
+            .await
+            .as_f64()
+            .expect("a number");
+        assert!(
+            smallest >= min_pixels,
+            "{name} on a {device} has text of {smallest} px"
+        );
     }
 }
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "servers"]
 async fn long_names_stay_whole_and_on_the_screen_also_in_a_tie() {
-    let Some(mut browser) = Browser::start().await else { return };
+    let Some(mut browser) = Browser::start().await else {
+        return;
+    };
     let world = World::new().await;
     let put = async |path: String, body: serde_json::Value| {
-        let status =
-            world.http.put(format!("{}/contests/{path}", world.api)).json(&body).send().await.unwrap().status();
+        let status = world
+            .http
+            .put(format!("{}/contests/{path}", world.api))
+            .json(&body)
+            .send()
+            .await
+            .unwrap()
+            .status();
         if status == 200 { Ok(()) } else { Err(status) }
     };
     let create = async |count: usize| {
         let choices = name_choices(count);
-        let answers =
-            json!({"template": "one-choice", "title": "Which band was best?", "choices": choices, "voters": "anyone"});
+        let answers = json!({"template": "one-choice", "title": "Which band was best?", "choices": choices, "voters": "anyone"});
         put(format!("of-{count}"), answers).await.unwrap();
-        let votes = choices
-            .iter()
-            .enumerate()
-            .flat_map(|(at, choice)| vec![json!({"choice": choice}); if at < 2 { 12 } else { at % 11 }]);
+        let votes = choices.iter().enumerate().flat_map(|(at, choice)| {
+            vec![json!({"choice": choice}); if at < 2 { 12 } else { at % 11 }]
+        });
         let votes: Vec<_> = votes.collect();
         world.cast(&format!("of-{count}"), &json!(votes)).await;
-        world.totals(&format!("of-{count}"), &[("counted", votes.len() as u64)]).await;
+        world
+            .totals(&format!("of-{count}"), &[("counted", votes.len() as u64)])
+            .await;
     };
     let counts = [2, 14, 32];
     futures::future::join_all(counts.map(create)).await;
     for count in counts {
-        check_page(&mut browser, &format!("{}/screen/of-{count}", world.api), &format!("screen-{count}-open")).await;
+        check_page(
+            &mut browser,
+            &format!("{}/screen/of-{count}", world.api),
+            &format!("screen-{count}-open"),
+        )
+        .await;
     }
-    futures::future::try_join_all(counts.map(|count| put(format!("of-{count}/gate"), json!({"open": false}))))
+    futures::future::try_join_all(
+        counts.map(|count| put(format!("of-{count}/gate"), json!({"open": false}))),
+    )
+    .await
+    .unwrap();
+    for count in counts {
+        testkit::until("it is final", LONG, || {
+            put(format!("of-{count}/reveal"), json!({"place": 1}))
+        })
         .await
         .unwrap();
-    for count in counts {
-        testkit::until("it is final", LONG, || put(format!("of-{count}/reveal"), json!({"place": 1}))).await.unwrap();
-        check_page(&mut browser, &format!("{}/screen/of-{count}", world.api), &format!("screen-{count}-tie")).await;
-        assert_eq!(browser.value("document.querySelectorAll('.first').length").await, 2);
+        check_page(
+            &mut browser,
+            &format!("{}/screen/of-{count}", world.api),
+            &format!("screen-{count}-tie"),
+        )
+        .await;
+        assert_eq!(
+            browser
+                .value("document.querySelectorAll('.first').length")
+                .await,
+            2
+        );
     }
 }
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "servers"]
 async fn the_text_follows_the_ranking_when_a_choice_overtakes_another() {
-    let Some(mut browser) = Browser::start().await else { return };
+    let Some(mut browser) = Browser::start().await else {
+        return;
+    };
     let world = World::new().await;
     let answers = json!({"template": "one-choice", "title": "T", "choices": ["A", "B", "C"], "voters": "anyone"});
     world
@@ -94,8 +147,11 @@ async fn the_text_follows_the_ranking_when_a_choice_overtakes_another() {
         .unwrap();
     browser.go(&format!("{}/screen/t", world.api)).await;
     for (choice, votes, order) in [("C", 1, "CAB"), ("B", 2, "BCA"), ("A", 3, "ABC")] {
-        world.cast("t", &vec![json!({"choice": choice}); votes].into()).await;
-        let names = "[...document.querySelectorAll('li bdi')].map((name) => name.textContent).join('')";
+        world
+            .cast("t", &vec![json!({"choice": choice}); votes].into())
+            .await;
+        let names =
+            "[...document.querySelectorAll('li bdi')].map((name) => name.textContent).join('')";
         browser.await_true(&format!("{names} === '{order}'")).await;
     }
     assert_eq!(browser.complaints, Vec::<String>::new());

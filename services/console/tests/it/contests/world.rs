@@ -78,7 +78,11 @@ impl World {
 
     /// Requires tokens. The page has one for frames on other sites.
     pub async fn with_embed_token() -> Self {
-        let tenant = Tenant { name: "shop".parse().expect("a label"), every_namespace: false, ..Tenant::local() };
+        let tenant = Tenant {
+            name: "shop".parse().expect("a label"),
+            every_namespace: false,
+            ..Tenant::local()
+        };
         let (token, secret) = issue_token(tenant.name.clone(), [Scope::Read], None, String::new());
         let access = async |records: Records| {
             records.put_tenant(&tenant).await.expect("stored");
@@ -98,29 +102,60 @@ impl World {
         let listener = TcpListener::bind("127.0.0.1:0").await.expect("a free port");
         let api = format!("http://{}", listener.local_addr().expect("bound"));
         let contests = folder.path().to_string_lossy().into_owned();
-        let config = ingest::Config { samples: true, draw_key: "key".into(), contests, ..ingest::Config::default() };
+        let config = ingest::Config {
+            samples: true,
+            draw_key: "key".into(),
+            contests,
+            ..ingest::Config::default()
+        };
         let ingest = Ingest::start(&context, &config).await;
         let stores = Stores {
-            ballots: Arc::new(EmbeddedBallots::open(database.clone()).await.expect("tables")),
+            ballots: Arc::new(
+                EmbeddedBallots::open(database.clone())
+                    .await
+                    .expect("tables"),
+            ),
             counters: Arc::new(EmbeddedCounterStore::open(database).await.expect("tables")),
         };
-        let config = tally::Config { listen: None, sweep_seconds: 1, ..tally::Config::default() };
+        let config = tally::Config {
+            listen: None,
+            sweep_seconds: 1,
+            ..tally::Config::default()
+        };
         let tally = TallyService::new(&context, stores, &config);
         let routes = ingest::routes(&ingest).merge(tally::routes(&tally));
         let front = FrontService::new(ingest.clone(), app(&context, routes));
         let stopped = stop.clone();
         tokio::spawn(async move {
             let serving = Server::default().serve_service(listener, front, stopped.clone());
-            tokio::join!(serving, ingest.maintain(&stopped), tally::run_counting(&tally, &config, stopped.clone()));
+            tokio::join!(
+                serving,
+                ingest.maintain(&stopped),
+                tally::run_counting(&tally, &config, stopped.clone())
+            );
         });
         let page = page(api.clone(), embed_token, stop.clone()).await;
-        let http = Client::builder().no_proxy().tls_certs_only([]).redirect(Policy::none()).build().expect("a client");
-        Self { api, page, http, stop, _folder: folder }
+        let http = Client::builder()
+            .no_proxy()
+            .tls_certs_only([])
+            .redirect(Policy::none())
+            .build()
+            .expect("a client");
+        Self {
+            api,
+            page,
+            http,
+            stop,
+            _folder: folder,
+        }
     }
 
     /// Casts ballots through the API.
     pub async fn cast(&self, contest: &str, ballots: &Value) {
-        let post = self.http.post(format!("{}/contests/{contest}/ballots", self.api)).json(ballots);
+        let post = self
+            .http
+            .post(format!("{}/contests/{contest}/ballots", self.api))
+            .json(ballots);
         let answer = post.send().await.expect("answered");
         expect_accepted(answer).await;
     }
@@ -134,16 +169,32 @@ impl World {
     /// Waits until the totals have these values.
     pub async fn totals(&self, contest: &str, wanted: &[(&str, u64)]) {
         let looked = until("the totals", LONG, || async {
-            let answer = self.http.get(format!("{}/contests/{contest}/standings", self.api)).send().await;
-            let body: Value = answer.map_err(|e| e.to_string())?.json().await.map_err(|e| e.to_string())?;
+            let answer = self
+                .http
+                .get(format!("{}/contests/{contest}/standings", self.api))
+                .send()
+                .await;
+            let body: Value = answer
+                .map_err(|e| e.to_string())?
+                .json()
+                .await
+                .map_err(|e| e.to_string())?;
             let as_wanted = wanted.iter().all(|(name, n)| body["totals"][*name] == *n);
-            if as_wanted { Ok(()) } else { Err(body.to_string()) }
+            if as_wanted {
+                Ok(())
+            } else {
+                Err(body.to_string())
+            }
         });
         looked.await.expect("counted");
     }
 
     pub async fn open(&self, path: &str) -> Response {
-        self.http.get(format!("{}{path}", self.page)).send().await.expect("answered")
+        self.http
+            .get(format!("{}{path}", self.page))
+            .send()
+            .await
+            .expect("answered")
     }
 
     pub async fn read(&self, path: &str) -> (StatusCode, String) {
@@ -157,21 +208,41 @@ impl World {
     }
 
     /// Sends a form, with a cookie if given.
-    pub async fn post(&self, path: &str, fields: &[(&str, &str)], cookie: Option<&str>) -> Response {
+    pub async fn post(
+        &self,
+        path: &str,
+        fields: &[(&str, &str)],
+        cookie: Option<&str>,
+    ) -> Response {
         let body = fields.iter().map(|(name, value)| {
-            let value = percent_encoding::utf8_percent_encode(value, percent_encoding::NON_ALPHANUMERIC);
+            let value =
+                percent_encoding::utf8_percent_encode(value, percent_encoding::NON_ALPHANUMERIC);
             format!("{name}={value}")
         });
-        let post = self.http.post(format!("{}{path}", self.page)).header("origin", &self.page);
+        let post = self
+            .http
+            .post(format!("{}{path}", self.page))
+            .header("origin", &self.page);
         let post = post.header("content-type", "application/x-www-form-urlencoded");
-        let post = cookie.into_iter().fold(post, |post, cookie| post.header("cookie", cookie));
-        post.body(body.collect::<Vec<_>>().join("&")).send().await.expect("answered")
+        let post = cookie
+            .into_iter()
+            .fold(post, |post, cookie| post.header("cookie", cookie));
+        post.body(body.collect::<Vec<_>>().join("&"))
+            .send()
+            .await
+            .expect("answered")
     }
 }
 
 async fn context(database: &Database, access: impl AsyncFnOnce(Records) -> Access) -> Context {
-    let records = Records::new(Arc::new(EmbeddedBlobs::open(database.clone()).await.expect("tables")));
-    let states = Arc::new(EmbeddedStateStore::open(database.clone()).await.expect("tables"));
+    let records = Records::new(Arc::new(
+        EmbeddedBlobs::open(database.clone()).await.expect("tables"),
+    ));
+    let states = Arc::new(
+        EmbeddedStateStore::open(database.clone())
+            .await
+            .expect("tables"),
+    );
     let bus = Arc::new(EmbeddedBus::open(database.clone()).await.expect("tables"));
     let access = access(records.clone()).await;
     Context::new("contests", bus, records, states, access)
@@ -183,10 +254,19 @@ async fn page(server: String, embed_token: Secret, stop: CancellationToken) -> S
     let embed_origins = vec![EMBEDDING_SITE.to_owned()];
     // As in `console::run`, the pages for an audience are at the address of the API.
     let api = server.clone();
-    let to_api = get(move |uri: Uri| std::future::ready(Redirect::temporary(&format!("{api}{}", uri.path()))));
-    let config =
-        console::Config { server, secure_cookie: false, embed_origins, embed_token, ..console::Config::default() };
-    let routes = console::routes(&config, stop.clone()).expect("an address").route("/screen/{contest}", to_api);
+    let to_api = get(move |uri: Uri| {
+        std::future::ready(Redirect::temporary(&format!("{api}{}", uri.path())))
+    });
+    let config = console::Config {
+        server,
+        secure_cookie: false,
+        embed_origins,
+        embed_token,
+        ..console::Config::default()
+    };
+    let routes = console::routes(&config, stop.clone())
+        .expect("an address")
+        .route("/screen/{contest}", to_api);
     tokio::spawn(bootstrap::serve(listener, routes, None, stop));
     address
 }

@@ -4,16 +4,34 @@ use super::*;
 fn segments_larger_than_estimated_start_the_next_batch() {
     let mut buffer = BatchBuffer::default();
     let large = MAX_SEGMENTS_BYTES / 4;
-    let added: Vec<_> =
-        (0..10).map(|_| buffer.add_ballots(10, 1, |out| out.resize(out.len() + large, 0)).unwrap()).collect();
+    let added: Vec<_> = (0..10)
+        .map(|_| {
+            buffer
+                .add_ballots(10, 1, |out| out.resize(out.len() + large, 0))
+                .unwrap()
+        })
+        .collect();
     assert!(added.iter().all(|ballots| ballots.bytes == large));
-    let waking: Vec<_> = (0..added.len()).filter(|at| added[*at].wakes_driver).collect();
-    assert_eq!(waking, [0, 4], "the first ballot, and the one that makes the first batch full");
+    let waking: Vec<_> = (0..added.len())
+        .filter(|at| added[*at].wakes_driver)
+        .collect();
+    assert_eq!(
+        waking,
+        [0, 4],
+        "the first ballot, and the one that makes the first batch full"
+    );
     let mut sizes = Vec::new();
     while let Some(batch) = buffer.take_next() {
-        assert!(batch.segments.len() <= MAX_SEGMENTS_BYTES, "{}", batch.segments.len());
+        assert!(
+            batch.segments.len() <= MAX_SEGMENTS_BYTES,
+            "{}",
+            batch.segments.len()
+        );
         assert_eq!(batch.segments.len(), large * batch.ballots as usize);
-        let waiting = added.iter().filter(|ballots| Arc::ptr_eq(&ballots.ticket, &batch.ticket)).count();
+        let waiting = added
+            .iter()
+            .filter(|ballots| Arc::ptr_eq(&ballots.ticket, &batch.ticket))
+            .count();
         sizes.push((batch.ballots as usize, waiting));
     }
     assert_eq!(sizes, [(4, 4), (4, 4), (2, 2)]);

@@ -1,7 +1,11 @@
 use super::*;
 
 fn number_batch(batch_numbers: &BatchNumbers, ballots: u32) -> (u64, u64, u64) {
-    let HeaderNumbers { number, cumulative, confirmed } = batch_numbers.number_next_batch(ballots);
+    let HeaderNumbers {
+        number,
+        cumulative,
+        confirmed,
+    } = batch_numbers.number_next_batch(ballots);
     (number, cumulative, confirmed)
 }
 
@@ -38,7 +42,11 @@ fn a_count_is_offered_until_it_is_stored_and_again_after_further_ballots() {
     let batch_numbers = BatchNumbers::default();
     let take = || {
         let count = batch_numbers.take_unstored_count(Uuid::nil())?;
-        Some((count.ballots, count.confirmed, count.ballots_up_to_confirmed))
+        Some((
+            count.ballots,
+            count.confirmed,
+            count.ballots_up_to_confirmed,
+        ))
     };
     for ballots in [10, 5, 0] {
         batch_numbers.number_next_batch(ballots);
@@ -51,5 +59,9 @@ fn a_count_is_offered_until_it_is_stored_and_again_after_further_ballots() {
     assert_eq!(take(), Some((15, 2, 15)), "confirmed during the write");
     batch_numbers.note_count_stored();
     batch_numbers.record_confirm(3, 0);
-    assert_eq!((take(), batch_numbers.measure_count_lag()), (None, Duration::ZERO), "a beat needs no write");
+    assert_eq!(
+        (take(), batch_numbers.measure_count_lag()),
+        (None, Duration::ZERO),
+        "a beat needs no write"
+    );
 }

@@ -35,12 +35,20 @@ struct Simulation {
 impl Simulation {
     fn new(is_paced: bool, seed: u64) -> Self {
         let now = Instant::now();
-        Self { now, pacer: is_paced.then(|| Pacer::new(now)), random: StdRng::seed_from_u64(seed) }
+        Self {
+            now,
+            pacer: is_paced.then(|| Pacer::new(now)),
+            random: StdRng::seed_from_u64(seed),
+        }
     }
 
     fn run(&mut self, clients: Clients, seconds: u64) -> Counts {
         let end = self.now + Duration::from_secs(seconds);
-        let first_ballots = if let Clients::Waiting(count, _) = clients { count } else { 1 };
+        let first_ballots = if let Clients::Waiting(count, _) = clients {
+            count
+        } else {
+            1
+        };
         let mut arrivals: BinaryHeap<_> = (0..first_ballots).map(|_| Reverse(self.now)).collect();
         let (mut waiting, mut confirms, mut counts) = (vec![], vec![], Counts::default());
         while self.now < end {
@@ -55,20 +63,31 @@ impl Simulation {
             }
             confirms.retain(|at| *at > self.now);
             let ballots = u32::try_from(waiting.len()).unwrap();
-            let Some(&since) = waiting.first() else { continue };
-            let held = self.pacer.as_ref().and_then(|pacer| pacer.hold_until(since));
-            if confirms.len() == IN_FLIGHT || (ballots < FULL_BATCH_BALLOTS && held.is_some_and(|at| at > self.now)) {
+            let Some(&since) = waiting.first() else {
+                continue;
+            };
+            let held = self
+                .pacer
+                .as_ref()
+                .and_then(|pacer| pacer.hold_until(since));
+            if confirms.len() == IN_FLIGHT
+                || (ballots < FULL_BATCH_BALLOTS && held.is_some_and(|at| at > self.now))
+            {
                 continue;
             }
             let answered = self.now + CONFIRM_TIME.mul_f64(self.random.random_range(0.5..1.0));
             confirms.push(answered);
-            self.pacer.iter_mut().for_each(|pacer| pacer.record_batch(ballots, waiting[waiting.len() - 1], self.now));
+            self.pacer.iter_mut().for_each(|pacer| {
+                pacer.record_batch(ballots, waiting[waiting.len() - 1], self.now)
+            });
             counts.ballots += f64::from(ballots);
             counts.batches += 1.0;
             counts.longest_answer = counts.longest_answer.max(answered - since);
             for _ in waiting.drain(..) {
                 if let Clients::Waiting(_, pause) = clients {
-                    arrivals.push(Reverse(answered + pause.mul_f64(self.random.random_range(0.5..1.5))));
+                    arrivals.push(Reverse(
+                        answered + pause.mul_f64(self.random.random_range(0.5..1.5)),
+                    ));
                 }
             }
         }
@@ -92,11 +111,18 @@ fn independent_voters_share_batches_and_wait_at_most_the_hold_time() {
         let (mut batches, mut unpaced_batches) = (0.0, 0.0);
         for seed in 0..4 {
             let [paced, unpaced] = compare(clients, clients, 20, seed);
-            assert!(paced.longest_answer <= HOLD_TIME + CONFIRM_TIME + 2 * STEP, "{:?}", paced.longest_answer);
+            assert!(
+                paced.longest_answer <= HOLD_TIME + CONFIRM_TIME + 2 * STEP,
+                "{:?}",
+                paced.longest_answer
+            );
             batches += paced.batches;
             unpaced_batches += unpaced.batches;
         }
-        assert!(batches <= share * unpaced_batches, "{rate}/s: {batches} batches instead of {unpaced_batches}");
+        assert!(
+            batches <= share * unpaced_batches,
+            "{rate}/s: {batches} batches instead of {unpaced_batches}"
+        );
     }
 }
 
@@ -107,7 +133,10 @@ fn clients_that_wait_for_each_answer_keep_their_rate() {
             for pause in [Duration::from_micros(200), Duration::from_millis(5)] {
                 let [paced, unpaced] = compare(earlier, Clients::Waiting(count, pause), 10, 1);
                 let ratio = paced.ballots / unpaced.ballots;
-                assert!(ratio >= 0.95, "{count} clients with a pause of {pause:?} keep {ratio:.2} of their rate");
+                assert!(
+                    ratio >= 0.95,
+                    "{count} clients with a pause of {pause:?} keep {ratio:.2} of their rate"
+                );
             }
         }
     }
@@ -118,12 +147,19 @@ fn a_ballot_after_a_silence_is_not_held_back() {
     let mut simulation = Simulation::new(true, 1);
     simulation.run(Clients::Independent(1_000.0), 1);
     let pacer = simulation.pacer.unwrap();
-    assert_eq!(pacer.hold_until(simulation.now), Some(simulation.now + HOLD_TIME));
+    assert_eq!(
+        pacer.hold_until(simulation.now),
+        Some(simulation.now + HOLD_TIME)
+    );
     assert_eq!(pacer.hold_until(simulation.now + MAX_SILENCE), None);
 }
 
 #[test]
 fn rare_ballots_are_never_held_back() {
     let counts = Simulation::new(true, 1).run(Clients::Independent(20.0), 60);
-    assert!(counts.longest_answer <= 2 * CONFIRM_TIME + STEP, "{:?}", counts.longest_answer);
+    assert!(
+        counts.longest_answer <= 2 * CONFIRM_TIME + STEP,
+        "{:?}",
+        counts.longest_answer
+    );
 }

@@ -5,7 +5,9 @@ use super::*;
 #[tokio::test]
 async fn all_requests_get_the_first_result() {
     let ticket = Arc::new(BatchTicket::default());
-    let waiting: Vec<_> = (0..100).map(|_| tokio::spawn(ticket.clone().wait())).collect();
+    let waiting: Vec<_> = (0..100)
+        .map(|_| tokio::spawn(ticket.clone().wait()))
+        .collect();
     tokio::task::yield_now().await;
     ticket.resolve(BatchOutcome::Unknown);
     ticket.resolve(BatchOutcome::Confirmed);

@@ -3,13 +3,16 @@
 use std::sync::Arc;
 
 use audience::{
-    Answers, Notice, Page, Sheet, SheetKey, Texts, list_cookies, show_late_form, show_message, show_state, vote_path,
+    Answers, Notice, Page, Sheet, SheetKey, Texts, list_cookies, show_late_form, show_message,
+    show_state, vote_path,
 };
 use axum::{
     Extension,
     response::{AppendHeaders, IntoResponse, Response},
 };
-use contests::{Ballot, BallotFault, api::RATE_LIMITED, definition::VoterProof, gate::ContestState};
+use contests::{
+    Ballot, BallotFault, api::RATE_LIMITED, definition::VoterProof, gate::ContestState,
+};
 use http::{HeaderMap, StatusCode, header};
 
 use crate::{
@@ -48,26 +51,59 @@ impl<'a> Visit<'a> {
         let contests = &ingest.0.contests;
         let refuse = |status| show_message(texts, status);
 
-        let contest = contests.look_up(&name.to_ascii_lowercase()).map_err(|absence| match absence {
-            ContestAbsence::Loading | ContestAbsence::Resting => refuse(StatusCode::SERVICE_UNAVAILABLE),
-            ContestAbsence::Withdrawn | ContestAbsence::Missing => refuse(StatusCode::NOT_FOUND),
-        })?;
-        let proof = contest.definition.audience.ok_or_else(|| refuse(StatusCode::NOT_FOUND))?.voters;
+        let contest =
+            contests
+                .look_up(&name.to_ascii_lowercase())
+                .map_err(|absence| match absence {
+                    ContestAbsence::Loading | ContestAbsence::Resting => {
+                        refuse(StatusCode::SERVICE_UNAVAILABLE)
+                    }
+                    ContestAbsence::Withdrawn | ContestAbsence::Missing => {
+                        refuse(StatusCode::NOT_FOUND)
+                    }
+                })?;
+        let proof = contest
+            .definition
+            .audience
+            .ok_or_else(|| refuse(StatusCode::NOT_FOUND))?
+            .voters;
 
         let state = contest.current_state();
         if state != ContestState::Open {
             return Err(
-                match sent.filter(|answers| Sheet::find_owner(answers).is_none() || Sheet::has_changes(answers)) {
+                match sent.filter(|answers| {
+                    Sheet::find_owner(answers).is_none() || Sheet::has_changes(answers)
+                }) {
                     Some(_) => show_late_form(texts, &contest.definition, state),
-                    None => show_state(texts, &contest.definition, state, contest.find_planned_change())
-                        .with_status(StatusCode::CONFLICT),
+                    None => show_state(
+                        texts,
+                        &contest.definition,
+                        state,
+                        contest.find_planned_change(),
+                    )
+                    .with_status(StatusCode::CONFLICT),
                 },
             );
         }
 
-        let cookie = list_cookies(headers, PROOF_COOKIE).find(|value| contest.signer.verify(proof, value).is_some());
-        let client = find_client(peer.unwrap_or_default().0, headers, &ingest.0.trusted_proxies);
-        Ok(Self { contest, proof, sender: Sender { tenant: Arc::default(), client }, texts, headers, cookie })
+        let cookie = list_cookies(headers, PROOF_COOKIE)
+            .find(|value| contest.signer.verify(proof, value).is_some());
+        let client = find_client(
+            peer.unwrap_or_default().0,
+            headers,
+            &ingest.0.trusted_proxies,
+        );
+        Ok(Self {
+            contest,
+            proof,
+            sender: Sender {
+                tenant: Arc::default(),
+                client,
+            },
+            texts,
+            headers,
+            cookie,
+        })
     }
 
     /// Checks a device or code.
@@ -77,24 +113,44 @@ impl<'a> Visit<'a> {
 
     /// Returns a new identity for a device, unless its address has reached its limit.
     pub(super) fn create_device(&self) -> Option<String> {
-        self.contest.identity_limit.admit(&self.sender.client).then(|| self.contest.signer.create_device())
+        self.contest
+            .identity_limit
+            .admit(&self.sender.client)
+            .then(|| self.contest.signer.create_device())
     }
 
     /// Returns the cookie that keeps a valid device or code.
     pub(super) fn remember_proof(&self, proof: &str) -> String {
         let value: String = proof.chars().filter(char::is_ascii_alphanumeric).collect();
-        format_cookie(PROOF_COOKIE, &value, &vote_path(&self.contest.definition.name))
+        format_cookie(
+            PROOF_COOKIE,
+            &value,
+            &vote_path(&self.contest.definition.name),
+        )
     }
 
     /// Publishes admitted ballots. Returns true when the broker has confirmed all of them.
-    pub(super) async fn publish(&self, ingest: &Ingest, ballots: Vec<Ballot<'_>>, body_bytes: usize) -> bool {
-        if !ingest.0.commit.backpressure.accepts_requests() || ingest.0.contests.are_gate_reads_overdue() {
+    pub(super) async fn publish(
+        &self,
+        ingest: &Ingest,
+        ballots: Vec<Ballot<'_>>,
+        body_bytes: usize,
+    ) -> bool {
+        if !ingest.0.commit.backpressure.accepts_requests()
+            || ingest.0.contests.are_gate_reads_overdue()
+        {
             return false;
         }
 
         let bytes = body_bytes / ballots.len().max(1);
-        let added: Vec<_> =
-            ballots.into_iter().map(|ballot| ingest.add_single_ballot(&self.contest, "", bytes, ballot).ok()).collect();
+        let added: Vec<_> = ballots
+            .into_iter()
+            .map(|ballot| {
+                ingest
+                    .add_single_ballot(&self.contest, "", bytes, ballot)
+                    .ok()
+            })
+            .collect();
 
         for ballot in added {
             let Some(ballot) = ballot else { return false };
@@ -121,6 +177,17 @@ pub(super) fn format_cookie(name: &str, value: &str, path: &str) -> String {
 }
 
 /// Adds results of [`format_cookie`] to a response.
-pub(super) fn set_cookies(response: impl IntoResponse, cookies: impl IntoIterator<Item = String>) -> Response {
-    (AppendHeaders(cookies.into_iter().map(|cookie| (header::SET_COOKIE, cookie))), response).into_response()
+pub(super) fn set_cookies(
+    response: impl IntoResponse,
+    cookies: impl IntoIterator<Item = String>,
+) -> Response {
+    (
+        AppendHeaders(
+            cookies
+                .into_iter()
+                .map(|cookie| (header::SET_COOKIE, cookie)),
+        ),
+        response,
+    )
+        .into_response()
 }

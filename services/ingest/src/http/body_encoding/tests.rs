@@ -3,7 +3,10 @@ use super::*;
 const TEXT: &str = "{\"name\":\"Más\"}\n{\"name\":\"🐸\"}\n";
 
 fn encode_utf16(mark: &[u8], to_bytes: fn(u16) -> [u8; 2]) -> Vec<u8> {
-    mark.iter().copied().chain(TEXT.encode_utf16().flat_map(to_bytes)).collect()
+    mark.iter()
+        .copied()
+        .chain(TEXT.encode_utf16().flat_map(to_bytes))
+        .collect()
 }
 
 /// Returns the text in UTF-8 without and with a byte-order mark, and in both byte orders of UTF-16.
@@ -32,7 +35,11 @@ fn the_byte_order_mark_sets_the_encoding_of_a_stream_however_it_is_split() {
         for size in [1, 2, 3, 5, body.len()] {
             let (mut encoding, mut text) = (StreamEncoding::default(), Vec::new());
             for piece in body.chunks(size) {
-                text.extend(encoding.decode_piece(Bytes::copy_from_slice(piece)).expect("text"));
+                text.extend(
+                    encoding
+                        .decode_piece(Bytes::copy_from_slice(piece))
+                        .expect("text"),
+                );
             }
             text.extend(encoding.decode_rest().expect("whole"));
             assert_eq!(String::from_utf8(text).expect("UTF-8"), TEXT, "{size}");
@@ -43,9 +50,21 @@ fn the_byte_order_mark_sets_the_encoding_of_a_stream_however_it_is_split() {
 #[test]
 fn bytes_that_only_resemble_a_byte_order_mark_are_kept() {
     let mut encoding = StreamEncoding::default();
-    assert!(encoding.decode_piece(Bytes::from_static(b"\xef")).expect("held back").is_empty());
-    assert_eq!(encoding.decode_piece(Bytes::from_static(b"x")).expect("passed on"), b"\xefx"[..]);
+    assert!(
+        encoding
+            .decode_piece(Bytes::from_static(b"\xef"))
+            .expect("held back")
+            .is_empty()
+    );
+    assert_eq!(
+        encoding
+            .decode_piece(Bytes::from_static(b"x"))
+            .expect("passed on"),
+        b"\xefx"[..]
+    );
     let mut encoding = StreamEncoding::default();
-    encoding.decode_piece(Bytes::from_static(b"\xff")).expect("held back");
+    encoding
+        .decode_piece(Bytes::from_static(b"\xff"))
+        .expect("held back");
     assert_eq!(encoding.decode_rest().expect("passed on"), b"\xff"[..]);
 }

@@ -37,7 +37,12 @@ pub(super) enum EndedLine {
 
 impl IncompleteLine {
     pub(super) fn new(upload: IncompleteUpload) -> Self {
-        Self { bytes: Vec::new(), upload, skipped: 0, started: None }
+        Self {
+            bytes: Vec::new(),
+            upload,
+            skipped: 0,
+            started: None,
+        }
     }
 
     /// Returns true if a part of the line has arrived.
@@ -53,7 +58,11 @@ impl IncompleteLine {
 
         if self.skipped == 0 && self.bytes.len() + part.len() <= MAX_LINE_BYTES {
             self.bytes.extend_from_slice(part);
-            return if self.upload.add_bytes(part.len()) { Ok(()) } else { Err(Refusal::NotAccepted) };
+            return if self.upload.add_bytes(part.len()) {
+                Ok(())
+            } else {
+                Err(Refusal::NotAccepted)
+            };
         }
 
         self.skipped += std::mem::take(&mut self.bytes).len() + part.len();
@@ -75,7 +84,11 @@ impl IncompleteLine {
         self.upload.release_bytes();
         let bytes = std::mem::take(&mut self.bytes);
         let skipped = std::mem::take(&mut self.skipped);
-        if skipped > 0 { EndedLine::TooLong } else { EndedLine::Complete(bytes) }
+        if skipped > 0 {
+            EndedLine::TooLong
+        } else {
+            EndedLine::Complete(bytes)
+        }
     }
 }
 

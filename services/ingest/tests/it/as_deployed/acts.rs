@@ -34,16 +34,32 @@ impl<'a> FaultSource<'a> {
         // An act fails if its queue or binding is not back yet.
         let done = match act {
             Act::LimitLength => self.set_limit(&broker, "max-length", &[1, 10]).await,
-            Act::ExpireMessages => self.set_limit(&broker, "message-ttl", &[1, 100, 1_000]).await,
-            Act::DeleteQueue => until("a queue to delete", SETTLE_TIMEOUT, || broker.delete_queue(&queue)).await,
+            Act::ExpireMessages => {
+                self.set_limit(&broker, "message-ttl", &[1, 100, 1_000])
+                    .await
+            }
+            Act::DeleteQueue => {
+                until("a queue to delete", SETTLE_TIMEOUT, || {
+                    broker.delete_queue(&queue)
+                })
+                .await
+            }
             Act::DeleteBinding => {
-                until("a binding to delete", SETTLE_TIMEOUT, || broker.delete_bindings(BALLOTS_EXCHANGE, &queue)).await
+                until("a binding to delete", SETTLE_TIMEOUT, || {
+                    broker.delete_bindings(BALLOTS_EXCHANGE, &queue)
+                })
+                .await
             }
             Act::Purge => {
                 let delays = Delay::SHORT.map(|delay| delay_queue_name(delay, VOTES.name));
                 let queues = [&queue, delays.choose(&mut self.random).expect("some")];
-                let purge = async || futures::future::try_join_all(queues.map(|queue| broker.purge_queue(queue))).await;
-                until("queues to purge", SETTLE_TIMEOUT, purge).await.map(drop)
+                let purge = async || {
+                    futures::future::try_join_all(queues.map(|queue| broker.purge_queue(queue)))
+                        .await
+                };
+                until("queues to purge", SETTLE_TIMEOUT, purge)
+                    .await
+                    .map(drop)
             }
             Act::FillRedis => self.fill_redis().await,
             Act::EmptyLog => {
@@ -58,8 +74,15 @@ impl<'a> FaultSource<'a> {
         done.unwrap_or_else(|error| panic!("{act:?}: {error}"));
     }
 
-    async fn set_limit(&mut self, broker: &BrokerOperator, name: &str, values: &[u64]) -> Result<(), String> {
-        broker.set_limit(name, *values.choose(&mut self.random).expect("some")).await?;
+    async fn set_limit(
+        &mut self,
+        broker: &BrokerOperator,
+        name: &str,
+        values: &[u64],
+    ) -> Result<(), String> {
+        broker
+            .set_limit(name, *values.choose(&mut self.random).expect("some"))
+            .await?;
         self.sleep_between(1_000, MAX_PAUSE_MILLIS).await;
         // As the runbook says. If the limit of a full queue is only removed, RabbitMQ 3.10 holds its delayed messages.
         broker.set_limit(name, 1_000_000).await?;
@@ -71,7 +94,10 @@ impl<'a> FaultSource<'a> {
         let limit_memory = async |bytes| {
             for node in 0..redis.urls().len() {
                 let words = ["CONFIG", "SET", "maxmemory", bytes];
-                until("a limit of memory", SETTLE_TIMEOUT, || redis.ask(node, &words)).await?;
+                until("a limit of memory", SETTLE_TIMEOUT, || {
+                    redis.ask(node, &words)
+                })
+                .await?;
             }
             Ok(())
         };
@@ -83,14 +109,19 @@ impl<'a> FaultSource<'a> {
     /// Restores the files from after the last such act, or from a moment ago.
     async fn restore_log(&mut self) {
         let mongo = self.mongo();
-        let older = self.snapshot.take().unwrap_or_else(|| mongo.take_snapshot());
+        let older = self
+            .snapshot
+            .take()
+            .unwrap_or_else(|| mongo.take_snapshot());
         self.sleep_between(1_000, MAX_PAUSE_MILLIS).await;
         mongo.restore_snapshot(&older).await;
         self.snapshot = self.random.random_bool(0.5).then(|| mongo.take_snapshot());
     }
 
     fn mongo(&self) -> &'a Mongo {
-        let Log::Mongo(mongo) = &self.platform.log else { panic!("these acts need MongoDB") };
+        let Log::Mongo(mongo) = &self.platform.log else {
+            panic!("these acts need MongoDB")
+        };
         mongo
     }
 }

@@ -81,7 +81,11 @@ enum Answer {
 impl Clients {
     /// Creates the clients; `request_sizes` are the numbers of ballots in larger requests.
     pub fn new(platform: Arc<Platform>, request_sizes: Range<usize>) -> Arc<Self> {
-        let records = platform.contests.iter().map(|_| Records::default()).collect();
+        let records = platform
+            .contests
+            .iter()
+            .map(|_| Records::default())
+            .collect();
         Arc::new(Self {
             platform,
             records,
@@ -99,7 +103,11 @@ impl Clients {
         let max_clients = MAX_CLIENTS.min((rate * CLIENTS_PER_RATE) as usize);
         let (mut due, permits) = (Instant::now(), Arc::new(Semaphore::new(max_clients)));
         while !over.load(Ordering::Relaxed) {
-            let permit = permits.clone().acquire_owned().await.expect("nobody closes it");
+            let permit = permits
+                .clone()
+                .acquire_owned()
+                .await
+                .expect("nobody closes it");
             let (clients, random) = (self.clone(), StdRng::from_rng(&mut random));
             let (ballots, work) = clients.plan_work(random);
             self.work.spawn(async {
@@ -115,37 +123,82 @@ impl Clients {
 
     /// Returns the number of acknowledged ballots by contest.
     pub fn count_acknowledged(&self) -> Vec<u64> {
-        self.records.iter().map(|records| records.acknowledged.load(Ordering::Relaxed)).collect()
+        self.records
+            .iter()
+            .map(|records| records.acknowledged.load(Ordering::Relaxed))
+            .collect()
     }
 
     /// Chooses a client's work and returns it with its number of ballots.
-    fn plan_work(self: Arc<Self>, mut random: StdRng) -> (usize, futures::future::BoxFuture<'static, ()>) {
+    fn plan_work(
+        self: Arc<Self>,
+        mut random: StdRng,
+    ) -> (usize, futures::future::BoxFuture<'static, ()>) {
         let id = format!("client-{:016x}", random.random::<u64>());
         let named = Some(id.clone());
         let many: usize = random.random_range(self.request_sizes.clone());
         match random.random_range(0..100) {
-            0..40 => (1, Box::pin(self.cast_until_accepted(BANDS, vec![vote(named, &mut random)], random))),
-            40..55 => (1, Box::pin(self.cast_until_accepted(BANDS, vec![vote(None, &mut random)], random))),
-            55..65 => (1, Box::pin(self.cast_until_accepted(OLYMPICS, vec![score(None, &mut random)], random))),
+            0..40 => (
+                1,
+                Box::pin(self.cast_until_accepted(BANDS, vec![vote(named, &mut random)], random)),
+            ),
+            40..55 => (
+                1,
+                Box::pin(self.cast_until_accepted(BANDS, vec![vote(None, &mut random)], random)),
+            ),
+            55..65 => (
+                1,
+                Box::pin(self.cast_until_accepted(
+                    OLYMPICS,
+                    vec![score(None, &mut random)],
+                    random,
+                )),
+            ),
             65..73 => {
-                let cast = BallotToCast { fields: score_without_outcome(&mut random), id: named, voter: None };
-                (2, Box::pin(self.cast_concurrently(OLYMPICS, vec![cast.clone()], vec![cast], random)))
+                let cast = BallotToCast {
+                    fields: score_without_outcome(&mut random),
+                    id: named,
+                    voter: None,
+                };
+                (
+                    2,
+                    Box::pin(self.cast_concurrently(
+                        OLYMPICS,
+                        vec![cast.clone()],
+                        vec![cast],
+                        random,
+                    )),
+                )
             }
             73..80 => {
                 let cast = vote(named, &mut random);
-                (2, Box::pin(self.cast_concurrently(BANDS, vec![cast.clone()], vec![cast], random)))
+                (
+                    2,
+                    Box::pin(self.cast_concurrently(BANDS, vec![cast.clone()], vec![cast], random)),
+                )
             }
             80..84 => {
                 let (first, second) = (vote(named.clone(), &mut random), vote(named, &mut random));
-                (2, Box::pin(self.cast_concurrently(BANDS, vec![first], vec![second], random)))
+                (
+                    2,
+                    Box::pin(self.cast_concurrently(BANDS, vec![first], vec![second], random)),
+                )
             }
             84..89 => {
-                let casts = (0..many).map(|n| vote(Some(format!("{id}-{n}")), &mut random)).collect();
-                (many, Box::pin(self.cast_until_accepted(BANDS, casts, random)))
+                let casts = (0..many)
+                    .map(|n| vote(Some(format!("{id}-{n}")), &mut random))
+                    .collect();
+                (
+                    many,
+                    Box::pin(self.cast_until_accepted(BANDS, casts, random)),
+                )
             }
             89..94 => {
                 let casts = (0..many).map(|_| score(None, &mut random)).collect();
-                (many, Box::pin(self.cast_until_accepted(OLYMPICS, casts, random)))
+                (
+                    many,
+                    Box::pin(self.cast_until_accepted(OLYMPICS, casts, random)),
+                )
             }
             _ => {
                 // Two requests of one voter together have more ballots than may count, and both contain the first one.
@@ -156,7 +209,10 @@ impl Clients {
                     .cloned()
                     .chain((COUNTED_PER_VOTER + 1..2 * COUNTED_PER_VOTER).map(ballot))
                     .collect();
-                (2 * COUNTED_PER_VOTER + 1, Box::pin(self.cast_concurrently(LIMITED, first, second, random)))
+                (
+                    2 * COUNTED_PER_VOTER + 1,
+                    Box::pin(self.cast_concurrently(LIMITED, first, second, random)),
+                )
             }
         }
     }
@@ -178,13 +234,23 @@ impl Clients {
     }
 
     /// Repeats a request until it is accepted.
-    async fn cast_until_accepted(self: Arc<Self>, contest: usize, mut casts: Vec<BallotToCast>, mut random: StdRng) {
+    async fn cast_until_accepted(
+        self: Arc<Self>,
+        contest: usize,
+        mut casts: Vec<BallotToCast>,
+        mut random: StdRng,
+    ) {
         let records = &self.records[contest];
         records.record_contents(&casts);
         for attempt in 1.. {
             let without_id = casts.iter().filter(|cast| cast.id.is_none()).count();
             records.record_sent(casts.len(), without_id);
-            let ingest = choose_one(&self.platform.ingests().iter().collect::<Vec<_>>(), &mut random).url().to_owned();
+            let ingest = choose_one(
+                &self.platform.ingests().iter().collect::<Vec<_>>(),
+                &mut random,
+            )
+            .url()
+            .to_owned();
             match self.send_request(&ingest, contest, &casts).await {
                 Answer::Accepted(ids) => {
                     assign_ids(&mut casts, ids);
@@ -209,12 +275,19 @@ impl Clients {
                 Answer::Broken => drop(self.refusals[2].fetch_add(1, Ordering::Relaxed)),
                 Answer::Wrong(answer) => return self.violations.lock().push(answer),
             }
-            sleep(Duration::from_millis(random.random_range(100..1_000)) * MAX_PAUSE_FACTOR.min(attempt)).await;
+            sleep(
+                Duration::from_millis(random.random_range(100..1_000))
+                    * MAX_PAUSE_FACTOR.min(attempt),
+            )
+            .await;
         }
     }
 
     async fn send_request(&self, ingest: &str, contest: usize, casts: &[BallotToCast]) -> Answer {
-        let url = format!("{ingest}/contests/{}/ballots", self.platform.contests[contest].name);
+        let url = format!(
+            "{ingest}/contests/{}/ballots",
+            self.platform.contests[contest].name
+        );
         let body: Value = match casts {
             [one] => one.to_json(),
             many => many.iter().map(BallotToCast::to_json).collect(),
@@ -226,10 +299,14 @@ impl Clients {
         };
         let status = answer.status().as_u16();
         // A process that is killed while responding counts as no response.
-        let Ok(body) = answer.json::<Value>().await else { return Answer::Broken };
+        let Ok(body) = answer.json::<Value>().await else {
+            return Answer::Broken;
+        };
         let kind = body["type"].as_str().unwrap_or_default();
         match (status, kind.rsplit(':').next()) {
-            (202, _) if body["accepted"] == casts.len() => Answer::Accepted(read_ids(&body["ids"], casts)),
+            (202, _) if body["accepted"] == casts.len() => {
+                Answer::Accepted(read_ids(&body["ids"], casts))
+            }
             (503, Some("outcome-unknown")) => Answer::Unknown(read_ids(&body["ids"], casts)),
             (503, Some("not-accepted")) => Answer::None,
             _ => Answer::Wrong(format!("{status}: {body}")),
@@ -240,7 +317,8 @@ impl Clients {
 impl Records {
     fn record_contents(&self, casts: &[BallotToCast]) {
         for BallotToCast { id, voter, fields } in casts {
-            id.iter().for_each(|id| self.record_content(id, fields, voter.as_deref()));
+            id.iter()
+                .for_each(|id| self.record_content(id, fields, voter.as_deref()));
         }
     }
 }
@@ -248,22 +326,34 @@ impl Records {
 impl BallotToCast {
     fn to_json(&self) -> Value {
         let mut json = self.fields.clone();
-        self.id.iter().for_each(|id| json["id"] = id.as_str().into());
-        self.voter.iter().for_each(|voter| json["voter"] = voter.as_str().into());
+        self.id
+            .iter()
+            .for_each(|id| json["id"] = id.as_str().into());
+        self.voter
+            .iter()
+            .for_each(|voter| json["voter"] = voter.as_str().into());
         json
     }
 }
 
 /// Returns the ids of the ballots: those that the client chose, or those in the response.
 fn read_ids(answer: &Value, casts: &[BallotToCast]) -> Vec<String> {
-    if let Some(client_ids) = casts.iter().map(|cast| cast.id.clone()).collect::<Option<Vec<_>>>() {
+    if let Some(client_ids) = casts
+        .iter()
+        .map(|cast| cast.id.clone())
+        .collect::<Option<Vec<_>>>()
+    {
         return client_ids;
     }
     match (&answer[0], &answer["first"]) {
         (Value::String(id), _) => vec![id.clone()],
         (_, Value::String(first)) => {
-            let (request, _) = first.split_once('.').expect("a request's id and a position");
-            (0..casts.len()).map(|position| format!("{request}.{position}")).collect()
+            let (request, _) = first
+                .split_once('.')
+                .expect("a request's id and a position");
+            (0..casts.len())
+                .map(|position| format!("{request}.{position}"))
+                .collect()
         }
         _ => panic!("an answer without ids: {answer}"),
     }
@@ -271,7 +361,10 @@ fn read_ids(answer: &Value, casts: &[BallotToCast]) -> Vec<String> {
 
 fn assign_ids(casts: &mut [BallotToCast], ids: Vec<String>) {
     assert_eq!(casts.len(), ids.len(), "{ids:?}");
-    casts.iter_mut().zip(ids).for_each(|(cast, id)| cast.id = Some(id));
+    casts
+        .iter_mut()
+        .zip(ids)
+        .for_each(|(cast, id)| cast.id = Some(id));
 }
 
 fn choose_one<T: Copy>(all: &[T], random: &mut StdRng) -> T {
@@ -280,19 +373,30 @@ fn choose_one<T: Copy>(all: &[T], random: &mut StdRng) -> T {
 
 fn vote(id: Option<String>, random: &mut StdRng) -> BallotToCast {
     let (name, album) = choose_one(
-        &[("Bohemia Suburbana", "Mil palabras"), ("Alux Nahual", "Leyenda"), ("Malacates", "Paraíso")],
+        &[
+            ("Bohemia Suburbana", "Mil palabras"),
+            ("Alux Nahual", "Leyenda"),
+            ("Malacates", "Paraíso"),
+        ],
         random,
     );
     let (year, rank) = (random.random_range(1980..2026), random.random_range(1..6));
     let fields = json!({"name": name, "album": album, "year": year, "rank": rank});
-    BallotToCast { id, voter: None, fields }
+    BallotToCast {
+        id,
+        voter: None,
+        fields,
+    }
 }
 
 /// A score whose outcome Marea draws.
 fn score_without_outcome(random: &mut StdRng) -> Value {
     let faculty = choose_one(&["engineering", "agronomy"], random);
     let discipline = choose_one(&["swimming", "athletics", "boxing"], random);
-    let (student, age) = (format!("s{}", random.random::<u32>()), random.random_range(16..99));
+    let (student, age) = (
+        format!("s{}", random.random::<u32>()),
+        random.random_range(16..99),
+    );
     json!({"student": student, "age": age, "faculty": faculty, "discipline": discipline})
 }
 
@@ -301,10 +405,18 @@ fn score(id: Option<String>, random: &mut StdRng) -> BallotToCast {
     if random.random_bool(0.5) {
         fields["outcome"] = choose_one(&["winner", "loser"], random).into();
     }
-    BallotToCast { id, voter: None, fields }
+    BallotToCast {
+        id,
+        voter: None,
+        fields,
+    }
 }
 
 fn limited_vote(voter: &str, n: usize, random: &mut StdRng) -> BallotToCast {
     let fields = json!({"choice": choose_one(&["one", "two", "three"], random), "weight": random.random_range(1..10)});
-    BallotToCast { id: Some(format!("{voter}-{n}")), voter: Some(voter.to_owned()), fields }
+    BallotToCast {
+        id: Some(format!("{voter}-{n}")),
+        voter: Some(voter.to_owned()),
+        fields,
+    }
 }

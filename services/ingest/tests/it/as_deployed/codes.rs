@@ -41,9 +41,19 @@ pub async fn cast_codes(platform: &Platform, end: &AtomicBool) -> usize {
         let acts = ["a", "b;c", "a;c", "c"][((number + replica) % 4) as usize];
         let score = f64::from((number * 37 + replica * 501) % 2001) - 1000.0;
         let ballot = json!({"id": format!("{number}-{replica}"), "voter": signer.create_code(number), "acts": acts, "score": score / 100.0});
-        let url = format!("{}/scores/coded", platform.ingests()[replica as usize].url());
+        let url = format!(
+            "{}/scores/coded",
+            platform.ingests()[replica as usize].url()
+        );
         loop {
-            match platform.http.post(&url).json(&ballot).send().await.map(|answer| answer.status().as_u16()) {
+            match platform
+                .http
+                .post(&url)
+                .json(&ballot)
+                .send()
+                .await
+                .map(|answer| answer.status().as_u16())
+            {
                 Ok(202) => return,
                 Ok(503) | Err(_) => sleep(5 * PAUSE).await,
                 Ok(status) => panic!("{status} for {ballot}"),
@@ -66,16 +76,33 @@ pub async fn cast_codes(platform: &Platform, end: &AtomicBool) -> usize {
 pub async fn check_codes(platform: &Platform, codes: usize) {
     let tally = &platform.tally_processes[0];
     let settled = async || {
-        platform.get_json(tally, "coded/audit").await.and_then(|audit| match audit["settled"] == true {
-            true => Ok(()),
-            false => Err(audit.to_string()),
-        })
+        platform
+            .get_json(tally, "coded/audit")
+            .await
+            .and_then(|audit| match audit["settled"] == true {
+                true => Ok(()),
+                false => Err(audit.to_string()),
+            })
     };
     until("the audit settles", TIMEOUT, settled).await.unwrap();
     let rows = platform.list_rows("coded").await.unwrap();
-    let counted: Vec<&Value> = rows.iter().filter(|row| row["verdict"] == "counted").collect();
-    let mut numbers: Vec<usize> =
-        counted.iter().map(|row| row["id"].as_str().unwrap().split('-').next().unwrap().parse().unwrap()).collect();
+    let counted: Vec<&Value> = rows
+        .iter()
+        .filter(|row| row["verdict"] == "counted")
+        .collect();
+    let mut numbers: Vec<usize> = counted
+        .iter()
+        .map(|row| {
+            row["id"]
+                .as_str()
+                .unwrap()
+                .split('-')
+                .next()
+                .unwrap()
+                .parse()
+                .unwrap()
+        })
+        .collect();
     numbers.sort_unstable();
     assert!(
         codes > 0 && rows.len() == 2 * codes && numbers.iter().copied().eq(1..=codes),
@@ -83,33 +110,58 @@ pub async fn check_codes(platform: &Platform, codes: usize) {
     );
     let mut scores = BTreeMap::<&str, Vec<f64>>::new();
     for fields in counted.iter().map(|row| &row["fields"]) {
-        fields["acts"]
-            .as_str()
-            .unwrap()
-            .split(';')
-            .for_each(|act| scores.entry(act).or_default().push(fields["score"].as_f64().unwrap()));
+        fields["acts"].as_str().unwrap().split(';').for_each(|act| {
+            scores
+                .entry(act)
+                .or_default()
+                .push(fields["score"].as_f64().unwrap())
+        });
     }
     let compare = async || {
         let standings = platform.get_json(tally, "coded/standings").await?;
         let is_right = scores.iter().all(|(act, scores)| {
-            let (count, lowest) = (scores.len() as f64, scores.iter().copied().fold(f64::MAX, f64::min));
-            [("count", count), ("mean", scores.iter().sum::<f64>() / count), ("lowest", lowest)].iter().all(
-                |(name, expected)| {
-                    let row = standings["tallies"][name]["rows"]
-                        .as_array()
-                        .into_iter()
-                        .flatten()
-                        .find(|row| row["key"][0] == *act);
-                    // Averages have four decimals.
-                    row.and_then(|row| row["value"].as_f64()).is_some_and(|value| (value - expected).abs() < 0.000_051)
-                },
-            )
+            let (count, lowest) = (
+                scores.len() as f64,
+                scores.iter().copied().fold(f64::MAX, f64::min),
+            );
+            [
+                ("count", count),
+                ("mean", scores.iter().sum::<f64>() / count),
+                ("lowest", lowest),
+            ]
+            .iter()
+            .all(|(name, expected)| {
+                let row = standings["tallies"][name]["rows"]
+                    .as_array()
+                    .into_iter()
+                    .flatten()
+                    .find(|row| row["key"][0] == *act);
+                // Averages have four decimals.
+                row.and_then(|row| row["value"].as_f64())
+                    .is_some_and(|value| (value - expected).abs() < 0.000_051)
+            })
         });
         let verified = platform.post_json(tally, "coded/verify").await?;
-        if is_right && verified["agrees"] == true { Ok(()) } else { Err(format!("{standings} {verified}")) }
+        if is_right && verified["agrees"] == true {
+            Ok(())
+        } else {
+            Err(format!("{standings} {verified}"))
+        }
     };
-    until("the standings match the log", TIMEOUT, compare).await.unwrap();
-    until("the rebuild ends", TIMEOUT, async || platform.post_json(tally, "coded/rebuild").await).await.unwrap();
-    until("the standings match the log after a rebuild", TIMEOUT, compare).await.unwrap();
+    until("the standings match the log", TIMEOUT, compare)
+        .await
+        .unwrap();
+    until("the rebuild ends", TIMEOUT, async || {
+        platform.post_json(tally, "coded/rebuild").await
+    })
+    .await
+    .unwrap();
+    until(
+        "the standings match the log after a rebuild",
+        TIMEOUT,
+        compare,
+    )
+    .await
+    .unwrap();
     println!("each of {codes} codes counts once");
 }

@@ -33,7 +33,12 @@ pub enum Fault {
     Operator(Act),
 }
 
-pub const PROCESSES: [Fault; 4] = [Fault::KillIngest, Fault::PauseIngest, Fault::KillTally, Fault::PauseTally];
+pub const PROCESSES: [Fault; 4] = [
+    Fault::KillIngest,
+    Fault::PauseIngest,
+    Fault::KillTally,
+    Fault::PauseTally,
+];
 const SERVERS: [Fault; 9] = [
     Fault::KillBroker,
     Fault::PauseBroker,
@@ -51,8 +56,15 @@ pub const MAX_PAUSE_MILLIS: u64 = 6_000;
 /// Kills and pauses processes and servers until `over`, and returns the number of faults.
 pub async fn cause_faults(platform: &Platform, random: &mut StdRng, over: &AtomicBool) -> usize {
     // The embedded log fails together with its process.
-    let servers = if let Log::Mongo(_) = platform.log { &SERVERS[..] } else { &SERVERS[..7] };
-    draw_faults(platform, random, &[&PROCESSES, servers], &|_| over.load(Ordering::Relaxed)).await
+    let servers = if let Log::Mongo(_) = platform.log {
+        &SERVERS[..]
+    } else {
+        &SERVERS[..7]
+    };
+    draw_faults(platform, random, &[&PROCESSES, servers], &|_| {
+        over.load(Ordering::Relaxed)
+    })
+    .await
 }
 
 /// Causes the faults of each list until `is_over` holds for their number, and returns that number.
@@ -65,10 +77,20 @@ pub async fn draw_faults(
     let count = AtomicUsize::new(0);
     let create_source = |kinds: &&[Fault]| {
         let (random, kinds) = (StdRng::from_rng(random), kinds.to_vec());
-        FaultSource { platform, random, kinds, snapshot: None }
+        FaultSource {
+            platform,
+            random,
+            kinds,
+            snapshot: None,
+        }
     };
     let mut sources: Vec<_> = lists.iter().map(create_source).collect();
-    join_all(sources.iter_mut().map(|source| source.cause_regularly(is_over, &count))).await;
+    join_all(
+        sources
+            .iter_mut()
+            .map(|source| source.cause_regularly(is_over, &count)),
+    )
+    .await;
     count.into_inner()
 }
 
@@ -114,13 +136,17 @@ impl FaultSource<'_> {
             Fault::MoveRedisSlots => self.move_slots().await,
             Fault::Operator(act) => Box::pin(self.operate(act)).await,
             Fault::KillLog => {
-                let Log::Mongo(mongo) = &platform.log else { return };
+                let Log::Mongo(mongo) = &platform.log else {
+                    return;
+                };
                 mongo.kill();
                 self.sleep_between(0, 2_000).await;
                 mongo.restart().await;
             }
             Fault::PauseLog => {
-                let Log::Mongo(mongo) = &platform.log else { return };
+                let Log::Mongo(mongo) = &platform.log else {
+                    return;
+                };
                 mongo.pause();
                 self.sleep_between(500, MAX_PAUSE_MILLIS).await;
                 mongo.resume();
@@ -147,7 +173,11 @@ impl FaultSource<'_> {
         self.sleep_between(500, MAX_PAUSE_MILLIS).await;
         replica.process().resume();
         let resumed = Some(Instant::now());
-        self.platform.outages.lock().push(Outage { replica: replica.url().to_owned(), began, resumed });
+        self.platform.outages.lock().push(Outage {
+            replica: replica.url().to_owned(),
+            began,
+            resumed,
+        });
     }
 
     fn choose_brokers(&mut self, count: usize) -> Vec<usize> {
@@ -174,7 +204,9 @@ impl FaultSource<'_> {
 
     /// Kills a master that holds counters. It keeps nothing on disk, so data that was not replicated is lost.
     async fn kill_redis(&mut self) {
-        let Some(master) = self.find_master().await else { return };
+        let Some(master) = self.find_master().await else {
+            return;
+        };
         self.platform.redis.kill(master);
         self.sleep_between(2_500, 4_000).await;
         self.platform.redis.restart(master).await;
@@ -183,7 +215,9 @@ impl FaultSource<'_> {
 
     /// Pauses a master, sometimes long enough for its replica to take over.
     async fn pause_redis(&mut self) {
-        let Some(master) = self.find_master().await else { return };
+        let Some(master) = self.find_master().await else {
+            return;
+        };
         self.platform.redis.pause(master);
         self.sleep_between(1_000, MAX_PAUSE_MILLIS).await;
         self.platform.redis.resume(master);

@@ -19,7 +19,9 @@ const LATE_TALLIES: u32 = 4;
 
 /// Returns the contest's file with this many copies of its tally `weights`.
 fn write_file(copies: u32) -> String {
-    let late: String = (1..=copies).map(|number| format!("  late_{number}: {{by: [choice], sum: weight}}\n")).collect();
+    let late: String = (1..=copies)
+        .map(|number| format!("  late_{number}: {{by: [choice], sum: weight}}\n"))
+        .collect();
     LIMITED.replace("voters:", &format!("{late}voters:"))
 }
 
@@ -36,7 +38,10 @@ pub async fn add_tallies(platform: &Platform, time: Duration, end: &AtomicBool) 
         while !end.load(Ordering::Relaxed) {
             for tally in &platform.tally_processes {
                 if let Ok(standings) = platform.get_json(tally, "limited/standings").await {
-                    assert!(standings["settled"] != true || list_differing(&standings).is_empty(), "{standings}");
+                    assert!(
+                        standings["settled"] != true || list_differing(&standings).is_empty(),
+                        "{standings}"
+                    );
                 }
             }
             sleep(Duration::from_secs(1)).await;
@@ -48,18 +53,39 @@ pub async fn add_tallies(platform: &Platform, time: Duration, end: &AtomicBool) 
 /// Returns the late tallies whose rows differ from those that have counted from the start.
 fn list_differing(standings: &Value) -> Vec<String> {
     let tallies = &standings["tallies"];
-    let differs = |name: &String| tallies.get(name).is_some_and(|late| late["rows"] != tallies["weights"]["rows"]);
-    (1..=LATE_TALLIES).map(|number| format!("late_{number}")).filter(differs).collect()
+    let differs = |name: &String| {
+        tallies
+            .get(name)
+            .is_some_and(|late| late["rows"] != tallies["weights"]["rows"])
+    };
+    (1..=LATE_TALLIES)
+        .map(|number| format!("late_{number}"))
+        .filter(differs)
+        .collect()
 }
 
 /// Waits until the standings have all late tallies, and are settled.
 pub async fn check_tallies(platform: &Platform) {
-    let settled = until("the late tallies have caught up", SETTLE_TIMEOUT, || async {
-        let standings = platform.get_json(&platform.tally_processes[0], "limited/standings").await?;
-        let has_last = standings["tallies"].get(format!("late_{LATE_TALLIES}")).is_some();
-        if has_last && standings["settled"] == true { Ok(standings) } else { Err(standings.to_string()) }
-    });
+    let settled = until(
+        "the late tallies have caught up",
+        SETTLE_TIMEOUT,
+        || async {
+            let standings = platform
+                .get_json(&platform.tally_processes[0], "limited/standings")
+                .await?;
+            let has_last = standings["tallies"]
+                .get(format!("late_{LATE_TALLIES}"))
+                .is_some();
+            if has_last && standings["settled"] == true {
+                Ok(standings)
+            } else {
+                Err(standings.to_string())
+            }
+        },
+    );
 
-    let standings = settled.await.unwrap_or_else(|error| panic!("{error}\n{}", platform.read_log_tails()));
+    let standings = settled
+        .await
+        .unwrap_or_else(|error| panic!("{error}\n{}", platform.read_log_tails()));
     assert!(list_differing(&standings).is_empty(), "{standings}");
 }

@@ -46,8 +46,13 @@ const BROKER_ACTS: [Fault; 5] = [
     Operator(Act::ExpireMessages),
 ];
 const STORE_OUTAGES: [Fault; 3] = [Operator(Act::FillRedis), KillLog, PauseLog];
-const STORE_ACTS: [Fault; 5] =
-    [Operator(Act::FillRedis), KillLog, PauseLog, Operator(Act::EmptyLog), Operator(Act::RestoreLog)];
+const STORE_ACTS: [Fault; 5] = [
+    Operator(Act::FillRedis),
+    KillLog,
+    PauseLog,
+    Operator(Act::EmptyLog),
+    Operator(Act::RestoreLog),
+];
 
 /// Faults on one set of servers.
 struct Episode {
@@ -59,11 +64,36 @@ struct Episode {
 }
 
 const EPISODES: [Episode; 5] = [
-    Episode { percent: 30, broker: &LIMITS, stores: &STORE_OUTAGES, may_lose: false },
-    Episode { percent: 30, broker: &BROKER_ACTS, stores: &STORE_OUTAGES, may_lose: true },
-    Episode { percent: 10, broker: &LIMITS, stores: &STORE_ACTS, may_lose: true },
-    Episode { percent: 15, broker: &BROKER_ACTS, stores: &STORE_ACTS, may_lose: true },
-    Episode { percent: 15, broker: &BROKER_ACTS, stores: &STORE_ACTS, may_lose: true },
+    Episode {
+        percent: 30,
+        broker: &LIMITS,
+        stores: &STORE_OUTAGES,
+        may_lose: false,
+    },
+    Episode {
+        percent: 30,
+        broker: &BROKER_ACTS,
+        stores: &STORE_OUTAGES,
+        may_lose: true,
+    },
+    Episode {
+        percent: 10,
+        broker: &LIMITS,
+        stores: &STORE_ACTS,
+        may_lose: true,
+    },
+    Episode {
+        percent: 15,
+        broker: &BROKER_ACTS,
+        stores: &STORE_ACTS,
+        may_lose: true,
+    },
+    Episode {
+        percent: 15,
+        broker: &BROKER_ACTS,
+        stores: &STORE_ACTS,
+        may_lose: true,
+    },
 ];
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -72,17 +102,41 @@ async fn every_accepted_ballot_counts_once_or_is_reported_as_lost_whatever_an_op
     let mut random = create_random();
     let faults = read_setting("TESTKIT_FAULTS").unwrap_or(DEFAULT_FAULTS);
     let only = read_setting("TESTKIT_EPISODE");
-    for (episode, _) in EPISODES.iter().zip(1..).filter(|(_, number)| only.is_none_or(|only| only == *number)) {
-        let Some(platform) = Platform::start(1, Timing { settle: 15, gone: 20 }).await else { return };
+    for (episode, _) in EPISODES
+        .iter()
+        .zip(1..)
+        .filter(|(_, number)| only.is_none_or(|only| only == *number))
+    {
+        let Some(platform) = Platform::start(
+            1,
+            Timing {
+                settle: 15,
+                gone: 20,
+            },
+        )
+        .await
+        else {
+            return;
+        };
         // With this queue, the broker confirms ballots that none of Marea's queues takes.
-        platform.rabbit.operate(VHOST).bind_own_queue(BALLOTS_EXCHANGE, "votes.bands.#").await.expect("bound");
+        platform
+            .rabbit
+            .operate(VHOST)
+            .bind_own_queue(BALLOTS_EXCHANGE, "votes.bands.#")
+            .await
+            .expect("bound");
         let clients = Clients::new(Arc::new(platform), 2..9);
         let wanted = usize::try_from((faults * episode.percent).div_ceil(100)).expect("few");
         Box::pin(run_episode(&clients, episode, wanted, &mut random)).await;
     }
 }
 
-async fn run_episode(clients: &Arc<Clients>, episode: &Episode, wanted: usize, random: &mut StdRng) {
+async fn run_episode(
+    clients: &Arc<Clients>,
+    episode: &Episode,
+    wanted: usize,
+    random: &mut StdRng,
+) {
     let over = AtomicBool::new(false);
     let began = Instant::now();
     let casting = clients.cast(RATE, &over, StdRng::from_rng(random));
@@ -96,11 +150,17 @@ async fn run_episode(clients: &Arc<Clients>, episode: &Episode, wanted: usize, r
     };
     let watching = async {
         if !episode.may_lose {
-            clients.watch_results(&clients.platform.tally_processes[0], &over).await;
+            clients
+                .watch_results(&clients.platform.tally_processes[0], &over)
+                .await;
         }
     };
     let (count, ..) = tokio::join!(faults, casting, watching);
-    println!("episode: {count} faults in {:?}, {:?} acknowledged", began.elapsed(), clients.count_acknowledged());
+    println!(
+        "episode: {count} faults in {:?}, {:?} acknowledged",
+        began.elapsed(),
+        clients.count_acknowledged()
+    );
     if episode.may_lose {
         clients.expect_success(clients.check_losses().await);
     } else {
@@ -116,20 +176,34 @@ impl Clients {
         for contest in &platform.contests {
             let path = format!("{}/gate", contest.name);
             let close = json!({"open": false});
-            until("the contest is closed", SETTLE_TIMEOUT, || platform.put_json(&ingest, &path, &close)).await?;
+            until("the contest is closed", SETTLE_TIMEOUT, || {
+                platform.put_json(&ingest, &path, &close)
+            })
+            .await?;
         }
-        until("the queues are empty", SETTLE_TIMEOUT, || platform.check_queues_empty()).await?;
+        until("the queues are empty", SETTLE_TIMEOUT, || {
+            platform.check_queues_empty()
+        })
+        .await?;
         for contest in 0..self.records.len() {
             let standings = self.wait_until_final(contest).await?;
             let name = &platform.contests[contest].name;
             let path = format!("{name}/audit");
-            let audit = until("an audit", SETTLE_TIMEOUT, || platform.get_json(&platform.tally_processes[0], &path));
+            let audit = until("an audit", SETTLE_TIMEOUT, || {
+                platform.get_json(&platform.tally_processes[0], &path)
+            });
             let audit = audit.await?;
             let log = self.read_log(contest).await?;
-            self.compare_with_loss(contest, &log, &audit).map_err(|error| format!("{error}: {audit}"))?;
-            let shown = (&standings["totals"]["counted"], standings["lost"].as_u64().unwrap_or(0));
+            self.compare_with_loss(contest, &log, &audit)
+                .map_err(|error| format!("{error}: {audit}"))?;
+            let shown = (
+                &standings["totals"]["counted"],
+                standings["lost"].as_u64().unwrap_or(0),
+            );
             if shown != (&audit["counted"], read_number(&audit["lost"])) {
-                return Err(format!("the final standings differ from the audit: {standings}, {audit}"));
+                return Err(format!(
+                    "the final standings differ from the audit: {standings}, {audit}"
+                ));
             }
         }
         Ok(())
@@ -138,63 +212,129 @@ impl Clients {
     /// Accepts each loss that the audit reports, like an organizer, and returns the final standings.
     async fn wait_until_final(&self, contest: usize) -> Result<Value, String> {
         let (platform, name) = (&self.platform, &self.platform.contests[contest].name);
-        let get = async |path| platform.get_json(&platform.tally_processes[0], &format!("{name}/{path}")).await;
+        let get = async |path| {
+            platform
+                .get_json(&platform.tally_processes[0], &format!("{name}/{path}"))
+                .await
+        };
         let read_final = async || {
             let standings = get("standings").await?;
             let audit = get("audit").await?;
             let is_reported = audit["lost"] != 0 && audit["loss_accepted"] != true;
             if standings["final"] == true {
-                return Ok(if is_reported { Err(format!("final despite a loss: {audit}")) } else { Ok(standings) });
+                return Ok(if is_reported {
+                    Err(format!("final despite a loss: {audit}"))
+                } else {
+                    Ok(standings)
+                });
             }
             if is_reported {
                 platform
-                    .put_json(&platform.tally_processes[0], &format!("{name}/loss"), &json!({"lost": audit["lost"]}))
+                    .put_json(
+                        &platform.tally_processes[0],
+                        &format!("{name}/loss"),
+                        &json!({"lost": audit["lost"]}),
+                    )
                     .await?;
             }
-            Err(format!("the standings have {}: {audit}", standings["totals"]))
+            Err(format!(
+                "the standings have {}: {audit}",
+                standings["totals"]
+            ))
         };
         until("the standings are final", 2 * SETTLE_TIMEOUT, read_final).await?
     }
 
-    fn compare_with_loss(&self, contest: usize, log: &HashMap<String, Value>, audit: &Value) -> Result<(), String> {
+    fn compare_with_loss(
+        &self,
+        contest: usize,
+        log: &HashMap<String, Value>,
+        audit: &Value,
+    ) -> Result<(), String> {
         let lags = self.list_lags();
-        let is_lagging =
-            |(ingest, at): &&(String, Instant)| lags.iter().any(|lag| lag.0 == *ingest && lag.1.contains(at));
+        let is_lagging = |(ingest, at): &&(String, Instant)| {
+            lags.iter()
+                .any(|lag| lag.0 == *ingest && lag.1.contains(at))
+        };
         let (mut acknowledged, mut missing) = (0, 0);
         for (id, ballot) in &*self.records[contest].ballots.lock() {
-            let certain = ballot.acknowledgements.iter().filter(|acknowledgement| !is_lagging(acknowledgement)).count();
+            let certain = ballot
+                .acknowledgements
+                .iter()
+                .filter(|acknowledgement| !is_lagging(acknowledgement))
+                .count();
             acknowledged += certain as u64;
             missing += u64::from(certain > 0 && !log.contains_key(id));
         }
         let read = |name: &str| read_number(&audit[name]);
-        let (rows, in_ledger, lost) = (log.len() as u64, read("counted") + read("over_limit"), read("lost"));
+        let (rows, in_ledger, lost) = (
+            log.len() as u64,
+            read("counted") + read("over_limit"),
+            read("lost"),
+        );
         let name = &self.platform.contests[contest].name;
-        println!("episode: {name}: {acknowledged} acknowledged, {missing} not in the log, {lost} reported as lost");
+        println!(
+            "episode: {name}: {acknowledged} acknowledged, {missing} not in the log, {lost} reported as lost"
+        );
         let sent = self.records[contest].sent.load(Ordering::Relaxed);
         let rules = [
-            (missing <= lost, format!("{missing} acknowledged ballots are not in the log")),
-            (read("accepted") >= acknowledged, format!("{acknowledged} ballots were acknowledged")),
-            (read("accepted") <= sent, format!("only {sent} ballots were sent")),
-            (read("accepted") == read("received") + read("dead") + lost, "the numbers do not add up".to_owned()),
-            (in_ledger <= rows, format!("only {rows} ballots are in the log, so some count twice")),
-            (rows <= in_ledger + lost + read("abandoned"), format!("{rows} ballots are in the log")),
+            (
+                missing <= lost,
+                format!("{missing} acknowledged ballots are not in the log"),
+            ),
+            (
+                read("accepted") >= acknowledged,
+                format!("{acknowledged} ballots were acknowledged"),
+            ),
+            (
+                read("accepted") <= sent,
+                format!("only {sent} ballots were sent"),
+            ),
+            (
+                read("accepted") == read("received") + read("dead") + lost,
+                "the numbers do not add up".to_owned(),
+            ),
+            (
+                in_ledger <= rows,
+                format!("only {rows} ballots are in the log, so some count twice"),
+            ),
+            (
+                rows <= in_ledger + lost + read("abandoned"),
+                format!("{rows} ballots are in the log"),
+            ),
         ];
-        rules.into_iter().find(|(holds, _)| !holds).map_or(Ok(()), |(_, violation)| Err(violation))
+        rules
+            .into_iter()
+            .find(|(holds, _)| !holds)
+            .map_or(Ok(()), |(_, violation)| Err(violation))
     }
 
     /// Returns the process and the last [`MAX_LAG`] of its running time before each kill.
     fn list_lags(&self) -> Vec<(String, RangeInclusive<Instant>)> {
         let outages = self.platform.outages.lock();
-        let kills = outages.iter().enumerate().filter(|(_, outage)| outage.resumed.is_none());
+        let kills = outages
+            .iter()
+            .enumerate()
+            .filter(|(_, outage)| outage.resumed.is_none());
         let lags = kills.map(|(position, kill)| {
-            let mut since = kill.began.checked_sub(MAX_LAG).expect("the servers took longer to start");
-            for pause in outages[..position].iter().rev().filter(|outage| outage.replica == kill.replica) {
+            let mut since = kill
+                .began
+                .checked_sub(MAX_LAG)
+                .expect("the servers took longer to start");
+            for pause in outages[..position]
+                .iter()
+                .rev()
+                .filter(|outage| outage.replica == kill.replica)
+            {
                 if let Some(resumed) = pause.resumed.filter(|resumed| *resumed > since) {
                     since -= resumed - pause.began;
                 }
             }
             // The client may read an answer after the kill.
-            (kill.replica.clone(), since..=kill.began + Duration::from_millis(200))
+            (
+                kill.replica.clone(),
+                since..=kill.began + Duration::from_millis(200),
+            )
         });
         lags.collect()
     }

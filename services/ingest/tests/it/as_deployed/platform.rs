@@ -95,7 +95,11 @@ pub struct QueueNumbers {
 
 impl Default for QueueNumbers {
     fn default() -> Self {
-        Self { votes: 4, others: 2, slots: 8 }
+        Self {
+            votes: 4,
+            others: 2,
+            slots: 8,
+        }
     }
 }
 
@@ -105,21 +109,36 @@ impl Platform {
         bootstrap::install_tls();
         let embedded = std::env::var("TESTKIT_LOG").is_ok_and(|log| log == "embedded");
         let log = async {
-            if embedded { Some(Log::Embedded) } else { Mongo::start().await.map(|mongo| Log::Mongo(Box::new(mongo))) }
+            if embedded {
+                Some(Log::Embedded)
+            } else {
+                Mongo::start()
+                    .await
+                    .map(|mongo| Log::Mongo(Box::new(mongo)))
+            }
         };
-        let (rabbit, redis, log) = tokio::join!(RabbitMq::start(brokers), RedisCluster::start(), log);
+        let (rabbit, redis, log) =
+            tokio::join!(RabbitMq::start(brokers), RedisCluster::start(), log);
         let (rabbit, redis, log) = (rabbit?, redis?, log?);
         let folder = tempfile::tempdir().unwrap();
         for name in ["contests", "records"] {
             std::fs::create_dir(folder.path().join(name)).unwrap();
         }
         std::fs::write(folder.path().join("contests/limited.yaml"), LIMITED).unwrap();
-        std::fs::write(folder.path().join("contests/coded.yaml"), super::codes::CODED).unwrap();
+        std::fs::write(
+            folder.path().join("contests/coded.yaml"),
+            super::codes::CODED,
+        )
+        .unwrap();
         std::fs::write(folder.path().join("contests/jury.yaml"), super::jury::JURY).unwrap();
         let limited = Definition::parse(LIMITED).unwrap();
         let contests = samples::all().into_iter().chain([limited]).collect();
-        let http =
-            reqwest::Client::builder().no_proxy().tls_certs_only([]).timeout(Duration::from_secs(10)).build().unwrap();
+        let http = reqwest::Client::builder()
+            .no_proxy()
+            .tls_certs_only([])
+            .timeout(Duration::from_secs(10))
+            .build()
+            .unwrap();
         let (ingests, tally_processes) = (RwLock::default(), vec![]);
         let mut platform = Self {
             rabbit,
@@ -135,9 +154,10 @@ impl Platform {
         };
         let start_ingest = || platform.start_ingest(QueueNumbers::default());
         let (ingests, tally_processes) = match &platform.log {
-            Log::Mongo(mongo) => {
-                (vec![start_ingest(), start_ingest()], vec![platform.start_tally(mongo), platform.start_tally(mongo)])
-            }
+            Log::Mongo(mongo) => (
+                vec![start_ingest(), start_ingest()],
+                vec![platform.start_tally(mongo), platform.start_tally(mongo)],
+            ),
             Log::Embedded => {
                 let up = platform.start_marea();
                 (vec![up.clone(), start_ingest()], vec![up.clone(), up])
@@ -155,7 +175,11 @@ impl Platform {
     pub fn replace_contest_file(&self, name: &str, text: &str) {
         let written = self.folder.path().join("next.yaml");
         std::fs::write(&written, text).expect("written");
-        std::fs::rename(written, self.folder.path().join(format!("contests/{name}.yaml"))).expect("renamed");
+        std::fs::rename(
+            written,
+            self.folder.path().join(format!("contests/{name}.yaml")),
+        )
+        .expect("renamed");
     }
 
     /// Starts an ingest.
@@ -166,7 +190,10 @@ impl Platform {
     /// Starts `marea up`, which accepts and counts ballots in one process with an embedded log.
     fn start_marea(&self) -> Replica {
         let [settle, gone] = self.timing.to_settings();
-        let own = [("MAREA_SETTLE_SECONDS", settle.as_str()), ("MAREA_GONE_SECONDS", &gone)];
+        let own = [
+            ("MAREA_SETTLE_SECONDS", settle.as_str()),
+            ("MAREA_GONE_SECONDS", &gone),
+        ];
         self.start_accepting_service("marea", &["up"], QueueNumbers::default(), &own)
     }
 
@@ -194,17 +221,37 @@ impl Platform {
     fn start_tally(&self, mongo: &Mongo) -> Replica {
         let [settle, gone] = self.timing.to_settings();
         let mongo = mongo.url("marea");
-        let sweep = [("MAREA_SWEEP_SECONDS", "5"), ("MAREA_SETTLE_SECONDS", settle.as_str())];
-        let more = [("MAREA_MONGO", mongo.as_str()), ("MAREA_GONE_SECONDS", &gone)];
-        self.start_service("tally", &[], &[&sweep, &more[..], &[("MAREA_ACCESS", "local")]].concat())
+        let sweep = [
+            ("MAREA_SWEEP_SECONDS", "5"),
+            ("MAREA_SETTLE_SECONDS", settle.as_str()),
+        ];
+        let more = [
+            ("MAREA_MONGO", mongo.as_str()),
+            ("MAREA_GONE_SECONDS", &gone),
+        ];
+        self.start_service(
+            "tally",
+            &[],
+            &[&sweep, &more[..], &[("MAREA_ACCESS", "local")]].concat(),
+        )
     }
 
     fn start_service(&self, name: &str, arguments: &[&str], own: &[(&str, &str)]) -> Replica {
-        let brokers: Vec<_> = (0..self.rabbit.nodes()).map(|node| self.rabbit.url(node)).collect();
+        let brokers: Vec<_> = (0..self.rabbit.nodes())
+            .map(|node| self.rabbit.url(node))
+            .collect();
         let (brokers, redis) = (brokers.join(","), self.redis.url());
         let records = format!("file://{}", self.folder.path().join("records").display());
-        let shared = [("MAREA_AMQP", brokers.as_str()), ("MAREA_REDIS", &redis), ("MAREA_BLOBS", &records)];
-        Arc::new(Service::start_command(name, arguments, &[&shared, own].concat()))
+        let shared = [
+            ("MAREA_AMQP", brokers.as_str()),
+            ("MAREA_REDIS", &redis),
+            ("MAREA_BLOBS", &records),
+        ];
+        Arc::new(Service::start_command(
+            name,
+            arguments,
+            &[&shared, own].concat(),
+        ))
     }
 
     /// Returns the ingests that clients currently use.
@@ -214,7 +261,12 @@ impl Platform {
 
     /// Returns all processes.
     pub fn replicas(&self) -> Vec<Replica> {
-        self.ingests.read().iter().chain(&self.tally_processes).cloned().collect()
+        self.ingests
+            .read()
+            .iter()
+            .chain(&self.tally_processes)
+            .cloned()
+            .collect()
     }
 
     /// Sends a GET request to a tally.
@@ -229,8 +281,18 @@ impl Platform {
     }
 
     /// Sends a PUT request to a service.
-    pub async fn put_json(&self, service: &Service, path: &str, body: &Value) -> Result<Value, String> {
-        read_answer(self.http.put(format!("{}/contests/{path}", service.url())).json(body)).await
+    pub async fn put_json(
+        &self,
+        service: &Service,
+        path: &str,
+        body: &Value,
+    ) -> Result<Value, String> {
+        read_answer(
+            self.http
+                .put(format!("{}/contests/{path}", service.url()))
+                .json(body),
+        )
+        .await
     }
 
     /// Reads a contest's log from tally, page by page.
@@ -239,15 +301,23 @@ impl Platform {
     }
 
     /// Does the same with further parameters, each of which begins with `&`.
-    pub async fn list_filtered_rows(&self, contest: &str, filter: &str) -> Result<Vec<Value>, String> {
+    pub async fn list_filtered_rows(
+        &self,
+        contest: &str,
+        filter: &str,
+    ) -> Result<Vec<Value>, String> {
         let (mut rows, mut cursor) = (Vec::new(), String::new());
         loop {
             let path = format!("{contest}/ballots?limit=1000{filter}{cursor}");
             // On a busy machine, MongoDB may take longer than tally waits for it.
-            let page =
-                until("a page of the log", PAGE_TIMEOUT, || self.get_json(&self.tally_processes[0], &path)).await?;
+            let page = until("a page of the log", PAGE_TIMEOUT, || {
+                self.get_json(&self.tally_processes[0], &path)
+            })
+            .await?;
             rows.extend(page["ballots"].as_array().into_iter().flatten().cloned());
-            let Some(next) = page["next"].as_str() else { return Ok(rows) };
+            let Some(next) = page["next"].as_str() else {
+                return Ok(rows);
+            };
             cursor = format!("&cursor={next}");
         }
     }
@@ -255,15 +325,25 @@ impl Platform {
     /// Succeeds if all of Marea's queues are empty, delays included and dead letters excluded.
     pub async fn check_queues_empty(&self) -> Result<(), String> {
         let depths = self.rabbit.depths(0, "%2F").await?;
-        let others =
-            depths.into_iter().filter(|queue| queue.queue.starts_with("marea.") && queue.queue != DEAD_LETTER_QUEUE);
-        let filled: Vec<_> = others.filter(|queue| queue.ready + queue.unacknowledged > 0).collect();
-        if filled.is_empty() { Ok(()) } else { Err(format!("{filled:?}")) }
+        let others = depths
+            .into_iter()
+            .filter(|queue| queue.queue.starts_with("marea.") && queue.queue != DEAD_LETTER_QUEUE);
+        let filled: Vec<_> = others
+            .filter(|queue| queue.ready + queue.unacknowledged > 0)
+            .collect();
+        if filled.is_empty() {
+            Ok(())
+        } else {
+            Err(format!("{filled:?}"))
+        }
     }
 
     /// Returns the end of every process's log.
     pub fn read_log_tails(&self) -> String {
-        self.replicas().iter().map(|r| format!("{}\n{}\n", r.url(), r.process().tail())).collect()
+        self.replicas()
+            .iter()
+            .map(|r| format!("{}\n{}\n", r.url(), r.process().tail()))
+            .collect()
     }
 }
 
@@ -279,7 +359,11 @@ async fn read_answer(request: reqwest::RequestBuilder) -> Result<Value, String> 
 
 /// Returns a random number generator with the seed `TESTKIT_SEED`, or a new one, and prints the seed.
 pub fn create_random() -> StdRng {
-    let now = || SystemTime::now().duration_since(UNIX_EPOCH).map_or(0, |d| d.as_secs());
+    let now = || {
+        SystemTime::now()
+            .duration_since(UNIX_EPOCH)
+            .map_or(0, |d| d.as_secs())
+    };
     let seed = read_setting("TESTKIT_SEED").unwrap_or_else(now);
     println!("TESTKIT_SEED={seed}");
     StdRng::seed_from_u64(seed)
@@ -287,5 +371,7 @@ pub fn create_random() -> StdRng {
 
 /// Returns a number from the environment.
 pub fn read_setting(name: &str) -> Option<u64> {
-    std::env::var(name).ok().and_then(|value| value.parse().ok())
+    std::env::var(name)
+        .ok()
+        .and_then(|value| value.parse().ok())
 }

@@ -35,8 +35,14 @@ const MAX_DEAD_LETTERS: usize = 10_000;
 impl Clients {
     /// Publishes batches as one producer until `over`, each until it is confirmed.
     pub async fn publish_invalid_batches(&self, over: &AtomicBool) {
-        let urls = (0..self.platform.rabbit.nodes()).map(|node| self.platform.rabbit.url(node)).collect();
-        let config = Config { urls, prefix: String::new(), name: "poison".to_owned() };
+        let urls = (0..self.platform.rabbit.nodes())
+            .map(|node| self.platform.rabbit.url(node))
+            .collect();
+        let config = Config {
+            urls,
+            prefix: String::new(),
+            name: "poison".to_owned(),
+        };
         let bus = RabbitMqBus::connect(config).await.unwrap();
         let (producer, mut number, mut last) = (Uuid::now_v7(), 0, false);
         while !last {
@@ -52,7 +58,11 @@ impl Clients {
         let (mut segments, mut valid) = (Vec::new(), Vec::new());
         for n in 0..BATCH_BALLOTS {
             let (id, is_valid) = (format!("poison-{number}-{n}"), n % 3 != 0);
-            let name = if is_valid { "Malacates" } else { " space before it" };
+            let name = if is_valid {
+                "Malacates"
+            } else {
+                " space before it"
+            };
             let values = vec![
                 FieldValue::Text(name.into()),
                 FieldValue::Text("Paraíso".into()),
@@ -63,24 +73,51 @@ impl Clients {
                 &mut segments,
                 "",
                 Uuid::nil(),
-                &Ballot { id: Some(id.clone().into()), voter: None, values },
+                &Ballot {
+                    id: Some(id.clone().into()),
+                    voter: None,
+                    values,
+                },
             );
             if is_valid {
-                records.record_content(&id, &json!({"name": name, "album": "Paraíso", "year": 1998, "rank": 4}), None);
+                records.record_content(
+                    &id,
+                    &json!({"name": name, "album": "Paraíso", "year": 1998, "rank": 4}),
+                    None,
+                );
                 valid.push(id);
             }
         }
         records.record_sent(valid.len(), 0);
-        self.invalid_ballots.fetch_add(u64::from(BATCH_BALLOTS) - valid.len() as u64, Ordering::Relaxed);
-        self.expected_dead_letters.lock().insert(format!("{batch}.dead.0"));
+        self.invalid_ballots.fetch_add(
+            u64::from(BATCH_BALLOTS) - valid.len() as u64,
+            Ordering::Relaxed,
+        );
+        self.expected_dead_letters
+            .lock()
+            .insert(format!("{batch}.dead.0"));
         let header = self.create_header(batch, producer, number, last);
         let subject = format!("contests/{}", header.contest);
-        let message =
-            Message::binary(EVENT_TYPE, batch.to_string(), &subject, header.time, header.encode(&segments).into());
-        let route =
-            Route::Ballots { key: "votes.bands".into(), group: &VOTES, index: usize::from(number.is_multiple_of(2)) };
-        until("the batch is confirmed", CONFIRM_TIMEOUT, || bus.publish(&route, message.clone())).await.unwrap();
-        valid.iter().for_each(|id| records.record_acknowledgement(id, "broker"));
+        let message = Message::binary(
+            EVENT_TYPE,
+            batch.to_string(),
+            &subject,
+            header.time,
+            header.encode(&segments).into(),
+        );
+        let route = Route::Ballots {
+            key: "votes.bands".into(),
+            group: &VOTES,
+            index: usize::from(number.is_multiple_of(2)),
+        };
+        until("the batch is confirmed", CONFIRM_TIMEOUT, || {
+            bus.publish(&route, message.clone())
+        })
+        .await
+        .unwrap();
+        valid
+            .iter()
+            .for_each(|id| records.record_acknowledgement(id, "broker"));
     }
 
     fn create_header(&self, batch: Uuid, producer: Uuid, number: u64, last: bool) -> BatchHeader {
@@ -108,13 +145,24 @@ impl Clients {
     pub async fn check_dead_letters(&self, dead: u64) -> Result<(), String> {
         let invalid = self.invalid_ballots.load(Ordering::Relaxed);
         if dead != invalid {
-            return Err(format!("{dead} ballots are dead letters, {invalid} invalid ones were published"));
+            return Err(format!(
+                "{dead} ballots are dead letters, {invalid} invalid ones were published"
+            ));
         }
-        let bus = RabbitMqBus::connect(Config::new(self.platform.rabbit.url(0))).await.map_err(|e| e.to_string())?;
-        let letters = bus.list_dead_letters(MAX_DEAD_LETTERS).await.map_err(|e| e.to_string())?;
+        let bus = RabbitMqBus::connect(Config::new(self.platform.rabbit.url(0)))
+            .await
+            .map_err(|e| e.to_string())?;
+        let letters = bus
+            .list_dead_letters(MAX_DEAD_LETTERS)
+            .await
+            .map_err(|e| e.to_string())?;
         let found: BTreeSet<String> = letters.into_iter().map(|letter| letter.id).collect();
         let expected = self.expected_dead_letters.lock().clone();
         println!("{invalid} ballots in {} dead letters", found.len());
-        if found == expected { Ok(()) } else { Err(format!("dead letters {found:?} instead of {expected:?}")) }
+        if found == expected {
+            Ok(())
+        } else {
+            Err(format!("dead letters {found:?} instead of {expected:?}"))
+        }
     }
 }

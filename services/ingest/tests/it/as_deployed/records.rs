@@ -49,18 +49,25 @@ impl Records {
     pub fn record_acknowledgement(&self, id: &str, ingest: &str) {
         self.acknowledged.fetch_add(1, Ordering::Relaxed);
         let acknowledgement = (ingest.to_owned(), Instant::now());
-        self.ballots.lock().get_mut(id).expect("its content was recorded").acknowledgements.push(acknowledgement);
+        self.ballots
+            .lock()
+            .get_mut(id)
+            .expect("its content was recorded")
+            .acknowledgements
+            .push(acknowledgement);
     }
 
     /// Records sent ballots, and how many of them have no id yet.
     pub fn record_sent(&self, ballots: usize, without_id: usize) {
-        self.without_id.fetch_add(without_id as u64, Ordering::Relaxed);
+        self.without_id
+            .fetch_add(without_id as u64, Ordering::Relaxed);
         self.sent.fetch_add(ballots as u64, Ordering::Relaxed);
     }
 
     /// Records that ballots without an id got theirs or were certainly refused.
     pub fn record_answered(&self, without_id: usize) {
-        self.without_id.fetch_sub(without_id as u64, Ordering::Relaxed);
+        self.without_id
+            .fetch_sub(without_id as u64, Ordering::Relaxed);
     }
 
     /// Returns the maximum number of distinct ballots in the log.

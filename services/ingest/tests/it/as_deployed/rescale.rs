@@ -24,22 +24,47 @@ const CHANGE_INTERVAL: Duration = Duration::from_secs(3);
 const STOP_TIMEOUT: Duration = Duration::from_secs(60);
 /// Numbers after each change. First all rise, then some rise while others fall.
 const QUEUE_NUMBERS: [QueueNumbers; 3] = [
-    QueueNumbers { votes: 7, others: 4, slots: 12 },
-    QueueNumbers { votes: 9, others: 1, slots: 3 },
-    QueueNumbers { votes: 2, others: 2, slots: 5 },
+    QueueNumbers {
+        votes: 7,
+        others: 4,
+        slots: 12,
+    },
+    QueueNumbers {
+        votes: 9,
+        others: 1,
+        slots: 3,
+    },
+    QueueNumbers {
+        votes: 2,
+        others: 2,
+        slots: 5,
+    },
 ];
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 #[ignore = "long"]
 async fn every_ballot_counts_once_while_the_numbers_of_queues_and_slots_change() {
     let mut random = create_random();
-    let Some(platform) = Platform::start(1, Timing { settle: 15, gone: 20 }).await else { return };
+    let Some(platform) = Platform::start(
+        1,
+        Timing {
+            settle: 15,
+            gone: 20,
+        },
+    )
+    .await
+    else {
+        return;
+    };
     let clients = Clients::new(Arc::new(platform), 2..9);
     let platform = &clients.platform;
     let (changed, acknowledged) = (AtomicBool::new(false), AtomicBool::new(false));
     let casting = StdRng::from_rng(&mut random);
     let casting = async {
-        tokio::join!(clients.cast(RATE, &changed, casting), clients.publish_invalid_batches(&changed));
+        tokio::join!(
+            clients.cast(RATE, &changed, casting),
+            clients.publish_invalid_batches(&changed)
+        );
         acknowledged.store(true, Ordering::Relaxed);
     };
     let changing = async {
@@ -47,7 +72,8 @@ async fn every_ballot_counts_once_while_the_numbers_of_queues_and_slots_change()
             sleep(CHANGE_INTERVAL).await;
             replace_ingests(platform, numbers).await;
             // The broker redelivers what the restarted tally has not acknowledged.
-            let tally = &platform.tally_processes[random.random_range(0..platform.tally_processes.len())];
+            let tally =
+                &platform.tally_processes[random.random_range(0..platform.tally_processes.len())];
             tally.process().restart();
         }
         sleep(CHANGE_INTERVAL).await;
@@ -56,8 +82,17 @@ async fn every_ballot_counts_once_while_the_numbers_of_queues_and_slots_change()
     let watching = clients.watch_results(&platform.tally_processes[0], &acknowledged);
     tokio::join!(casting, changing, watching);
     let queues = platform.rabbit.depths(0, "%2F").await.unwrap();
-    let count = |group: &str| queues.iter().filter(|queue| is_member(&queue.queue, group)).count();
-    assert_eq!((count("votes"), count("winners"), count("losers")), (9, 4, 4), "{queues:?}");
+    let count = |group: &str| {
+        queues
+            .iter()
+            .filter(|queue| is_member(&queue.queue, group))
+            .count()
+    };
+    assert_eq!(
+        (count("votes"), count("winners"), count("losers")),
+        (9, 4, 4),
+        "{queues:?}"
+    );
     clients.check_results().await;
 }
 
@@ -72,7 +107,12 @@ async fn replace_ingests(platform: &Platform, numbers: QueueNumbers) {
             ingests.remove(0)
         };
         before.process().terminate();
-        assert_eq!(before.process().await_end(STOP_TIMEOUT).await, Ok(Some(0)), "{}", before.process().tail());
+        assert_eq!(
+            before.process().await_end(STOP_TIMEOUT).await,
+            Ok(Some(0)),
+            "{}",
+            before.process().tail()
+        );
     }
 }
 

@@ -34,9 +34,22 @@ async fn every_acknowledged_ballot_counts_once_while_processes_and_servers_are_k
     let mut random = create_random();
     let minutes = read_setting("TESTKIT_MINUTES").map(|minutes| Duration::from_secs(60 * minutes));
     // Long runs use the timeouts of production, short ones only as much as their pauses need.
-    let timing = minutes.map_or(Timing { settle: 15, gone: 20 }, |_| Timing { settle: 120, gone: 75 });
-    let Some(platform) = Platform::start(3, timing).await else { return };
-    let rate = read_setting("TESTKIT_RATE").and_then(|rate| u32::try_from(rate).ok()).unwrap_or(DEFAULT_RATE);
+    let timing = minutes.map_or(
+        Timing {
+            settle: 15,
+            gone: 20,
+        },
+        |_| Timing {
+            settle: 120,
+            gone: 75,
+        },
+    );
+    let Some(platform) = Platform::start(3, timing).await else {
+        return;
+    };
+    let rate = read_setting("TESTKIT_RATE")
+        .and_then(|rate| u32::try_from(rate).ok())
+        .unwrap_or(DEFAULT_RATE);
     // Larger requests cost less per ballot. At the rates of long runs, this leaves time to catch up after pauses.
     let request_sizes = minutes.map_or(2..9, |_| 30..300);
     let clients = Clients::new(Arc::new(platform), request_sizes);
@@ -62,23 +75,47 @@ async fn every_acknowledged_ballot_counts_once_while_processes_and_servers_are_k
             burst_is_over.store(true, Ordering::Relaxed);
             casting_is_over.store(true, Ordering::Relaxed);
         };
-        tokio::join!(clients.cast(rate.into(), &burst_is_over, fault_random), end_burst);
+        tokio::join!(
+            clients.cast(rate.into(), &burst_is_over, fault_random),
+            end_burst
+        );
         count
     };
     let casting = async {
         let over = &casting_is_over;
-        let (casting, codes) = (clients.cast(rate.into(), over, random), codes::cast_codes(platform, over));
-        let judging = Box::pin(jury::send_scores(platform, minutes.unwrap_or(DEFAULT_DURATION) / 3, over));
-        let adding = Box::pin(late_tallies::add_tallies(platform, minutes.unwrap_or(DEFAULT_DURATION), over));
-        let (codes, scores, ..) =
-            tokio::join!(Box::pin(codes), judging, adding, casting, clients.publish_invalid_batches(over));
+        let (casting, codes) = (
+            clients.cast(rate.into(), over, random),
+            codes::cast_codes(platform, over),
+        );
+        let judging = Box::pin(jury::send_scores(
+            platform,
+            minutes.unwrap_or(DEFAULT_DURATION) / 3,
+            over,
+        ));
+        let adding = Box::pin(late_tallies::add_tallies(
+            platform,
+            minutes.unwrap_or(DEFAULT_DURATION),
+            over,
+        ));
+        let (codes, scores, ..) = tokio::join!(
+            Box::pin(codes),
+            judging,
+            adding,
+            casting,
+            clients.publish_invalid_batches(over)
+        );
         acknowledged.store(true, Ordering::Relaxed);
         (codes, scores)
     };
-    let [first, second] = [0, 1].map(|tally| clients.watch_results(&platform.tally_processes[tally], &acknowledged));
+    let [first, second] =
+        [0, 1].map(|tally| clients.watch_results(&platform.tally_processes[tally], &acknowledged));
     let began = Instant::now();
-    let ((), fault_count, (codes, scores), first, second) = tokio::join!(time, faults, casting, first, second);
-    let refusals = clients.refusals.each_ref().map(|count| count.load(Ordering::Relaxed));
+    let ((), fault_count, (codes, scores), first, second) =
+        tokio::join!(time, faults, casting, first, second);
+    let refusals = clients
+        .refusals
+        .each_ref()
+        .map(|count| count.load(Ordering::Relaxed));
     let (took, sums) = (began.elapsed(), clients.count_acknowledged());
     println!(
         "{fault_count} faults in {took:?} at {rate} ballots/s, {sums:?} acknowledged; unknown outcomes, refusals and \
@@ -91,7 +128,12 @@ async fn every_acknowledged_ballot_counts_once_while_processes_and_servers_are_k
     Box::pin(jury::check_scores(platform, &scores)).await;
     println!("checked after {:?}", check_began.elapsed());
     // Last, because a time-out is repeated: all counts are right, but the time was too short to show much.
-    let min_faults = minutes.map_or(MIN_FAULTS, |minutes| usize::try_from(minutes.as_secs() / 10).expect("few"));
+    let min_faults = minutes.map_or(MIN_FAULTS, |minutes| {
+        usize::try_from(minutes.as_secs() / 10).expect("few")
+    });
     let is_enough = fault_count >= min_faults && first > 0 && second > 0;
-    assert!(is_enough, "{TIMED_OUT}{fault_count} faults, {first} and {second} answers");
+    assert!(
+        is_enough,
+        "{TIMED_OUT}{fault_count} faults, {first} and {second} answers"
+    );
 }

@@ -35,7 +35,11 @@ impl Clients {
         let violations = self.violations.lock().clone();
         let shown: Vec<_> = violations.iter().take(10).collect();
         let count = violations.len();
-        assert!(count == 0, "{count} responses are wrong: {shown:#?}\n{}", self.platform.read_log_tails());
+        assert!(
+            count == 0,
+            "{count} responses are wrong: {shown:#?}\n{}",
+            self.platform.read_log_tails()
+        );
         checked.unwrap_or_else(|e| panic!("{e}\n{}", self.platform.read_log_tails()));
     }
 
@@ -44,7 +48,10 @@ impl Clients {
             tally.await_ready().await;
         }
         let tally = &self.platform.tally_processes[0];
-        until("the queues are empty", SETTLE_TIMEOUT, || self.platform.check_queues_empty()).await?;
+        until("the queues are empty", SETTLE_TIMEOUT, || {
+            self.platform.check_queues_empty()
+        })
+        .await?;
         for contest in 0..self.records.len() {
             let audit = self.wait_until_settled(tally, contest).await?;
             let log = self.read_log(contest).await?;
@@ -55,7 +62,10 @@ impl Clients {
             }
         }
         // Background audits may still have markers in flight.
-        until("the queues are empty", SETTLE_TIMEOUT, || self.platform.check_queues_empty()).await
+        until("the queues are empty", SETTLE_TIMEOUT, || {
+            self.platform.check_queues_empty()
+        })
+        .await
     }
 
     async fn wait_until_settled(&self, tally: &Service, contest: usize) -> Result<Value, String> {
@@ -63,14 +73,21 @@ impl Clients {
         let settled = until("the audit settles", SETTLE_TIMEOUT, || async {
             let audit = self.platform.get_json(tally, &path).await?;
             self.check_audit(contest, &audit);
-            if audit["settled"] == true { Ok(audit) } else { Err(audit.to_string()) }
+            if audit["settled"] == true {
+                Ok(audit)
+            } else {
+                Err(audit.to_string())
+            }
         });
         settled.await
     }
 
     /// Reads all rows by id; fails if an id occurs twice.
     pub async fn read_log(&self, contest: usize) -> Result<HashMap<String, Value>, String> {
-        let rows = self.platform.list_rows(&self.platform.contests[contest].name).await?;
+        let rows = self
+            .platform
+            .list_rows(&self.platform.contests[contest].name)
+            .await?;
         let mut log = HashMap::new();
         for row in rows {
             let id = row["id"].as_str().ok_or("a row without an id")?;
@@ -82,14 +99,28 @@ impl Clients {
     }
 
     /// Checks that the log has every acknowledged ballot and nothing that was not cast.
-    fn compare_log(&self, contest: usize, log: &HashMap<String, Value>, audit: &Value) -> Result<(), String> {
+    fn compare_log(
+        &self,
+        contest: usize,
+        log: &HashMap<String, Value>,
+        audit: &Value,
+    ) -> Result<(), String> {
         let (records, definition) = (&self.records[contest], &self.platform.contests[contest]);
         let ballots = records.ballots.lock();
         let acknowledged = records.acknowledged.load(Ordering::Relaxed);
-        println!("{}: {} ballots, acknowledged {acknowledged} times; {audit}", definition.name, ballots.len());
+        println!(
+            "{}: {} ballots, acknowledged {acknowledged} times; {audit}",
+            definition.name,
+            ballots.len()
+        );
         for (id, ballot) in &*ballots {
             match log.get(id) {
-                Some(row) if !ballot.contents.iter().any(|sent| shows_content(definition, row, sent)) => {
+                Some(row)
+                    if !ballot
+                        .contents
+                        .iter()
+                        .any(|sent| shows_content(definition, row, sent)) =>
+                {
                     return Err(format!("{id} is logged as {row}, cast was {ballot:?}"));
                 }
                 None if !ballot.acknowledgements.is_empty() => {
@@ -101,11 +132,18 @@ impl Clients {
         let unknown_rows = log.keys().filter(|id| !ballots.contains_key(*id)).count() as u64;
         let max_unknown_rows = records.without_id.load(Ordering::Relaxed);
         if unknown_rows > max_unknown_rows {
-            return Err(format!("{unknown_rows} rows have unknown ids; expected at most {max_unknown_rows}"));
+            return Err(format!(
+                "{unknown_rows} rows have unknown ids; expected at most {max_unknown_rows}"
+            ));
         }
-        let counted = log.values().filter(|row| row["verdict"] == "counted").count();
-        if (read_number(&audit["counted"]), read_number(&audit["over_limit"]))
-            != (counted as u64, (log.len() - counted) as u64)
+        let counted = log
+            .values()
+            .filter(|row| row["verdict"] == "counted")
+            .count();
+        if (
+            read_number(&audit["counted"]),
+            read_number(&audit["over_limit"]),
+        ) != (counted as u64, (log.len() - counted) as u64)
         {
             return Err(format!("{counted} of {} rows count: {audit}", log.len()));
         }
@@ -113,7 +151,10 @@ impl Clients {
             return Err(format!("{acknowledged} ballots were acknowledged: {audit}"));
         }
         // Repeating a ballot must draw the same outcome.
-        let conflicts = ballots.values().filter(|ballot| ballot.contents.len() > 1).count();
+        let conflicts = ballots
+            .values()
+            .filter(|ballot| ballot.contents.len() > 1)
+            .count();
         if conflicts == 0 && audit["conflicting"] != 0 {
             return Err(format!("a repeated ballot got another outcome: {audit}"));
         }
@@ -132,35 +173,60 @@ impl Clients {
         let expected = count_rows(definition, log);
         let compare = async |tally: &Service, condition: &str| {
             until(condition, SETTLE_TIMEOUT, || async {
-                let mut found = read_counters(&self.platform.get_json(tally, &format!("{name}/standings")).await?);
+                let mut found = read_counters(
+                    &self
+                        .platform
+                        .get_json(tally, &format!("{name}/standings"))
+                        .await?,
+                );
                 // Tallies that were added later have a check of their own.
                 found.retain(|(tally, _), _| definition.find_tally(tally).is_some());
-                let differ: Vec<_> = expected.iter().filter(|(key, value)| found.get(key) != Some(value)).collect();
+                let differ: Vec<_> = expected
+                    .iter()
+                    .filter(|(key, value)| found.get(key) != Some(value))
+                    .collect();
                 if found == expected {
                     Ok(())
                 } else {
-                    Err(format!("{name}: {found:?}; expected from the log: {differ:?}"))
+                    Err(format!(
+                        "{name}: {found:?}; expected from the log: {differ:?}"
+                    ))
                 }
             })
             .await?;
             let verified = until("the verification ends", RESPONSE_TIMEOUT, async || {
-                self.platform.post_json(tally, &format!("{name}/verify")).await
+                self.platform
+                    .post_json(tally, &format!("{name}/verify"))
+                    .await
             })
             .await?;
-            if verified["agrees"] == true { Ok(()) } else { Err(verified.to_string()) }
+            if verified["agrees"] == true {
+                Ok(())
+            } else {
+                Err(verified.to_string())
+            }
         };
         compare(tally, "the standings match the log").await?;
         until("the rebuild ends", RESPONSE_TIMEOUT, async || {
-            self.platform.post_json(tally, &format!("{name}/rebuild")).await
+            self.platform
+                .post_json(tally, &format!("{name}/rebuild"))
+                .await
         })
         .await?;
-        compare(&self.platform.tally_processes[1], "the standings match the log after a rebuild").await
+        compare(
+            &self.platform.tally_processes[1],
+            "the standings match the log after a rebuild",
+        )
+        .await
     }
 }
 
 /// Returns true if a row shows what was sent, ignoring hidden fields and drawn outcomes.
 fn shows_content(definition: &Definition, row: &Value, sent: &Value) -> bool {
-    let shown = definition.fields.iter().filter(|field| !definition.is_hidden(&field.name));
+    let shown = definition
+        .fields
+        .iter()
+        .filter(|field| !definition.is_hidden(&field.name));
     shown.into_iter().all(|field| {
         let (logged, sent) = (&row["fields"][&field.name], &sent[&field.name]);
         logged == sent || (field.draw && sent.is_null() && logged.is_string())
@@ -174,13 +240,21 @@ fn check_voter_limits(definition: &Definition, log: &HashMap<String, Value>) -> 
     }
     let mut voters = BTreeMap::<&str, (usize, usize)>::new();
     for row in log.values() {
-        let (all, counted) = voters.entry(row["voter"].as_str().ok_or("a row without a voter")?).or_default();
+        let (all, counted) = voters
+            .entry(row["voter"].as_str().ok_or("a row without a voter")?)
+            .or_default();
         *all += 1;
         *counted += usize::from(row["verdict"] == "counted");
     }
-    let wrong: BTreeMap<_, _> =
-        voters.iter().filter(|(_, (all, counted))| *counted != (*all).min(COUNTED_PER_VOTER)).collect();
-    if wrong.is_empty() { Ok(()) } else { Err(format!("voters, their rows, and how many count: {wrong:?}")) }
+    let wrong: BTreeMap<_, _> = voters
+        .iter()
+        .filter(|(_, (all, counted))| *counted != (*all).min(COUNTED_PER_VOTER))
+        .collect();
+    if wrong.is_empty() {
+        Ok(())
+    } else {
+        Err(format!("voters, their rows, and how many count: {wrong:?}"))
+    }
 }
 
 /// Counts the rows as the contest defines.
@@ -189,13 +263,23 @@ fn count_rows(definition: &Definition, log: &HashMap<String, Value>) -> Counters
     let field = |row: &Value, at: usize| row["fields"][&definition.fields[at].name].clone();
     for row in log.values().filter(|row| row["verdict"] == "counted") {
         for tally in &definition.tallies {
-            let is_counted = tally.conditions.iter().all(|condition| match &condition.value {
-                ExpectedValue::Text(text) => field(row, condition.field) == text.as_str(),
-                ExpectedValue::Integer(number) => field(row, condition.field) == *number,
-            });
+            let is_counted = tally
+                .conditions
+                .iter()
+                .all(|condition| match &condition.value {
+                    ExpectedValue::Text(text) => field(row, condition.field) == text.as_str(),
+                    ExpectedValue::Integer(number) => field(row, condition.field) == *number,
+                });
             if is_counted {
-                let key = tally.by.iter().map(|at| to_text(&field(row, *at))).collect();
-                let amount = tally.measure.field().map_or(1, |at| field(row, at).as_i64().expect("a number is summed"));
+                let key = tally
+                    .by
+                    .iter()
+                    .map(|at| to_text(&field(row, *at)))
+                    .collect();
+                let amount = tally
+                    .measure
+                    .field()
+                    .map_or(1, |at| field(row, at).as_i64().expect("a number is summed"));
                 *counters.entry((tally.name.clone(), key)).or_default() += amount;
             }
         }
@@ -208,13 +292,23 @@ fn read_counters(standings: &Value) -> Counters {
     let mut counters = Counters::new();
     for (tally, ranking) in standings["tallies"].as_object().into_iter().flatten() {
         for row in ranking["rows"].as_array().into_iter().flatten() {
-            let key = row["key"].as_array().into_iter().flatten().map(to_text).collect();
-            counters.insert((tally.clone(), key), row["value"].as_i64().expect("a number"));
+            let key = row["key"]
+                .as_array()
+                .into_iter()
+                .flatten()
+                .map(to_text)
+                .collect();
+            counters.insert(
+                (tally.clone(), key),
+                row["value"].as_i64().expect("a number"),
+            );
         }
     }
     counters
 }
 
 fn to_text(value: &Value) -> String {
-    value.as_str().map_or_else(|| value.to_string(), str::to_owned)
+    value
+        .as_str()
+        .map_or_else(|| value.to_string(), str::to_owned)
 }

@@ -18,7 +18,9 @@ const PAUSE_FACTOR: u32 = 3;
 
 /// Returns a number of a response.
 pub fn read_number(value: &Value) -> u64 {
-    value.as_u64().unwrap_or_else(|| panic!("not a number: {value}"))
+    value
+        .as_u64()
+        .unwrap_or_else(|| panic!("not a number: {value}"))
 }
 
 impl Clients {
@@ -30,17 +32,32 @@ impl Clients {
             for contest in 0..self.records.len() {
                 let name = &self.platform.contests[contest].name;
                 let acknowledged = self.records[contest].acknowledged.load(Ordering::Relaxed);
-                if let Ok(audit) = self.platform.get_json(tally, &format!("{name}/audit")).await {
+                if let Ok(audit) = self
+                    .platform
+                    .get_json(tally, &format!("{name}/audit"))
+                    .await
+                {
                     self.check_audit(contest, &audit);
                     // A settled audit includes every ballot that was acknowledged before the request.
-                    let has_all = audit["settled"] != true || read_number(&audit["accepted"]) >= acknowledged;
-                    self.require_that(has_all, || format!("settled, but {acknowledged} were acknowledged: {audit}"));
+                    let has_all =
+                        audit["settled"] != true || read_number(&audit["accepted"]) >= acknowledged;
+                    self.require_that(has_all, || {
+                        format!("settled, but {acknowledged} were acknowledged: {audit}")
+                    });
                     answers += 1;
                 }
-                if let Ok(standings) = self.platform.get_json(tally, &format!("{name}/standings")).await {
-                    let (counted, max) =
-                        (read_number(&standings["totals"]["counted"]), self.records[contest].max_ballots());
-                    self.require_that(counted <= max, || format!("{max} ballots at most: {standings}"));
+                if let Ok(standings) = self
+                    .platform
+                    .get_json(tally, &format!("{name}/standings"))
+                    .await
+                {
+                    let (counted, max) = (
+                        read_number(&standings["totals"]["counted"]),
+                        self.records[contest].max_ballots(),
+                    );
+                    self.require_that(counted <= max, || {
+                        format!("{max} ballots at most: {standings}")
+                    });
                     answers += 1;
                 }
             }
@@ -58,13 +75,24 @@ impl Clients {
         // An unsettled audit may report ballots as lost while a slow consumer holds them.
         let has_lost = audit["settled"] == true && audit["lost"] != 0;
         self.require_that(!has_lost, || format!("ballots were lost: {audit}"));
-        let invalid = if contest == BANDS { self.invalid_ballots.load(Ordering::Relaxed) } else { 0 };
-        self.require_that(dead <= invalid, || format!("valid ballots are dead letters: {audit}"));
+        let invalid = if contest == BANDS {
+            self.invalid_ballots.load(Ordering::Relaxed)
+        } else {
+            0
+        };
+        self.require_that(dead <= invalid, || {
+            format!("valid ballots are dead letters: {audit}")
+        });
         let is_complete = audit["settled"] != true || read("accepted") == received + dead;
         self.require_that(is_complete, || format!("settled but not complete: {audit}"));
-        let (max, sent) = (self.records[contest].max_ballots(), self.records[contest].sent.load(Ordering::Relaxed));
+        let (max, sent) = (
+            self.records[contest].max_ballots(),
+            self.records[contest].sent.load(Ordering::Relaxed),
+        );
         let has_no_repeats = read("counted") + read("over_limit") <= max && received <= sent;
-        self.require_that(has_no_repeats, || format!("{max} ballots at most, sent {sent} times: {audit}"));
+        self.require_that(has_no_repeats, || {
+            format!("{max} ballots at most, sent {sent} times: {audit}")
+        });
     }
 
     fn require_that(&self, condition: bool, describe_violation: impl Fn() -> String) {

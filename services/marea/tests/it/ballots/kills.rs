@@ -56,16 +56,30 @@ async fn cast(
     stop: CancellationToken,
 ) -> AcknowledgedBallots {
     let mut random = StdRng::seed_from_u64(seed);
-    let lines = Generator::new(definition, seed, 0).zip(0..).map(|(line, number)| ballot(line, seed, number));
+    let lines = Generator::new(definition, seed, 0)
+        .zip(0..)
+        .map(|(line, number)| ballot(line, seed, number));
     let (mut ballots, mut taken) = (lines, AcknowledgedBallots::new());
     let mut due = tokio::time::Instant::now();
     while !stop.is_cancelled() {
-        let usual = if random.random_bool(0.7) { 1 } else { random.random_range(2..50) };
+        let usual = if random.random_bool(0.7) {
+            1
+        } else {
+            random.random_range(2..50)
+        };
         let count = rate.unwrap_or(usual);
         let some: Vec<_> = ballots.by_ref().take(count).collect();
-        let body = Value::Array(some.iter().map(|(_, ballot)| ballot.clone().into()).collect()).to_string();
+        let body = Value::Array(
+            some.iter()
+                .map(|(_, ballot)| ballot.clone().into())
+                .collect(),
+        )
+        .to_string();
         for _ in 0..=u8::from(random.random_bool(0.1)) {
-            let answer = client.cast(&definition.name, body.clone().into_bytes()).await.expect("taken in the end");
+            let answer = client
+                .cast(&definition.name, body.clone().into_bytes())
+                .await
+                .expect("taken in the end");
             assert_eq!(answer.accepted, some.len() as u64);
         }
         taken.extend(some);
@@ -81,26 +95,41 @@ async fn cast(
 
 /// Reads a number from the environment.
 fn read_number(name: &str) -> Option<usize> {
-    std::env::var(name).ok().and_then(|value| value.parse().ok())
+    std::env::var(name)
+        .ok()
+        .and_then(|value| value.parse().ok())
 }
 
 fn ballot(line: GeneratedLine, seed: u64, number: u64) -> (String, Map<String, Value>) {
-    let GeneratedLine::Ballot(mut ballot) = line else { panic!("none is spoiled") };
+    let GeneratedLine::Ballot(mut ballot) = line else {
+        panic!("none is spoiled")
+    };
     let id = format!("{seed}-{number}");
     ballot.insert("id".to_owned(), id.clone().into());
     // Few voters, so that many reach their limit.
-    ballot.entry("voter").and_modify(|voter| *voter = format!("voter-{}", number % VOTERS).into());
+    ballot
+        .entry("voter")
+        .and_modify(|voter| *voter = format!("voter-{}", number % VOTERS).into());
     (id, ballot)
 }
 
 /// Requests the audit repeatedly. Its totals must add up in every answer.
 async fn watch_audit(client: &Client, contest: &str, stop: CancellationToken) -> u64 {
     let mut answers = 0;
-    while stop.run_until_cancelled(sleep(AUDIT_INTERVAL)).await.is_some() {
+    while stop
+        .run_until_cancelled(sleep(AUDIT_INTERVAL))
+        .await
+        .is_some()
+    {
         // No answer while the process is killed or starting.
-        let Ok(audit) = client.audit(contest).await else { continue };
+        let Ok(audit) = client.audit(contest).await else {
+            continue;
+        };
         let totals = &audit.totals;
-        assert_eq!(audit.received, totals.counted + totals.duplicate + totals.over_limit);
+        assert_eq!(
+            audit.received,
+            totals.counted + totals.duplicate + totals.over_limit
+        );
         answers += 1;
     }
     answers
@@ -121,18 +150,32 @@ async fn every_acknowledged_ballot_is_counted_once_while_the_process_is_killed_1
     let impatient = Client::new(&up.url, None).expect("a URL");
     let client = impatient.clone().retry_for(RETRY_TIME);
 
-    let definitions = [samples::bands(), samples::olympics(), Definition::parse(SONGS).expect("a contest")];
+    let definitions = [
+        samples::bands(),
+        samples::olympics(),
+        Definition::parse(SONGS).expect("a contest"),
+    ];
     let (stop, cast_all) = (CancellationToken::new(), CancellationToken::new());
     // Number of requests per second.
     let requests = definitions.len() * usize::try_from(CLIENTS).expect("few") * 10;
     let rate = read_number("TESTKIT_RATE").map(|rate| (rate / requests).max(1));
     let casting = definitions.iter().map(|definition| {
-        let seeds: Vec<u64> = (0..CLIENTS).map(|_| random.random_range(0..1_000_000)).collect();
-        join_all(seeds.into_iter().map(|seed| cast(&client, definition, seed, rate, stop.clone())))
+        let seeds: Vec<u64> = (0..CLIENTS)
+            .map(|_| random.random_range(0..1_000_000))
+            .collect();
+        join_all(
+            seeds
+                .into_iter()
+                .map(|seed| cast(&client, definition, seed, rate, stop.clone())),
+        )
     });
     let casting = join_all(casting.collect::<Vec<_>>());
     let kills = async {
-        up.kill_at_random(read_number("TESTKIT_KILLS").unwrap_or(KILLS), StdRng::from_rng(&mut random)).await;
+        up.kill_at_random(
+            read_number("TESTKIT_KILLS").unwrap_or(KILLS),
+            StdRng::from_rng(&mut random),
+        )
+        .await;
         stop.cancel();
     };
     let acknowledged = async {
@@ -140,62 +183,142 @@ async fn every_acknowledged_ballot_is_counted_once_while_the_process_is_killed_1
         cast_all.cancel();
         taken
             .into_iter()
-            .map(|clients| clients.into_iter().flatten().collect::<AcknowledgedBallots>())
+            .map(|clients| {
+                clients
+                    .into_iter()
+                    .flatten()
+                    .collect::<AcknowledgedBallots>()
+            })
             .collect::<Vec<_>>()
     };
-    let watching = join_all(definitions.iter().map(|d| watch_audit(&impatient, &d.name, cast_all.clone())));
+    let watching = join_all(
+        definitions
+            .iter()
+            .map(|d| watch_audit(&impatient, &d.name, cast_all.clone())),
+    );
     let began = Instant::now();
     let (acknowledged, watched) = tokio::join!(acknowledged, watching);
     let ballots: usize = acknowledged.iter().map(BTreeMap::len).sum();
-    println!("{ballots} ballots acknowledged within {:?}; audits seen: {watched:?}", began.elapsed());
-    assert!(watched.iter().all(|answers| *answers > 0), "no audit was answered: {watched:?}");
+    println!(
+        "{ballots} ballots acknowledged within {:?}; audits seen: {watched:?}",
+        began.elapsed()
+    );
+    assert!(
+        watched.iter().all(|answers| *answers > 0),
+        "no audit was answered: {watched:?}"
+    );
 
-    let checks =
-        definitions.iter().zip(&acknowledged).map(|(definition, taken)| check_contest(&client, definition, taken));
-    try_join_all(checks).await.unwrap_or_else(|e| panic!("{e}\n{}", up.process.tail()));
+    let checks = definitions
+        .iter()
+        .zip(&acknowledged)
+        .map(|(definition, taken)| check_contest(&client, definition, taken));
+    try_join_all(checks)
+        .await
+        .unwrap_or_else(|e| panic!("{e}\n{}", up.process.tail()));
     up.process.terminate();
-    assert_eq!(up.process.await_end(STOP_TIMEOUT).await.expect("it stops"), Some(0));
+    assert_eq!(
+        up.process.await_end(STOP_TIMEOUT).await.expect("it stops"),
+        Some(0)
+    );
 }
 
 /// Checks that every ballot is counted once, and that log, ledger, counters and audit agree.
-async fn check_contest(client: &Client, definition: &Definition, taken: &AcknowledgedBallots) -> Result<(), String> {
+async fn check_contest(
+    client: &Client,
+    definition: &Definition,
+    taken: &AcknowledgedBallots,
+) -> Result<(), String> {
     let name = definition.name.as_str();
     let expected = count_expected(definition, taken);
-    until(&format!("{name}: all {expected} counted"), COUNT_TIMEOUT, async || {
-        let totals = client.standings(name, &[]).await.map_err(|e| e.to_string())?.totals;
-        // Ballots over the limit are counted, too, because they arrive as late as others.
-        let right = (totals.counted, totals.over_limit) == (expected, taken.len() as u64 - expected);
-        if right { Ok(()) } else { Err(format!("{totals:?}")) }
-    })
+    until(
+        &format!("{name}: all {expected} counted"),
+        COUNT_TIMEOUT,
+        async || {
+            let totals = client
+                .standings(name, &[])
+                .await
+                .map_err(|e| e.to_string())?
+                .totals;
+            // Ballots over the limit are counted, too, because they arrive as late as others.
+            let right =
+                (totals.counted, totals.over_limit) == (expected, taken.len() as u64 - expected);
+            if right {
+                Ok(())
+            } else {
+                Err(format!("{totals:?}"))
+            }
+        },
+    )
     .await?;
-    assert_eq!(read_logged_ids(client, name).await, taken.keys().cloned().collect(), "{name}: the log");
+    assert_eq!(
+        read_logged_ids(client, name).await,
+        taken.keys().cloned().collect(),
+        "{name}: the log"
+    );
     // A batch of duplicates may still arrive; it enters the ledger before the counters.
-    until(&format!("{name}: that everything agrees"), COUNT_TIMEOUT, async || {
-        let verified = client.verify(name).await.map_err(|e| e.to_string())?;
-        if verified.agrees { Ok(()) } else { Err(format!("{verified:?}")) }
-    })
+    until(
+        &format!("{name}: that everything agrees"),
+        COUNT_TIMEOUT,
+        async || {
+            let verified = client.verify(name).await.map_err(|e| e.to_string())?;
+            if verified.agrees {
+                Ok(())
+            } else {
+                Err(format!("{verified:?}"))
+            }
+        },
+    )
     .await?;
-    let before = client.standings(name, &[]).await.map_err(|e| e.to_string())?;
+    let before = client
+        .standings(name, &[])
+        .await
+        .map_err(|e| e.to_string())?;
     client.rebuild(name).await.map_err(|e| e.to_string())?;
-    let after = client.standings(name, &[]).await.map_err(|e| e.to_string())?;
+    let after = client
+        .standings(name, &[])
+        .await
+        .map_err(|e| e.to_string())?;
     // Empty batches, which ingest sends regularly, may arrive in between.
-    let without_batches =
-        |standings: contests::Standings| (standings.tallies, Totals { batches: 0, ..standings.totals });
-    assert_eq!(without_batches(after), without_batches(before), "{name}: rebuilt");
-    until(&format!("{name}: the audit settles"), SETTLE_TIMEOUT, async || {
-        let audit = client.audit(name).await.map_err(|e| e.to_string())?;
-        let right = audit.settled && audit.accepted == audit.received && audit.lost == 0;
-        if right { Ok(()) } else { Err(format!("{audit:?}")) }
-    })
+    let without_batches = |standings: contests::Standings| {
+        (
+            standings.tallies,
+            Totals {
+                batches: 0,
+                ..standings.totals
+            },
+        )
+    };
+    assert_eq!(
+        without_batches(after),
+        without_batches(before),
+        "{name}: rebuilt"
+    );
+    until(
+        &format!("{name}: the audit settles"),
+        SETTLE_TIMEOUT,
+        async || {
+            let audit = client.audit(name).await.map_err(|e| e.to_string())?;
+            let right = audit.settled && audit.accepted == audit.received && audit.lost == 0;
+            if right {
+                Ok(())
+            } else {
+                Err(format!("{audit:?}"))
+            }
+        },
+    )
     .await
 }
 
 /// Returns the number of ballots that count: all of them, or as many per voter as the contest allows.
 fn count_expected(definition: &Definition, taken: &AcknowledgedBallots) -> u64 {
-    let Some(most) = definition.voters.max_ballots else { return taken.len() as u64 };
+    let Some(most) = definition.voters.max_ballots else {
+        return taken.len() as u64;
+    };
     let mut by_voter: BTreeMap<&str, u64> = BTreeMap::new();
     for ballot in taken.values() {
-        *by_voter.entry(ballot["voter"].as_str().expect("one is required")).or_default() += 1;
+        *by_voter
+            .entry(ballot["voter"].as_str().expect("one is required"))
+            .or_default() += 1;
     }
     by_voter.values().map(|cast| (*cast).min(most.into())).sum()
 }

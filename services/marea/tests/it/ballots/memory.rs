@@ -25,9 +25,24 @@ async fn comparisons_and_rebuilds_give_their_memory_back() {
     let contests = dir.path().join("contests");
     std::fs::create_dir(&contests).expect("created");
     write(&contests, "names.yaml", NAMES);
-    let up = Up::start(&dir.path().join("unused"), &["--ephemeral", "--contests", &contests.display().to_string()]);
-    let votes = (0..40_000).map(|n| format!("{{\"who\":\"A person with a long name, number {n}\"}}\n")).collect();
-    assert_eq!(post(&up, "/contests/names/ballots", "application/x-ndjson", votes).await.0, 202);
+    let up = Up::start(
+        &dir.path().join("unused"),
+        &["--ephemeral", "--contests", &contests.display().to_string()],
+    );
+    let votes = (0..40_000)
+        .map(|n| format!("{{\"who\":\"A person with a long name, number {n}\"}}\n"))
+        .collect();
+    assert_eq!(
+        post(
+            &up,
+            "/contests/names/ballots",
+            "application/x-ndjson",
+            votes
+        )
+        .await
+        .0,
+        202
+    );
     counted(&up, "names", 40_000);
     let repeat = |times| {
         for _ in 0..times {
@@ -36,6 +51,11 @@ async fn comparisons_and_rebuilds_give_their_memory_back() {
         }
         up.read_memory()
     };
-    let (Some(before), Some(after)) = (repeat(WARM_UP), repeat(8)) else { return };
-    assert!(after < before + MAX_GROWTH, "{before} KiB, then {after} KiB");
+    let (Some(before), Some(after)) = (repeat(WARM_UP), repeat(8)) else {
+        return;
+    };
+    assert!(
+        after < before + MAX_GROWTH,
+        "{before} KiB, then {after} KiB"
+    );
 }

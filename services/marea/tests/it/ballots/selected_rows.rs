@@ -24,20 +24,34 @@ impl FileAndServer {
         let file = folder.path().join("bands.csv");
         let fake = Fake::start(move |(what, body): &Asked, before| match what.as_str() {
             "GET /contests/bands" => (200, contest().to_string()),
-            "POST /contests/bands/ballots" if refused.contains(&before) => {
-                (409, json!({ "detail": "the contest `bands` is closed" }).to_string())
-            }
-            "POST /contests/bands/ballots" => {
-                (202, json!({ "accepted": read_ids(body).len(), "ids": ["x"] }).to_string())
-            }
-            other => (404, json!({ "detail": format!("there is no {other}") }).to_string()),
+            "POST /contests/bands/ballots" if refused.contains(&before) => (
+                409,
+                json!({ "detail": "the contest `bands` is closed" }).to_string(),
+            ),
+            "POST /contests/bands/ballots" => (
+                202,
+                json!({ "accepted": read_ids(body).len(), "ids": ["x"] }).to_string(),
+            ),
+            other => (
+                404,
+                json!({ "detail": format!("there is no {other}") }).to_string(),
+            ),
         });
-        Self { _folder: folder, file, fake, refused }
+        Self {
+            _folder: folder,
+            file,
+            fake,
+            refused,
+        }
     }
 
     fn cast(&self, more: &[&str]) -> Ran {
         let file = self.file.display().to_string();
-        command(&self.fake.server).args([&["cast", &file], more].concat()).output().expect("started").into()
+        command(&self.fake.server)
+            .args([&["cast", &file], more].concat())
+            .output()
+            .expect("started")
+            .into()
     }
 
     fn write(&self, text: &str) {
@@ -53,8 +67,14 @@ impl FileAndServer {
     /// Returns the number of accepted ballots that count. Each id counts once.
     fn counted(&self) -> usize {
         let posted = self.fake.posted();
-        let accepted = posted.iter().enumerate().filter(|(position, _)| !self.refused.contains(position));
-        accepted.flat_map(|(_, body)| read_ids(body)).collect::<BTreeSet<String>>().len()
+        let accepted = posted
+            .iter()
+            .enumerate()
+            .filter(|(position, _)| !self.refused.contains(position));
+        accepted
+            .flat_map(|(_, body)| read_ids(body))
+            .collect::<BTreeSet<String>>()
+            .len()
     }
 }
 
@@ -68,7 +88,10 @@ pub fn contest() -> Value {
 /// Returns the ids of a request's ballots.
 pub fn read_ids(body: &str) -> Vec<String> {
     let ballots: Vec<Value> = serde_json::from_str(body).expect("JSON");
-    ballots.iter().map(|ballot| ballot["id"].as_str().expect("an id").to_owned()).collect()
+    ballots
+        .iter()
+        .map(|ballot| ballot["id"].as_str().expect("an id").to_owned())
+        .collect()
 }
 
 #[test]
@@ -81,9 +104,17 @@ fn only_the_new_row_is_cast_after_a_cast_of_all_rows_failed() {
         assert_eq!(scene.cast(&[]).out, "accepted 1500, rejected 0\n");
         scene.write_rows(1_501);
         let failed = scene.cast(&["--rows", "all"]);
-        assert!(failed.code == 1 && failed.err.contains("is closed"), "{}", failed.err);
+        assert!(
+            failed.code == 1 && failed.err.contains("is closed"),
+            "{}",
+            failed.err
+        );
         let ran = scene.cast(&["--rows", "new"]);
-        assert_eq!(ran.out, "accepted 1, rejected 0 (1500 were cast before)\n", "{}", ran.err);
+        assert_eq!(
+            ran.out, "accepted 1, rejected 0 (1500 were cast before)\n",
+            "{}",
+            ran.err
+        );
         assert_eq!(scene.counted(), counted);
     }
 }
@@ -95,7 +126,12 @@ fn a_file_that_a_closed_contest_refused_can_be_corrected_and_cast_without_a_choi
     assert_eq!(scene.cast(&[]).code, 1);
     scene.write_rows(3);
     let ran = scene.cast(&[]);
-    assert_eq!((ran.out.as_str(), scene.counted()), ("accepted 3, rejected 0\n", 3), "{}", ran.err);
+    assert_eq!(
+        (ran.out.as_str(), scene.counted()),
+        ("accepted 3, rejected 0\n", 3),
+        "{}",
+        ran.err
+    );
 }
 
 #[test]
@@ -106,7 +142,12 @@ fn all_rows_can_be_chosen_after_a_cast_of_new_rows_failed() {
     scene.write_rows(3);
     assert_eq!(scene.cast(&["--rows", "new"]).code, 1);
     let ran = scene.cast(&["--rows", "all"]);
-    assert_eq!((ran.out.as_str(), scene.counted()), ("accepted 3, rejected 0\n", 5), "{}", ran.err);
+    assert_eq!(
+        (ran.out.as_str(), scene.counted()),
+        ("accepted 3, rejected 0\n", 5),
+        "{}",
+        ran.err
+    );
 }
 
 #[test]
@@ -115,13 +156,25 @@ fn a_file_that_was_cast_in_two_parts_is_sent_again_under_the_same_ids() {
     scene.write_rows(2);
     assert_eq!(scene.cast(&[]).out, "accepted 2, rejected 0\n");
     scene.write_rows(3);
-    assert_eq!(scene.cast(&["--rows", "new"]).out, "accepted 1, rejected 0 (2 were cast before)\n");
+    assert_eq!(
+        scene.cast(&["--rows", "new"]).out,
+        "accepted 1, rejected 0 (2 were cast before)\n"
+    );
     // The first attempt fails, which must not turn the rows into new ballots.
     assert_eq!(scene.cast(&["--rows", "all"]).code, 1);
     let ran = scene.cast(&["--rows", "all"]);
-    assert_eq!((ran.out.as_str(), scene.counted()), ("accepted 3, rejected 0\n", 3), "{}", ran.err);
+    assert_eq!(
+        (ran.out.as_str(), scene.counted()),
+        ("accepted 3, rejected 0\n", 3),
+        "{}",
+        ran.err
+    );
     let ran = scene.cast(&[]);
-    assert_eq!(ran.out, "nothing was sent: this file was cast before (ballots accepted then: 3)\n", "{}", ran.err);
+    assert_eq!(
+        ran.out, "nothing was sent: this file was cast before (ballots accepted then: 3)\n",
+        "{}",
+        ran.err
+    );
 }
 
 #[test]
@@ -131,23 +184,41 @@ fn rows_that_were_cast_without_an_id_need_a_choice_after_they_got_one() {
     write(",Luna,a,1989,5\n");
     assert_eq!(scene.cast(&[]).out, "accepted 1, rejected 0\n");
     write(",Luna,a,1989,5\nb-2,Sol,a,1989,5\n");
-    assert_eq!(scene.cast(&["--rows", "new"]).out, "accepted 1, rejected 0 (1 was cast before)\n");
+    assert_eq!(
+        scene.cast(&["--rows", "new"]).out,
+        "accepted 1, rejected 0 (1 was cast before)\n"
+    );
     write("a-1,Luna,a,1989,5\nb-2,Sol,a,1989,5\n");
     let stopped = scene.cast(&[]);
-    assert!(stopped.code == 2 && stopped.err.contains("--rows new"), "{}", stopped.err);
+    assert!(
+        stopped.code == 2 && stopped.err.contains("--rows new"),
+        "{}",
+        stopped.err
+    );
     assert_eq!(scene.counted(), 2);
 }
 
 #[test]
 fn a_corrected_row_that_had_been_accepted_counts_in_both_versions_and_a_note_says_so() {
     let scene = FileAndServer::new(&[]);
-    let write = |rank: u8| scene.write(&format!("name,album,year,rank\nLuna,a,1989,{rank}\nSol,a,1989,5\n"));
+    let write = |rank: u8| {
+        scene.write(&format!(
+            "name,album,year,rank\nLuna,a,1989,{rank}\nSol,a,1989,5\n"
+        ))
+    };
     write(5);
     assert_eq!(scene.cast(&[]).out, "accepted 2, rejected 0\n");
     write(4);
     let stopped = scene.cast(&[]);
-    assert!(stopped.code == 2 && stopped.err.contains("and still count: 1\n"), "{}", stopped.err);
+    assert!(
+        stopped.code == 2 && stopped.err.contains("and still count: 1\n"),
+        "{}",
+        stopped.err
+    );
     let ran = scene.cast(&["--rows", "new"]);
-    assert_eq!((ran.out.as_str(), scene.counted()), ("accepted 1, rejected 0 (1 was cast before)\n", 3));
+    assert_eq!(
+        (ran.out.as_str(), scene.counted()),
+        ("accepted 1, rejected 0 (1 was cast before)\n", 3)
+    );
     assert!(ran.err.contains("and still count: 1\n"), "{}", ran.err);
 }

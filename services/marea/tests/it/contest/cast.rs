@@ -14,36 +14,76 @@ pub fn ballots(body: &str) -> Vec<Value> {
 
 /// Returns the ids of a request's ballots.
 pub fn ids(body: &str) -> Vec<String> {
-    ballots(body).iter().map(|ballot| ballot["id"].as_str().expect("an id").to_owned()).collect()
+    ballots(body)
+        .iter()
+        .map(|ballot| ballot["id"].as_str().expect("an id").to_owned())
+        .collect()
 }
 
 #[test]
 fn an_interrupted_cast_continues_with_the_same_ids() {
     let dir = tempfile::tempdir().expect("a folder");
     let file = dir.path().join("bands.ndjson");
-    fs::write(&file, marea(&["contest", "generate", "bands", "-n", "2500"]).out).expect("written");
+    fs::write(
+        &file,
+        marea(&["contest", "generate", "bands", "-n", "2500"]).out,
+    )
+    .expect("written");
     let path = file.display().to_string();
-    let fake = bands(|body, before| if before == 1 { (500, "{}".to_owned()) } else { accept_all(body, before) });
+    let fake = bands(|body, before| {
+        if before == 1 {
+            (500, "{}".to_owned())
+        } else {
+            accept_all(body, before)
+        }
+    });
     let broken = run(&fake, &["cast", &path]);
-    assert!(broken.code == 1 && broken.err.contains("run the same command again"), "{}", broken.err);
+    assert!(
+        broken.code == 1 && broken.err.contains("run the same command again"),
+        "{}",
+        broken.err
+    );
     let ran = run(&fake, &["cast", &path]);
-    assert_eq!((ran.code, ran.out.as_str()), (0, "accepted 2500, rejected 0 (resumed after 1000)\n"), "{}", ran.err);
+    assert_eq!(
+        (ran.code, ran.out.as_str()),
+        (0, "accepted 2500, rejected 0 (resumed after 1000)\n"),
+        "{}",
+        ran.err
+    );
     let ids: Vec<String> = fake.posted().iter().flat_map(|body| ids(body)).collect();
     // The second thousand was sent twice, with the same ids.
-    assert_eq!((ids.len(), ids.iter().collect::<BTreeSet<_>>().len()), (3500, 2500));
+    assert_eq!(
+        (ids.len(), ids.iter().collect::<BTreeSet<_>>().len()),
+        (3500, 2500)
+    );
 }
 
 #[test]
 fn a_cast_replaces_null_ids_and_does_not_send_huge_ballots() {
     let dir = tempfile::tempdir().expect("a folder");
     let file = dir.path().join("bands.ndjson");
-    let vote = |name: &str| format!("{{\"name\":\"{name}\",\"album\":\"a\",\"year\":1989,\"rank\":5,\"id\":null}}");
-    fs::write(&file, [vote("a"), vote(&"x".repeat(5 << 20)), vote("b")].join("\n")).expect("written");
+    let vote = |name: &str| {
+        format!("{{\"name\":\"{name}\",\"album\":\"a\",\"year\":1989,\"rank\":5,\"id\":null}}")
+    };
+    fs::write(
+        &file,
+        [vote("a"), vote(&"x".repeat(5 << 20)), vote("b")].join("\n"),
+    )
+    .expect("written");
     let path = file.display().to_string();
     let fake = bands(accept_all);
     let ran = run(&fake, &["cast", &path]);
-    assert_eq!((ran.code, ran.out.as_str()), (1, "accepted 2, rejected 1\n"), "{}", ran.err);
-    assert!(ran.err.contains(&format!("{path}:2: a ballot of ")), "{}", ran.err);
+    assert_eq!(
+        (ran.code, ran.out.as_str()),
+        (1, "accepted 2, rejected 1\n"),
+        "{}",
+        ran.err
+    );
+    assert!(
+        ran.err.contains(&format!("{path}:2: a ballot of ")),
+        "{}",
+        ran.err
+    );
     let first: Vec<String> = fake.posted().iter().flat_map(|body| ids(body)).collect();
     assert_eq!(first.len(), 2);
     run(&fake, &["cast", &path]);
@@ -56,27 +96,54 @@ fn a_cast_replaces_null_ids_and_does_not_send_huge_ballots() {
 fn a_cast_that_began_on_another_server_starts_over_with_a_note() {
     let dir = tempfile::tempdir().expect("a folder");
     let file = dir.path().join("bands.ndjson");
-    fs::write(&file, marea(&["contest", "generate", "bands", "-n", "2500"]).out).expect("written");
+    fs::write(
+        &file,
+        marea(&["contest", "generate", "bands", "-n", "2500"]).out,
+    )
+    .expect("written");
     let path = file.display().to_string();
-    let broken = bands(|body, before| if before == 1 { (500, "{}".to_owned()) } else { accept_all(body, before) });
+    let broken = bands(|body, before| {
+        if before == 1 {
+            (500, "{}".to_owned())
+        } else {
+            accept_all(body, before)
+        }
+    });
     assert_eq!(run(&broken, &["cast", &path]).code, 1);
     // Another installation answers, as after `up --reset`.
     let fresh = installed("i-2", accept_all);
     let ran = run(&fresh, &["cast", &path]);
-    assert_eq!((ran.code, ran.out.as_str()), (0, "accepted 2500, rejected 0\n"), "{}", ran.err);
+    assert_eq!(
+        (ran.code, ran.out.as_str()),
+        (0, "accepted 2500, rejected 0\n"),
+        "{}",
+        ran.err
+    );
     assert!(
         ran.err.contains("starting from the first row: 1,000 ballots of this file were cast before, on another server"),
         "{}",
         ran.err
     );
-    assert_eq!(fresh.posted().iter().flat_map(|body| ids(body)).collect::<BTreeSet<_>>().len(), 2500);
+    assert_eq!(
+        fresh
+            .posted()
+            .iter()
+            .flat_map(|body| ids(body))
+            .collect::<BTreeSet<_>>()
+            .len(),
+        2500
+    );
 }
 
 #[test]
 fn an_unreadable_file_is_reported_before_the_server_is_contacted() {
     for file in ["/no/such.csv", "/no/such.xml"] {
         let ran = marea(&["cast", file]);
-        assert!(ran.code == 2 && ran.err.contains(&format!("cannot read {file}")), "{}", ran.err);
+        assert!(
+            ran.code == 2 && ran.err.contains(&format!("cannot read {file}")),
+            "{}",
+            ran.err
+        );
     }
 }
 
@@ -93,10 +160,19 @@ fn a_ballot_with_a_duplicate_field_is_not_cast() {
         fs::write(&file, text).expect("written");
         let fake = bands(accept_all);
         let ran = run(&fake, &["cast", &file.display().to_string()]);
-        assert_eq!((ran.code, ran.out.as_str()), (1, "accepted 1, rejected 2\n"), "{}", ran.err);
+        assert_eq!(
+            (ran.code, ran.out.as_str()),
+            (1, "accepted 1, rejected 2\n"),
+            "{}",
+            ran.err
+        );
         let first = format!("{before_position}1: name: expected the field once [duplicate_field]");
         let third = format!("{before_position}3: expected a JSON object [not_an_object]");
-        assert!(ran.err.contains(&first) && ran.err.contains(&third), "{}", ran.err);
+        assert!(
+            ran.err.contains(&first) && ran.err.contains(&third),
+            "{}",
+            ran.err
+        );
     }
 }
 
@@ -109,30 +185,72 @@ fn a_table_may_have_empty_columns_and_must_have_ballots() {
         run(&bands(accept_all), &["cast", &file.display().to_string()])
     };
     let ran = cast("name,album,year,rank,,\nA,a,1989,5,,\n");
-    assert_eq!((ran.code, ran.out.as_str()), (0, "accepted 1, rejected 0\n"), "{}", ran.err);
+    assert_eq!(
+        (ran.code, ran.out.as_str()),
+        (0, "accepted 1, rejected 0\n"),
+        "{}",
+        ran.err
+    );
     let ran = cast("");
-    assert!(ran.code == 2 && ran.err.contains("holds no ballots below its header row"), "{}", ran.err);
+    assert!(
+        ran.code == 2 && ran.err.contains("holds no ballots below its header row"),
+        "{}",
+        ran.err
+    );
 }
 
 #[test]
 fn a_table_is_cast_by_its_heading_and_bad_lines_are_reported() {
     let dir = tempfile::tempdir().expect("a folder");
     let file = dir.path().join("day-1.csv");
-    fs::write(&file, "name,album,year,rank\n\"A, B\",a,1989,5\nA,a,1989,5,extra\nC,c,1990,6\n").expect("written");
+    fs::write(
+        &file,
+        "name,album,year,rank\n\"A, B\",a,1989,5\nA,a,1989,5,extra\nC,c,1990,6\n",
+    )
+    .expect("written");
     let path = file.display().to_string();
     let fault = json!({ "position": 1, "field": "rank", "code": "out_of_range", "message": "expected 1 to 5" });
     let fake = bands(move |_, _| {
-        (202, json!({ "accepted": 1, "ids": ["x"], "rejected": [fault], "rejections": 1 }).to_string())
+        (
+            202,
+            json!({ "accepted": 1, "ids": ["x"], "rejected": [fault], "rejections": 1 })
+                .to_string(),
+        )
     });
     let ran = run(&fake, &["cast", &path, "--contest", "bands", "-o", "json"]);
     let value: Value = serde_json::from_str(&ran.out).expect("JSON");
-    assert_eq!((ran.code, &value["accepted"], &value["rejected"]), (1, &json!(1), &json!(2)), "{value}");
-    assert!(ran.err.contains(&format!("{path}:3: cell 5 has no name above it, found `extra`")), "{}", ran.err);
-    assert!(ran.err.contains(&format!("{path}:4: rank: expected 1 to 5")), "{}", ran.err);
+    assert_eq!(
+        (ran.code, &value["accepted"], &value["rejected"]),
+        (1, &json!(1), &json!(2)),
+        "{value}"
+    );
+    assert!(
+        ran.err.contains(&format!(
+            "{path}:3: cell 5 has no name above it, found `extra`"
+        )),
+        "{}",
+        ran.err
+    );
+    assert!(
+        ran.err
+            .contains(&format!("{path}:4: rank: expected 1 to 5")),
+        "{}",
+        ran.err
+    );
     let sent: Vec<Value> = serde_json::from_str(&fake.posted()[0]).expect("JSON");
-    assert_eq!((&sent[0]["name"], &sent[0]["year"]), (&json!("A, B"), &json!(1989)));
+    assert_eq!(
+        (&sent[0]["name"], &sent[0]["year"]),
+        (&json!("A, B"), &json!(1989))
+    );
     let ran = run(&fake, &["cast", &path]);
-    assert!(ran.code == 1 && ran.err.contains("taken from the file's; name it: --contest NAME"), "{}", ran.err);
+    assert!(
+        ran.code == 1
+            && ran
+                .err
+                .contains("taken from the file's; name it: --contest NAME"),
+        "{}",
+        ran.err
+    );
 }
 
 #[test]
@@ -140,10 +258,19 @@ fn only_the_first_twenty_problems_are_shown() {
     let dir = tempfile::tempdir().expect("a folder");
     let file = dir.path().join("bands.csv");
     for (rows, lines_of_problems) in [(20, 20), (22, 21)] {
-        fs::write(&file, format!("name,album,year,rank\n{}", "A,a,never,5\n".repeat(rows))).expect("written");
+        fs::write(
+            &file,
+            format!("name,album,year,rank\n{}", "A,a,never,5\n".repeat(rows)),
+        )
+        .expect("written");
         let ran = run(&bands(accept_all), &["cast", &file.display().to_string()]);
         assert_eq!(ran.err.lines().count(), lines_of_problems, "{}", ran.err);
-        assert_eq!(ran.err.contains("further problems are not shown"), rows > 20, "{}", ran.err);
+        assert_eq!(
+            ran.err.contains("further problems are not shown"),
+            rows > 20,
+            "{}",
+            ran.err
+        );
     }
 }
 
@@ -151,10 +278,23 @@ fn only_the_first_twenty_problems_are_shown() {
 fn different_ballots_with_one_id_are_reported() {
     let dir = tempfile::tempdir().expect("a folder");
     let file = dir.path().join("bands.csv");
-    fs::write(&file, "id,name,album,year,rank\n7,A,a,1989,5\n8,B,b,1989,5\n7,C,c,1989,5\n8,B,b,1989,5\n")
-        .expect("written");
+    fs::write(
+        &file,
+        "id,name,album,year,rank\n7,A,a,1989,5\n8,B,b,1989,5\n7,C,c,1989,5\n8,B,b,1989,5\n",
+    )
+    .expect("written");
     let ran = run(&bands(accept_all), &["cast", &file.display().to_string()]);
-    assert_eq!((ran.code, ran.out.as_str()), (0, "accepted 4, rejected 0\n"), "{}", ran.err);
-    assert!(ran.err.contains("bands.csv:2: 2 different ballots, up to line 4, have the same id"), "{}", ran.err);
+    assert_eq!(
+        (ran.code, ran.out.as_str()),
+        (0, "accepted 4, rejected 0\n"),
+        "{}",
+        ran.err
+    );
+    assert!(
+        ran.err
+            .contains("bands.csv:2: 2 different ballots, up to line 4, have the same id"),
+        "{}",
+        ran.err
+    );
     assert_eq!(ran.err.lines().count(), 1, "{}", ran.err);
 }

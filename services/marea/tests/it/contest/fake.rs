@@ -33,11 +33,19 @@ impl Fake {
     /// Returns the bodies of all POSTs.
     pub fn posted(&self) -> Vec<String> {
         let asked = self.asked.lock().expect("alone");
-        asked.iter().filter(|(what, _)| what.starts_with("POST")).map(|(_, body)| body.clone()).collect()
+        asked
+            .iter()
+            .filter(|(what, _)| what.starts_with("POST"))
+            .map(|(_, body)| body.clone())
+            .collect()
     }
 }
 
-fn serve(mut stream: &TcpStream, answer: &impl Fn(&Asked, usize) -> (u16, String), seen: &Mutex<Vec<Asked>>) {
+fn serve(
+    mut stream: &TcpStream,
+    answer: &impl Fn(&Asked, usize) -> (u16, String),
+    seen: &Mutex<Vec<Asked>>,
+) {
     let mut reader = BufReader::new(stream);
     let (mut first, mut length) = (String::new(), 0);
     reader.read_line(&mut first).expect("a request");
@@ -55,10 +63,17 @@ fn serve(mut stream: &TcpStream, answer: &impl Fn(&Asked, usize) -> (u16, String
     reader.read_exact(&mut body).expect("a body");
     let what = first.split(' ').take(2).collect::<Vec<_>>().join(" ");
     let asked = (what, String::from_utf8(body).expect("text"));
-    let before = seen.lock().expect("alone").iter().filter(|(what, _)| what.starts_with("POST")).count();
+    let before = seen
+        .lock()
+        .expect("alone")
+        .iter()
+        .filter(|(what, _)| what.starts_with("POST"))
+        .count();
     let (status, body) = answer(&asked, before);
     seen.lock().expect("alone").push(asked);
     let length = body.len();
-    let head = format!("HTTP/1.1 {status} Status\r\ncontent-length: {length}\r\nconnection: close\r\n\r\n");
+    let head = format!(
+        "HTTP/1.1 {status} Status\r\ncontent-length: {length}\r\nconnection: close\r\n\r\n"
+    );
     stream.write_all((head + &body).as_bytes()).ok();
 }

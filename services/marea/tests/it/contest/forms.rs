@@ -11,29 +11,67 @@ fn unclear_thousands_are_refused_and_decimal_commas_are_read() {
         "fields: {farm: {type: string}, eggs: {type: integer, min: 0, max: 99999}, \
          kilos: {type: decimal, decimals: 2, min: 0, max: 999}}\ntallies: {kilos: {by: [farm], sum: kilos}}\n",
     );
-    live.write("fair.csv", "farm;eggs;kilos\nHill;31.000;1\nMill;6;0,1\nMill;4;0.2\nPond;9;12,75\n");
+    live.write(
+        "fair.csv",
+        "farm;eggs;kilos\nHill;31.000;1\nMill;6;0,1\nMill;4;0.2\nPond;9;12,75\n",
+    );
     let ran = live.run("cast fair.csv");
-    assert_eq!((ran.code, ran.out.as_str()), (1, "accepted 3, rejected 1\n"), "{}", ran.err);
-    assert!(ran.err.contains("fair.csv:2: eggs:") && ran.err.contains("thousands separators"), "{}", ran.err);
+    assert_eq!(
+        (ran.code, ran.out.as_str()),
+        (1, "accepted 3, rejected 1\n"),
+        "{}",
+        ran.err
+    );
+    assert!(
+        ran.err.contains("fair.csv:2: eggs:") && ran.err.contains("thousands separators"),
+        "{}",
+        ran.err
+    );
     assert_eq!(live.rank(3), ["1,Pond,12.75", "2,Mill,0.30"]);
 
     // Another cell shows that the comma is the decimal mark.
-    live.write("fair.more.csv", "farm;eggs;kilos\nHill;31.000;1\nMill;6,0;1\n");
+    live.write(
+        "fair.more.csv",
+        "farm;eggs;kilos\nHill;31.000;1\nMill;6,0;1\n",
+    );
     let printed = ok(live.run("cast fair.more.csv --print"));
-    assert!(printed.contains(r#""eggs":31000,"#) && printed.contains(r#""eggs":6,"#), "{printed}");
+    assert!(
+        printed.contains(r#""eggs":31000,"#) && printed.contains(r#""eggs":6,"#),
+        "{printed}"
+    );
 }
 
 #[test]
 fn the_export_of_a_second_form_loses_no_votes() {
     let live = Live::with_contest(PIES);
-    live.write("fair.north.csv", "ID,Sent,Mail,Pie\n1,9:00,a,Plum\n2,9:01,b,Plum\n");
-    live.write("fair.south.csv", "ID,Sent,Mail,Pie\n1,8:00,c,Lime\n2,8:01,d,Lime\n3,8:02,e,Lime\n");
+    live.write(
+        "fair.north.csv",
+        "ID,Sent,Mail,Pie\n1,9:00,a,Plum\n2,9:01,b,Plum\n",
+    );
+    live.write(
+        "fair.south.csv",
+        "ID,Sent,Mail,Pie\n1,8:00,c,Lime\n2,8:01,d,Lime\n3,8:02,e,Lime\n",
+    );
     let unknown = live.run("cast fair.north.csv");
-    assert!(unknown.err.contains("--ignore-column 'Sent' --ignore-column 'Mail'"), "{}", unknown.err);
-    let cast = |rest: &str| live.run(&format!("cast --ignore-column Sent --ignore-column Mail {rest}"));
+    assert!(
+        unknown
+            .err
+            .contains("--ignore-column 'Sent' --ignore-column 'Mail'"),
+        "{}",
+        unknown.err
+    );
+    let cast = |rest: &str| {
+        live.run(&format!(
+            "cast --ignore-column Sent --ignore-column Mail {rest}"
+        ))
+    };
     ok(cast("fair.north.csv"));
     let refused = cast("fair.south.csv");
-    assert!(refused.code == 2 && refused.err.contains("--ignore-column ID."), "{}", refused.err);
+    assert!(
+        refused.code == 2 && refused.err.contains("--ignore-column ID."),
+        "{}",
+        refused.err
+    );
     ok(cast("fair.south.csv --ignore-column ID"));
     assert_eq!(live.rank(5), ["1,Lime,3", "2,Plum,2"]);
 }
@@ -46,7 +84,11 @@ fn a_later_export_of_the_same_form_counts_each_answer_once() {
     live.write("fair.csv", "ID,pie\n1,Plum\n2,Lime\n");
     ok(live.run("cast fair.csv"));
     live.write("fair.csv", "ID,pie\n1,Fig\n");
-    assert_eq!(live.run("cast fair.csv").code, 2, "another form under the same name");
+    assert_eq!(
+        live.run("cast fair.csv").code,
+        2,
+        "another form under the same name"
+    );
     live.write("fair.copy.csv", "ID,pie\n1,Plum\n2,Lime\n3,Lime\n");
     ok(live.run("cast fair.copy.csv --keep-ids"));
     live.write("fair.meant.csv", "id,pie\n3,Lime\n4,Lime\n");
@@ -57,10 +99,20 @@ fn a_later_export_of_the_same_form_counts_each_answer_once() {
 #[test]
 fn voters_that_differ_in_letter_case_are_one_or_get_a_warning() {
     for (ignores_case, counted) in [(false, 3), (true, 2)] {
-        let live = Live::with_contest(&format!("{PIES}voters: {{max_ballots: 1, ignore_case: {ignores_case}}}\n"));
-        live.write("fair.csv", "voter,pie\nrosa@example.org,Plum\nteo@example.org,Plum\nRosa@example.org,Plum\n");
+        let live = Live::with_contest(&format!(
+            "{PIES}voters: {{max_ballots: 1, ignore_case: {ignores_case}}}\n"
+        ));
+        live.write(
+            "fair.csv",
+            "voter,pie\nrosa@example.org,Plum\nteo@example.org,Plum\nRosa@example.org,Plum\n",
+        );
         let ran = live.run("cast fair.csv");
-        assert_eq!((ran.code, ran.err.contains("first in lines 2 and 4")), (0, !ignores_case), "{}", ran.err);
+        assert_eq!(
+            (ran.code, ran.err.contains("first in lines 2 and 4")),
+            (0, !ignores_case),
+            "{}",
+            ran.err
+        );
         assert_eq!(live.rank(counted), [format!("1,Plum,{counted}")]);
     }
 }
@@ -85,14 +137,30 @@ tallies:
   usual: {by: [snail], average: time}
 board: fastest\n",
     );
-    for ballot in ["snail=Bo time=41,5", "snail=Bo time=90", "snail=Cy time=60.0"] {
+    for ballot in [
+        "snail=Bo time=41,5",
+        "snail=Bo time=90",
+        "snail=Cy time=60.0",
+    ] {
         ok(live.run(&format!("vote fair {ballot}")));
     }
     assert_eq!(live.rank(3), ["1,Bo,41.5", "2,Cy,60.0"]);
     let table = ok(live.run("contest standings fair"));
-    assert!(table.contains("BEST OF TIME (LOWEST WINS)") && table.contains("41.5"), "{table}");
+    assert!(
+        table.contains("BEST OF TIME (LOWEST WINS)") && table.contains("41.5"),
+        "{table}"
+    );
     let table = ok(live.run("contest standings fair --tally usual"));
-    assert!(table.contains("AVERAGE OF TIME") && table.contains("65.75 "), "{table}");
-    live.write("fair.generated.csv", ok(live.run("contest generate contests/fair.yaml -n 50 --format csv")));
-    assert_eq!(ok(live.run("cast fair.generated.csv")), "accepted 50, rejected 0\n");
+    assert!(
+        table.contains("AVERAGE OF TIME") && table.contains("65.75 "),
+        "{table}"
+    );
+    live.write(
+        "fair.generated.csv",
+        ok(live.run("contest generate contests/fair.yaml -n 50 --format csv")),
+    );
+    assert_eq!(
+        ok(live.run("cast fair.generated.csv")),
+        "accepted 50, rejected 0\n"
+    );
 }

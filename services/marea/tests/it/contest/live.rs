@@ -23,7 +23,13 @@ impl Live {
     /// Starts a server without contests of its own.
     pub fn start(more: &[&str]) -> Self {
         let dir = tempfile::tempdir().expect("a folder");
-        Self { up: Up::start(&dir.path().join("marea"), &[&["--ephemeral"], more].concat()), dir }
+        Self {
+            up: Up::start(
+                &dir.path().join("marea"),
+                &[&["--ephemeral"], more].concat(),
+            ),
+            dir,
+        }
     }
 
     /// Starts a server with the contest `fair`, whose file ends with this text.
@@ -31,9 +37,19 @@ impl Live {
         let dir = tempfile::tempdir().expect("a folder");
         let folder = dir.path().join("contests");
         fs::create_dir(&folder).expect("a folder");
-        fs::write(folder.join("fair.yaml"), format!("name: fair\ntitle: Fair\nkind: votes\n{rest}")).expect("written");
+        fs::write(
+            folder.join("fair.yaml"),
+            format!("name: fair\ntitle: Fair\nkind: votes\n{rest}"),
+        )
+        .expect("written");
         let folder = folder.display().to_string();
-        Self { up: Up::start(&dir.path().join("marea"), &["--ephemeral", "--contests", &folder]), dir }
+        Self {
+            up: Up::start(
+                &dir.path().join("marea"),
+                &["--ephemeral", "--contests", &folder],
+            ),
+            dir,
+        }
     }
 
     pub fn write(&self, name: &str, content: impl AsRef<[u8]>) {
@@ -53,22 +69,36 @@ impl Live {
     pub fn run_as(&self, token: &str, line: &str) -> Ran {
         let mut command = command(&self.up.server);
         command.envs(Some(("MAREA_TOKEN", token)).filter(|_| !token.is_empty()));
-        command.current_dir(self.dir.path()).args(line.split(' ')).output().expect("started").into()
+        command
+            .current_dir(self.dir.path())
+            .args(line.split(' '))
+            .output()
+            .expect("started")
+            .into()
     }
 
     /// Repeats a command until its result is right.
     pub fn wait_for(&self, line: &str, is_right: impl Fn(&Ran) -> bool) -> Ran {
         block_until(line, TIMEOUT, || {
             let ran = self.run(line);
-            if is_right(&ran) { Ok(ran) } else { Err(format!("{}{}", ran.out, ran.err)) }
+            if is_right(&ran) {
+                Ok(ran)
+            } else {
+                Err(format!("{}{}", ran.out, ran.err))
+            }
         })
     }
 
     /// Returns the rows of the ranking of `fair` as CSV, once this many ballots count.
     pub fn rank(&self, counted: u64) -> Vec<String> {
         self.wait_for("contest standings fair -o json", |ran| {
-            serde_json::from_str::<Value>(&ran.out).is_ok_and(|standings| standings["totals"]["counted"] == counted)
+            serde_json::from_str::<Value>(&ran.out)
+                .is_ok_and(|standings| standings["totals"]["counted"] == counted)
         });
-        ok(self.run("contest standings fair -o csv")).lines().skip(1).map(str::to_owned).collect()
+        ok(self.run("contest standings fair -o csv"))
+            .lines()
+            .skip(1)
+            .map(str::to_owned)
+            .collect()
     }
 }

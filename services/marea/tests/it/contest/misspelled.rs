@@ -29,13 +29,34 @@ fn every_command_suggests_the_contest_that_a_misspelled_name_means() {
     ] {
         let ran = up.run(command);
         assert_eq!(ran.code, 1, "{command:?}: {}", ran.err);
-        assert!(ran.err.contains("error: there is no contest `bnads`\n"), "{command:?}: {}", ran.err);
-        assert!(ran.err.contains("hint: did you mean `bands`? List contests with `"), "{command:?}: {}", ran.err);
+        assert!(
+            ran.err.contains("error: there is no contest `bnads`\n"),
+            "{command:?}: {}",
+            ran.err
+        );
+        assert!(
+            ran.err
+                .contains("hint: did you mean `bands`? List contests with `"),
+            "{command:?}: {}",
+            ran.err
+        );
     }
     let ran = up.run(&["cast", path]);
-    assert!(ran.err.contains("taken from the file's; did you mean `--contest bands`?"), "{}", ran.err);
-    for command in [["contest", "show", "elections"], ["vote", "elections", "name=A"]] {
+    assert!(
+        ran.err
+            .contains("taken from the file's; did you mean `--contest bands`?"),
+        "{}",
+        ran.err
+    );
+    for command in [
+        ["contest", "show", "elections"],
+        ["vote", "elections", "name=A"],
+    ] {
         let ran = up.run(&command);
-        assert!(ran.code == 1 && ran.err.contains("hint: list them with `"), "{command:?}: {}", ran.err);
+        assert!(
+            ran.code == 1 && ran.err.contains("hint: list them with `"),
+            "{command:?}: {}",
+            ran.err
+        );
     }
 }

@@ -37,8 +37,11 @@ impl Live {
             let standings = serde_json::from_str::<Value>(&ran.out).unwrap_or_default();
             standings["totals"]["counted"] == counted && !ran.out.contains("catching_up")
         });
-        ["clubs", "fastest", "means"]
-            .map(|tally| ok(self.run(&format!("contest standings {contest} --tally {tally} -o csv"))))
+        ["clubs", "fastest", "means"].map(|tally| {
+            ok(self.run(&format!(
+                "contest standings {contest} --tally {tally} -o csv"
+            )))
+        })
     }
 }
 
@@ -49,16 +52,24 @@ fn late_tallies_and_a_copy_from_each_export_equal_a_recount() {
     live.write("race.csv", RESULTS);
     ok(live.run("contest apply race.yaml"));
     ok(live.run("cast race.csv"));
-    live.wait_for("contest log race -o name", |ran| ran.out.lines().count() == 7);
+    live.wait_for("contest log race -o name", |ran| {
+        ran.out.lines().count() == 7
+    });
     for edit in ["strike race --ballot 4 --yes", "rename race Nort North"] {
         ok(live.run(&format!("contest {edit}")));
     }
 
     live.write("race.yaml", [RACE, LATE_TALLIES].concat());
     let applied = live.run("contest apply race.yaml");
-    assert!(applied.code == 0 && !applied.err.contains("left out"), "{}", applied.err);
+    assert!(
+        applied.code == 0 && !applied.err.contains("left out"),
+        "{}",
+        applied.err
+    );
     ok(live.run("contest rename race Bp Bo --field runner"));
-    live.wait_for("contest standings race --tally fastest", |ran| ran.out.contains("Bo"));
+    live.wait_for("contest standings race --tally fastest", |ran| {
+        ran.out.contains("Bo")
+    });
 
     let rankings = live.list_rankings("race", 5);
     let expected = [
@@ -74,7 +85,11 @@ fn late_tallies_and_a_copy_from_each_export_equal_a_recount() {
         live.write(&format!("{format}.{format}"), exported.out);
         ok(live.run(&format!("contest copy race {format}")));
         let cast = live.run(&format!("cast {format}.{format}"));
-        assert!(cast.code == 0 && cast.err.contains("1 over_limit, 1 strike, 1 struck"), "{}", cast.err);
+        assert!(
+            cast.code == 0 && cast.err.contains("1 over_limit, 1 strike, 1 struck"),
+            "{}",
+            cast.err
+        );
         assert_eq!(live.list_rankings(format, 5), expected, "{format}");
     }
 }
@@ -94,28 +109,54 @@ fn with_corrections_a_late_tally_counts_earlier_texts_but_no_hidden_values() {
     ok(live.run("vote poll talk=Tides town=Lima party=Left --voter ana"));
     live.wait_for("contest standings poll", |ran| ran.out.contains("Tides"));
 
-    live.write("poll.yaml", file(", towns: {by: [town]}, parties: {by: [party, talk]}"));
-    assert!(live.run("contest apply poll.yaml").err.contains("their field `party` was hidden"));
+    live.write(
+        "poll.yaml",
+        file(", towns: {by: [town]}, parties: {by: [party, talk]}"),
+    );
+    assert!(
+        live.run("contest apply poll.yaml")
+            .err
+            .contains("their field `party` was hidden")
+    );
     ok(live.run("vote poll talk=Waves town=Lima party=Right --voter bo"));
-    live.wait_for("contest standings poll --tally towns -o csv", |ran| ran.out == "place,town,count\n1,Lima,2\n");
+    live.wait_for("contest standings poll --tally towns -o csv", |ran| {
+        ran.out == "place,town,count\n1,Lima,2\n"
+    });
     let parties = live.run("contest standings poll --tally parties -o csv");
     assert_eq!(parties.out, "place,party,talk,count\n1,Right,Waves,1\n");
-    assert!(parties.err.contains("1 earlier ballot is left out"), "{}", parties.err);
+    assert!(
+        parties.err.contains("1 earlier ballot is left out"),
+        "{}",
+        parties.err
+    );
 }
 
 #[test]
 fn a_person_is_forgotten_by_the_text_of_a_hidden_field() {
     let live = Live::start(&[]);
-    live.write("talk.csv", "Mail,Talk\nAna@example.org,Tides\nbo@example.org,Tides\n");
-    for command in
-        ["contest init talk --from talk.csv", "contest apply talk.yaml", "cast talk.csv", "contest close talk"]
-    {
+    live.write(
+        "talk.csv",
+        "Mail,Talk\nAna@example.org,Tides\nbo@example.org,Tides\n",
+    );
+    for command in [
+        "contest init talk --from talk.csv",
+        "contest apply talk.yaml",
+        "cast talk.csv",
+        "contest close talk",
+    ] {
         ok(live.run(command));
     }
 
     let forgotten = ok(live.run("contest forget talk --voter ana@example.org"));
-    assert_eq!(forgotten, "found the text in a hidden field of 1 ballot of talk\nerased the hidden fields: mail\n");
-    assert!(live.run("contest forget talk --voter ana@example.org").err.contains("has no ballot of"));
+    assert_eq!(
+        forgotten,
+        "found the text in a hidden field of 1 ballot of talk\nerased the hidden fields: mail\n"
+    );
+    assert!(
+        live.run("contest forget talk --voter ana@example.org")
+            .err
+            .contains("has no ballot of")
+    );
     assert!(ok(live.run("contest forget talk --voter bo@example.org")).contains("1 ballot"));
 }
 
@@ -124,31 +165,45 @@ async fn apply_and_the_views_say_which_earlier_ballots_are_left_out() {
     let live = Live::start(&[]);
     let file = |tallies: &str| {
         let fields = "{talk: {type: string}, mail: {type: string}}";
-        format!("name: talks\ntitle: Talks\nkind: votes\nfields: {fields}\nhidden: [mail]\ntallies: {{{tallies}}}\n")
+        format!(
+            "name: talks\ntitle: Talks\nkind: votes\nfields: {fields}\nhidden: [mail]\ntallies: {{{tallies}}}\n"
+        )
     };
     live.write("talks.yaml", file("talks: {by: [talk]}"));
     ok(live.run("contest apply talks.yaml"));
     ok(live.run("vote talks talk=Tides mail=Ana@example.org"));
     live.wait_for("contest standings talks", |ran| ran.out.contains("Tides"));
-    assert!(live.run("contest export talks").err.contains("lacks hidden fields that ballots or rankings need: `mail`"));
+    assert!(
+        live.run("contest export talks")
+            .err
+            .contains("lacks hidden fields that ballots or rankings need: `mail`")
+    );
 
     live.write("talks.yaml", file("mails: {by: [mail]}"));
     let applied = live.run("contest apply talks.yaml");
-    assert!(
-        applied.err.contains("earlier ballots are left out of this ranking, because their field `mail` was hidden")
-    );
+    assert!(applied.err.contains(
+        "earlier ballots are left out of this ranking, because their field `mail` was hidden"
+    ));
 
     let warning = "1 earlier ballot is left out";
     let table = live.wait_for("contest standings talks", |ran| ran.out.contains(warning));
     assert!(!table.out.contains("example.org"), "{}", table.out);
-    assert!(live.run("contest standings talks -o csv").err.contains(warning));
+    assert!(
+        live.run("contest standings talks -o csv")
+            .err
+            .contains(warning)
+    );
     for (path, text) in [
         ("/standings/talks", warning),
         ("/standings/talks/tallies/mails", warning),
         ("/contests/talks/standings", warning),
         ("/standings/talks?view=screen", "left out"),
     ] {
-        let answer = testkit::http().get(format!("{}{path}", live.up.server)).send().await.expect("answered");
+        let answer = testkit::http()
+            .get(format!("{}{path}", live.up.server))
+            .send()
+            .await
+            .expect("answered");
         let page = answer.text().await.expect("a text");
         assert!(page.contains(text), "{path}: {page}");
     }

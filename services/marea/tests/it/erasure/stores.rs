@@ -25,8 +25,17 @@ pub fn read_files(root: &Path) -> Items {
     let mut items = Items::new();
     let mut folders = vec![root.to_owned()];
     while let Some(folder) = folders.pop() {
-        for path in fs::read_dir(folder).into_iter().flatten().flatten().map(|entry| entry.path()) {
-            let name = path.strip_prefix(root).expect("below the root").display().to_string();
+        for path in fs::read_dir(folder)
+            .into_iter()
+            .flatten()
+            .flatten()
+            .map(|entry| entry.path())
+        {
+            let name = path
+                .strip_prefix(root)
+                .expect("below the root")
+                .display()
+                .to_string();
             match fs::read(&path) {
                 Ok(content) => items.extend([create_item(name, &content)]),
                 Err(_) => folders.push(path),
@@ -37,13 +46,23 @@ pub fn read_files(root: &Path) -> Items {
 }
 
 pub async fn read_mongo(url: &str) -> Items {
-    let database = mongodb::Client::with_uri_str(url).await.expect("a URL").default_database().expect("in the URL");
+    let database = mongodb::Client::with_uri_str(url)
+        .await
+        .expect("a URL")
+        .default_database()
+        .expect("in the URL");
     let mut items = Items::new();
     for name in database.list_collection_names().await.expect("an answer") {
-        let mut documents = database.collection::<RawDocumentBuf>(&name).find(doc! {}).await.expect("an answer");
+        let mut documents = database
+            .collection::<RawDocumentBuf>(&name)
+            .find(doc! {})
+            .await
+            .expect("an answer");
         while let Some(document) = documents.try_next().await.expect("an answer") {
-            items
-                .extend([create_item(format!("{name} {:?}", document.get("_id").expect("BSON")), document.as_bytes())]);
+            items.extend([create_item(
+                format!("{name} {:?}", document.get("_id").expect("BSON")),
+                document.as_bytes(),
+            )]);
         }
     }
     items
@@ -52,9 +71,19 @@ pub async fn read_mongo(url: &str) -> Items {
 pub async fn read_redis(redis: &RedisCluster) -> Items {
     let mut items = Items::new();
     for node in 0..redis.urls().len() {
-        for key in redis.ask(node, &["KEYS", "*"]).await.expect("an answer").lines() {
+        for key in redis
+            .ask(node, &["KEYS", "*"])
+            .await
+            .expect("an answer")
+            .lines()
+        {
             let master = redis.master_of(key).await.expect("a master");
-            let command = match redis.ask(master, &["TYPE", key]).await.expect("an answer").trim() {
+            let command = match redis
+                .ask(master, &["TYPE", key])
+                .await
+                .expect("an answer")
+                .trim()
+            {
                 "none" => continue,
                 "string" => vec!["GET", key],
                 "hash" => vec!["HGETALL", key],
@@ -75,26 +104,70 @@ pub async fn read_queues(broker: &RabbitMq, vhost: &str) -> Items {
     for depth in broker.depths(0, vhost).await.expect("an answer") {
         let mut messages = Vec::<Value>::new();
         if depth.ready > 0 {
-            let url = format!("{}/api/queues/{vhost}/{}/get", broker.management(0), depth.queue);
+            let url = format!(
+                "{}/api/queues/{vhost}/{}/get",
+                broker.management(0),
+                depth.queue
+            );
             let all = json!({ "count": 10_000, "ackmode": "ack_requeue_true", "encoding": "auto" });
-            messages = http().post(url).json(&all).send().await.expect("an answer").json().await.expect("messages");
+            messages = http()
+                .post(url)
+                .json(&all)
+                .send()
+                .await
+                .expect("an answer")
+                .json()
+                .await
+                .expect("messages");
         }
-        let unread = if depth.ready + depth.unacknowledged > messages.len() as u64 { "unread" } else { "" };
-        items.extend([create_item(depth.queue, format!("{unread} {}", json!(messages)).as_bytes())]);
+        let unread = if depth.ready + depth.unacknowledged > messages.len() as u64 {
+            "unread"
+        } else {
+            ""
+        };
+        items.extend([create_item(
+            depth.queue,
+            format!("{unread} {}", json!(messages)).as_bytes(),
+        )]);
     }
     items
 }
 
 /// Reads the objects of every kind in all namespaces, except events, which the cluster expires itself.
 pub fn read_cluster(cluster: &Kubernetes) -> Items {
-    let run =
-        |arguments: &[&str]| ok(cluster.kubectl().expect("installed").args(arguments).output().expect("ran").into());
-    let kinds = run(&["api-resources", "--namespaced", "--verbs=list", "-o", "name"]);
-    let kinds: Vec<&str> = kinds.lines().filter(|kind| !kind.starts_with("events")).collect();
-    let list: Value = serde_json::from_str(&run(&["get", &kinds.join(","), "-A", "-o", "json"])).expect("JSON");
+    let run = |arguments: &[&str]| {
+        ok(cluster
+            .kubectl()
+            .expect("installed")
+            .args(arguments)
+            .output()
+            .expect("ran")
+            .into())
+    };
+    let kinds = run(&[
+        "api-resources",
+        "--namespaced",
+        "--verbs=list",
+        "-o",
+        "name",
+    ]);
+    let kinds: Vec<&str> = kinds
+        .lines()
+        .filter(|kind| !kind.starts_with("events"))
+        .collect();
+    let list: Value =
+        serde_json::from_str(&run(&["get", &kinds.join(","), "-A", "-o", "json"])).expect("JSON");
     let describe = |object: &Value| {
-        let name = format!("{} {} {}", object["kind"], object["metadata"]["namespace"], object["metadata"]["name"]);
+        let name = format!(
+            "{} {} {}",
+            object["kind"], object["metadata"]["namespace"], object["metadata"]["name"]
+        );
         create_item(name, object.to_string().as_bytes())
     };
-    list["items"].as_array().expect("a list").iter().map(describe).collect()
+    list["items"]
+        .as_array()
+        .expect("a list")
+        .iter()
+        .map(describe)
+        .collect()
 }

@@ -9,7 +9,9 @@ use super::{PATIENCE, Site, assert_lacks, assert_refused};
 use crate::{plan::seeded, program::ok, team::commit_all};
 
 fn apply(site: &Site, name: &str, value: &str) {
-    let manifest = format!("{{apiVersion: v1, kind: ConfigMap, metadata: {{name: {name}}}, data: {{a: {value}}}}}");
+    let manifest = format!(
+        "{{apiVersion: v1, kind: ConfigMap, metadata: {{name: {name}}}, data: {{a: {value}}}}}"
+    );
     site.write("task.yaml", &manifest);
     ok(site.run(&format!("apply -f task.yaml --name {name} --wait")));
 }
@@ -29,7 +31,10 @@ async fn a_purged_task_leaves_the_data_folder_and_frees_its_name() {
     ok(site.run("delete first --purge"));
     ok(site.run("delete second --wait"));
     assert_eq!(site.read_json("status second")["state"], "ROLLED_BACK");
-    assert_eq!(ok(site.run("delete second --purge")), "purged task second\n");
+    assert_eq!(
+        ok(site.run("delete second --purge")),
+        "purged task second\n"
+    );
     assert_eq!(ok(site.run("list -o name")), "kept\n");
     assert_refused(&site.run("status first"), &["no task"]);
     apply(&site, "first", "again");
@@ -41,33 +46,57 @@ async fn a_purged_task_leaves_the_data_folder_and_frees_its_name() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn settings_remove_old_data_and_spare_the_running_and_the_last_healthy_revision() {
-    let limits = [("MAREA_KEEP_REVISIONS", "1"), ("MAREA_KEEP_DELETED_TASKS", "1s"), ("MAREA_KEEP_AUDIT_LOG", "1s")];
+    let limits = [
+        ("MAREA_KEEP_REVISIONS", "1"),
+        ("MAREA_KEEP_DELETED_TASKS", "1s"),
+        ("MAREA_KEEP_AUDIT_LOG", "1s"),
+    ];
     let site = start(&limits).await;
     apply(&site, "gone", "gone-value");
     ok(site.run("delete gone --wait"));
     for number in 1..=4 {
         apply(&site, "web", &format!("value-{number}"));
     }
-    site.write("task.yaml", "{apiVersion: v1, kind: ConfigMap, metadata: {name: web}, data: {a: 5}}");
-    assert_refused(&site.run("apply -f task.yaml --name web --no-check --wait"), &["REJECTED"]);
+    site.write(
+        "task.yaml",
+        "{apiVersion: v1, kind: ConfigMap, metadata: {name: web}, data: {a: 5}}",
+    );
+    assert_refused(
+        &site.run("apply -f task.yaml --name web --no-check --wait"),
+        &["REJECTED"],
+    );
     site.up.process.restart();
-    site.await_output(&site.admin, "list -o name", |names| names == "web\n").await;
-    site.await_output(&site.admin, "history web -o json", |json| json.matches("\"revision\":").count() == 3).await;
+    site.await_output(&site.admin, "list -o name", |names| names == "web\n")
+        .await;
+    site.await_output(&site.admin, "history web -o json", |json| {
+        json.matches("\"revision\":").count() == 3
+    })
+    .await;
 
     assert_refused(&site.run("revert web --to 1"), &["keep_revisions", "3, 4"]);
     ok(site.run("revert web --to 3 --wait"));
     assert!(ok(site.run("get web")).contains("value-3"));
-    assert_lacks(&site.stop_and_read_files().await, &["gone-value", "value-1", "value-2", "tenant.created"]);
+    assert_lacks(
+        &site.stop_and_read_files().await,
+        &["gone-value", "value-1", "value-2", "tenant.created"],
+    );
 }
 
 /// Returns a random command for a task, and the file that it needs.
 fn draw_act(task: &str, random: &mut StdRng) -> (String, String) {
-    let mut objects = vec![format!("{{apiVersion: v1, kind: ConfigMap, metadata: {{name: {task}}}}}")];
+    let mut objects = vec![format!(
+        "{{apiVersion: v1, kind: ConfigMap, metadata: {{name: {task}}}}}"
+    )];
     for (part, annotations) in [("a", ""), ("b", ""), ("kept", "marea.dev/on-delete: keep")] {
         // A number is rejected.
-        let value = ["x", "y", "z"].choose(random).filter(|_| random.random_bool(0.95)).unwrap_or(&"1");
+        let value = ["x", "y", "z"]
+            .choose(random)
+            .filter(|_| random.random_bool(0.95))
+            .unwrap_or(&"1");
         let metadata = format!("{{name: {task}-{part}, annotations: {{{annotations}}}}}");
-        let object = format!("{{apiVersion: v1, kind: ConfigMap, metadata: {metadata}, data: {{v: {value}}}}}");
+        let object = format!(
+            "{{apiVersion: v1, kind: ConfigMap, metadata: {metadata}, data: {{v: {value}}}}}"
+        );
         objects.extend(random.random_bool(0.5).then_some(object));
     }
     let words = match random.random_bool(0.3) {
@@ -80,26 +109,53 @@ fn draw_act(task: &str, random: &mut StdRng) -> (String, String) {
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "long"]
 async fn random_commands_end_the_same_with_and_without_a_limit_on_revisions() {
-    let sites = [start(&[]).await, start(&[("MAREA_KEEP_REVISIONS", "1"), ("MAREA_LOG", "entrypoint=info")]).await];
+    let sites = [
+        start(&[]).await,
+        start(&[
+            ("MAREA_KEEP_REVISIONS", "1"),
+            ("MAREA_LOG", "entrypoint=info"),
+        ])
+        .await,
+    ];
     let tasks = ["one", "two", "three", "four", "five", "six"];
     let mut random = seeded();
     let compare = |words: &str, task: &str| {
         let [whole, limited] = sites.each_ref().map(|site| {
             let code = site.run(words).code;
             let status = site.read_json(&format!("status {task}"));
-            let objects = site.run(&format!("get {task} --revision {}", status["live_revision"])).out;
-            let data: Vec<String> = objects.lines().filter(|line| line.contains("v: ")).map(str::to_owned).collect();
-            (code, data, ["state", "desired_revision", "live_revision", "kept"].map(|field| status[field].clone()))
+            let objects = site
+                .run(&format!(
+                    "get {task} --revision {}",
+                    status["live_revision"]
+                ))
+                .out;
+            let data: Vec<String> = objects
+                .lines()
+                .filter(|line| line.contains("v: "))
+                .map(str::to_owned)
+                .collect();
+            (
+                code,
+                data,
+                ["state", "desired_revision", "live_revision", "kept"]
+                    .map(|field| status[field].clone()),
+            )
         });
         assert_eq!(limited, whole, "{words}");
     };
     let count_revisions = |site: &Site| -> usize {
         tasks
             .iter()
-            .map(|task| site.read_json(&format!("status {task}"))["revisions"].as_array().map_or(0, Vec::len))
+            .map(|task| {
+                site.read_json(&format!("status {task}"))["revisions"]
+                    .as_array()
+                    .map_or(0, Vec::len)
+            })
             .sum()
     };
-    sites.iter().for_each(|site| tasks.iter().for_each(|task| apply(site, task, "first")));
+    sites
+        .iter()
+        .for_each(|site| tasks.iter().for_each(|task| apply(site, task, "first")));
     for _ in 0..3 {
         for task in tasks.iter().cycle().take(5 * tasks.len()) {
             let (words, file) = draw_act(task, &mut random);
@@ -107,20 +163,37 @@ async fn random_commands_end_the_same_with_and_without_a_limit_on_revisions() {
             compare(&words, task);
         }
         sites[1].up.process.terminate();
-        assert_eq!(sites[1].up.process.await_end(PATIENCE).await.expect("it stops"), Some(0));
+        assert_eq!(
+            sites[1]
+                .up
+                .process
+                .await_end(PATIENCE)
+                .await
+                .expect("it stops"),
+            Some(0)
+        );
         let sweeps = sites[1].count_sweeps();
         sites[1].up.process.restart();
-        until("a sweep", PATIENCE, async || (sites[1].count_sweeps() > sweeps).then_some(()).ok_or("none"))
-            .await
-            .expect("in time");
+        until("a sweep", PATIENCE, async || {
+            (sites[1].count_sweeps() > sweeps)
+                .then_some(())
+                .ok_or("none")
+        })
+        .await
+        .expect("in time");
     }
     assert!(count_revisions(&sites[1]) < count_revisions(&sites[0]) / 2);
-    tasks.iter().for_each(|task| compare(&format!("delete {task} --wait"), task));
+    tasks
+        .iter()
+        .for_each(|task| compare(&format!("delete {task} --wait"), task));
 }
 
 impl Site {
     fn count_sweeps(&self) -> usize {
-        fs::read_to_string(self.folder.path().join("data.log")).expect("a log").matches("sweep ended").count()
+        fs::read_to_string(self.folder.path().join("data.log"))
+            .expect("a log")
+            .matches("sweep ended")
+            .count()
     }
 }
 
@@ -133,7 +206,9 @@ async fn a_limit_on_revisions_does_not_make_follow_send_a_reverted_commit_again(
     for value in ["first", "good", "bad"] {
         site.write(
             "repository/web.yaml",
-            &format!("{{apiVersion: v1, kind: ConfigMap, metadata: {{name: web}}, data: {{a: {value}}}}}"),
+            &format!(
+                "{{apiVersion: v1, kind: ConfigMap, metadata: {{name: web}}, data: {{a: {value}}}}}"
+            ),
         );
         commit_all(&repository, value);
         ok(site.run(follow));
@@ -143,7 +218,10 @@ async fn a_limit_on_revisions_does_not_make_follow_send_a_reverted_commit_again(
         apply(&site, "web", value);
     }
     site.up.process.restart();
-    site.await_output(&site.admin, "history web -o json", |json| json.matches("\"revision\":").count() < 7).await;
+    site.await_output(&site.admin, "history web -o json", |json| {
+        json.matches("\"revision\":").count() < 7
+    })
+    .await;
     assert_refused(&site.run(follow), &["somebody has reverted"]);
 }
 
@@ -154,7 +232,9 @@ async fn a_purge_of_a_tenant_keeps_an_object_that_any_task_has_handed_over() {
     let metadata = "{name: volume, annotations: {marea.dev/on-delete: keep}}";
     site.write(
         "task.yaml",
-        &format!("{{apiVersion: v1, kind: ConfigMap, metadata: {metadata}, data: {{a: precious}}}}"),
+        &format!(
+            "{{apiVersion: v1, kind: ConfigMap, metadata: {metadata}, data: {{a: precious}}}}"
+        ),
     );
     for words in [
         "apply -f task.yaml --name one",

@@ -18,25 +18,43 @@ const TIMEOUT: Duration = Duration::from_secs(60);
 pub async fn works_with_the_rights_of_one_namespace(line: &Platform) {
     let dir = tempfile::tempdir().expect("a folder");
     let reader = up(line, APPLIER, dir.path()).read_output();
-    let lacks = ["warning: may not get, create, patch, delete deployments", "warning: may not get pods/log"];
+    let lacks = [
+        "warning: may not get, create, patch, delete deployments",
+        "warning: may not get pods/log",
+    ];
     assert!(lacks.iter().all(|line| reader.contains(line)), "{reader}");
 
     let runner = format!("system:serviceaccount:{}:{RUNNER}", line.namespace);
     let up = up(line, &runner, dir.path());
     let output = up.read_output();
-    assert!(output.contains("warning: permissions in the namespace team-a only"), "{output}");
+    assert!(
+        output.contains("warning: permissions in the namespace team-a only"),
+        "{output}"
+    );
     assert!(!output.contains("warning: may not"), "{output}");
-    let (_files, path) = folder("inside", &CONFIG.replace("name: settings", "name: inside, namespace: team-a"));
-    for arguments in [["apply", "-f", &path, "--wait"].as_slice(), &["delete", "inside", "--wait"]] {
+    let (_files, path) = folder(
+        "inside",
+        &CONFIG.replace("name: settings", "name: inside, namespace: team-a"),
+    );
+    for arguments in [
+        ["apply", "-f", &path, "--wait"].as_slice(),
+        &["delete", "inside", "--wait"],
+    ] {
         let ran = up.run(arguments);
         assert_eq!(ran.code, 0, "{}{}", ran.out, ran.err);
     }
 
-    assert_eq!(unready_parts(&up).await, Value::Object(serde_json::Map::new()));
+    assert_eq!(
+        unready_parts(&up).await,
+        Value::Object(serde_json::Map::new())
+    );
     line.servers.kube.api_server().pause();
     let named = || async {
         let missing = unready_parts(&up).await;
-        missing.get("cluster").map(drop).ok_or_else(|| missing.to_string())
+        missing
+            .get("cluster")
+            .map(drop)
+            .ok_or_else(|| missing.to_string())
     };
     let reported = until("the cluster to be missed", TIMEOUT, named).await;
     line.servers.kube.api_server().resume();
@@ -55,6 +73,10 @@ fn up(line: &Platform, user: &str, folder: &Path) -> Up {
 
 /// Returns the parts that `/readyz` reports as not ready.
 async fn unready_parts(up: &Up) -> Value {
-    let answer = http().get(format!("{}/readyz", up.server)).send().await.expect("it runs");
+    let answer = http()
+        .get(format!("{}/readyz", up.server))
+        .send()
+        .await
+        .expect("it runs");
     answer.json::<Value>().await.expect("JSON")["not_ready"].take()
 }

@@ -4,12 +4,17 @@ use task_model::SourceFile;
 
 /// Returns a file.
 pub fn file(name: &str, content: impl Into<String>) -> SourceFile {
-    SourceFile { name: name.to_owned(), content: content.into() }
+    SourceFile {
+        name: name.to_owned(),
+        content: content.into(),
+    }
 }
 
 /// Returns a ConfigMap.
 pub fn config(name: &str, value: &str) -> SourceFile {
-    let content = format!("apiVersion: v1\nkind: ConfigMap\nmetadata:\n  name: {name}\ndata:\n  key: \"{value}\"\n");
+    let content = format!(
+        "apiVersion: v1\nkind: ConfigMap\nmetadata:\n  name: {name}\ndata:\n  key: \"{value}\"\n"
+    );
     file(&format!("{name}.yaml"), content)
 }
 

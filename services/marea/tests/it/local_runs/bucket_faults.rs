@@ -46,12 +46,24 @@ impl SlowLine {
     async fn start(user: &mut User, s3: &S3, bytes_per_second: f64, breaks: &[u64]) -> Arc<Self> {
         let listener = TcpListener::bind("127.0.0.1:0").await.expect("a free port");
         user.variables[2].1 = format!("http://{}", listener.local_addr().expect("bound"));
-        let breaks = breaks.iter().map(|seconds| Instant::now() + Duration::from_secs(*seconds)).collect();
-        let line = Arc::new(Self { bytes_per_second, breaks, in_use: Mutex::new(()), broken_connections: 0.into() });
+        let breaks = breaks
+            .iter()
+            .map(|seconds| Instant::now() + Duration::from_secs(*seconds))
+            .collect();
+        let line = Arc::new(Self {
+            bytes_per_second,
+            breaks,
+            in_use: Mutex::new(()),
+            broken_connections: 0.into(),
+        });
         let (shared, server) = (line.clone(), s3.url().replace("http://", ""));
         tokio::spawn(async move {
             while let Ok((client, _)) = listener.accept().await {
-                tokio::spawn(shared.clone().connect(client, TcpStream::connect(&server).await.expect("it runs")));
+                tokio::spawn(
+                    shared
+                        .clone()
+                        .connect(client, TcpStream::connect(&server).await.expect("it runs")),
+                );
             }
         });
         line
@@ -76,7 +88,10 @@ impl SlowLine {
         let mut buffer = vec![0; 16 << 10];
         while let Ok(length @ 1..) = from.read(&mut buffer).await {
             let turn = self.in_use.lock().await;
-            sleep(Duration::from_secs_f64(length as f64 / self.bytes_per_second)).await;
+            sleep(Duration::from_secs_f64(
+                length as f64 / self.bytes_per_second,
+            ))
+            .await;
             drop(turn);
             if to.write_all(&buffer[..length]).await.is_err() {
                 break;
@@ -91,14 +106,28 @@ async fn copy_object(bytes: u32, copies: usize, bytes_per_second: f64, breaks: &
     let mut user = create_user_with_bucket(&s3);
     let content: Vec<u8> = (0..bytes / 4).flat_map(u32::to_le_bytes).collect();
     user.write("here/data", &content);
-    assert_reports(&user.run_shell("run fill --each here --save s3://lab/in", "cp {} {out}/{name}"), 0, &[]);
+    assert_reports(
+        &user.run_shell(
+            "run fill --each here --save s3://lab/in",
+            "cp {} {out}/{name}",
+        ),
+        0,
+        &[],
+    );
     let line = SlowLine::start(&mut user, &s3, bytes_per_second, breaks).await;
     let command = format!("cat {} > {{out}}/all", "{} ".repeat(copies));
-    let ran =
-        block_in_place(|| user.run_shell("run copy --each s3://lab/in --retries 0 --save s3://lab/out", &command));
+    let ran = block_in_place(|| {
+        user.run_shell(
+            "run copy --each s3://lab/in --retries 0 --save s3://lab/out",
+            &command,
+        )
+    });
     assert_reports(&ran, 0, &["saved 1 file"]);
     assert!(fs::read(s3.data().join("lab/out/all")).expect("saved") == content.repeat(copies));
-    assert!(line.broken_connections.load(Ordering::SeqCst) >= 2, "the line has not broken both transfers");
+    assert!(
+        line.broken_connections.load(Ordering::SeqCst) >= 2,
+        "the line has not broken both transfers"
+    );
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -120,15 +149,26 @@ async fn start_store(keys: &[String], bytes: usize, objects: Router) -> User {
         let time = "<LastModified>2026-01-01T00:00:00Z</LastModified>";
         format!("<Contents><Key>{key}</Key>{time}<ETag>\"1\"</ETag><Size>{bytes}</Size></Contents>")
     };
-    let page = format!("<ListBucketResult>{}</ListBucketResult>", keys.iter().map(describe).collect::<String>());
+    let page = format!(
+        "<ListBucketResult>{}</ListBucketResult>",
+        keys.iter().map(describe).collect::<String>()
+    );
     let listener = TcpListener::bind("127.0.0.1:0").await.expect("a free port");
     let mut user = User::new(PROGRAM);
-    user.variables = vec![("AWS_ENDPOINT_URL", format!("http://{}", listener.local_addr().expect("bound")))];
-    tokio::spawn(axum::serve(listener, objects.route("/lab", get(async move || page))).into_future());
+    user.variables = vec![(
+        "AWS_ENDPOINT_URL",
+        format!("http://{}", listener.local_addr().expect("bound")),
+    )];
+    tokio::spawn(
+        axum::serve(listener, objects.route("/lab", get(async move || page))).into_future(),
+    );
     user
 }
 
-const VERSION_HEADERS: [(&str, &str); 2] = [("etag", "\"1\""), ("last-modified", "Thu, 01 Jan 2026 00:00:00 GMT")];
+const VERSION_HEADERS: [(&str, &str); 2] = [
+    ("etag", "\"1\""),
+    ("last-modified", "Thu, 01 Jan 2026 00:00:00 GMT"),
+];
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_key_that_expires_ends_the_run_once_with_that_cause() {
@@ -136,14 +176,34 @@ async fn a_key_that_expires_ends_the_run_once_with_that_cause() {
     let counter = requests.clone();
     let answer = async move || match counter.fetch_add(1, Ordering::SeqCst) {
         0..3 => (StatusCode::OK, VERSION_HEADERS, "a\n"),
-        _ => (StatusCode::BAD_REQUEST, VERSION_HEADERS, "<Error><Code>ExpiredToken</Code></Error>"),
+        _ => (
+            StatusCode::BAD_REQUEST,
+            VERSION_HEADERS,
+            "<Error><Code>ExpiredToken</Code></Error>",
+        ),
     };
     let keys: Vec<_> = (100..200).map(|number| format!("in/{number}")).collect();
     let user = start_store(&keys, 2, Router::new().route("/lab/in/{name}", get(answer))).await;
     let run = || block_in_place(|| user.run("run texts --each s3://lab/in --workers 1 -- cat"));
     let ran = run();
-    assert_reports(&ran, 2, &["the key has expired", "export a new key", "only what is missing"]);
-    assert_eq!((ran.err.matches("expired").count(), requests.load(Ordering::SeqCst)), (1, 4), "{}", ran.err);
+    assert_reports(
+        &ran,
+        2,
+        &[
+            "the key has expired",
+            "export a new key",
+            "only what is missing",
+        ],
+    );
+    assert_eq!(
+        (
+            ran.err.matches("expired").count(),
+            requests.load(Ordering::SeqCst)
+        ),
+        (1, 4),
+        "{}",
+        ran.err
+    );
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -152,7 +212,15 @@ async fn odd_keys_are_named_and_the_other_objects_are_pieces() {
     let objects = Router::new().route("/lab/in/{name}", get(async || (VERSION_HEADERS, "a\n")));
     let user = start_store(&keys, 2, objects).await;
     let ran = block_in_place(|| user.run("run texts --each s3://lab/in -- cat"));
-    assert_reports(&ran, 0, &["warning: --each: left out 3 objects", "\"in//b\"", "2 of 2 pieces done"]);
+    assert_reports(
+        &ran,
+        0,
+        &[
+            "warning: --each: left out 3 objects",
+            "\"in//b\"",
+            "2 of 2 pieces done",
+        ],
+    );
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -163,12 +231,25 @@ async fn an_object_that_google_would_unpack_arrives_as_it_is_stored() {
     let bytes = packed.len();
     let answer = async move |request: HeaderMap| {
         let stored = [("x-goog-stored-content-encoding", "gzip")];
-        match request.get("accept-encoding").is_some_and(|accepted| accepted == "gzip") {
-            true => Ok((VERSION_HEADERS, stored, [("content-encoding", "gzip")], packed)),
+        match request
+            .get("accept-encoding")
+            .is_some_and(|accepted| accepted == "gzip")
+        {
+            true => Ok((
+                VERSION_HEADERS,
+                stored,
+                [("content-encoding", "gzip")],
+                packed,
+            )),
             false => Err((VERSION_HEADERS, stored, "alpha\n")),
         }
     };
-    let user = start_store(&["in/a".to_owned()], bytes, Router::new().route("/lab/in/a", get(answer))).await;
+    let user = start_store(
+        &["in/a".to_owned()],
+        bytes,
+        Router::new().route("/lab/in/a", get(answer)),
+    )
+    .await;
     let ran = block_in_place(|| user.run_shell("run texts --each s3://lab/in", "gunzip < {}"));
     assert_eq!(ran.out, "alpha\n", "{}", ran.err);
 }

@@ -26,7 +26,17 @@ fn a_task_comes_first_and_scripts_that_list_or_delete_tasks_see_no_runs() {
 fn a_setting_that_replaces_the_login_of_the_storage_gets_a_warning() {
     let mut user = User::new(PROGRAM);
     let _up = start_server(&mut user);
-    let ran = user.run(&format!("{RUN} --work work --set AWS_ACCESS_KEY_ID=id --set AWS_SESSION_TOKEN=hidden"));
-    assert_reports(&ran, 0, &["warning: --set AWS_ACCESS_KEY_ID", "MY_AWS_ACCESS_KEY_ID", "MY_AWS_SESSION_TOKEN"]);
+    let ran = user.run(&format!(
+        "{RUN} --work work --set AWS_ACCESS_KEY_ID=id --set AWS_SESSION_TOKEN=hidden"
+    ));
+    assert_reports(
+        &ran,
+        0,
+        &[
+            "warning: --set AWS_ACCESS_KEY_ID",
+            "MY_AWS_ACCESS_KEY_ID",
+            "MY_AWS_SESSION_TOKEN",
+        ],
+    );
     assert!(!ran.err.contains("hidden"), "{}", ran.err);
 }

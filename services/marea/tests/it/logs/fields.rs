@@ -5,7 +5,9 @@ use std::{collections::BTreeMap, fs, path::Path};
 use serde_json::Value;
 
 /// Beginnings of the calls that declare fields.
-const CALLS: [&str; 8] = ["trace!(", "debug!(", "info!(", "warn!(", "error!(", "event!(", "span!(", " fields("];
+const CALLS: [&str; 8] = [
+    "trace!(", "debug!(", "info!(", "warn!(", "error!(", "event!(", "span!(", " fields(",
+];
 
 /// What Logstash and the template make of a field.
 struct Index {
@@ -18,26 +20,42 @@ impl Index {
         let folder = testkit::workspace().join("k8s/resources/base");
         let pipeline = fs::read_to_string(folder.join("logstash.yaml")).expect("the pipeline");
         let template = fs::read(folder.join("logs/template.json")).expect("the template");
-        Self { pipeline, template: serde_json::from_slice(&template).expect("JSON") }
+        Self {
+            pipeline,
+            template: serde_json::from_slice(&template).expect("JSON"),
+        }
     }
 
     /// Returns the name of a field in the index.
     fn rename(&self, field: &str) -> String {
-        let Some((_, rest)) = self.pipeline.split_once(&format!("\"[app][{field}]\" => \"")) else {
+        let Some((_, rest)) = self
+            .pipeline
+            .split_once(&format!("\"[app][{field}]\" => \""))
+        else {
             return format!("marea.{field}");
         };
-        rest.split('"').next().expect("a name").trim_matches(['[', ']']).replace("][", ".")
+        rest.split('"')
+            .next()
+            .expect("a name")
+            .trim_matches(['[', ']'])
+            .replace("][", ".")
     }
 
     /// Returns the type that the values of a field must have. A field that the template does not list is a text.
     fn find_type(&self, field: &str) -> &str {
         let mut mapping = &self.template["template"]["mappings"];
         for part in self.rename(field).split('.') {
-            assert!(mapping["type"].is_null(), "the template has a value where `{field}` needs an object");
+            assert!(
+                mapping["type"].is_null(),
+                "the template has a value where `{field}` needs an object"
+            );
             mapping = &mapping["properties"][part];
         }
 
-        assert!(mapping["properties"].is_null(), "`{field}` is an object in the template");
+        assert!(
+            mapping["properties"].is_null(),
+            "`{field}` is an object in the template"
+        );
         match mapping["type"].as_str() {
             None | Some("keyword" | "wildcard" | "match_only_text") => "text",
             Some(other) => other,
@@ -97,9 +115,14 @@ fn list_fields(code: &str) -> Vec<(&str, &str)> {
                 break;
             }
 
-            let (name, value) =
-                argument.split_once(" =").unwrap_or((argument.trim_start_matches(['%', '?']), argument));
-            if !name.is_empty() && name.chars().all(|c| c.is_alphanumeric() || "._".contains(c)) {
+            let (name, value) = argument
+                .split_once(" =")
+                .unwrap_or((argument.trim_start_matches(['%', '?']), argument));
+            if !name.is_empty()
+                && name
+                    .chars()
+                    .all(|c| c.is_alphanumeric() || "._".contains(c))
+            {
                 fields.push((name, value.trim()));
             }
         }
@@ -111,10 +134,14 @@ fn list_fields(code: &str) -> Vec<(&str, &str)> {
 fn infer_type(value: &str) -> Option<&'static str> {
     let ends_with = |ends: &[&str]| ends.iter().any(|end| value.ends_with(end));
 
-    if value.starts_with(['%', '?', '"']) || value.starts_with("format!") || ends_with(&["_str()", "_string()", "name"])
+    if value.starts_with(['%', '?', '"'])
+        || value.starts_with("format!")
+        || ends_with(&["_str()", "_string()", "name"])
     {
         Some("text")
-    } else if value.parse::<i64>().is_ok() || ends_with(&[".len()", ".count()", "_secs()", "_seconds"]) {
+    } else if value.parse::<i64>().is_ok()
+        || ends_with(&[".len()", ".count()", "_secs()", "_seconds"])
+    {
         Some("long")
     } else if value.parse::<bool>().is_ok() || value.rsplit('.').next()?.starts_with("is_") {
         Some("boolean")
@@ -129,7 +156,10 @@ fn read_sources(folder: &Path, sources: &mut BTreeMap<String, String>) {
         if path.is_dir() && !path.ends_with("tests") {
             read_sources(&path, sources);
         } else if path.extension().is_some_and(|extension| extension == "rs") {
-            sources.insert(path.display().to_string(), fs::read_to_string(&path).expect("UTF-8"));
+            sources.insert(
+                path.display().to_string(),
+                fs::read_to_string(&path).expect("UTF-8"),
+            );
         }
     }
 }
@@ -147,15 +177,26 @@ fn a_field_has_one_type_in_all_statements_and_in_the_template() {
         for (field, value) in list_fields(code) {
             let expected = index.find_type(field);
             let found = infer_type(value).unwrap_or(expected);
-            assert_eq!(found, expected, "`{field}` in {file}: rename it, or list it in logs/template.json");
+            assert_eq!(
+                found, expected,
+                "`{field}` in {file}: rename it, or list it in logs/template.json"
+            );
             files_by_field.insert(index.rename(field), file);
         }
     }
-    assert!(["trace.id", "marea.task.stage", "marea.tally"].iter().all(|field| files_by_field.contains_key(*field)));
+    assert!(
+        ["trace.id", "marea.task.stage", "marea.tally"]
+            .iter()
+            .all(|field| files_by_field.contains_key(*field))
+    );
 
     for (field, file) in &files_by_field {
         for (end, _) in field.match_indices('.') {
-            assert_eq!(files_by_field.get(&field[..end]), None, "the parent of `{field}` in {file} is a value");
+            assert_eq!(
+                files_by_field.get(&field[..end]),
+                None,
+                "the parent of `{field}` in {file} is a value"
+            );
         }
     }
 }

@@ -21,7 +21,11 @@ async fn read_document() -> Value {
 async fn read_document_text() -> String {
     let dir = tempfile::tempdir().expect("a folder");
     let up = Up::start(&dir.path().join("unused"), &["--ephemeral"]);
-    let answer = testkit::http().get(format!("{}/openapi.json", up.server)).send().await.expect("answered");
+    let answer = testkit::http()
+        .get(format!("{}/openapi.json", up.server))
+        .send()
+        .await
+        .expect("answered");
     answer.text().await.expect("text")
 }
 
@@ -34,7 +38,10 @@ async fn entrypoint_documents_the_same_routes_as_marea_up() {
     let paths = break_lines(document["paths"], 1);
     let components = break_lines(document["components"], 2);
     let routes = format!("{{\n\"paths\": {paths},\n\"components\": {components}\n}}\n");
-    check_page("services/entrypoint/src/generated/public-routes.json", &routes);
+    check_page(
+        "services/entrypoint/src/generated/public-routes.json",
+        &routes,
+    );
 }
 
 /// Formats nested objects with a line per key, down to this depth.
@@ -44,8 +51,10 @@ fn break_lines(json: &RawValue, depth: usize) -> String {
     }
 
     let object: BTreeMap<&str, &RawValue> = serde_json::from_str(json.get()).expect("an object");
-    let lines: Vec<_> =
-        object.iter().map(|(key, value)| format!("\"{key}\": {}", break_lines(value, depth - 1))).collect();
+    let lines: Vec<_> = object
+        .iter()
+        .map(|(key, value)| format!("\"{key}\": {}", break_lines(value, depth - 1)))
+        .collect();
     format!("{{\n{}\n}}", lines.join(",\n"))
 }
 
@@ -54,14 +63,20 @@ fn operations(document: &Value) -> impl Iterator<Item = (String, &str, &Value)> 
     let paths = document["paths"].as_object().expect("paths");
     paths.iter().flat_map(|(path, item)| {
         let methods = ["get", "post", "put", "delete"].into_iter();
-        methods.filter_map(move |method| Some((method.to_uppercase(), path.as_str(), item.get(method)?)))
+        methods.filter_map(move |method| {
+            Some((method.to_uppercase(), path.as_str(), item.get(method)?))
+        })
     })
 }
 
 #[tokio::test]
 async fn every_route_and_field_keeps_working() {
     let mut names = collect_names(&read_document().await);
-    names.extend(ERROR_CODES.iter().map(|code| format!("error {}", code.code)));
+    names.extend(
+        ERROR_CODES
+            .iter()
+            .map(|code| format!("error {}", code.code)),
+    );
     check_released_names("http-api", &names);
 }
 
@@ -70,16 +85,29 @@ fn collect_names(document: &Value) -> BTreeSet<String> {
     let mut names = BTreeSet::new();
     for (method, path, operation) in operations(document) {
         let route = format!("{method} {path}");
-        names.insert(format!("{route} operation {}", text(operation, "operationId")));
+        names.insert(format!(
+            "{route} operation {}",
+            text(operation, "operationId")
+        ));
         for parameter in list(operation, "parameters") {
-            names.insert(format!("{route} {} {}", text(parameter, "in"), text(parameter, "name")));
+            names.insert(format!(
+                "{route} {} {}",
+                text(parameter, "in"),
+                text(parameter, "name")
+            ));
         }
-        let bodies = operation["requestBody"]["content"].as_object().into_iter().flatten();
+        let bodies = operation["requestBody"]["content"]
+            .as_object()
+            .into_iter()
+            .flatten();
         names.extend(bodies.map(|(format, _)| format!("{route} body {format}")));
         let answers = operation["responses"].as_object().into_iter().flatten();
         names.extend(answers.map(|(status, _)| format!("{route} answers {status}")));
     }
-    for (name, schema) in document["components"]["schemas"].as_object().expect("schemas") {
+    for (name, schema) in document["components"]["schemas"]
+        .as_object()
+        .expect("schemas")
+    {
         names.insert(format!("schema {name}"));
         collect_fields(schema, &format!("schema {name}"), &mut names);
     }
@@ -94,7 +122,10 @@ fn collect_fields(schema: &Value, path: &str, names: &mut BTreeSet<String>) {
     for value in list(schema, "enum").iter().filter_map(Value::as_str) {
         names.insert(format!("{path} = {value}"));
     }
-    for alternative in ["oneOf", "allOf", "anyOf"].iter().flat_map(|key| list(schema, key)) {
+    for alternative in ["oneOf", "allOf", "anyOf"]
+        .iter()
+        .flat_map(|key| list(schema, key))
+    {
         collect_fields(alternative, path, names);
     }
     if let Some(items) = schema.get("items") {
@@ -120,7 +151,11 @@ async fn the_manual_lists_every_route_and_error_code() {
         the end.\n\n## Routes\n"
         .to_owned();
     for (method, path, operation) in operations(&document) {
-        let _ = write!(page, "\n### `{method} {path}`\n\n{}\n", sentence(text(operation, "summary")));
+        let _ = write!(
+            page,
+            "\n### `{method} {path}`\n\n{}\n",
+            sentence(text(operation, "summary"))
+        );
         let description = text(operation, "description");
         if !description.is_empty() {
             let _ = write!(page, "\n{description}\n");
@@ -131,7 +166,11 @@ async fn the_manual_lists_every_route_and_error_code() {
         }
         for parameter in parameters {
             let (name, place) = (text(parameter, "name"), text(parameter, "in"));
-            let _ = writeln!(page, "| `{name}` | {place} | {} |", cell(text(parameter, "description")));
+            let _ = writeln!(
+                page,
+                "| `{name}` | {place} | {} |",
+                cell(text(parameter, "description"))
+            );
         }
         write_bodies(&mut page, operation);
         page.push_str("\n| Status | Answer |\n|---|---|\n");
@@ -141,19 +180,35 @@ async fn the_manual_lists_every_route_and_error_code() {
     }
     page.push_str("\n## Error codes\n\nThe `type` of an error is `urn:marea:problem:<code>`.\n\n| Status | Code | Meaning |\n|---|---|---|\n");
     for code in ERROR_CODES {
-        let _ = writeln!(page, "| {} | `{}` | {} |", code.status, code.code, cell(code.meaning));
+        let _ = writeln!(
+            page,
+            "| {} | `{}` | {} |",
+            code.status,
+            code.code,
+            cell(code.meaning)
+        );
     }
     check_page("docs/reference/http-api.md", &page);
 }
 
 fn sentence(summary: &str) -> String {
     let full = summary.ends_with('.');
-    if full { summary.to_owned() } else { format!("{summary}.") }
+    if full {
+        summary.to_owned()
+    } else {
+        format!("{summary}.")
+    }
 }
 
 fn write_bodies(page: &mut String, operation: &Value) {
-    let Some(formats) = operation["requestBody"]["content"].as_object() else { return };
-    let formats = formats.keys().map(|format| format!("`{format}`")).collect::<Vec<_>>().join(", ");
+    let Some(formats) = operation["requestBody"]["content"].as_object() else {
+        return;
+    };
+    let formats = formats
+        .keys()
+        .map(|format| format!("`{format}`"))
+        .collect::<Vec<_>>()
+        .join(", ");
     let description = sentence(text(&operation["requestBody"], "description"));
     let _ = write!(page, "\nBody ({formats}): {description}\n");
 }

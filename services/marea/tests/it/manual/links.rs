@@ -11,7 +11,10 @@ const SKIPPED_FOLDERS: [&str; 5] = ["target", "node_modules", "released", "dist"
 /// Returns the repository's text files with their content.
 fn read_files() -> Vec<(PathBuf, String)> {
     let mut files = vec![];
-    let mut folders = vec![testkit::workspace().join(".ci"), testkit::workspace().join(".github")];
+    let mut folders = vec![
+        testkit::workspace().join(".ci"),
+        testkit::workspace().join(".github"),
+    ];
     folders.push(testkit::workspace().to_path_buf());
 
     while let Some(folder) = folders.pop() {
@@ -41,8 +44,15 @@ fn has_target(file: &Path, anchor: &str) -> bool {
     let page = fs::read_to_string(file).unwrap_or_default();
     let prose = page.split("\n```").step_by(2).flat_map(str::lines);
     prose.filter(|line| line.starts_with('#')).any(|heading| {
-        let title = heading.trim_start_matches('#').trim().to_lowercase().replace(' ', "-");
-        title.chars().filter(|c| c.is_alphanumeric() || "-_".contains(*c)).eq(anchor.chars())
+        let title = heading
+            .trim_start_matches('#')
+            .trim()
+            .to_lowercase()
+            .replace(' ', "-");
+        title
+            .chars()
+            .filter(|c| c.is_alphanumeric() || "-_".contains(*c))
+            .eq(anchor.chars())
     })
 }
 
@@ -51,7 +61,10 @@ fn every_link_and_picture_leads_to_a_file_and_its_heading() {
     let mut checked = 0;
     let mut missing = vec![];
 
-    for (page, text) in read_files().iter().filter(|(path, _)| path.extension().is_some_and(|end| end == "md")) {
+    for (page, text) in read_files()
+        .iter()
+        .filter(|(path, _)| path.extension().is_some_and(|end| end == "md"))
+    {
         for link in text.split("](").skip(1) {
             let link = link.split([')', ' ']).next().unwrap_or_default();
             let (path, anchor) = link.split_once('#').unwrap_or((link, ""));
@@ -60,7 +73,11 @@ fn every_link_and_picture_leads_to_a_file_and_its_heading() {
             }
 
             checked += 1;
-            let file = if path.is_empty() { page.clone() } else { page.with_file_name(path) };
+            let file = if path.is_empty() {
+                page.clone()
+            } else {
+                page.with_file_name(path)
+            };
             if !has_target(&file, anchor) {
                 missing.push(format!("{}: {link}", page.display()));
             }

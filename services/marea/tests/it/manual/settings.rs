@@ -33,7 +33,11 @@ where
     C: ServiceContext,
     T: Settings,
 {
-    Service { name, platform: settings::<Platform>(C::has_setting), own: settings::<T>(|_| true) }
+    Service {
+        name,
+        platform: settings::<Platform>(C::has_setting),
+        own: settings::<T>(|_| true),
+    }
 }
 
 fn settings<T: Settings>(wanted: impl Fn(&str) -> bool) -> Vec<Setting> {
@@ -42,7 +46,9 @@ fn settings<T: Settings>(wanted: impl Fn(&str) -> bool) -> Vec<Setting> {
     let settings = wanted.map(|(key, help)| {
         let default = match &defaults[*key] {
             serde_json::Value::String(text) => text.clone(),
-            value @ (serde_json::Value::Number(_) | serde_json::Value::Bool(_)) => value.to_string(),
+            value @ (serde_json::Value::Number(_) | serde_json::Value::Bool(_)) => {
+                value.to_string()
+            }
             _ => String::new(),
         };
         Setting { key, help, default }
@@ -60,7 +66,10 @@ fn services() -> [Service; 10] {
         service("console", console::run),
         service("entrypoint", entrypoint::run),
         service("ingest", ingest::run),
-        service(OPTIONAL_SERVICE, |_: ProcessContext, _: kafka_bridge::Config, _| {}),
+        service(
+            OPTIONAL_SERVICE,
+            |_: ProcessContext, _: kafka_bridge::Config, _| {},
+        ),
         service("status-worker", status_worker::run),
         service("tally", tally::run),
         service("versions", versions::run),
@@ -72,22 +81,38 @@ fn services() -> [Service; 10] {
 fn every_setting_keeps_working() {
     let mut names = BTreeSet::new();
     for service in services() {
-        let keys = service.platform.iter().chain(&service.own).map(|setting| setting.key.replace('_', "-"));
+        let keys = service
+            .platform
+            .iter()
+            .chain(&service.own)
+            .map(|setting| setting.key.replace('_', "-"));
         names.extend(
-            keys.chain(["config", "print-config"].map(str::to_owned)).map(|key| format!("{} --{key}", service.name)),
+            keys.chain(["config", "print-config"].map(str::to_owned))
+                .map(|key| format!("{} --{key}", service.name)),
         );
         names.insert(format!("{} env: MAREA_CONFIG", service.name));
         if service.name == OPTIONAL_SERVICE {
             continue;
         }
 
-        let help = ok(Command::new(testkit::binary(service.name)).arg("--help").output().expect("started").into());
-        let others = ["--help", "--version", "MAREA_CONFIG"].into_iter().filter(|name| help.contains(name));
+        let help = ok(Command::new(testkit::binary(service.name))
+            .arg("--help")
+            .output()
+            .expect("started")
+            .into());
+        let others = ["--help", "--version", "MAREA_CONFIG"]
+            .into_iter()
+            .filter(|name| help.contains(name));
         names.extend(others.map(|name| format!("{} {name}", service.name)));
     }
     let printed = ok(marea(&["up", "--print-config"]));
-    let keys = printed.lines().filter_map(|line| line.split_once(':')).map(|(key, _)| key);
-    let keys = keys.filter(|key| !key.starts_with([' ', '-', '#'])).chain(["config", "server"]);
+    let keys = printed
+        .lines()
+        .filter_map(|line| line.split_once(':'))
+        .map(|(key, _)| key);
+    let keys = keys
+        .filter(|key| !key.starts_with([' ', '-', '#']))
+        .chain(["config", "server"]);
     names.extend(keys.map(|key| format!("up env: MAREA_{}", key.to_ascii_uppercase())));
     check_released_names("settings", &names);
 }
@@ -114,8 +139,17 @@ fn the_manual_lists_every_setting() {
 fn write_table(page: &mut String, settings: &[Setting]) {
     page.push_str("| Setting | Flag | Meaning | Default |\n|---|---|---|---|\n");
     for Setting { key, help, default } in settings {
-        let default = if default.is_empty() { String::new() } else { format!("`{default}`") };
-        let _ = writeln!(page, "| `{key}` | `--{}` | {} | {default} |", key.replace('_', "-"), cell(help));
+        let default = if default.is_empty() {
+            String::new()
+        } else {
+            format!("`{default}`")
+        };
+        let _ = writeln!(
+            page,
+            "| `{key}` | `--{}` | {} | {default} |",
+            key.replace('_', "-"),
+            cell(help)
+        );
     }
 }
 
@@ -123,10 +157,20 @@ fn write_table(page: &mut String, settings: &[Setting]) {
 fn settings_of_one_name_mean_the_same_in_every_service() {
     let mut meanings: BTreeMap<&str, BTreeSet<&str>> = BTreeMap::new();
     for service in services() {
-        for setting in service.own.iter().filter(|setting| setting.key != "listen" && setting.key != "sweep_seconds") {
-            meanings.entry(setting.key).or_default().insert(setting.help.trim());
+        for setting in service
+            .own
+            .iter()
+            .filter(|setting| setting.key != "listen" && setting.key != "sweep_seconds")
+        {
+            meanings
+                .entry(setting.key)
+                .or_default()
+                .insert(setting.help.trim());
         }
     }
-    let different = meanings.iter().filter(|(_, texts)| texts.len() > 1).collect::<Vec<_>>();
+    let different = meanings
+        .iter()
+        .filter(|(_, texts)| texts.len() > 1)
+        .collect::<Vec<_>>();
     assert!(different.is_empty(), "{different:#?}");
 }

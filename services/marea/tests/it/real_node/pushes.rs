@@ -5,7 +5,8 @@ use std::{fs, path::Path, process::Command, time::Duration};
 
 use serde_json::{Value, json};
 use testkit::{
-    BUSYBOX_IMAGE, InstallationOptions, LOOPBACK_ADDRESS, NodeInstallation, Process, free_port, in_own_network, until,
+    BUSYBOX_IMAGE, InstallationOptions, LOOPBACK_ADDRESS, NodeInstallation, Process, free_port,
+    in_own_network, until,
 };
 use tokio_util::sync::CancellationToken;
 
@@ -26,16 +27,29 @@ const MAX_KILLS: u32 = 6;
 fn three_pushes_are_released_and_announced_despite_kills() {
     in_own_network(async || {
         let [helm, git] = testkit::find_programs(["helm", "git"])?;
-        let variables = vec![("MAREA_ADMIN_TOKEN", ADMIN.to_owned()), ("MAREA_NOTIFY_HOSTS", "127.0.0.1".to_owned())];
-        let installation =
-            NodeInstallation::start_with(InstallationOptions { variables, ..Default::default() }).await?;
+        let variables = vec![
+            ("MAREA_ADMIN_TOKEN", ADMIN.to_owned()),
+            ("MAREA_NOTIFY_HOSTS", "127.0.0.1".to_owned()),
+        ];
+        let installation = NodeInstallation::start_with(InstallationOptions {
+            variables,
+            ..Default::default()
+        })
+        .await?;
         let mut user = User::new(&installation);
         user.kubectl("create namespace team");
         user.variables = vec![("MAREA_TOKEN", ADMIN.to_owned())];
         ok(user.run("tenant set team --namespace team", &[]).await);
-        let token = ok(user.run("token create --tenant team --scope read --scope write --note follow", &[]).await);
-        user.variables =
-            vec![("MAREA_TOKEN", token.trim().to_owned()), ("PATH", prepend_programs(&[helm.clone(), git]))];
+        let token = ok(user
+            .run(
+                "token create --tenant team --scope read --scope write --note follow",
+                &[],
+            )
+            .await);
+        user.variables = vec![
+            ("MAREA_TOKEN", token.trim().to_owned()),
+            ("PATH", prepend_programs(&[helm.clone(), git])),
+        ];
         Box::pin(push_three_times(&user, &helm)).await;
         Some(())
     });
@@ -43,7 +57,9 @@ fn three_pushes_are_released_and_announced_despite_kills() {
 
 async fn push_three_times(user: &User<'_>, helm: &Path) {
     let receiver = Receiver::start().await;
-    ok(user.run("notify add", &[&format!("{}/all", receiver.url)]).await);
+    ok(user
+        .run("notify add", &[&format!("{}/all", receiver.url)])
+        .await);
     let (_daemon, address) = serve_repository(user);
     let push = |version: u32, status: u32, message: &str| {
         let values = json!({"image": BUSYBOX_IMAGE, "version": version, "status": status, "canaryFor": "manual"});
@@ -58,18 +74,33 @@ async fn push_three_times(user: &User<'_>, helm: &Path) {
     let mut events = vec!["shop revision.done 1"];
     receiver.await_events("/all", &events, PATIENCE).await;
     let mut follow = command(&user.installation.url);
-    follow.args(["follow", &address, "--path", "chart", "--name", "shop", "--every", "1s", "--repair"]);
-    follow.envs(user.variables.clone()).env("TMPDIR", user.folder.path());
+    follow.args([
+        "follow", &address, "--path", "chart", "--name", "shop", "--every", "1s", "--repair",
+    ]);
+    follow
+        .envs(user.variables.clone())
+        .env("TMPDIR", user.folder.path());
     let follower = Process::start("marea follow", follow, &user.path("follow.log"));
 
-    let url =
-        format!("http://{}/", user.kubectl("get service shop --namespace team --output jsonpath={.spec.clusterIP}"));
-    until("the shop answers", PATIENCE, || fetch_page(testkit::http().get(&url))).await.expect("in time");
+    let url = format!(
+        "http://{}/",
+        user.kubectl("get service shop --namespace team --output jsonpath={.spec.clusterIP}")
+    );
+    until("the shop answers", PATIENCE, || {
+        fetch_page(testkit::http().get(&url))
+    })
+    .await
+    .expect("in time");
     let stop = CancellationToken::new();
     let requests = tokio::spawn(send_requests(url, stop.clone()));
     let mut expect = async |more: &[&'static str]| {
         events.extend(more);
-        await_despite_kills(user, &follower, receiver.await_events("/all", &events, 2 * PATIENCE)).await;
+        await_despite_kills(
+            user,
+            &follower,
+            receiver.await_events("/all", &events, 2 * PATIENCE),
+        )
+        .await;
     };
     commits.push(push(2, 200, "Good"));
     expect(&["shop canary.waiting 2"]).await;
@@ -82,20 +113,53 @@ async fn push_three_times(user: &User<'_>, helm: &Path) {
     ok(user.run("approve shop", &[]).await);
     expect(&["shop revision.done 4"]).await;
     user.kubectl("scale deployment shop --namespace team --replicas 3");
-    events.extend(["shop task.unhealthy 4", "shop revision.done 5", "shop task.recovered 5"]);
+    events.extend([
+        "shop task.unhealthy 4",
+        "shop revision.done 5",
+        "shop task.recovered 5",
+    ]);
     receiver.await_events("/all", &events, PATIENCE).await;
     stop.cancel();
 
-    assert_eq!(user.kubectl("get deployment shop --namespace team --output jsonpath={.spec.replicas}"), "2");
+    assert_eq!(
+        user.kubectl("get deployment shop --namespace team --output jsonpath={.spec.replicas}"),
+        "2"
+    );
     let selector = "involvedObject.name=shop-migration,reason=Completed";
-    let migrations = user.kubectl(&format!("get events --namespace team --field-selector {selector} --output name"));
-    assert_eq!(migrations.lines().count(), 3, "expected one migration for each version");
+    let migrations = user.kubectl(&format!(
+        "get events --namespace team --field-selector {selector} --output name"
+    ));
+    assert_eq!(
+        migrations.lines().count(),
+        3,
+        "expected one migration for each version"
+    );
     assert_history(user, &commits).await;
     let answers = requests.await.expect("the client does not panic");
-    let failures: Vec<_> = answers.iter().filter_map(|answer| answer.as_ref().err()).collect();
-    assert!(failures.is_empty(), "{} of {} requests failed: {failures:#?}", failures.len(), answers.len());
-    assert!(answers.iter().flatten().any(|page| page.starts_with("version 2 from shop-trial-")));
-    assert!(answers.iter().flatten().rev().take(20).all(|page| page.starts_with("version 3")));
+    let failures: Vec<_> = answers
+        .iter()
+        .filter_map(|answer| answer.as_ref().err())
+        .collect();
+    assert!(
+        failures.is_empty(),
+        "{} of {} requests failed: {failures:#?}",
+        failures.len(),
+        answers.len()
+    );
+    assert!(
+        answers
+            .iter()
+            .flatten()
+            .any(|page| page.starts_with("version 2 from shop-trial-"))
+    );
+    assert!(
+        answers
+            .iter()
+            .flatten()
+            .rev()
+            .take(20)
+            .all(|page| page.starts_with("version 3"))
+    );
     println!(
         "{} requests, and none failed; {} posts for {} events",
         answers.len(),
@@ -106,15 +170,40 @@ async fn push_three_times(user: &User<'_>, helm: &Path) {
 
 /// Serves an empty repository, and copies the chart into the folder `clone`. Returns the server and the address.
 fn serve_repository(user: &User<'_>) -> (Process, String) {
-    run_git(&user.path(""), &["init", "--quiet", "--bare", "--initial-branch", "main", "shop.git"]);
+    run_git(
+        &user.path(""),
+        &[
+            "init",
+            "--quiet",
+            "--bare",
+            "--initial-branch",
+            "main",
+            "shop.git",
+        ],
+    );
     let chart = testkit::workspace().join("docs/samples/shop-chart");
-    for name in ["Chart.yaml", "templates/web.yaml", "templates/migration.yaml", "templates/check.yaml"] {
-        user.write(format!("clone/chart/{name}"), fs::read(chart.join(name)).expect("a file of the sample"));
+    for name in [
+        "Chart.yaml",
+        "templates/web.yaml",
+        "templates/migration.yaml",
+        "templates/check.yaml",
+    ] {
+        user.write(
+            format!("clone/chart/{name}"),
+            fs::read(chart.join(name)).expect("a file of the sample"),
+        );
     }
     let port = free_port();
     // `git daemon` would leave this program running when it is killed.
-    let mut daemon = Command::new(Path::new(run_git(&user.path(""), &["--exec-path"]).trim()).join("git-daemon"));
-    daemon.args(["--listen=127.0.0.1", "--export-all", "--enable=receive-pack", &format!("--port={port}")]);
+    let mut daemon = Command::new(
+        Path::new(run_git(&user.path(""), &["--exec-path"]).trim()).join("git-daemon"),
+    );
+    daemon.args([
+        "--listen=127.0.0.1",
+        "--export-all",
+        "--enable=receive-pack",
+        &format!("--port={port}"),
+    ]);
     daemon.arg(format!("--base-path={}", user.path("").display()));
     (
         Process::start("git daemon", daemon, &user.path("daemon.log")),
@@ -125,8 +214,13 @@ fn serve_repository(user: &User<'_>) -> (Process, String) {
 /// Applies the sample. Its image cannot be pulled, so the pod gets the programs of this machine.
 fn start_sample(user: &User<'_>, repository: &str, helm: &Path) {
     let sample = testkit::workspace().join("docs/samples/follow.yaml");
-    user.kubectl(&format!("apply --warnings-as-errors --filename {}", sample.display()));
-    user.kubectl("label namespace marea-follow --overwrite pod-security.kubernetes.io/enforce=privileged");
+    user.kubectl(&format!(
+        "apply --warnings-as-errors --filename {}",
+        sample.display()
+    ));
+    user.kubectl(
+        "label namespace marea-follow --overwrite pod-security.kubernetes.io/enforce=privileged",
+    );
     user.kubectl(&format!(
         "create secret generic shop --namespace marea-follow --from-literal token={}",
         user.variables[0].1
@@ -140,7 +234,10 @@ fn start_sample(user: &User<'_>, repository: &str, helm: &Path) {
         (helm, "/tools/helm"),
         (&marea, "/tools/marea"),
     ];
-    let mounts = mounts.iter().filter(|(source, _)| source.exists()).enumerate();
+    let mounts = mounts
+        .iter()
+        .filter(|(source, _)| source.exists())
+        .enumerate();
     let (volumes, mounts): (Vec<_>, Vec<_>) = mounts
         .map(|(number, (source, target))| {
             let name = format!("host-{number}");
@@ -156,24 +253,36 @@ fn start_sample(user: &User<'_>, repository: &str, helm: &Path) {
             {"name": "PATH", "value": "/tools:/usr/bin:/bin"},
         ],
     });
-    let patch = json!({"spec": {"template": {"spec": {"containers": [container], "volumes": volumes}}}});
+    let patch =
+        json!({"spec": {"template": {"spec": {"containers": [container], "volumes": volumes}}}});
     let patch = user.folder.write("patch.json", &patch.to_string());
-    user.kubectl(&format!("patch deployment shop --namespace marea-follow --patch-file {}", patch.display()));
+    user.kubectl(&format!(
+        "patch deployment shop --namespace marea-follow --patch-file {}",
+        patch.display()
+    ));
 }
 
 /// Kills `marea up` and both followers at random until the future has ended.
-async fn await_despite_kills(user: &User<'_>, follower: &Process, awaited: impl Future<Output = ()>) {
+async fn await_despite_kills(
+    user: &User<'_>,
+    follower: &Process,
+    awaited: impl Future<Output = ()>,
+) {
     let NodeInstallation { marea, node, .. } = user.installation;
     let mut awaited = std::pin::pin!(awaited);
     for kills in 0..MAX_KILLS {
-        let pause = Duration::from_millis(rand::random_range(100..if kills == 0 { 2_000 } else { 10_000 }));
+        let pause = Duration::from_millis(rand::random_range(
+            100..if kills == 0 { 2_000 } else { 10_000 },
+        ));
         if tokio::time::timeout(pause, &mut awaited).await.is_ok() {
             return;
         }
         follower.kill();
         follower.restart();
         if kills == 0 {
-            node.find_processes("--repair").iter().for_each(|process| node.kill_process(process.pid));
+            node.find_processes("--repair")
+                .iter()
+                .for_each(|process| node.kill_process(process.pid));
         }
         marea.kill();
         marea.restart();
@@ -184,9 +293,18 @@ async fn await_despite_kills(user: &User<'_>, follower: &Process, awaited: impl 
 }
 
 async fn assert_history(user: &User<'_>, commits: &[String]) {
-    let history: Value = serde_json::from_str(&ok(user.run("history shop -o json", &[]).await)).expect("JSON");
-    let row = |entry: &Value| json!(["state", "reverted_to", "commit", "message", "action"].map(|key| &entry[key]));
-    let rows: Vec<_> = history["revisions"].as_array().expect("a list").iter().rev().map(row).collect();
+    let history: Value =
+        serde_json::from_str(&ok(user.run("history shop -o json", &[]).await)).expect("JSON");
+    let row = |entry: &Value| {
+        json!(["state", "reverted_to", "commit", "message", "action"].map(|key| &entry[key]))
+    };
+    let rows: Vec<_> = history["revisions"]
+        .as_array()
+        .expect("a list")
+        .iter()
+        .rev()
+        .map(row)
+        .collect();
     let expected = [
         json!(["DONE", null, commits[0], "Open the shop", "apply"]),
         json!(["DONE", null, commits[1], "Good", "apply"]),

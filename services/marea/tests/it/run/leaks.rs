@@ -9,7 +9,11 @@ use std::{
 use crate::line::platform::Platform;
 
 /// Variables with a secret value. `AMQP_URL` and `REDIS_URL` contain the first two.
-const SECRET_VARIABLES: [&str; 3] = ["RABBITMQ_PASSWORD", "REDIS_PASSWORD", "AWS_SECRET_ACCESS_KEY"];
+const SECRET_VARIABLES: [&str; 3] = [
+    "RABBITMQ_PASSWORD",
+    "REDIS_PASSWORD",
+    "AWS_SECRET_ACCESS_KEY",
+];
 /// Bucket with Marea's records.
 const RECORDS: &str = "marea";
 
@@ -17,17 +21,24 @@ const RECORDS: &str = "marea";
 pub fn find_leaks(line: &Platform, pod: &BTreeMap<String, String>) -> Vec<String> {
     let secrets = SECRET_VARIABLES.map(|name| (name, pod[name].as_str()));
     let found = secrets.iter().flat_map(|(name, secret)| {
-        find_files_with(line, secret).into_iter().map(move |path| format!("{name} in {}", path.display()))
+        find_files_with(line, secret)
+            .into_iter()
+            .map(move |path| format!("{name} in {}", path.display()))
     });
     found.collect()
 }
 
 /// Returns the records, and the logs of the services, that contain a text.
 pub fn find_files_with(line: &Platform, text: &str) -> Vec<PathBuf> {
-    let mut files: Vec<PathBuf> = line.replicas.iter().map(|replica| replica.process.log().to_owned()).collect();
+    let mut files: Vec<PathBuf> = line
+        .replicas
+        .iter()
+        .map(|replica| replica.process.log().to_owned())
+        .collect();
     add_files(&line.servers.s3.data().join(RECORDS), &mut files);
-    let contains =
-        |path: &PathBuf| fs::read(path).is_ok_and(|content| String::from_utf8_lossy(&content).contains(text));
+    let contains = |path: &PathBuf| {
+        fs::read(path).is_ok_and(|content| String::from_utf8_lossy(&content).contains(text))
+    };
     files.into_iter().filter(contains).collect()
 }
 

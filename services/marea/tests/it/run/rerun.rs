@@ -6,17 +6,30 @@ use crate::program::{Up, ok};
 
 /// Returns the times at which the splitter and the joiner completed. A simulated Job takes more than a second.
 fn read_completions(up: &Up) -> [Value; 2] {
-    let status: Value = serde_json::from_str(&up.run(&["status", "pi", "-o", "json"]).out).unwrap_or_default();
+    let status: Value =
+        serde_json::from_str(&up.run(&["status", "pi", "-o", "json"]).out).unwrap_or_default();
     ["pi-splitter", "pi-joiner"].map(|name| {
-        let job = status["objects"].as_array().into_iter().flatten().find(|object| object["name"] == name);
+        let job = status["objects"]
+            .as_array()
+            .into_iter()
+            .flatten()
+            .find(|object| object["name"] == name);
         job.map_or(Value::Null, |job| job["since"].clone())
     })
 }
 
 /// Runs the computation with this value, and returns true if its splitter and its joiner have run.
 fn run(up: &Up, value: &str) -> bool {
-    let arguments =
-        ["run", "pi", "--image=swj:1", "--split=split", "--work=work", "--join=join", "--workers=2", "--wait"];
+    let arguments = [
+        "run",
+        "pi",
+        "--image=swj:1",
+        "--split=split",
+        "--work=work",
+        "--join=join",
+        "--workers=2",
+        "--wait",
+    ];
     let before = read_completions(up);
     let shown = ok(up.run(&[&arguments[..], &["--set", value]].concat()));
     let after = read_completions(up);

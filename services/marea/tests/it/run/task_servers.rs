@@ -32,24 +32,53 @@ impl TaskTraces<'_> {
     pub async fn find_traces(&self) -> Vec<String> {
         let name = self.name();
         let mut found = vec![];
-        for (what, path) in [("virtual host", "vhosts"), ("RabbitMQ user", "users"), ("permission", "permissions")] {
+        for (what, path) in [
+            ("virtual host", "vhosts"),
+            ("RabbitMQ user", "users"),
+            ("permission", "permissions"),
+        ] {
             let url = format!("{}/api/{path}", self.servers.rabbit.management(0));
             let answer = http().get(url).send().await.expect("RabbitMQ answers");
             let entries: Vec<Value> = answer.json().await.expect("a list");
-            let own = entries.iter().filter(|entry| [&entry["name"], &entry["vhost"]].contains(&&Value::from(&*name)));
+            let own = entries
+                .iter()
+                .filter(|entry| [&entry["name"], &entry["vhost"]].contains(&&Value::from(&*name)));
             found.extend(own.map(|entry| format!("{what} {entry}")));
         }
         let redis = self.redis();
         for node in 0..REDIS_NODES {
-            let users = redis.ask(node, &["ACL", "USERS"]).await.expect("Redis answers");
-            found.extend(users.lines().filter(|user| *user == name).map(|user| format!("Redis user {user}")));
-            let keys = redis.ask(node, &["KEYS", &format!("{name}:*")]).await.expect("Redis answers");
-            found.extend(keys.lines().filter(|key| !key.is_empty()).map(|key| format!("key {key}")));
+            let users = redis
+                .ask(node, &["ACL", "USERS"])
+                .await
+                .expect("Redis answers");
+            found.extend(
+                users
+                    .lines()
+                    .filter(|user| *user == name)
+                    .map(|user| format!("Redis user {user}")),
+            );
+            let keys = redis
+                .ask(node, &["KEYS", &format!("{name}:*")])
+                .await
+                .expect("Redis answers");
+            found.extend(
+                keys.lines()
+                    .filter(|key| !key.is_empty())
+                    .map(|key| format!("key {key}")),
+            );
         }
-        let users = self.servers.s3.users().into_iter().filter(|user| *user == name);
+        let users = self
+            .servers
+            .s3
+            .users()
+            .into_iter()
+            .filter(|user| *user == name);
         found.extend(users.map(|user| format!("storage user {user}")));
         let mut files = vec![];
-        add_files(&self.servers.s3.data().join(TASK_BUCKET).join(&name), &mut files);
+        add_files(
+            &self.servers.s3.data().join(TASK_BUCKET).join(&name),
+            &mut files,
+        );
         found.extend(files.iter().map(|file| format!("file {}", file.display())));
         found
     }
@@ -68,18 +97,37 @@ impl TaskTraces<'_> {
     /// Waits until the status of the task names the server that does not answer.
     pub async fn await_named_outage(&self, line: &Platform) {
         let is_named = || async {
-            let status = line.client.get_status(&self.task.to_string()).await.map_err(|e| e.to_string())?;
-            let is_named = status.objects.iter().any(|object| object.message.contains("redis for tasks"));
-            if is_named { Ok(()) } else { Err(format!("{status:?}")) }
+            let status = line
+                .client
+                .get_status(&self.task.to_string())
+                .await
+                .map_err(|e| e.to_string())?;
+            let is_named = status
+                .objects
+                .iter()
+                .any(|object| object.message.contains("redis for tasks"));
+            if is_named {
+                Ok(())
+            } else {
+                Err(format!("{status:?}"))
+            }
         };
-        until("the name of the silent server", OUTAGE_TIMEOUT, is_named).await.unwrap_or_else(|e| panic!("{e}"));
+        until("the name of the silent server", OUTAGE_TIMEOUT, is_named)
+            .await
+            .unwrap_or_else(|e| panic!("{e}"));
     }
 
     /// Writes a key with the task's prefix, because the sample's program does not use Redis.
     pub async fn write_redis_key(&self) {
         let (redis, key) = (self.redis(), format!("{}:note", self.name()));
-        let master = redis.master_of(&key).await.expect("the cluster is complete");
-        redis.ask(master, &["SET", &key, "text"]).await.expect("written");
+        let master = redis
+            .master_of(&key)
+            .await
+            .expect("the cluster is complete");
+        redis
+            .ask(master, &["SET", &key, "text"])
+            .await
+            .expect("written");
     }
 
     /// Waits until the Secret with the credentials is gone. The garbage collector deletes it after its owner.
@@ -89,14 +137,26 @@ impl TaskTraces<'_> {
         let secrets = Api::<DynamicObject>::namespaced_with(client, namespace, &resource);
         let name = credentials_secret_name(self.task);
         let gone = || async {
-            let found = secrets.get_metadata_opt(&name).await.map_err(|e| e.to_string())?;
-            if found.is_none() { Ok(()) } else { Err("it exists".to_owned()) }
+            let found = secrets
+                .get_metadata_opt(&name)
+                .await
+                .map_err(|e| e.to_string())?;
+            if found.is_none() {
+                Ok(())
+            } else {
+                Err("it exists".to_owned())
+            }
         };
-        until("the Secret to be collected", COLLECT_TIMEOUT, gone).await.unwrap_or_else(|e| panic!("{e}"));
+        until("the Secret to be collected", COLLECT_TIMEOUT, gone)
+            .await
+            .unwrap_or_else(|e| panic!("{e}"));
     }
 
     fn redis(&self) -> &RedisCluster {
-        self.servers.task_redis.as_ref().expect("this test started it")
+        self.servers
+            .task_redis
+            .as_ref()
+            .expect("this test started it")
     }
 
     /// Returns the name of the task's users, virtual host and folder.

@@ -7,7 +7,10 @@ use testkit::check_released_names;
 /// Returns every declaration of a protobuf file, with the names of the blocks that contain it.
 fn list_declarations(file: &str) -> BTreeSet<String> {
     let (mut declarations, mut blocks) = (BTreeSet::new(), Vec::new());
-    for line in file.lines().map(|line| line.split("//").next().unwrap_or_default().trim()) {
+    for line in file
+        .lines()
+        .map(|line| line.split("//").next().unwrap_or_default().trim())
+    {
         if let Some(block) = line.strip_suffix('{') {
             blocks.push(block.trim());
         } else if line == "}" {

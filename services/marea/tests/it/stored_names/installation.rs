@@ -34,21 +34,52 @@ impl Installation {
         fs::create_dir(&records).expect("created");
         fs::create_dir(&contests).expect("created");
         fs::write(contests.join(format!("{}.yaml", contest.0)), contest.1).expect("written");
-        let (_, admin) = bootstrap::issue_token("root".parse().expect("a name"), [], None, String::new());
+        let (_, admin) =
+            bootstrap::issue_token("root".parse().expect("a name"), [], None, String::new());
         let (redis_url, blobs) = (redis.url(), format!("file://{}", records.display()));
-        let servers = ["--amqp", &vhost.url, "--redis", &redis_url, "--blobs", &blobs];
-        let access = ["--contests", contests.to_str().expect("UTF-8"), "--admin-token", admin.expose()];
-        let up = Up::start(&folder.path().join("data"), &[&servers[..], &access, more].concat());
+        let servers = [
+            "--amqp", &vhost.url, "--redis", &redis_url, "--blobs", &blobs,
+        ];
+        let access = [
+            "--contests",
+            contests.to_str().expect("UTF-8"),
+            "--admin-token",
+            admin.expose(),
+        ];
+        let up = Up::start(
+            &folder.path().join("data"),
+            &[&servers[..], &access, more].concat(),
+        );
         let (admin_token, tenant_token) = (admin.expose().to_owned(), String::new());
-        let installation = Self { up, tenant, vhost, redis, folder, admin_token, tenant_token };
-        Some(Self { tenant_token: installation.create_tenant(), ..installation })
+        let installation = Self {
+            up,
+            tenant,
+            vhost,
+            redis,
+            folder,
+            admin_token,
+            tenant_token,
+        };
+        Some(Self {
+            tenant_token: installation.create_tenant(),
+            ..installation
+        })
     }
 
     /// Creates the tenant, and returns a token for it.
     fn create_tenant(&self) -> String {
-        ok(self.run_as_admin(&["tenant", "set", self.tenant, "--namespace", "default", "--service-account", "runner"]));
+        ok(self.run_as_admin(&[
+            "tenant",
+            "set",
+            self.tenant,
+            "--namespace",
+            "default",
+            "--service-account",
+            "runner",
+        ]));
         let scopes = ["--scope", "read", "--scope", "write", "--scope", "ballots"];
-        let token = ok(self.run_as_admin(&[&["token", "create", "--tenant", self.tenant][..], &scopes].concat()));
+        let token = ok(self
+            .run_as_admin(&[&["token", "create", "--tenant", self.tenant][..], &scopes].concat()));
         token.trim().to_owned()
     }
 
@@ -62,7 +93,12 @@ impl Installation {
     }
 
     fn run_with(&self, token: &str, arguments: &[&str]) -> Ran {
-        command(&self.up.server).env("MAREA_TOKEN", token).args(arguments).output().expect("started").into()
+        command(&self.up.server)
+            .env("MAREA_TOKEN", token)
+            .args(arguments)
+            .output()
+            .expect("started")
+            .into()
     }
 
     /// Waits until these numbers of ballots are counted, duplicate, conflicting and over the limit. Conflicting ones
@@ -70,15 +106,23 @@ impl Installation {
     pub async fn await_verdicts(&self, contest: &str, expected: [u64; 4]) {
         let has_verdicts = || async {
             let ran = self.run(&["contest", "audit", contest, "-o", "json"]);
-            let audit: Value = serde_json::from_str(&ran.out).map_err(|e| format!("{e}: {}", ran.err))?;
-            let found = ["counted", "duplicate", "conflicting", "over_limit"].map(|verdict| audit[verdict].as_u64());
+            let audit: Value =
+                serde_json::from_str(&ran.out).map_err(|e| format!("{e}: {}", ran.err))?;
+            let found = ["counted", "duplicate", "conflicting", "over_limit"]
+                .map(|verdict| audit[verdict].as_u64());
             // A ballot that was sent again adds a duplicate, but never counts twice.
             if found[0] == Some(expected[0]) {
                 crate::deadlines::assert_no_late_ballots(&self.up.server).await;
             }
-            if found == expected.map(Some) { Ok(()) } else { Err(audit.to_string()) }
+            if found == expected.map(Some) {
+                Ok(())
+            } else {
+                Err(audit.to_string())
+            }
         };
-        until("counted ballots", COUNTED_WITHIN, has_verdicts).await.unwrap_or_else(|e| panic!("{e}"));
+        until("counted ballots", COUNTED_WITHIN, has_verdicts)
+            .await
+            .unwrap_or_else(|e| panic!("{e}"));
     }
 
     /// Writes a file to upload, and returns its path.

@@ -28,7 +28,9 @@ pub fn collect_keys(path: &str, document: &Value, names: &mut BTreeSet<String>) 
                 names.insert(name);
             }
         }
-        Value::Array(elements) => elements.iter().for_each(|element| collect_keys(path, element, names)),
+        Value::Array(elements) => elements
+            .iter()
+            .for_each(|element| collect_keys(path, element, names)),
         _ => {}
     }
 }

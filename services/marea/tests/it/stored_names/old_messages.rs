@@ -35,20 +35,33 @@ const HANDLED_WITHIN: Duration = Duration::from_secs(60);
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "servers"]
 async fn messages_of_the_first_release_are_still_handled() {
-    let Some(installation) = Installation::start("old-tenant", ("songs", SONGS), &[]).await else { return };
+    let Some(installation) = Installation::start("old-tenant", ("songs", SONGS), &[]).await else {
+        return;
+    };
     let old = restore_records(&installation);
     for event in old["messages"].as_array().expect("messages") {
         publish_event(&installation, event).await;
     }
     publish_batch(&installation).await;
-    for (task, state) in [("submitted", "DONE"), ("validated", "DONE"), ("checked", "DONE"), ("deleted", "ROLLED_BACK")]
-    {
+    for (task, state) in [
+        ("submitted", "DONE"),
+        ("validated", "DONE"),
+        ("checked", "DONE"),
+        ("deleted", "ROLLED_BACK"),
+    ] {
         let has_state = || async {
             let ran = installation.run(&["status", task, "-o", "json"]);
-            let status: Value = serde_json::from_str(&ran.out).map_err(|e| format!("{e}: {}", ran.err))?;
-            if status["state"] == state { Ok(()) } else { Err(ran.out) }
+            let status: Value =
+                serde_json::from_str(&ran.out).map_err(|e| format!("{e}: {}", ran.err))?;
+            if status["state"] == state {
+                Ok(())
+            } else {
+                Err(ran.out)
+            }
         };
-        until(task, HANDLED_WITHIN, has_state).await.unwrap_or_else(|e| panic!("{e}"));
+        until(task, HANDLED_WITHIN, has_state)
+            .await
+            .unwrap_or_else(|e| panic!("{e}"));
     }
     installation.await_verdicts("songs", [1, 0, 0, 0]).await;
 
@@ -56,7 +69,10 @@ async fn messages_of_the_first_release_are_still_handled() {
     let listed = ok(installation.run_as_admin(&["dead-letter", "list", "-o", "json"]));
     let listed: Value = serde_json::from_str(&listed).expect("JSON");
     let letters = listed["dead_letters"].as_array().expect("a list");
-    assert!(letters.len() == 1 && letters[0].to_string().contains("no-stage"), "{letters:#?}");
+    assert!(
+        letters.len() == 1 && letters[0].to_string().contains("no-stage"),
+        "{letters:#?}"
+    );
     assert_eq!(installation.up.interrupt(), 0);
     installation.vhost.delete().await;
 }
@@ -69,7 +85,11 @@ fn restore_records(installation: &Installation) -> Value {
     }
     let old: Value = serde_json::from_str(&old).expect("JSON");
     for (key, record) in old["records"].as_object().expect("records") {
-        let path = installation.records().join(installation.tenant).join("tasks").join(key);
+        let path = installation
+            .records()
+            .join(installation.tenant)
+            .join("tasks")
+            .join(key);
         fs::create_dir_all(path.parent().expect("a folder")).expect("created");
         fs::write(path, record.to_string()).expect("written");
     }
@@ -100,7 +120,10 @@ async fn publish_batch(installation: &Installation) {
 /// Publishes every kind of step of a task that has ended, then an invalid one, and waits until the latter is given up.
 async fn publish_late_steps(installation: &Installation, old: &Value) {
     let mut messages = old["messages"].as_array().expect("messages").iter();
-    let mut step = messages.find(|event| event["type"] == "task.check").expect("a step").clone();
+    let mut step = messages
+        .find(|event| event["type"] == "task.check")
+        .expect("a step")
+        .clone();
     step["data"]["reported"] = json!({ "at": "2026-12-01T00:00:00Z", "digest": 7 });
     for stage in [
         json!({ "stage": "ready" }),
@@ -112,5 +135,8 @@ async fn publish_late_steps(installation: &Installation, old: &Value) {
         step["data"]["stage"] = stage;
         publish_event(installation, &step).await;
     }
-    installation.vhost.await_message_to("marea.dead-letter").await;
+    installation
+        .vhost
+        .await_message_to("marea.dead-letter")
+        .await;
 }

@@ -73,9 +73,15 @@ pub async fn collect_while_job_runs(installation: &Installation) -> BTreeSet<Str
     let collect = async || {
         let mut names = BTreeSet::new();
         collect_cluster_names(&installation.data(), &mut names);
-        if names.contains("cluster data state jobs once/<hex>") { Ok(names) } else { Err(format!("{names:?}")) }
+        if names.contains("cluster data state jobs once/<hex>") {
+            Ok(names)
+        } else {
+            Err(format!("{names:?}"))
+        }
     };
-    let names = until("the record of a Job", STORED_WITHIN, collect).await.unwrap_or_else(|e| panic!("{e}"));
+    let names = until("the record of a Job", STORED_WITHIN, collect)
+        .await
+        .unwrap_or_else(|e| panic!("{e}"));
     ok(installation.run(&["delete", "the-task", "--wait"]));
     names
 }
@@ -87,29 +93,71 @@ pub fn apply_task(installation: &Installation) {
 
 /// Reports the task's Deployment with every field. The version board may have recorded it already.
 pub fn report_version(installation: &Installation) {
-    let release = ["versions", "record", "web", "dev", "1.29", "--commit", "0a1b2c3", "--image", "nginx:1.29"];
-    let details = ["--by", "ana", "--link", "http://127.0.0.1/runs/1", "--repository", "http://127.0.0.1/web"];
+    let release = [
+        "versions",
+        "record",
+        "web",
+        "dev",
+        "1.29",
+        "--commit",
+        "0a1b2c3",
+        "--image",
+        "nginx:1.29",
+    ];
+    let details = [
+        "--by",
+        "ana",
+        "--link",
+        "http://127.0.0.1/runs/1",
+        "--repository",
+        "http://127.0.0.1/web",
+    ];
     ok(installation.run(&[&release[..], &details].concat()));
 }
 
 /// Makes a revision fail and revert, has another one rejected, reverts by command, and deletes the task.
 pub async fn change_and_delete_task(installation: &Installation) {
-    let crashing = "{labels: {app: web}, annotations: {sandbox.marea.dev/outcome: CrashLoopBackOff}}";
-    let crashing = installation.write_file("crashing.yaml", &TASK.replace("{labels: {app: web}}", crashing));
+    let crashing =
+        "{labels: {app: web}, annotations: {sandbox.marea.dev/outcome: CrashLoopBackOff}}";
+    let crashing = installation.write_file(
+        "crashing.yaml",
+        &TASK.replace("{labels: {app: web}}", crashing),
+    );
     let reverting = ["--on-failure", "revert", "--ready-deadline", "2s", "--wait"];
     // On a busy machine, a revert may end at its first check, and so send no message for another one.
     let fail_and_revert = async || {
-        let failed = installation.run(&[&["apply", "-f", &crashing, "--name", "the-task"][..], &reverting].concat());
-        assert!(failed.err.contains("FAILED"), "{}{}", failed.out, failed.err);
+        let failed = installation.run(
+            &[
+                &["apply", "-f", &crashing, "--name", "the-task"][..],
+                &reverting,
+            ]
+            .concat(),
+        );
+        assert!(
+            failed.err.contains("FAILED"),
+            "{}{}",
+            failed.out,
+            failed.err
+        );
         let mut names = BTreeSet::new();
         installation.vhost.collect_names(&mut names).await;
-        names.contains("message dev.marea.task.check.v1 stage to").then_some(()).ok_or(failed.err)
+        names
+            .contains("message dev.marea.task.check.v1 stage to")
+            .then_some(())
+            .ok_or(failed.err)
     };
-    until("a check of a revert", STORED_WITHIN, fail_and_revert).await.unwrap_or_else(|e| panic!("{e}"));
+    until("a check of a revert", STORED_WITHIN, fail_and_revert)
+        .await
+        .unwrap_or_else(|e| panic!("{e}"));
     let invalid = "{apiVersion: v1, kind: ConfigMap, metadata: {name: numbers}, data: {one: 1}}";
     let invalid = installation.write_file("invalid.yaml", invalid);
     let rejected = installation.run(&["apply", "-f", &invalid, "--no-check", "--wait"]);
-    assert!(rejected.err.contains("REJECTED"), "{}{}", rejected.out, rejected.err);
+    assert!(
+        rejected.err.contains("REJECTED"),
+        "{}{}",
+        rejected.out,
+        rejected.err
+    );
     ok(installation.run(&["revert", "the-task", "--to", "1", "--wait"]));
     ok(installation.run(&["delete", "the-task", "--wait"]));
 }
@@ -126,24 +174,36 @@ pub async fn run_contest(installation: &Installation) {
     for score in scores {
         ok(installation.run(&[&["score", "the-contest", "team=red"][..], &score].concat()));
     }
-    installation.await_verdicts("the-contest", [2, 2, 1, 1]).await;
+    installation
+        .await_verdicts("the-contest", [2, 2, 1, 1])
+        .await;
     ok(installation.run_as_admin(&["contest", "close", "the-contest"]));
     fs::remove_file(installation.contests().join("the-contest.yaml")).expect("removed");
-    let record = installation.records().join("_contests/the-contest/withdrawn");
+    let record = installation
+        .records()
+        .join("_contests/the-contest/withdrawn");
     let is_withdrawn = || async { fs::metadata(&record).map(drop) };
-    until("a withdrawn contest", WITHDRAWN_WITHIN, is_withdrawn).await.unwrap_or_else(|e| panic!("{e}"));
+    until("a withdrawn contest", WITHDRAWN_WITHIN, is_withdrawn)
+        .await
+        .unwrap_or_else(|e| panic!("{e}"));
     let counts = installation.records().join("_accepted/the-contest/1");
     let is_counted = || async { fs::metadata(&counts).map(drop) };
-    until("a stored count", WITHDRAWN_WITHIN, is_counted).await.unwrap_or_else(|e| panic!("{e}"));
+    until("a stored count", WITHDRAWN_WITHIN, is_counted)
+        .await
+        .unwrap_or_else(|e| panic!("{e}"));
 }
 
 /// Publishes a fact about a blocked deletion, which would take minutes, again as if consumers had failed to handle it,
 /// and again without its content.
 pub async fn publish_unusual_facts(installation: &Installation) {
     let (vhost, route) = (&installation.vhost, Route::Fact("task.rollback_blocked"));
-    let bus = RabbitMqBus::connect(Config::new(&vhost.url)).await.expect("the broker answers");
+    let bus = RabbitMqBus::connect(Config::new(&vhost.url))
+        .await
+        .expect("the broker answers");
     let blocked = task_history::to_message(&create_blocked_deletion(installation.tenant));
-    bus.publish(&route, blocked.clone()).await.expect("published");
+    bus.publish(&route, blocked.clone())
+        .await
+        .expect("published");
     let failures = json!({ "marea-retries": 1, "marea-panics": 1, "marea-redeliveries": 1, "marea-alone-deaths": 1 });
     let repeated = json!({
         "properties": { "type": blocked.kind, "message_id": "repeated", "delivery_mode": 2, "headers": failures },
@@ -153,14 +213,32 @@ pub async fn publish_unusual_facts(installation: &Installation) {
     });
     vhost.publish("marea.tasks", repeated).await;
     vhost.await_message_to("marea.status-worker.suspects").await;
-    bus.publish(&route, Message { body: "{}".into(), ..blocked }).await.expect("published");
+    bus.publish(
+        &route,
+        Message {
+            body: "{}".into(),
+            ..blocked
+        },
+    )
+    .await
+    .expect("published");
     vhost.await_message_to("marea.dead-letter").await;
 }
 
 fn create_blocked_deletion(tenant: &str) -> Fact {
-    let object = ObjectRef { kind: "ConfigMap".to_owned(), name: "kept".to_owned(), ..ObjectRef::default() };
+    let object = ObjectRef {
+        kind: "ConfigMap".to_owned(),
+        name: "kept".to_owned(),
+        ..ObjectRef::default()
+    };
     let (health, reason, message, since) = Default::default();
-    let objects = vec![ObjectStatus { object, health, reason, message, since }];
+    let objects = vec![ObjectStatus {
+        object,
+        health,
+        reason,
+        message,
+        since,
+    }];
     Fact {
         tenant: tenant.parse().expect("a name"),
         task: TaskId::new(),

@@ -35,21 +35,30 @@ impl StoredData {
     /// Opens a database that has its tables, and that no process is using.
     pub fn begin(data: &Path) -> Self {
         let file = data.join("marea.db");
-        Connection::open(&file).and_then(|c| c.execute_batch(RECORD_JOBS)).expect("the tables are there");
+        Connection::open(&file)
+            .and_then(|c| c.execute_batch(RECORD_JOBS))
+            .expect("the tables are there");
         Self(file)
     }
 
     fn open(&self) -> Connection {
-        Connection::open_with_flags(&self.0, OpenFlags::SQLITE_OPEN_READ_ONLY).expect("the database is there")
+        Connection::open_with_flags(&self.0, OpenFlags::SQLITE_OPEN_READ_ONLY)
+            .expect("the database is there")
     }
 
     /// Returns the objects of tasks in the cluster. For those in `tasks`, leaves out what controllers created.
     pub fn objects(&self, tasks: &BTreeSet<&str>) -> Objects {
         let connection = self.open();
-        let mut select = connection.prepare("SELECT object FROM sandbox_objects").expect("a table of the sandbox");
-        let rows = select.query_map([], |row| row.get::<_, String>(0)).expect("read");
-        let all = rows.map(|text| serde_json::from_str::<Value>(&text.expect("a text")).expect("JSON"));
-        all.filter_map(|object| task_object(&object, tasks)).collect()
+        let mut select = connection
+            .prepare("SELECT object FROM sandbox_objects")
+            .expect("a table of the sandbox");
+        let rows = select
+            .query_map([], |row| row.get::<_, String>(0))
+            .expect("read");
+        let all =
+            rows.map(|text| serde_json::from_str::<Value>(&text.expect("a text")).expect("JSON"));
+        all.filter_map(|object| task_object(&object, tasks))
+            .collect()
     }
 
     /// Returns the number of pods that each `kind: Job` has had, by name. A Job that was created again counts as well.
@@ -58,7 +67,9 @@ impl StoredData {
             (SELECT name, count(*) AS count FROM test_ran GROUP BY what, name) GROUP BY name";
         let connection = self.open();
         let mut select = connection.prepare(sql).expect("the test's table");
-        let rows = select.query_map([], |row| Ok((row.get(0)?, row.get(1)?))).expect("read");
+        let rows = select
+            .query_map([], |row| Ok((row.get(0)?, row.get(1)?)))
+            .expect("read");
         rows.collect::<Result<_, _>>().expect("names and numbers")
     }
 
@@ -70,7 +81,11 @@ impl StoredData {
             AND ifnull(json_extract(object, '$.status.phase'), '') <> 'Succeeded'";
         let connection = self.open();
         let mut select = connection.prepare(sql).expect("a table of the sandbox");
-        select.query_map([], |row| row.get(0)).expect("read").collect::<Result<_, _>>().expect("texts")
+        select
+            .query_map([], |row| row.get(0))
+            .expect("read")
+            .collect::<Result<_, _>>()
+            .expect("texts")
     }
 
     /// Returns the queue and type of every waiting or delayed message, including dead letters.
@@ -79,7 +94,11 @@ impl StoredData {
             SELECT 'dead letter: ' || queue || ' ' || kind || ' ' || reason FROM bus_dead_letters";
         let connection = self.open();
         let mut select = connection.prepare(sql).expect("tables of the bus");
-        select.query_map([], |row| row.get(0)).expect("read").collect::<Result<_, _>>().expect("texts")
+        select
+            .query_map([], |row| row.get(0))
+            .expect("read")
+            .collect::<Result<_, _>>()
+            .expect("texts")
     }
 }
 

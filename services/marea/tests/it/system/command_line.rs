@@ -17,14 +17,18 @@ async fn run_system(arguments: &[&str], responses: Vec<Result<Value, StatusCode>
     let requests = Arc::new(AtomicUsize::new(0));
     let route = get(async move || {
         let next = responses.get(requests.fetch_add(1, Ordering::Relaxed));
-        next.cloned().unwrap_or(Err(StatusCode::UNAUTHORIZED)).map(Json)
+        next.cloned()
+            .unwrap_or(Err(StatusCode::UNAUTHORIZED))
+            .map(Json)
     });
     let listener = TcpListener::bind("127.0.0.1:0").await.expect("a port");
     let mut system = command(&format!("http://{}", listener.local_addr().expect("bound")));
     tokio::spawn(axum::serve(listener, Router::new().route("/system/flow", route)).into_future());
 
     system.arg("system").args(arguments);
-    tokio::task::spawn_blocking(move || system.output().expect("started").into()).await.expect("ended")
+    tokio::task::spawn_blocking(move || system.output().expect("started").into())
+        .await
+        .expect("ended")
 }
 
 fn create_busy_flow() -> Value {
@@ -80,24 +84,42 @@ MongoDB  unreachable  unknown  unknown
 The figures come from Prometheus. Rates are averages over a minute, and p99
 covers the last minute. Measured at 2026-12-01T18:00:00Z.
 ";
-    assert_eq!(ok(run_system(&[], vec![Ok(create_busy_flow())]).await), expected);
+    assert_eq!(
+        ok(run_system(&[], vec![Ok(create_busy_flow())]).await),
+        expected
+    );
 }
 
 #[tokio::test]
 async fn without_prometheus_the_command_fails_and_says_why() {
     let ran = run_system(&["-o", "json"], vec![Ok(create_flow_without_prometheus())]).await;
 
-    assert_reports(&ran, 1, &["no Prometheus is configured", "docs/scaling/system-page.md"]);
-    assert_eq!(serde_json::from_str::<Value>(&ran.out).expect("JSON")["problem"], "no Prometheus is configured");
+    assert_reports(
+        &ran,
+        1,
+        &["no Prometheus is configured", "docs/scaling/system-page.md"],
+    );
+    assert_eq!(
+        serde_json::from_str::<Value>(&ran.out).expect("JSON")["problem"],
+        "no Prometheus is configured"
+    );
 }
 
 #[tokio::test]
 async fn watching_outlasts_outages_and_ends_when_the_token_is_refused() {
-    let responses = vec![Ok(create_flow_without_prometheus()), Err(StatusCode::BAD_GATEWAY), Ok(create_busy_flow())];
+    let responses = vec![
+        Ok(create_flow_without_prometheus()),
+        Err(StatusCode::BAD_GATEWAY),
+        Ok(create_busy_flow()),
+    ];
     let ran = run_system(&["--watch", "-o", "json"], responses).await;
     assert_reports(&ran, 1, &["trying again", "MAREA_TOKEN"]);
 
-    let reports: Vec<Value> = ran.out.lines().map(|line| serde_json::from_str(line).expect("JSON")).collect();
+    let reports: Vec<Value> = ran
+        .out
+        .lines()
+        .map(|line| serde_json::from_str(line).expect("JSON"))
+        .collect();
     assert_eq!(reports.len(), 2);
     assert_eq!(reports[1]["services"][1]["replicas"], 12);
 }

@@ -26,7 +26,10 @@ fn add_application(team: &Team, name: &str, source: &str) {
 
 fn add_plain_application(team: &Team, name: &str) {
     add_application(team, name, &format!("path: {name}"));
-    team.write(&format!("{name}/settings.yaml"), &write_settings(name, "first"));
+    team.write(
+        &format!("{name}/settings.yaml"),
+        &write_settings(name, "first"),
+    );
 }
 
 #[test]
@@ -35,11 +38,18 @@ fn an_application_that_cannot_be_followed_holds_up_no_other_and_changes_no_task(
     for name in ["shop", "removed", "broken", "manual", "taken"] {
         add_plain_application(&team, name);
     }
-    add_application(&team, "renamed", "path: shop, kustomize: {namePrefix: other-}");
+    add_application(
+        &team,
+        "renamed",
+        "path: shop, kustomize: {namePrefix: other-}",
+    );
     symlink("missing.yaml", team.locate("apps/link.yaml")).unwrap();
     team.write("broken/settings.yaml", "kind: [");
     let manual = fs::read_to_string(team.locate("apps/manual.yaml")).unwrap();
-    team.write("apps/manual.yaml", &manual.replace("automated: {prune: true}", ""));
+    team.write(
+        "apps/manual.yaml",
+        &manual.replace("automated: {prune: true}", ""),
+    );
     team.commit("Add the applications");
     team.write("by-hand.yaml", &write_settings("by-hand", "first"));
     ok(team.run("apply -f by-hand.yaml --name taken --wait"));
@@ -56,9 +66,17 @@ fn an_application_that_cannot_be_followed_holds_up_no_other_and_changes_no_task(
             "not current: 4 of 6 applications",
         ],
     );
-    assert_eq!(first.err.matches("not valid YAML").count(), 1, "{}", first.err);
+    assert_eq!(
+        first.err.matches("not valid YAML").count(),
+        1,
+        "{}",
+        first.err
+    );
     let placed = team.read_json("get shop --rendered");
-    assert_eq!(placed["objects"][0]["manifest"]["metadata"]["namespace"], "staging");
+    assert_eq!(
+        placed["objects"][0]["manifest"]["metadata"]["namespace"],
+        "staging"
+    );
 
     for name in ["removed", "broken", "renamed", "taken", "link"] {
         fs::remove_file(team.locate(&format!("apps/{name}.yaml"))).unwrap();
@@ -68,9 +86,16 @@ fn an_application_that_cannot_be_followed_holds_up_no_other_and_changes_no_task(
     ok(team.run(FOLLOW));
     for (name, revision) in [("shop", 2), ("removed", 1), ("taken", 1)] {
         let status = team.read_json(&format!("status {name}"));
-        assert_eq!((&status["state"], &status["desired_revision"]), (&"DONE".into(), &revision.into()), "{name}");
+        assert_eq!(
+            (&status["state"], &status["desired_revision"]),
+            (&"DONE".into(), &revision.into()),
+            "{name}"
+        );
     }
-    assert_says(&ok(team.run("status removed")), &["apps no longer has a valid Application"]);
+    assert_says(
+        &ok(team.run("status removed")),
+        &["apps no longer has a valid Application"],
+    );
     assert_says(&ok(team.run("list")), &["not current: commit"]);
 
     add_plain_application(&team, "taken");
@@ -83,12 +108,18 @@ fn an_application_that_cannot_be_followed_holds_up_no_other_and_changes_no_task(
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 #[ignore = "servers"]
 async fn with_50_applications_an_unrelated_commit_costs_one_fetch_and_no_rendering() {
-    let Some([git, helm]) = testkit::find_programs(["git", "helm"]) else { return };
+    let Some([git, helm]) = testkit::find_programs(["git", "helm"]) else {
+        return;
+    };
     let mut team = Team::start(&[]);
     let calls = team.folder.path().join("calls");
     for (name, program) in [("git", git), ("helm", helm)] {
         let script = team.folder.path().join(name);
-        let text = format!("#!/bin/sh\necho \"{name} $*\" >>{}\nexec {} \"$@\"\n", calls.display(), program.display());
+        let text = format!(
+            "#!/bin/sh\necho \"{name} $*\" >>{}\nexec {} \"$@\"\n",
+            calls.display(),
+            program.display()
+        );
         fs::write(&script, text).unwrap();
         fs::set_permissions(&script, fs::Permissions::from_mode(0o700)).unwrap();
     }
@@ -99,43 +130,77 @@ async fn with_50_applications_an_unrelated_commit_costs_one_fetch_and_no_renderi
     };
 
     team.write("chart/Chart.yaml", &write_chart_file("chart", ""));
-    team.write("chart/templates/settings.yaml", &write_settings("{{ .Release.Name }}", "{{ .Values.color }}"));
+    team.write(
+        "chart/templates/settings.yaml",
+        &write_settings("{{ .Release.Name }}", "{{ .Values.color }}"),
+    );
     for number in 0..50 {
         let name = format!("app-{number}");
         if number < 10 {
-            add_application(&team, &name, "path: chart, helm: {parameters: [{name: color, value: red}]}");
+            add_application(
+                &team,
+                &name,
+                "path: chart, helm: {parameters: [{name: color, value: red}]}",
+            );
         } else {
             add_plain_application(&team, &name);
         }
     }
     let first = team.commit("Add the applications");
     let follow = team.prepare(command(&team.up.server), "follow . --apps apps --every 3s");
-    let follower = Process::start("marea follow", follow, &team.folder.path().join("follow.log"));
+    let follower = Process::start(
+        "marea follow",
+        follow,
+        &team.folder.path().join("follow.log"),
+    );
     await_reports(&team, &follower, &first).await;
     let [_, checkouts, renderings] = count_calls();
-    assert!(checkouts >= 50 && renderings == 10, "{checkouts} checkouts, {renderings} renderings");
+    assert!(
+        checkouts >= 50 && renderings == 10,
+        "{checkouts} checkouts, {renderings} renderings"
+    );
 
     fs::write(&calls, "").unwrap();
     team.write("README.md", "Concerns no application.");
     await_reports(&team, &follower, &team.commit("Add a README")).await;
     assert_eq!(count_calls(), [1, 0, 0]);
 
-    add_application(&team, "app-0", "path: chart, helm: {parameters: [{name: color, value: blue}]}");
+    add_application(
+        &team,
+        "app-0",
+        "path: chart, helm: {parameters: [{name: color, value: blue}]}",
+    );
     let change = team.commit("Change a parameter");
     await_reports(&team, &follower, &change).await;
     assert_eq!(count_calls()[2], 1);
     assert_says(&ok(team.run("get app-0")), &["blue"]);
-    assert_eq!(team.read_json("history app-0")["revisions"][0]["commit"], change);
+    assert_eq!(
+        team.read_json("history app-0")["revisions"][0]["commit"],
+        change
+    );
 }
 
 /// Waits until each application has been checked at this commit.
 async fn await_reports(team: &Team, follower: &Process, commit: &str) {
     let client = Client::new(&team.up.server, None).expect("an address");
     let is_checked = async || {
-        let reports = client.list_follows().await.expect("answered").into_iter().map(|followed| followed.status.report);
-        let checked = reports.filter(|report| report.commit == commit && report.problem.is_empty()).count();
-        if checked == 50 { Ok(()) } else { Err(follower.tail()) }
+        let reports = client
+            .list_follows()
+            .await
+            .expect("answered")
+            .into_iter()
+            .map(|followed| followed.status.report);
+        let checked = reports
+            .filter(|report| report.commit == commit && report.problem.is_empty())
+            .count();
+        if checked == 50 {
+            Ok(())
+        } else {
+            Err(follower.tail())
+        }
     };
 
-    until("50 applications are checked", 2 * PATIENCE, is_checked).await.expect("in time");
+    until("50 applications are checked", 2 * PATIENCE, is_checked)
+        .await
+        .expect("in time");
 }

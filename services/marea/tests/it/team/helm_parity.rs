@@ -22,16 +22,27 @@ struct Comparison<'a> {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 #[ignore = "long"]
 async fn a_chart_gives_the_objects_of_helm_and_changes_a_secret_only_if_helm_does() {
-    let Some(cluster) = Kubernetes::start(KubernetesOptions::default()).await else { return };
-    let Some(team) = Team::on_cluster(&cluster) else { return };
-    let folder = std::env::var_os("TESTKIT_CHARTS").map_or_else(|| own_charts::write_all(&team), PathBuf::from);
-    let mut charts: Vec<_> = fs::read_dir(folder).unwrap().map(|entry| entry.unwrap().path()).collect();
+    let Some(cluster) = Kubernetes::start(KubernetesOptions::default()).await else {
+        return;
+    };
+    let Some(team) = Team::on_cluster(&cluster) else {
+        return;
+    };
+    let folder = std::env::var_os("TESTKIT_CHARTS")
+        .map_or_else(|| own_charts::write_all(&team), PathBuf::from);
+    let mut charts: Vec<_> = fs::read_dir(folder)
+        .unwrap()
+        .map(|entry| entry.unwrap().path())
+        .collect();
     charts.retain(|chart| chart.is_dir());
     assert!(!charts.is_empty());
 
     let mut failed = vec![];
     for chart in charts {
-        let comparison = Comparison { team: &team, name: chart.file_name().unwrap().to_str().unwrap().to_owned() };
+        let comparison = Comparison {
+            team: &team,
+            name: chart.file_name().unwrap().to_str().unwrap().to_owned(),
+        };
         let values = fs::read_to_string(chart.with_extension("yaml")).unwrap_or_default();
         comparison.write_versions(chart.to_str().unwrap(), &values);
         if std::panic::catch_unwind(AssertUnwindSafe(|| comparison.compare_tools())).is_err() {
@@ -51,9 +62,18 @@ impl Comparison<'_> {
 
         let main_file = format!("{name}-2/Chart.yaml");
         let text = fs::read_to_string(team.locate(&main_file)).expect("a chart");
-        let lines = text.lines().map(|line| if line.starts_with("version:") { "version: 999.0.0" } else { line });
+        let lines = text.lines().map(|line| {
+            if line.starts_with("version:") {
+                "version: 999.0.0"
+            } else {
+                line
+            }
+        });
         team.write(&main_file, &lines.collect::<Vec<_>>().join("\n"));
-        team.write(&format!("{name}-2/templates/added.yaml"), &write_settings("added", "{{ .Release.IsUpgrade }}"));
+        team.write(
+            &format!("{name}-2/templates/added.yaml"),
+            &write_settings("added", "{{ .Release.IsUpgrade }}"),
+        );
     }
 
     fn compare_tools(&self) {
@@ -75,46 +95,87 @@ impl Comparison<'_> {
         marea[0].assert_equals(&helm[0], &generated, "installation");
         marea[1].assert_equals(&helm[1], &generated, "upgrade");
         let changed = helm[1].list_changed_secrets(&helm[0]);
-        assert_eq!(marea[1].list_changed_secrets(&marea[0]), changed, "Secrets that the upgrade changes");
+        assert_eq!(
+            marea[1].list_changed_secrets(&marea[0]),
+            changed,
+            "Secrets that the upgrade changes"
+        );
         // Helm's rollback leaves the hooks as they are.
-        marea[2].without_hooks().assert_equals(&helm[2].without_hooks(), &generated, "revert");
-        assert_eq!(marea[2].list_changed_secrets(&marea[0]), [""; 0], "Secrets that the revert does not restore");
+        marea[2]
+            .without_hooks()
+            .assert_equals(&helm[2].without_hooks(), &generated, "revert");
+        assert_eq!(
+            marea[2].list_changed_secrets(&marea[0]),
+            [""; 0],
+            "Secrets that the revert does not restore"
+        );
         if !changed.is_empty() {
-            assert_says(&ok(team.run(&format!("status {name} -o json"))), &["generated_value_changed"]);
+            assert_says(
+                &ok(team.run(&format!("status {name} -o json"))),
+                &["generated_value_changed"],
+            );
         }
 
         let permission = format!("marea.dev/take-over={}", before.list_objects().join(","));
-        ok(team.run_tool("kubectl", &format!("annotate namespace {name} {permission}")));
+        ok(team.run_tool(
+            "kubectl",
+            &format!("annotate namespace {name} {permission}"),
+        ));
         if !changed.is_empty() {
-            assert_says(&team.run(&self.write_apply(2, " --take-over")).err, &["generated_value_exists"]);
+            assert_says(
+                &team.run(&self.write_apply(2, " --take-over")).err,
+                &["generated_value_exists"],
+            );
             let secrets = changed.join(" ");
-            ok(team.run_tool("kubectl", &format!("annotate --namespace {name} {secrets} marea.dev/update=never")));
+            ok(team.run_tool(
+                "kubectl",
+                &format!("annotate --namespace {name} {secrets} marea.dev/update=never"),
+            ));
         }
         let taken = self.apply(2, " --take-over");
         taken.assert_equals(&helm[1], &generated, "take-over");
-        assert_eq!(taken.list_changed_secrets(&before), [""; 0], "Secrets that the take-over changes");
+        assert_eq!(
+            taken.list_changed_secrets(&before),
+            [""; 0],
+            "Secrets that the take-over changes"
+        );
 
         ok(team.run(&format!("delete {name} --wait")));
-        println!("{name}: {} objects are equal; Helm's upgrade changes {changed:?}", before.list_objects().len());
+        println!(
+            "{name}: {} objects are equal; Helm's upgrade changes {changed:?}",
+            before.list_objects().len()
+        );
     }
 
     /// Replaces the namespace, and adds volumes for its claims.
     fn reset_namespace(&self) {
         let Self { team, name } = self;
-        let mut items = vec![json!({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": name}})];
+        let mut items =
+            vec![json!({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": name}})];
         for _ in 0..6 {
             let spec = json!({"capacity": {"storage": "1Ti"}, "accessModes": ["ReadWriteOnce"], "hostPath": {"path": "/none"}});
             items.push(json!({"apiVersion": "v1", "kind": "PersistentVolume", "metadata": {"generateName": "disk-"}, "spec": spec}));
         }
-        team.write("namespace.json", &json!({"apiVersion": "v1", "kind": "List", "items": items}).to_string());
+        team.write(
+            "namespace.json",
+            &json!({"apiVersion": "v1", "kind": "List", "items": items}).to_string(),
+        );
 
-        ok(team.run_tool("kubectl", &format!("delete namespace {name} --ignore-not-found")));
-        ok(team.run_tool("kubectl", "create --validate=false --filename namespace.json"));
+        ok(team.run_tool(
+            "kubectl",
+            &format!("delete namespace {name} --ignore-not-found"),
+        ));
+        ok(team.run_tool(
+            "kubectl",
+            "create --validate=false --filename namespace.json",
+        ));
     }
 
     fn install_with_helm(&self, version: u8) -> Snapshot {
         let name = &self.name;
-        self.run_helm(&format!("upgrade --install {name} ./{name}-{version} --values {name}.yaml --namespace {name}"))
+        self.run_helm(&format!(
+            "upgrade --install {name} ./{name}-{version} --values {name}.yaml --namespace {name}"
+        ))
     }
 
     fn run_helm(&self, words: &str) -> Snapshot {
@@ -135,7 +196,9 @@ impl Comparison<'_> {
     }
 
     fn revert(&self) -> Snapshot {
-        ok(self.team.run(&format!("revert {} --to 1 --wait", self.name)));
+        ok(self
+            .team
+            .run(&format!("revert {} --to 1 --wait", self.name)));
         Snapshot::take(self.team, &self.name)
     }
 }

@@ -47,7 +47,10 @@ impl Broker for SimulatedBroker {
     async fn open(&self) -> Result<SimulatedQueue> {
         let state = self.0.lock();
         ensure!(!state.is_down, "connection refused");
-        Ok(SimulatedQueue { broker: self.clone(), generation: state.generation })
+        Ok(SimulatedQueue {
+            broker: self.clone(),
+            generation: state.generation,
+        })
     }
 }
 
@@ -64,7 +67,13 @@ impl StepQueue for SimulatedQueue {
     }
 
     async fn count_waiting(&self, size: u8) -> Result<u32> {
-        let count = |state: &QueueState| state.waiting.iter().filter(|waiting| waiting.size == size).count() as u32;
+        let count = |state: &QueueState| {
+            state
+                .waiting
+                .iter()
+                .filter(|waiting| waiting.size == size)
+                .count() as u32
+        };
         self.request(|state| if state.reports_zero { 0 } else { count(state) })
     }
 
@@ -74,8 +83,11 @@ impl StepQueue for SimulatedQueue {
 
     async fn publish(&self, size: u8, messages: &[Message]) -> Result<()> {
         self.request(|state| {
-            let new =
-                messages.iter().map(|message| WaitingMessage { message: message.clone(), size, is_redelivered: false });
+            let new = messages.iter().map(|message| WaitingMessage {
+                message: message.clone(),
+                size,
+                is_redelivered: false,
+            });
             state.waiting.extend(new);
             state.published += messages.len();
             state.longest = state.longest.max(state.waiting.len());

@@ -7,7 +7,9 @@ use computation::{CommandRun, FileRole, FileUpload, RunSpec, list_seen_paths};
 use object_store::memory::InMemory;
 use parking_lot::Mutex;
 use piece_store::{Heartbeat, Report, RunStore, StoreFolder, UploadStore};
-use pieces::{BatchPlace, Ending, Extent, Record, RunStatus, Step, hash_value, results::write_output};
+use pieces::{
+    BatchPlace, Ending, Extent, Record, RunStatus, Step, hash_value, results::write_output,
+};
 use serde_json::{Value, json};
 use tokio::{task::JoinHandle, time::sleep};
 
@@ -54,7 +56,10 @@ struct Delivery(SimulatedBroker, Option<WaitingMessage>);
 impl Drop for Delivery {
     fn drop(&mut self) {
         if let Some(waiting) = self.1.take() {
-            self.0.0.lock().waiting.push_front(WaitingMessage { is_redelivered: true, ..waiting });
+            self.0.0.lock().waiting.push_front(WaitingMessage {
+                is_redelivered: true,
+                ..waiting
+            });
         }
     }
 }
@@ -63,7 +68,9 @@ impl Simulation {
     /// Prepares a run without files. `fields` replace those of its description.
     pub async fn new(fields: &Value, behavior: fn(Step) -> Behavior) -> Self {
         let bucket = StoreFolder::new(Arc::new(InMemory::new()), "");
-        let upload = UploadStore::new(bucket.join("uploads")).announce(&FileUpload::default(), u64::MAX).await;
+        let upload = UploadStore::new(bucket.join("uploads"))
+            .announce(&FileUpload::default(), u64::MAX)
+            .await;
         let run = json!({"name": "run", "image": "image", "command": ["echo"], "upload": upload.expect("stored").id});
         let run = serde_json::from_value(run).expect("a computation");
         let mut simulation = Self::open(
@@ -93,22 +100,35 @@ impl Simulation {
             earlier: None,
             size: 0,
         };
-        Self { task, broker: SimulatedBroker::default(), behavior, runs: Arc::default() }
+        Self {
+            task,
+            broker: SimulatedBroker::default(),
+            behavior,
+            runs: Arc::default(),
+        }
     }
 
     /// Prepares the next start, in which these fields differ.
     pub fn revise(&mut self, fields: &Value) {
         let mut run = serde_json::to_value(&self.task.spec.run).expect("JSON");
-        fields.as_object().into_iter().flatten().for_each(|(name, value)| run[name] = value.clone());
+        fields
+            .as_object()
+            .into_iter()
+            .flatten()
+            .for_each(|(name, value)| run[name] = value.clone());
         self.task.spec.run = serde_json::from_value::<CommandRun>(run).expect("a computation");
-        self.task.spec.larger_memories = self.task.spec.run.list_larger_memories(&Default::default());
+        self.task.spec.larger_memories =
+            self.task.spec.run.list_larger_memories(&Default::default());
         self.task.spec.start += 1;
         self.runs.lock().clear();
     }
 
     pub async fn lead(&self) -> RunStatus {
         let lead = Coordinator::new(&self.task, &self.broker, None).lead();
-        tokio::time::timeout(Duration::from_hours(1), Box::pin(lead)).await.expect("the run ends").expect("no error")
+        tokio::time::timeout(Duration::from_hours(1), Box::pin(lead))
+            .await
+            .expect("the run ends")
+            .expect("no error")
     }
 
     /// Runs a start with two pods and without faults.
@@ -118,7 +138,10 @@ impl Simulation {
     }
 
     pub async fn read_output(&self) -> String {
-        let data = self.task.store.open_data(self.task.store.read_state().await.expect("read"));
+        let data = self
+            .task
+            .store
+            .open_data(self.task.store.read_state().await.expect("read"));
         let read = move || {
             let mut output = vec![];
             write_output(&data, &mut output).expect("complete");
@@ -138,7 +161,8 @@ impl Simulation {
         Pod(tokio::spawn(async move {
             let volume = tempfile::tempdir().expect("a folder");
             loop {
-                let marks = Marks::open(&pod.task, volume.path(), &volume.path().join("missing")).await;
+                let marks =
+                    Marks::open(&pod.task, volume.path(), &volume.path().join("missing")).await;
                 pod.run_container(&marks.expect("opened")).await;
                 sleep(Duration::from_secs(10)).await;
             }
@@ -166,18 +190,46 @@ impl Simulation {
                 delivery.1 = None;
                 continue;
             }
-            marks.set(message.step, message.pieces.len()).expect("marked");
-            let Some(record) = self.run_step(&message).await else { return };
+            marks
+                .set(message.step, message.pieces.len())
+                .expect("marked");
+            let Some(record) = self.run_step(&message).await else {
+                return;
+            };
             marks.clear().expect("cleared");
-            let worker_memory = self.task.spec.find_memory(self.task.size).filter(|_| self.task.size > 0);
-            let record = Record { worker_memory: worker_memory.map(str::to_owned), ..record };
+            let worker_memory = self
+                .task
+                .spec
+                .find_memory(self.task.size)
+                .filter(|_| self.task.size > 0);
+            let record = Record {
+                worker_memory: worker_memory.map(str::to_owned),
+                ..record
+            };
             let size = message.pieces.len() as u32;
             let key = hash_value(&message.list_steps().collect::<Vec<_>>());
             let identify = |(position, step): (u32, Step)| {
-                let listed = message.pieces.get(position as usize).cloned().unwrap_or_default();
-                let file = upload.select(FileRole::Each).find(|file| file.path == *listed.piece.value());
-                let batch = (size > 1).then_some(BatchPlace { key, size, position });
-                let stdout = Extent { bytes: if position == 0 { record.stdout.bytes } else { 0 }, ..record.stdout };
+                let listed = message
+                    .pieces
+                    .get(position as usize)
+                    .cloned()
+                    .unwrap_or_default();
+                let file = upload
+                    .select(FileRole::Each)
+                    .find(|file| file.path == *listed.piece.value());
+                let batch = (size > 1).then_some(BatchPlace {
+                    key,
+                    size,
+                    position,
+                });
+                let stdout = Extent {
+                    bytes: if position == 0 {
+                        record.stdout.bytes
+                    } else {
+                        0
+                    },
+                    ..record.stdout
+                };
                 (
                     step,
                     Record {
@@ -191,7 +243,11 @@ impl Simulation {
                 )
             };
             let records = (0..).zip(message.list_steps()).map(identify).collect();
-            let report = Report { start: message.start, records, ..Report::default() };
+            let report = Report {
+                start: message.start,
+                records,
+                ..Report::default()
+            };
             self.task.store.write_report(&report).await.expect("stored");
             delivery.1 = None;
         }
@@ -199,14 +255,23 @@ impl Simulation {
 
     fn take_message(&self) -> Option<WaitingMessage> {
         let waiting = &mut self.broker.0.lock().waiting;
-        waiting.remove(waiting.iter().position(|waiting| waiting.size == self.task.size)?)
+        waiting.remove(
+            waiting
+                .iter()
+                .position(|waiting| waiting.size == self.task.size)?,
+        )
     }
 
     async fn run_step(&self, message: &Message) -> Option<Record> {
         *self.runs.lock().entry(message.step).or_default() += 1;
         let mut time_left = match (self.behavior)(message.step) {
             Behavior::Takes(time) => time,
-            Behavior::Fails => return Some(Record { ending: Ending::Exit(1), ..Record::default() }),
+            Behavior::Fails => {
+                return Some(Record {
+                    ending: Ending::Exit(1),
+                    ..Record::default()
+                });
+            }
             Behavior::NeedsSize(size) if size <= self.task.size => Duration::from_secs(1),
             Behavior::KillsContainer | Behavior::NeedsSize(_) => return None,
         };
@@ -217,17 +282,40 @@ impl Simulation {
         }
         let output = match message.step {
             Step::Split => "x\ny\n".to_owned(),
-            Step::Piece(_) => message.pieces.iter().map(|listed| listed.piece.label() + "\n").collect(),
+            Step::Piece(_) => message
+                .pieces
+                .iter()
+                .map(|listed| listed.piece.label() + "\n")
+                .collect(),
             Step::Packages => "six==1.17.0\n".to_owned(),
             Step::Join => "joined\n".to_owned(),
         };
-        let stdout = Extent { bundle: RunStore::choose_bundle_number(), offset: 0, bytes: output.len() as u64 };
-        self.task.store.write_bundle(stdout.bundle, output.into()).await.expect("stored");
-        Some(Record { stdout, ..Record::default() })
+        let stdout = Extent {
+            bundle: RunStore::choose_bundle_number(),
+            offset: 0,
+            bytes: output.len() as u64,
+        };
+        self.task
+            .store
+            .write_bundle(stdout.bundle, output.into())
+            .await
+            .expect("stored");
+        Some(Record {
+            stdout,
+            ..Record::default()
+        })
     }
 
     async fn send_heartbeat(&self, held: Vec<Step>) {
-        let heartbeat = Heartbeat { start: self.task.spec.start, held, ..Heartbeat::default() };
-        self.task.store.write_heartbeat(&self.task.pod, &heartbeat).await.expect("stored");
+        let heartbeat = Heartbeat {
+            start: self.task.spec.start,
+            held,
+            ..Heartbeat::default()
+        };
+        self.task
+            .store
+            .write_heartbeat(&self.task.pod, &heartbeat)
+            .await
+            .expect("stored");
     }
 }

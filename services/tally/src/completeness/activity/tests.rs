@@ -4,7 +4,10 @@ use uuid::Uuid;
 use super::*;
 
 fn report_busy(round: &str, check: u64) -> Reports {
-    let report = InFlightReport { busy_contests: [(round.to_owned(), check)].into(), ..InFlightReport::default() };
+    let report = InFlightReport {
+        busy_contests: [(round.to_owned(), check)].into(),
+        ..InFlightReport::default()
+    };
     [(Uuid::nil(), report)].into()
 }
 
@@ -26,7 +29,11 @@ fn a_round_is_quiet_only_while_the_reports_prove_it() {
 
     for (second, reports, expected) in steps {
         activity.add_reports(&reports, at(second));
-        assert_eq!(["a", "b"].map(|round| activity.find_quiet_since(round, at(second))), expected.map(at), "{second}");
+        assert_eq!(
+            ["a", "b"].map(|round| activity.find_quiet_since(round, at(second))),
+            expected.map(at),
+            "{second}"
+        );
     }
     assert_eq!(activity.find_quiet_since("a", at(200)), at(200));
 }

@@ -10,7 +10,11 @@ use messaging::{
 use super::*;
 
 fn queues(consumers: &[u64]) -> Vec<BallotQueue> {
-    let member = |(index, consumers): (usize, &u64)| BallotQueue { group: &VOTES, index, consumers: *consumers };
+    let member = |(index, consumers): (usize, &u64)| BallotQueue {
+        group: &VOTES,
+        index,
+        consumers: *consumers,
+    };
     consumers.iter().enumerate().map(member).collect()
 }
 
@@ -22,9 +26,17 @@ fn each_queue_must_have_one_consumer_per_process() {
         assert!(!surplus.are_all_known(&queues(&unknown), 2), "{unknown:?}");
     }
     // A broker node has been away for long.
-    surplus.0.lock().get_mut("votes-1").expect("a surplus").since -= MAX_SURPLUS_TIME;
+    surplus
+        .0
+        .lock()
+        .get_mut("votes-1")
+        .expect("a surplus")
+        .since -= MAX_SURPLUS_TIME;
     assert!(surplus.are_all_known(&queues(&[2, 3]), 2));
-    assert!(!surplus.are_all_known(&queues(&[2, 4]), 2), "another consumer is surplus");
+    assert!(
+        !surplus.are_all_known(&queues(&[2, 4]), 2),
+        "another consumer is surplus"
+    );
     assert!(surplus.are_all_known(&queues(&[2, 2]), 2));
     assert!(!surplus.are_all_known(&queues(&[2, 3]), 2));
 }
@@ -36,9 +48,25 @@ async fn surplus_consumers_are_not_tolerated_while_a_batch_is_postponed() {
     let surplus = SurplusConsumers::default();
     let queues = queues(&[2]);
     assert!(surplus.check_consumers(&bus, &queues, 1).await.is_err());
-    surplus.0.lock().get_mut("votes-0").expect("a surplus").since -= MAX_SURPLUS_TIME;
+    surplus
+        .0
+        .lock()
+        .get_mut("votes-0")
+        .expect("a surplus")
+        .since -= MAX_SURPLUS_TIME;
     assert!(surplus.check_consumers(&bus, &queues, 1).await.is_ok());
-    let message = Message::binary("test", "1".to_owned(), "test", Timestamp::now(), Bytes::new());
-    bus.publish(&Route::Delayed(Delay::S15, &VOTES), message).await.expect("confirmed");
-    assert!(surplus.check_consumers(&bus, &queues, 1).await.is_err(), "the surplus consumer may have postponed it");
+    let message = Message::binary(
+        "test",
+        "1".to_owned(),
+        "test",
+        Timestamp::now(),
+        Bytes::new(),
+    );
+    bus.publish(&Route::Delayed(Delay::S15, &VOTES), message)
+        .await
+        .expect("confirmed");
+    assert!(
+        surplus.check_consumers(&bus, &queues, 1).await.is_err(),
+        "the surplus consumer may have postponed it"
+    );
 }

@@ -25,7 +25,13 @@ fn message() -> Message {
         fields: vec![],
     };
     let body = header.encode(&[]).into();
-    Message::binary(contests::batch::EVENT_TYPE, "m".to_owned(), "contests/c", Timestamp::UNIX_EPOCH, body)
+    Message::binary(
+        contests::batch::EVENT_TYPE,
+        "m".to_owned(),
+        "contests/c",
+        Timestamp::UNIX_EPOCH,
+        body,
+    )
 }
 
 fn is_busy(tracker: &InFlightTracker) -> bool {
@@ -52,8 +58,18 @@ fn under_load_a_report_shows_that_earlier_batches_are_counted() {
 #[test]
 fn a_contest_is_busy_while_ingest_cannot_store_its_count() {
     let tracker = Arc::new(InFlightTracker::default());
-    let subject = Signal::UnstoredCount { sender: PROCESS, contest: "c".to_owned() }.to_subject();
-    let signal = Message::binary(Signal::EVENT_TYPE, "s".to_owned(), &subject, Timestamp::UNIX_EPOCH, Bytes::new());
+    let subject = Signal::UnstoredCount {
+        sender: PROCESS,
+        contest: "c".to_owned(),
+    }
+    .to_subject();
+    let signal = Message::binary(
+        Signal::EVENT_TYPE,
+        "s".to_owned(),
+        &subject,
+        Timestamp::UNIX_EPOCH,
+        Bytes::new(),
+    );
     assert!(tracker.note_delivery(&signal).is_none() && is_busy(&tracker));
 }
 
@@ -72,9 +88,15 @@ fn a_contest_is_busy_until_its_batch_is_counted() {
 #[test]
 fn a_postponed_batch_keeps_its_contest_busy_until_the_ledger_has_it() {
     let tracker = Arc::new(InFlightTracker::default());
-    tracker.note_delivery(&message()).expect("a batch").complete();
+    tracker
+        .note_delivery(&message())
+        .expect("a batch")
+        .complete();
     assert!(is_busy(&tracker));
-    assert_eq!(tracker.list_postponed(), BTreeMap::from([("c".to_owned(), vec![BATCH])]));
+    assert_eq!(
+        tracker.list_postponed(),
+        BTreeMap::from([("c".to_owned(), vec![BATCH])])
+    );
     tracker.forget_postponed(BATCH);
     assert!(!is_busy(&tracker));
 }
@@ -90,9 +112,23 @@ fn a_contest_is_busy_after_its_batch_returned_to_the_broker() {
 fn signals_are_reported_and_not_treated_as_batches() {
     let (tracker, sender) = (Arc::new(InFlightTracker::default()), Uuid::from_u128(3));
     let read_at = |second| Timestamp::from_second(second).expect("a time");
-    let marker = |number| Signal::Marker { sender, queue: "votes-1".to_owned(), number };
-    let stale = |of, second| Signal::StaleGates { sender: Uuid::from_u128(of), read_at: read_at(second) };
-    for signal in [marker(4), marker(6), marker(5), stale(8, 20), stale(9, 30), stale(8, 40)] {
+    let marker = |number| Signal::Marker {
+        sender,
+        queue: "votes-1".to_owned(),
+        number,
+    };
+    let stale = |of, second| Signal::StaleGates {
+        sender: Uuid::from_u128(of),
+        read_at: read_at(second),
+    };
+    for signal in [
+        marker(4),
+        marker(6),
+        marker(5),
+        stale(8, 20),
+        stale(9, 30),
+        stale(8, 40),
+    ] {
         let message = Message::binary(
             Signal::EVENT_TYPE,
             "s".to_owned(),
@@ -103,7 +139,13 @@ fn signals_are_reported_and_not_treated_as_batches() {
         assert!(tracker.note_delivery(&message).is_none());
     }
     let report = tracker.create_report(PROCESS);
-    assert_eq!(report.markers, BTreeMap::from([(marker_key(sender, "votes-1"), 6)]));
+    assert_eq!(
+        report.markers,
+        BTreeMap::from([(marker_key(sender, "votes-1"), 6)])
+    );
     // Process 8 has read its gates again, but may have accepted ballots by the old ones until then.
-    assert_eq!((report.stale_gates, report.busy_contests.len()), (Some(read_at(20)), 0));
+    assert_eq!(
+        (report.stale_gates, report.busy_contests.len()),
+        (Some(read_at(20)), 0)
+    );
 }

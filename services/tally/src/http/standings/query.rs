@@ -49,12 +49,20 @@ impl<S: Send + Sync> FromRequestParts<S> for StandingsQuery {
 
     async fn from_request_parts(parts: &mut Parts, state: &S) -> Result<Self, HttpError> {
         let Query(pairs) = Query::<Vec<(String, String)>>::from_request_parts(parts, state).await?;
-        let key = pairs.into_iter().filter(|(name, _)| name == KEY).map(|(_, value)| value).collect();
+        let key = pairs
+            .into_iter()
+            .filter(|(name, _)| name == KEY)
+            .map(|(_, value)| value)
+            .collect();
 
         let pairs = parts.uri.query().unwrap_or_default().split('&');
-        let others: Vec<&str> = pairs.filter(|pair| pair.split('=').next() != Some(KEY)).collect();
+        let others: Vec<&str> = pairs
+            .filter(|pair| pair.split('=').next() != Some(KEY))
+            .collect();
         let mut parts = parts.clone();
-        parts.uri = format!("/?{}", others.join("&")).parse().expect("it is a part of a valid query");
+        parts.uri = format!("/?{}", others.join("&"))
+            .parse()
+            .expect("it is a part of a valid query");
         let Query(query) = Query::from_request_parts(&mut parts, state).await?;
 
         Ok(Self { key, ..query })
@@ -64,14 +72,33 @@ impl<S: Send + Sync> FromRequestParts<S> for StandingsQuery {
 impl StandingsQuery {
     pub(super) fn check_limits(&self) -> Result<(), HttpError> {
         let has_key = !self.key.is_empty();
-        let (name, message) = if self.top.is_some_and(|top| !(1..=MAX_REQUESTED_ROWS).contains(&top)) {
+        let (name, message) = if self
+            .top
+            .is_some_and(|top| !(1..=MAX_REQUESTED_ROWS).contains(&top))
+        {
             ("top", format!("expected 1 to {MAX_REQUESTED_ROWS}"))
-        } else if self.neighbors.is_some_and(|neighbors| neighbors > MAX_NEIGHBORS || !has_key) {
-            ("neighbors", format!("expected 0 to {MAX_NEIGHBORS}, together with `key`"))
+        } else if self
+            .neighbors
+            .is_some_and(|neighbors| neighbors > MAX_NEIGHBORS || !has_key)
+        {
+            (
+                "neighbors",
+                format!("expected 0 to {MAX_NEIGHBORS}, together with `key`"),
+            )
         } else if has_key && (self.top.is_some() || self.offset.is_some()) {
-            (KEY, "not with `top` or `offset`; `neighbors` sets the number of rows".to_owned())
-        } else if self.key.iter().any(|value| value.chars().count() > MAX_TEXT_LENGTH) {
-            (KEY, format!("expected at most {MAX_TEXT_LENGTH} characters"))
+            (
+                KEY,
+                "not with `top` or `offset`; `neighbors` sets the number of rows".to_owned(),
+            )
+        } else if self
+            .key
+            .iter()
+            .any(|value| value.chars().count() > MAX_TEXT_LENGTH)
+        {
+            (
+                KEY,
+                format!("expected at most {MAX_TEXT_LENGTH} characters"),
+            )
         } else {
             return Ok(());
         };
@@ -79,28 +106,53 @@ impl StandingsQuery {
     }
 
     /// Returns the filter for a contest. A key without a tally is one of the board.
-    pub(super) fn to_filter<'a>(&'a self, definition: &'a Definition) -> Result<StandingsFilter<'a>, HttpError> {
+    pub(super) fn to_filter<'a>(
+        &'a self,
+        definition: &'a Definition,
+    ) -> Result<StandingsFilter<'a>, HttpError> {
         let tally = match self.tally.as_deref() {
             Some(name) => {
                 let found = definition.find_tally(name);
-                Some(found.ok_or_else(|| HttpError::not_found(format!("the contest has no tally `{name}`")))?)
+                Some(found.ok_or_else(|| {
+                    HttpError::not_found(format!("the contest has no tally `{name}`"))
+                })?)
             }
             None => None,
         };
 
         if self.key.is_empty() {
             let offset = self.offset.unwrap_or(0) as usize;
-            return Ok(StandingsFilter { tally: self.tally.as_deref(), top: self.top, offset, around: None });
+            return Ok(StandingsFilter {
+                tally: self.tally.as_deref(),
+                top: self.top,
+                offset,
+                around: None,
+            });
         }
 
         let tally = tally.unwrap_or(&definition.tallies[definition.board]);
         if self.key.len() != tally.by.len() {
-            let fields: Vec<&str> = definition.list_key_fields(tally).iter().map(|field| &*field.name).collect();
-            let message = format!("expected one for each field of the tally `{}`: {}", tally.name, fields.join(", "));
+            let fields: Vec<&str> = definition
+                .list_key_fields(tally)
+                .iter()
+                .map(|field| &*field.name)
+                .collect();
+            let message = format!(
+                "expected one for each field of the tally `{}`: {}",
+                tally.name,
+                fields.join(", ")
+            );
             return Err(HttpError::invalid_parameter(KEY, message));
         }
 
-        let around = Surroundings { key: &self.key, neighbors: self.neighbors.unwrap_or(DEFAULT_NEIGHBORS) };
-        Ok(StandingsFilter { tally: Some(&tally.name), around: Some(around), ..StandingsFilter::default() })
+        let around = Surroundings {
+            key: &self.key,
+            neighbors: self.neighbors.unwrap_or(DEFAULT_NEIGHBORS),
+        };
+        Ok(StandingsFilter {
+            tally: Some(&tally.name),
+            around: Some(around),
+            ..StandingsFilter::default()
+        })
     }
 }

@@ -78,7 +78,14 @@ pub(super) fn stream_standings(
     token: Option<HeaderValue>,
 ) -> Response {
     let shared = streams.subscribe_to_standings(&request, first);
-    let stream = StandingsStream { streams, request, shared, sent: None, token, token_checked: Instant::now() };
+    let stream = StandingsStream {
+        streams,
+        request,
+        shared,
+        sent: None,
+        token,
+        token_checked: Instant::now(),
+    };
     stream_encoded_events(stream, |mut stream| async move {
         let body = stream.wait_for_next().await?;
         Some((body.event.clone(), stream))
@@ -99,7 +106,9 @@ impl StandingsStream {
             if self.token.is_some() && self.token_checked.elapsed() >= TOKEN_CHECK_INTERVAL {
                 let header = self.token.as_ref().and_then(|token| token.to_str().ok())?;
                 let caller = self.streams.access.authenticate(Some(header)).await;
-                let caller = caller.inspect_err(|error| tracing::debug!(%error, "token not accepted; ending a stream"));
+                let caller = caller.inspect_err(
+                    |error| tracing::debug!(%error, "token not accepted; ending a stream"),
+                );
                 caller.ok()?.require_contest_reader().ok()?;
                 self.token_checked = Instant::now();
             }
@@ -126,7 +135,9 @@ impl StandingsStream {
         }
         match self.streams.cache.encode_standings(&self.request).await {
             Ok(body) => CurrentStandings::Known(body),
-            Err(error) if error.status() == StatusCode::SERVICE_UNAVAILABLE => CurrentStandings::Unavailable,
+            Err(error) if error.status() == StatusCode::SERVICE_UNAVAILABLE => {
+                CurrentStandings::Unavailable
+            }
             Err(_) => CurrentStandings::Gone,
         }
     }
@@ -145,7 +156,9 @@ impl StandingsStream {
 /// Returns the pause after standings that took `took` to make, while this many parts are streamed.
 fn pause_after(took: Duration, parts: u32) -> Duration {
     let alone = took.saturating_mul(PAUSE_FACTOR).min(MAX_PAUSE);
-    alone.saturating_mul(parts).clamp(CHECK_PAUSE, MAX_SHARED_PAUSE)
+    alone
+        .saturating_mul(parts)
+        .clamp(CHECK_PAUSE, MAX_SHARED_PAUSE)
 }
 
 impl SharedStreams {
@@ -178,7 +191,10 @@ impl SharedStreams {
             return Some(sender.subscribe());
         }
 
-        let total: usize = streamed.values().map(|sender| count_bytes(&sender.borrow())).sum();
+        let total: usize = streamed
+            .values()
+            .map(|sender| count_bytes(&sender.borrow()))
+            .sum();
         if streamed.len() >= MAX_SHARED_PARTS || total + count_bytes(&first) > MAX_SHARED_BYTES {
             return None;
         }
@@ -191,7 +207,11 @@ impl SharedStreams {
     }
 
     /// Returns how many parts are streamed. `None` if this one has no streams left; it is removed then.
-    fn count_streamed_parts(&self, request: &StandingsRequest, sender: &StandingsSender) -> Option<u32> {
+    fn count_streamed_parts(
+        &self,
+        request: &StandingsRequest,
+        sender: &StandingsSender,
+    ) -> Option<u32> {
         // New streams need the same lock, so none can start meanwhile.
         let mut streamed = self.by_request.lock();
         if sender.is_closed() {
@@ -201,7 +221,11 @@ impl SharedStreams {
         Some(u32::try_from(streamed.len()).unwrap_or(u32::MAX))
     }
 
-    async fn update_shared_part(self: Arc<Self>, request: StandingsRequest, sender: Arc<StandingsSender>) {
+    async fn update_shared_part(
+        self: Arc<Self>,
+        request: StandingsRequest,
+        sender: Arc<StandingsSender>,
+    ) {
         let mut pause = CHECK_PAUSE;
         loop {
             tokio::select! {
@@ -210,19 +234,27 @@ impl SharedStreams {
                 () = sleep(pause.max(self.check_pause)) => {}
             }
 
-            let Some(parts) = self.count_streamed_parts(&request, &sender) else { return };
+            let Some(parts) = self.count_streamed_parts(&request, &sender) else {
+                return;
+            };
             match self.cache.encode_standings(&request).await {
                 Ok(body) => {
                     sender.send_if_modified(|known| {
                         let is_new = !Arc::ptr_eq(known, &body);
                         let changed = known.tag != body.tag;
-                        pause = if is_new { pause_after(body.took, parts) } else { CHECK_PAUSE };
+                        pause = if is_new {
+                            pause_after(body.took, parts)
+                        } else {
+                            CHECK_PAUSE
+                        };
                         *known = body;
                         changed
                     });
                 }
                 // Keeps the streams open. Otherwise all clients would reconnect at once.
-                Err(error) if error.status() == StatusCode::SERVICE_UNAVAILABLE => sleep(SLOW_CHECK_PAUSE).await,
+                Err(error) if error.status() == StatusCode::SERVICE_UNAVAILABLE => {
+                    sleep(SLOW_CHECK_PAUSE).await
+                }
                 Err(_) => break,
             }
         }

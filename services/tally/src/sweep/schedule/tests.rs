@@ -20,12 +20,23 @@ fn used_rounds_are_swept_at_once_and_quiet_ones_in_turn_at_a_fixed_cost() {
             }
             now += EVERY;
             let due = schedule.take_due(&used, SETTLE_TIME, now);
-            assert!(step < 280 || due.len() == QUIET_ROUNDS, "{} rounds at step {step}", due.len());
+            assert!(
+                step < 280 || due.len() == QUIET_ROUNDS,
+                "{} rounds at step {step}",
+                due.len()
+            );
             swept.extend(due.into_iter().map(|name| (name, now)));
 
             for (name, used) in &used {
-                let limit = if now - *used < 5 * SETTLE_TIME { SETTLE_TIME / 2 } else { Duration::from_mins(10) };
-                assert!(swept[name] > *used && now - swept[name] < limit, "round {name} at step {step}");
+                let limit = if now - *used < 5 * SETTLE_TIME {
+                    SETTLE_TIME / 2
+                } else {
+                    Duration::from_mins(10)
+                };
+                assert!(
+                    swept[name] > *used && now - swept[name] < limit,
+                    "round {name} at step {step}"
+                );
             }
         }
     }

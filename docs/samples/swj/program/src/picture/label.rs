@@ -25,9 +25,15 @@ impl Picture {
     /// Writes a text into the lower left corner, in white. Characters that the font lacks leave a gap.
     pub fn write_label(&mut self, text: &str) {
         for (place, character) in text.chars().enumerate() {
-            let Some(number) = CHARACTERS.chars().position(|known| known == character) else { continue };
+            let Some(number) = CHARACTERS.chars().position(|known| known == character) else {
+                continue;
+            };
             for (row, line) in FONT.iter().enumerate() {
-                let pixels = line.bytes().skip(number * CHARACTER_WIDTH).take(CHARACTER_WIDTH).enumerate();
+                let pixels = line
+                    .bytes()
+                    .skip(number * CHARACTER_WIDTH)
+                    .take(CHARACTER_WIDTH)
+                    .enumerate();
                 for (column, _) in pixels.filter(|(_, pixel)| *pixel == b'#') {
                     self.fill_square(MARGIN + (place * CHARACTER_WIDTH + column) * SCALE, row);
                 }
@@ -41,7 +47,8 @@ impl Picture {
         let from = left.min(WIDTH);
         let to = (left + SCALE).min(WIDTH);
         for line in top..top + SCALE {
-            self.pixels[(line * WIDTH + from) * PIXEL_BYTES..(line * WIDTH + to) * PIXEL_BYTES].fill(u8::MAX);
+            self.pixels[(line * WIDTH + from) * PIXEL_BYTES..(line * WIDTH + to) * PIXEL_BYTES]
+                .fill(u8::MAX);
         }
     }
 }

@@ -6,7 +6,9 @@ fn the_tiles_cover_each_pixel_once() {
         let mut covered = vec![0; WIDTH * HEIGHT];
         for tile in (0..chunks).map(|chunk| Tile::of(chunk, chunks)) {
             for row in tile.rows.clone() {
-                covered[row * WIDTH..][tile.columns.clone()].iter_mut().for_each(|count| *count += 1);
+                covered[row * WIDTH..][tile.columns.clone()]
+                    .iter_mut()
+                    .for_each(|count| *count += 1);
             }
         }
         assert!(covered.iter().all(|count| *count == 1), "{chunks} chunks");
@@ -29,6 +31,13 @@ fn a_picture_of_joined_tiles_is_the_picture_of_a_single_tile() {
 fn a_label_is_white_and_a_long_one_is_cut_off() {
     let mut picture = Picture::new();
     picture.write_label(&"π ≈ 3.14159".repeat(5));
-    let white = picture.pixels.iter().filter(|value| **value == u8::MAX).count();
-    assert!(white > 1_000 && picture.encode().expect("a picture").starts_with(b"\x89PNG"), "{white}");
+    let white = picture
+        .pixels
+        .iter()
+        .filter(|value| **value == u8::MAX)
+        .count();
+    assert!(
+        white > 1_000 && picture.encode().expect("a picture").starts_with(b"\x89PNG"),
+        "{white}"
+    );
 }

@@ -12,10 +12,17 @@ use super::ExpectedColumns;
 /// Maximum characters of a line in a message.
 const MAX_SHOWN_CHARACTERS: usize = 80;
 
-pub fn missing_heading(place: &str, text: &str, found: Option<u64>, expected: &ExpectedColumns<'_>) -> Failure {
+pub fn missing_heading(
+    place: &str,
+    text: &str,
+    found: Option<u64>,
+    expected: &ExpectedColumns<'_>,
+) -> Failure {
     let line: String = text.trim().chars().take(MAX_SHOWN_CHARACTERS).collect();
-    let failure =
-        Failure::usage(format!("{place}: expected the names of the fields, found `{}`", escape_controls(&line)));
+    let failure = Failure::usage(format!(
+        "{place}: expected the names of the fields, found `{}`",
+        escape_controls(&line)
+    ));
     match found {
         Some(line) => failure.hint(format_args!(
             "the header row is in line {line}, and a line above it could be a ballot: move it below the header row, or delete it"
@@ -31,26 +38,50 @@ pub fn missing_heading(place: &str, text: &str, found: Option<u64>, expected: &E
 }
 
 pub fn duplicate_column(file: &str, first: &str, second: &str) -> Failure {
-    let message = format!("the header row of {file} has two columns for one field: `{first}` and `{second}`");
+    let message =
+        format!("the header row of {file} has two columns for one field: `{first}` and `{second}`");
     // The option would leave out both columns if their names are alike.
     let hint = match normalize_name(first) == normalize_name(second) {
         true => "rename or remove one of them".to_owned(),
-        false => format!("rename one of them, or leave it out: --ignore-column {}", quote_text(second)),
+        false => format!(
+            "rename one of them, or leave it out: --ignore-column {}",
+            quote_text(second)
+        ),
     };
     Failure::usage(escape_controls(&message)).hint(escape_controls(&hint))
 }
 
 /// `missing` are the required fields that no column holds: an unknown column may be one of them.
-pub fn unknown_columns(file: &str, unknown: &[&str], missing: &[String], expected: &ExpectedColumns<'_>) -> Failure {
-    let contest = expected.contest.map(|contest| contest.name.as_str()).unwrap_or_default();
-    let fields = expected.contest.map(Contest::fields).unwrap_or_default().join(", ");
-    let names = unknown.iter().map(|name| format!("`{name}`")).collect::<Vec<_>>().join(", ");
-    let options: Vec<String> = unknown.iter().map(|name| format!("--ignore-column {}", quote_text(name))).collect();
+pub fn unknown_columns(
+    file: &str,
+    unknown: &[&str],
+    missing: &[String],
+    expected: &ExpectedColumns<'_>,
+) -> Failure {
+    let contest = expected
+        .contest
+        .map(|contest| contest.name.as_str())
+        .unwrap_or_default();
+    let fields = expected
+        .contest
+        .map(Contest::fields)
+        .unwrap_or_default()
+        .join(", ");
+    let names = unknown
+        .iter()
+        .map(|name| format!("`{name}`"))
+        .collect::<Vec<_>>()
+        .join(", ");
+    let options: Vec<String> = unknown
+        .iter()
+        .map(|name| format!("--ignore-column {}", quote_text(name)))
+        .collect();
     let options = options.join(" ");
     let needed = missing.join(" and ");
     let columns = choose_form(unknown.len(), "column", "columns");
     let verdict = choose_form(unknown.len(), "is no field", "are no fields");
-    let message = format!("the header row of {file} has the {columns} {names}, which {verdict} of {contest}");
+    let message =
+        format!("the header row of {file} has the {columns} {names}, which {verdict} of {contest}");
     let advice = match (unknown, missing) {
         ([_], []) => format!("Rename the column, or leave it out: {options}"),
         (_, []) => format!("Rename the columns, or leave them out: {options}"),

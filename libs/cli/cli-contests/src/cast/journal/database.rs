@@ -62,19 +62,28 @@ pub fn journal_failure(path: &Path, error: &rusqlite::Error) -> Failure {
     let path = path.display();
     match error.sqlite_error_code() {
         Some(ErrorCode::DatabaseBusy | ErrorCode::DatabaseLocked) => {
-            Failure::failed("another cast of this file is running").hint("wait until it has finished, or stop it")
+            Failure::failed("another cast of this file is running")
+                .hint("wait until it has finished, or stop it")
         }
         Some(ErrorCode::CannotOpen | ErrorCode::ReadOnly | ErrorCode::PermissionDenied) => {
-            Failure::failed(format!("cannot write {path}, the journal of the cast: {error}"))
-                .hint("cast a copy of the file in a folder that you may write to")
+            Failure::failed(format!(
+                "cannot write {path}, the journal of the cast: {error}"
+            ))
+            .hint("cast a copy of the file in a folder that you may write to")
         }
-        Some(ErrorCode::NotADatabase | ErrorCode::DatabaseCorrupt) | None => unreadable_journal(&path.to_string()),
+        Some(ErrorCode::NotADatabase | ErrorCode::DatabaseCorrupt) | None => {
+            unreadable_journal(&path.to_string())
+        }
         Some(_) => Failure::failed(format!("cannot write {path}: {error}")),
     }
 }
 
 /// Reports a journal that cannot be read: nobody knows which rows were cast.
 pub fn unreadable_journal(path: &str) -> Failure {
-    Failure::usage(format!("cannot read {path}, the journal of earlier casts of this file"))
-        .hint(format_args!("use the version of marea that wrote it, or delete {path} to cast every row again"))
+    Failure::usage(format!(
+        "cannot read {path}, the journal of earlier casts of this file"
+    ))
+    .hint(format_args!(
+        "use the version of marea that wrote it, or delete {path} to cast every row again"
+    ))
 }

@@ -25,14 +25,15 @@ struct OldJournal {
 
 /// Converts a journal of the old format to the current one.
 pub(super) fn convert(path: &Path) -> CommandResult {
-    let failed = |e: io::Error| Failure::failed(format!("cannot read or write {}: {e}", path.display()));
+    let failed =
+        |e: io::Error| Failure::failed(format!("cannot read or write {}: {e}", path.display()));
     let bytes = match read_object(path) {
         Ok(Some(bytes)) => bytes,
         Ok(None) => return Ok(()),
         Err(error) => return Err(failed(error)),
     };
-    let old: OldJournal =
-        serde_json::from_slice(&bytes).map_err(|_| unreadable_journal(&path.display().to_string()))?;
+    let old: OldJournal = serde_json::from_slice(&bytes)
+        .map_err(|_| unreadable_journal(&path.display().to_string()))?;
     let new = path.with_extension("marea-cast-new");
     match fs::remove_file(&new) {
         Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(failed(error)),
@@ -59,7 +60,12 @@ fn read_object(path: &Path) -> io::Result<Option<Vec<u8>>> {
 }
 
 fn write_journal(path: &Path, old: &OldJournal) -> rusqlite::Result<()> {
-    let OldJournal { digest, contest, installation, .. } = old;
+    let OldJournal {
+        digest,
+        contest,
+        installation,
+        ..
+    } = old;
     let [next, accepted, rejected] = [old.next, old.accepted, old.rejected].map(to_signed);
     open_database(path)?.execute(
         "INSERT INTO casts (contest, installation, digest, text_digest, only_new, gave_ids, next, accepted, rejected, unlisted)

@@ -59,7 +59,10 @@ pub enum RowMatch {
 impl Journal {
     /// Returns the cast and line of a ballot of the current cast.
     pub fn origin_at(&self, line: u64) -> BallotOrigin {
-        BallotOrigin { cast: self.cast.id, line }
+        BallotOrigin {
+            cast: self.cast.id,
+            line,
+        }
     }
 
     /// Lists ballots before they are sent, because the answer may be lost. Returns those that were not listed yet.
@@ -70,8 +73,19 @@ impl Journal {
                 "INSERT OR IGNORE INTO ballots (cast_id, line, content, own_id, accepted) VALUES (?1, ?2, ?3, ?4, 0)",
             )?;
             let mut added = Vec::new();
-            for SentBallot { origin, content, own_id } in ballots {
-                if insert.execute(params![origin.cast, to_signed(origin.line), content, own_id])? > 0 {
+            for SentBallot {
+                origin,
+                content,
+                own_id,
+            } in ballots
+            {
+                if insert.execute(params![
+                    origin.cast,
+                    to_signed(origin.line),
+                    content,
+                    own_id
+                ])? > 0
+                {
                     added.push(*origin);
                 }
             }
@@ -94,7 +108,11 @@ impl Journal {
     }
 
     /// Stores the outcome of the ballots of one request, and the progress of the cast.
-    pub fn record_answer(&self, accepted: &[BallotOrigin], refused: &[BallotOrigin]) -> CommandResult {
+    pub fn record_answer(
+        &self,
+        accepted: &[BallotOrigin],
+        refused: &[BallotOrigin],
+    ) -> CommandResult {
         let update = || -> rusqlite::Result<()> {
             let transaction = self.database.unchecked_transaction()?;
             delete_refused(&transaction, refused)?;
@@ -104,11 +122,19 @@ impl Journal {
             match (accepted.first(), accepted.last()) {
                 // All rows between them were sent in the same request.
                 (Some(first), Some(last)) if !self.cast.only_new => {
-                    accept.execute(params![first.cast, to_signed(first.line), to_signed(last.line)])?;
+                    accept.execute(params![
+                        first.cast,
+                        to_signed(first.line),
+                        to_signed(last.line)
+                    ])?;
                 }
                 _ => {
                     for origin in accepted {
-                        accept.execute(params![origin.cast, to_signed(origin.line), to_signed(origin.line)])?;
+                        accept.execute(params![
+                            origin.cast,
+                            to_signed(origin.line),
+                            to_signed(origin.line)
+                        ])?;
                     }
                 }
             }
@@ -122,10 +148,9 @@ impl Journal {
     /// Returns true if a ballot of the current cast was accepted.
     pub fn was_accepted(&self, line: u64) -> Result<bool, Failure> {
         let query = "SELECT EXISTS (SELECT 1 FROM ballots WHERE cast_id = ?1 AND line = ?2 AND accepted = 1)";
-        let found = self
-            .database
-            .prepare_cached(query)
-            .and_then(|mut s| s.query_row(params![self.cast.id, to_signed(line)], |row| row.get(0)));
+        let found = self.database.prepare_cached(query).and_then(|mut s| {
+            s.query_row(params![self.cast.id, to_signed(line)], |row| row.get(0))
+        });
         found.map_err(|e| self.failure(&e))
     }
 
@@ -138,9 +163,15 @@ impl Journal {
             )?;
             let number = |row: &Row<'_>, column| row.get(column).map(to_unsigned);
             let shared = |row: &Row<'_>| {
-                Ok(SharedId { first: number(row, 0)?, last: number(row, 1)?, ballots: number(row, 2)? })
+                Ok(SharedId {
+                    first: number(row, 0)?,
+                    last: number(row, 1)?,
+                    ballots: number(row, 2)?,
+                })
             };
-            statement.query_map(params![self.cast.id, limit], shared)?.collect()
+            statement
+                .query_map(params![self.cast.id, limit], shared)?
+                .collect()
         };
         read().map_err(|e| self.failure(&e))
     }
@@ -167,7 +198,10 @@ impl Journal {
             let mut rows = statement.query(target)?;
             let mut unanswered: HashMap<i64, Vec<_>> = HashMap::new();
             while let Some(row) = rows.next()? {
-                unanswered.entry(row.get(2)?).or_default().push(read_origin(row)?);
+                unanswered
+                    .entry(row.get(2)?)
+                    .or_default()
+                    .push(read_origin(row)?);
             }
             Ok(EarlierRows { unanswered })
         };
@@ -180,8 +214,10 @@ impl Journal {
         let query = "DELETE FROM temp.accepted WHERE (content, cast_id, line) = \
                        (SELECT content, cast_id, line FROM temp.accepted WHERE content = ?1 ORDER BY cast_id, line LIMIT 1) \
                      RETURNING cast_id, line";
-        let found =
-            self.database.prepare_cached(query).and_then(|mut s| s.query_row([content], read_origin).optional());
+        let found = self
+            .database
+            .prepare_cached(query)
+            .and_then(|mut s| s.query_row([content], read_origin).optional());
         if let Some(accepted) = found.map_err(|e| self.failure(&e))? {
             return Ok(RowMatch::Accepted(accepted));
         }
@@ -191,16 +227,23 @@ impl Journal {
 
     /// Returns the number of accepted ballots that no row has matched since [`Journal::load_earlier_rows`].
     pub fn count_unmatched_rows(&self) -> Result<u64, Failure> {
-        let unmatched = self.database.query_row("SELECT count(*) FROM temp.accepted", [], |row| row.get(0));
+        let unmatched = self
+            .database
+            .query_row("SELECT count(*) FROM temp.accepted", [], |row| row.get(0));
         unmatched.map(to_unsigned).map_err(|e| self.failure(&e))
     }
 
     /// Returns the number of ballots accepted by casts whose rows are not listed, or `None` if there is no such cast.
     pub fn count_accepted_unlisted(&self) -> Result<Option<u64>, Failure> {
-        let query = format!("SELECT sum(accepted) FROM casts WHERE {TARGET_CONDITION} AND unlisted > 0");
+        let query =
+            format!("SELECT sum(accepted) FROM casts WHERE {TARGET_CONDITION} AND unlisted > 0");
         let target = [&self.contest, &self.installation];
-        let accepted = self.database.query_row(&query, target, |row| row.get::<_, Option<i64>>(0));
-        accepted.map(|accepted| accepted.map(to_unsigned)).map_err(|e| self.failure(&e))
+        let accepted = self
+            .database
+            .query_row(&query, target, |row| row.get::<_, Option<i64>>(0));
+        accepted
+            .map(|accepted| accepted.map(to_unsigned))
+            .map_err(|e| self.failure(&e))
     }
 
     /// Returns true if any cast sent a ballot under a generated id. Such a ballot counts again under another id.
@@ -209,7 +252,11 @@ impl Journal {
             "SELECT EXISTS (SELECT 1 FROM casts WHERE {TARGET_CONDITION} AND \
              (unlisted > 0 OR EXISTS (SELECT 1 FROM ballots WHERE cast_id = casts.id AND own_id IS NULL)))"
         );
-        let found = self.database.query_row(&query, [&self.contest, &self.installation], |row| row.get(0));
+        let found = self
+            .database
+            .query_row(&query, [&self.contest, &self.installation], |row| {
+                row.get(0)
+            });
         found.map_err(|e| self.failure(&e))
     }
 
@@ -220,14 +267,16 @@ impl Journal {
             .database
             .prepare_cached(query)
             .and_then(|mut s| s.query_row([origin.cast], |row| row.get::<_, String>(0)));
-        digest.map(|digest| ballot_id(&prefix(&digest), origin.line)).map_err(|e| self.failure(&e))
+        digest
+            .map(|digest| ballot_id(&prefix(&digest), origin.line))
+            .map_err(|e| self.failure(&e))
     }
 }
 
 /// Deletes refused ballots. One that was accepted earlier stays listed, even if the contest refuses it now.
 fn delete_refused(database: &Connection, refused: &[BallotOrigin]) -> rusqlite::Result<()> {
-    let mut delete =
-        database.prepare_cached("DELETE FROM ballots WHERE cast_id = ?1 AND line = ?2 AND accepted = 0")?;
+    let mut delete = database
+        .prepare_cached("DELETE FROM ballots WHERE cast_id = ?1 AND line = ?2 AND accepted = 0")?;
     for origin in refused {
         delete.execute(params![origin.cast, to_signed(origin.line)])?;
     }
@@ -236,7 +285,10 @@ fn delete_refused(database: &Connection, refused: &[BallotOrigin]) -> rusqlite::
 
 /// Reads the columns `cast_id` and `line`, which must be the first.
 fn read_origin(row: &Row<'_>) -> rusqlite::Result<BallotOrigin> {
-    Ok(BallotOrigin { cast: row.get(0)?, line: row.get(1).map(to_unsigned)? })
+    Ok(BallotOrigin {
+        cast: row.get(0)?,
+        line: row.get(1).map(to_unsigned)?,
+    })
 }
 
 /// Returns the generated id of a ballot. Files with the same bytes give the same ids.

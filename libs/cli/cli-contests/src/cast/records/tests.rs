@@ -8,12 +8,24 @@ fn open(text: &str, format: FileFormat, ignored: &[String]) -> Records {
     let path = dir.path().join("songs");
     fs::write(&path, text).expect("written");
     let file = TextFile::examine(&path, None, "cast").expect("UTF-8");
-    Records::open(&file, format, &ExpectedColumns { contest: None, ignored }).expect("ballots")
+    Records::open(
+        &file,
+        format,
+        &ExpectedColumns {
+            contest: None,
+            ignored,
+        },
+    )
+    .expect("ballots")
 }
 
 #[test]
 fn a_row_with_values_only_in_ignored_columns_is_skipped() {
-    let mut records = open("time,song\n1 May,Luna\n2 May,\n,\n", FileFormat::Csv, &["time".to_owned()]);
+    let mut records = open(
+        "time,song\n1 May,Luna\n2 May,\n,\n",
+        FileFormat::Csv,
+        &["time".to_owned()],
+    );
     let mut fields = Vec::new();
     while let Some(record) = records.next().expect("there") {
         fields.push(record.ballot.map(|ballot| ballot.expect("valid").len()));
@@ -26,7 +38,11 @@ fn a_repeated_heading_of_a_single_column_is_no_ballot_unless_it_is_in_quotes() {
     let mut records = open("song\nLuna\nsong\nSol\n\"song\"\n", FileFormat::Csv, &[]);
     let mut songs = Vec::new();
     while let Some(record) = records.next().expect("there") {
-        songs.extend(record.ballot.map(|ballot| ballot.expect("valid")["song"].clone()));
+        songs.extend(
+            record
+                .ballot
+                .map(|ballot| ballot.expect("valid")["song"].clone()),
+        );
     }
     assert_eq!(songs, ["Luna", "Sol", "song"]);
 }
@@ -51,7 +67,12 @@ fn a_syntax_error_in_json_names_its_cause() {
         ("{\"stars\":\u{a0}5}", "no-break space (U+00A0)"),
     ] {
         let in_line = parse_object(json.as_bytes()).expect_err(json);
-        let in_array = read_array(format!("[\n{json}\n]").as_bytes()).expect_err(json).to_string();
-        assert!(in_line.contains(cause) && in_array.contains(cause), "{in_line}; {in_array}");
+        let in_array = read_array(format!("[\n{json}\n]").as_bytes())
+            .expect_err(json)
+            .to_string();
+        assert!(
+            in_line.contains(cause) && in_array.contains(cause),
+            "{in_line}; {in_array}"
+        );
     }
 }

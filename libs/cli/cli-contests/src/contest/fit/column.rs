@@ -19,7 +19,15 @@ use super::{
 /// Characters of a value that a message shows.
 const MAX_SHOWN_LENGTH: usize = 40;
 /// Words in the names of columns with telephone numbers, in the languages of the voting pages.
-const PHONE_WORDS: [&str; 7] = ["phone", "telephone", "mobile", "tel", "telefono", "celular", "movil"];
+const PHONE_WORDS: [&str; 7] = [
+    "phone",
+    "telephone",
+    "mobile",
+    "tel",
+    "telefono",
+    "celular",
+    "movil",
+];
 /// Fewest digits of a telephone number.
 const MIN_PHONE_DIGITS: usize = 7;
 /// Fewest rows from which consecutive numbers are taken for row numbers.
@@ -75,7 +83,10 @@ pub struct ColumnSurvey {
 
 impl ColumnSurvey {
     pub fn new(heading: &str) -> Self {
-        Self { heading: heading.to_owned(), ..Self::default() }
+        Self {
+            heading: heading.to_owned(),
+            ..Self::default()
+        }
     }
 
     pub fn add_value(&mut self, value: &Value) {
@@ -92,8 +103,10 @@ impl ColumnSurvey {
         self.filled += 1;
         self.flags += u64::from(value.is_boolean());
         let number = text.parse::<u64>().ok();
-        self.is_unordered |=
-            number.is_none_or(|own| self.last_number.map_or(own > 1, |last| own.checked_sub(last) != Some(1)));
+        self.is_unordered |= number.is_none_or(|own| {
+            self.last_number
+                .map_or(own > 1, |last| own.checked_sub(last) != Some(1))
+        });
         self.last_number = number;
 
         let is_number = self.numbers.add_number(&text, value.is_number());
@@ -103,7 +116,8 @@ impl ColumnSurvey {
             self.marks += 1;
             self.first_mark.get_or_insert_with(|| text.clone());
         } else if !is_number && !is_clock {
-            self.first_text.get_or_insert_with(|| text.chars().take(MAX_SHOWN_LENGTH).collect());
+            self.first_text
+                .get_or_insert_with(|| text.chars().take(MAX_SHOWN_LENGTH).collect());
         }
         self.remember(text);
     }
@@ -112,7 +126,10 @@ impl ColumnSurvey {
         self.has_lists = true;
         self.filled += u64::from(!items.is_empty());
         for item in items {
-            self.remember(item.as_str().map_or_else(|| item.to_string(), |text| text.trim().to_owned()));
+            self.remember(
+                item.as_str()
+                    .map_or_else(|| item.to_string(), |text| text.trim().to_owned()),
+            );
         }
     }
 
@@ -145,16 +162,24 @@ impl ColumnSurvey {
             return FittingType::Number(number);
         }
 
-        let is_list = |separator| self.first_text.is_some().then(|| split_choices(&self.different, separator))?;
+        let is_list = |separator| {
+            self.first_text
+                .is_some()
+                .then(|| split_choices(&self.different, separator))?
+        };
         if self.longest <= MAX_TEXT_LENGTH
             && !self.is_personal()
             && let Some(choices) = [';', ','].into_iter().find_map(is_list)
-            && choices.iter().all(|choice| choice.chars().count() <= DEFAULT_TEXT_LENGTH && !choice.contains(';'))
+            && choices.iter().all(|choice| {
+                choice.chars().count() <= DEFAULT_TEXT_LENGTH && !choice.contains(';')
+            })
         {
             return FittingType::Choices(choices);
         }
 
-        let max_length = (2 * self.longest).next_multiple_of(100).clamp(DEFAULT_TEXT_LENGTH, MAX_TEXT_LENGTH);
+        let max_length = (2 * self.longest)
+            .next_multiple_of(100)
+            .clamp(DEFAULT_TEXT_LENGTH, MAX_TEXT_LENGTH);
         FittingType::Text { max_length }
     }
 
@@ -170,7 +195,9 @@ impl ColumnSurvey {
         match field_type {
             FittingType::Text { .. } => {
                 if let Some(reason) = self.explain_text() {
-                    remarks.push(format!("warning: `{heading}` is read as text, because {reason}"));
+                    remarks.push(format!(
+                        "warning: `{heading}` is read as text, because {reason}"
+                    ));
                 }
                 if split_choices(&self.different, '|').is_some() {
                     remarks.push(format!(
@@ -190,7 +217,9 @@ impl ColumnSurvey {
 
         if let Some(mark) = self.first_mark.as_ref().filter(|_| field_type.is_numeric()) {
             let cells = format_phrase(self.marks, "cell has", "cells have");
-            remarks.push(format!("note: in `{heading}`, {cells} a mark such as `{mark}`, which is read as no value"));
+            remarks.push(format!(
+                "note: in `{heading}`, {cells} a mark such as `{mark}`, which is read as no value"
+            ));
         }
         remarks
     }
@@ -209,9 +238,17 @@ impl ColumnSurvey {
                     "`{text}` is no {expected}; correct or empty such cells, or remove a title above the header row"
                 )
             }
-            None if self.has_clock => "its times are too long, or mixed with other numbers".to_owned(),
-            None => match self.different.iter().find(|text| decimal::has_thousands_separators(text)) {
-                Some(text) => format!("`{text}` may have thousands or decimals; remove the separators of thousands"),
+            None if self.has_clock => {
+                "its times are too long, or mixed with other numbers".to_owned()
+            }
+            None => match self
+                .different
+                .iter()
+                .find(|text| decimal::has_thousands_separators(text))
+            {
+                Some(text) => format!(
+                    "`{text}` may have thousands or decimals; remove the separators of thousands"
+                ),
                 None => "its numbers are too long, or look like telephone numbers".to_owned(),
             },
         })
@@ -221,7 +258,9 @@ impl ColumnSurvey {
     pub fn explain_lack_of_numbers(&self) -> String {
         match (self.explain_text(), &self.first_text) {
             (Some(reason), _) => reason,
-            (None, Some(text)) => format!("it has texts such as `{text}`; expected numbers or times without a unit"),
+            (None, Some(text)) => {
+                format!("it has texts such as `{text}`; expected numbers or times without a unit")
+            }
             (None, None) => "it has no numbers".to_owned(),
         }
     }
@@ -237,17 +276,27 @@ impl ColumnSurvey {
         }
 
         let letters: String = fold_accents(&spaced).collect();
-        letters.split(|c: char| !c.is_alphabetic()).filter(|word| !word.is_empty()).map(str::to_owned).collect()
+        letters
+            .split(|c: char| !c.is_alphabetic())
+            .filter(|word| !word.is_empty())
+            .map(str::to_owned)
+            .collect()
     }
 
     /// Returns true if the column seems to hold e-mail addresses or telephone numbers.
     pub fn is_personal(&self) -> bool {
         let is_address = |text: &String| {
             !text.contains(' ')
-                && text.split_once('@').is_some_and(|(user, host)| !user.is_empty() && host.contains('.'))
+                && text
+                    .split_once('@')
+                    .is_some_and(|(user, host)| !user.is_empty() && host.contains('.'))
         };
-        let is_phone = |text: &String| text.chars().filter(char::is_ascii_digit).count() >= MIN_PHONE_DIGITS;
-        let has_word = self.list_words().iter().any(|word| PHONE_WORDS.contains(&word.as_str()));
+        let is_phone =
+            |text: &String| text.chars().filter(char::is_ascii_digit).count() >= MIN_PHONE_DIGITS;
+        let has_word = self
+            .list_words()
+            .iter()
+            .any(|word| PHONE_WORDS.contains(&word.as_str()));
         self.different.iter().any(is_address) || (has_word && self.different.iter().any(is_phone))
     }
 
@@ -257,7 +306,9 @@ impl ColumnSurvey {
             FittingType::Number(_) => self.numbers.format_range(decimal::format),
             FittingType::Duration { .. } => self.times.format_range(duration::format),
             FittingType::Choices(values) => format_count(values.len(), "value"),
-            FittingType::Text { .. } | FittingType::Flag => format_count(self.different.len(), "value"),
+            FittingType::Text { .. } | FittingType::Flag => {
+                format_count(self.different.len(), "value")
+            }
         }
     }
 
@@ -269,7 +320,8 @@ impl ColumnSurvey {
     /// Returns true if the values are choices of voters rather than times, names or comments, which seldom repeat.
     pub fn has_repeats(&self) -> bool {
         let different = self.different.len();
-        (1..MAX_TALLY_KEYS).contains(&different) && (self.has_lists || 4 * different as u64 <= 3 * self.filled)
+        (1..MAX_TALLY_KEYS).contains(&different)
+            && (self.has_lists || 4 * different as u64 <= 3 * self.filled)
     }
 
     /// Returns true if the values count up from 0 or 1.
@@ -279,6 +331,9 @@ impl ColumnSurvey {
 
     /// Returns true if all values look like years, whose average interests nobody.
     pub fn has_years(&self) -> bool {
-        self.different.iter().all(|text| text.parse().is_ok_and(|year: u32| (1_000..=2_200).contains(&year)))
+        self.different.iter().all(|text| {
+            text.parse()
+                .is_ok_and(|year: u32| (1_000..=2_200).contains(&year))
+        })
     }
 }

@@ -25,18 +25,42 @@ const YAML_WORDS: [&str; 9] = ["true", "false", "null", "yes", "no", "y", "n", "
 const KEY_ROOM: usize = 2;
 
 /// Returns the text of the file. Users' texts are JSON in it, so they stay texts.
-pub fn write_contest(options: &InitOptions, ballots: &Path, survey: &FileSurvey, plan: &ContestPlan<'_>) -> String {
+pub fn write_contest(
+    options: &InitOptions,
+    ballots: &Path,
+    survey: &FileSurvey,
+    plan: &ContestPlan<'_>,
+) -> String {
     let name = &options.name;
-    let source = escape_controls(&join_lines(ballots.file_name().unwrap_or_default().to_string_lossy()));
+    let source = escape_controls(&join_lines(
+        ballots.file_name().unwrap_or_default().to_string_lossy(),
+    ));
     let count = format_count(survey.ballots, "ballot");
-    let kind = if options.kind == KindName::Votes { "votes" } else { "scores" };
-    let quoted =
-        if name.starts_with(|c: char| c.is_ascii_digit()) { json!(name).to_string() } else { quote_word(name) };
+    let kind = if options.kind == KindName::Votes {
+        "votes"
+    } else {
+        "scores"
+    };
+    let quoted = if name.starts_with(|c: char| c.is_ascii_digit()) {
+        json!(name).to_string()
+    } else {
+        quote_word(name)
+    };
 
-    let field_lines: String = plan.fields.iter().map(|field| write_field(field, survey.ballots)).collect();
-    let tally_lines: String = plan.tallies.iter().map(|tally| write_tally(tally, &plan.fields)).collect();
+    let field_lines: String = plan
+        .fields
+        .iter()
+        .map(|field| write_field(field, survey.ballots))
+        .collect();
+    let tally_lines: String = plan
+        .tallies
+        .iter()
+        .map(|tally| write_tally(tally, &plan.fields))
+        .collect();
     let personal = plan.fields.iter().filter(|field| field.is_personal);
-    let hidden: String = personal.flat_map(|field| [", ".to_owned(), quote_word(&field.name)]).collect();
+    let hidden: String = personal
+        .flat_map(|field| [", ".to_owned(), quote_word(&field.name)])
+        .collect();
 
     format!(
         "\
@@ -62,42 +86,86 @@ hidden: [voter{hidden}]
 }
 
 fn quote_word(word: &str) -> String {
-    if YAML_WORDS.contains(&word) { json!(word).to_string() } else { word.to_owned() }
+    if YAML_WORDS.contains(&word) {
+        json!(word).to_string()
+    } else {
+        word.to_owned()
+    }
 }
 
-fn write_field(FittedField { name, field_type, column, .. }: &FittedField<'_>, ballots: u64) -> String {
+fn write_field(
+    FittedField {
+        name,
+        field_type,
+        column,
+        ..
+    }: &FittedField<'_>,
+    ballots: u64,
+) -> String {
     let mut keys = match field_type {
-        FittingType::Text { max_length } => format!("type: string, max_length: {max_length}, ignore_case: true"),
+        FittingType::Text { max_length } => {
+            format!("type: string, max_length: {max_length}, ignore_case: true")
+        }
         FittingType::Flag => r#"type: string, values: ["true", "false"]"#.to_owned(),
         FittingType::Choices(values) => {
             let limit = count_fitting_choices(values);
-            format!("type: string, values: {}, max_choices: {limit}, ignore_case: true", json!(values))
+            format!(
+                "type: string, values: {}, max_choices: {limit}, ignore_case: true",
+                json!(values)
+            )
         }
-        FittingType::Number(NumberType { decimals: 0, min, max, .. }) => {
+        FittingType::Number(NumberType {
+            decimals: 0,
+            min,
+            max,
+            ..
+        }) => {
             format!("type: integer, min: {min}, max: {max}")
         }
-        FittingType::Number(NumberType { decimals, min, max, rounds }) => {
+        FittingType::Number(NumberType {
+            decimals,
+            min,
+            max,
+            rounds,
+        }) => {
             let round = if *rounds { ", round: true" } else { "" };
             format!("type: decimal, decimals: {decimals}{round}, min: {min}, max: {max}")
         }
-        FittingType::Duration { decimals: duration::DEFAULT_DECIMALS } => "type: duration".to_owned(),
+        FittingType::Duration {
+            decimals: duration::DEFAULT_DECIMALS,
+        } => "type: duration".to_owned(),
         FittingType::Duration { decimals } => format!("type: duration, decimals: {decimals}"),
     };
 
     // The title lets ballots keep the name that the file has.
     if column.heading != *name {
-        let title: String = join_lines(column.heading.trim().into()).chars().take(MAX_TITLE_LENGTH).collect();
+        let title: String = join_lines(column.heading.trim().into())
+            .chars()
+            .take(MAX_TITLE_LENGTH)
+            .collect();
         _ = write!(keys, ", title: {}", json!(title));
     }
     if column.has_gaps(field_type, ballots) {
         keys += ", optional: true";
     }
-    format!("  {}: {{{keys}}}   # in the file: {}\n", quote_word(name), column.describe_values(field_type))
+    format!(
+        "  {}: {{{keys}}}   # in the file: {}\n",
+        quote_word(name),
+        column.describe_values(field_type)
+    )
 }
 
 fn write_tally(tally: &FittedTally, fields: &[FittedField<'_>]) -> String {
     let name = |field: usize| quote_word(&fields[field].name);
-    let mut keys = format!("by: [{}]", tally.by.iter().map(|field| name(*field)).collect::<Vec<_>>().join(", "));
+    let mut keys = format!(
+        "by: [{}]",
+        tally
+            .by
+            .iter()
+            .map(|field| name(*field))
+            .collect::<Vec<_>>()
+            .join(", ")
+    );
     keys += &match tally.measure {
         Measure::Count => String::new(),
         Measure::Sum(field) => format!(", sum: {}", name(field)),
@@ -107,11 +175,17 @@ fn write_tally(tally: &FittedTally, fields: &[FittedField<'_>]) -> String {
 
     if tally.is_ascending {
         keys += ", order: ascending";
-    } else if tally.measure.field().is_some_and(|field| fields[field].is_time()) {
+    } else if tally
+        .measure
+        .field()
+        .is_some_and(|field| fields[field].is_time())
+    {
         keys += ", order: descending";
     }
 
-    let max_keys = (KEY_ROOM * tally.keys).next_multiple_of(DEFAULT_TALLY_KEYS).min(MAX_TALLY_KEYS);
+    let max_keys = (KEY_ROOM * tally.keys)
+        .next_multiple_of(DEFAULT_TALLY_KEYS)
+        .min(MAX_TALLY_KEYS);
     if max_keys > DEFAULT_TALLY_KEYS {
         _ = write!(keys, ", max_keys: {max_keys}");
     }

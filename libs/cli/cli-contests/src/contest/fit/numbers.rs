@@ -54,22 +54,31 @@ impl NumberSurvey {
     /// Returns false if the text is no number. `007` and `+502…` are none, because they would lose characters.
     pub fn add_number(&mut self, text: &str, is_json_number: bool) -> bool {
         let has_prefix = matches!(text.as_bytes(), [b'0', b'0'..=b'9', ..] | [b'+', ..]);
-        let Some(rounded) = decimal::round(text, MAX_DECIMALS).filter(|_| !has_prefix) else { return false };
+        let Some(rounded) = decimal::round(text, MAX_DECIMALS).filter(|_| !has_prefix) else {
+            return false;
+        };
         self.add_units(rounded.units);
         self.has_long_fraction |= !rounded.is_exact;
 
         // `8.0` is a rating that happens to be whole.
         let plain = decimal::remove_separators(text);
-        if text.len() == CODE_LENGTH && matches!(decimal::find_separator(text), Some(' ' | '.')) && !text.contains(',')
+        if text.len() == CODE_LENGTH
+            && matches!(decimal::find_separator(text), Some(' ' | '.'))
+            && !text.contains(',')
         {
             self.grouped_codes += 1;
         }
-        let has_mark = plain.as_deref().unwrap_or(text).contains(MARKS) && !text.contains(['e', 'E']);
+        let has_mark =
+            plain.as_deref().unwrap_or(text).contains(MARKS) && !text.contains(['e', 'E']);
         if has_mark || decimal::parse_typed(text, 0).is_none() {
             self.decimals = self.decimals.max(1);
         }
 
-        for (position, mark) in MARKS.into_iter().enumerate().filter(|(_, mark)| text.contains(*mark)) {
+        for (position, mark) in MARKS
+            .into_iter()
+            .enumerate()
+            .filter(|(_, mark)| text.contains(*mark))
+        {
             let may_group = !is_json_number && decimal::parse_grouped(text, mark).is_some();
             if decimal::find_separator(text) != Some(mark) {
                 self.may_group[position] |= may_group;
@@ -81,7 +90,9 @@ impl NumberSurvey {
 
     /// Returns false if the text is no time.
     pub fn add_time(&mut self, text: &str) -> bool {
-        duration::parse(text, MAX_DECIMALS).inspect(|units| self.add_units(*units)).is_some()
+        duration::parse(text, MAX_DECIMALS)
+            .inspect(|units| self.add_units(*units))
+            .is_some()
     }
 
     fn add_units(&mut self, units: i64) {
@@ -90,7 +101,9 @@ impl NumberSurvey {
         self.count += 1;
 
         let is_enough = |decimals: &u8| units % decimal::scale(MAX_DECIMALS - decimals) == 0;
-        self.decimals = (self.decimals..=MAX_DECIMALS).find(is_enough).unwrap_or(MAX_DECIMALS);
+        self.decimals = (self.decimals..=MAX_DECIMALS)
+            .find(is_enough)
+            .unwrap_or(MAX_DECIMALS);
     }
 
     /// Returns the greatest absolute value, rounded up.
@@ -103,14 +116,22 @@ impl NumberSurvey {
     /// Returns the type for numbers. Gives up decimals that no field can hold, or that would not fit into the sum of a
     /// column that `is_summed`.
     pub fn fit_number(&self, is_summed: bool) -> Option<NumberType> {
-        let is_ambiguous = self.may_group.iter().zip(self.marks_decimals).any(|(groups, marks)| *groups && !marks);
+        let is_ambiguous = self
+            .may_group
+            .iter()
+            .zip(self.marks_decimals)
+            .any(|(groups, marks)| *groups && !marks);
         if is_ambiguous || (self.grouped_codes == self.count && !is_summed) {
             return None;
         }
 
         let largest = self.find_largest()?;
         let fits_sum = |decimals: &u8| largest <= MAX_SUMMED / decimal::scale(*decimals);
-        let wanted = if self.decimals == 0 && !self.has_long_fraction { 0 } else { self.decimals.max(MIN_DECIMALS) };
+        let wanted = if self.decimals == 0 && !self.has_long_fraction {
+            0
+        } else {
+            self.decimals.max(MIN_DECIMALS)
+        };
         let fewest = match (is_summed, self.has_long_fraction) {
             (true, _) => 1,
             (false, true) => MIN_DECIMALS,
@@ -122,7 +143,12 @@ impl NumberSurvey {
         let limit = limits.into_iter().find(|limit| largest <= *limit)?;
         let max = (10_i64.pow(largest.max(1).ilog10() + 1) * ROOM).min(limit);
         let min = if self.range?.0 < 0 { -max } else { 0 };
-        Some(NumberType { decimals, min, max, rounds: self.has_long_fraction || decimals < self.decimals })
+        Some(NumberType {
+            decimals,
+            min,
+            max,
+            rounds: self.has_long_fraction || decimals < self.decimals,
+        })
     }
 
     /// Returns the decimals for times, which have the default limits.
@@ -135,8 +161,12 @@ impl NumberSurvey {
     /// Returns the lowest and the highest value, in the notation of `format`.
     pub fn format_range(&self, format: fn(i64, u8) -> String) -> String {
         let (low, high) = self.range.unwrap_or_default();
-        let [low, high] =
-            [low, high].map(|units| format(units / decimal::scale(MAX_DECIMALS - self.decimals), self.decimals));
+        let [low, high] = [low, high].map(|units| {
+            format(
+                units / decimal::scale(MAX_DECIMALS - self.decimals),
+                self.decimals,
+            )
+        });
         format!("{low} to {high}")
     }
 }

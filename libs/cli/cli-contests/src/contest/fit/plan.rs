@@ -22,9 +22,11 @@ const RANKED_WORDS: &str = "player jugador runner corredor driver piloto rider a
     participante student estudiante candidate candidato contestant name nombre movie film pelicula title titulo song \
     cancion to team equipo country pais nation noc";
 /// Those who give scores, and occasions.
-const UNRANKED_WORDS: &str = "from judge juez jury jurado user usuario voter votante date fecha timestamp round ronda";
+const UNRANKED_WORDS: &str =
+    "from judge juez jury jurado user usuario voter votante date fecha timestamp round ronda";
 /// Scores that add up.
-const SUMMED_WORDS: &str = "points puntos pts total score puntaje puntuacion goals goles votes votos";
+const SUMMED_WORDS: &str =
+    "points puntos pts total score puntaje puntuacion goals goles votes votos";
 /// Scores of which the average matters.
 const AVERAGED_WORDS: &str = "rating stars estrellas grade nota calificacion mark";
 /// Times of which the shortest wins.
@@ -32,7 +34,8 @@ const TIME_WORDS: &str = "time tiempo duration duracion seconds segundos";
 /// Places, of which the lowest wins.
 const PLACE_WORDS: &str = "rank place position pos puesto lugar posicion";
 /// Numbers that are no scores.
-const LABEL_WORDS: &str = "id no nr number numero bib dorsal year ano age edad timestamp round ronda zip";
+const LABEL_WORDS: &str =
+    "id no nr number numero bib dorsal year ano age edad timestamp round ronda zip";
 
 /// Field of the new contest.
 pub struct FittedField<'a> {
@@ -46,7 +49,9 @@ impl FittedField<'_> {
     /// Returns the position of the first of these words that its heading has.
     fn find_word(&self, words: &str) -> Option<usize> {
         let own = self.column.list_words();
-        words.split(' ').position(|word| own.iter().any(|own| own == word))
+        words
+            .split(' ')
+            .position(|word| own.iter().any(|own| own == word))
     }
 
     pub fn is_time(&self) -> bool {
@@ -54,22 +59,29 @@ impl FittedField<'_> {
     }
 
     fn is_place(&self) -> bool {
-        let is_whole = matches!(self.field_type, FittingType::Number(number) if number.decimals == 0);
+        let is_whole =
+            matches!(self.field_type, FittingType::Number(number) if number.decimals == 0);
         is_whole && self.find_word(PLACE_WORDS).is_some() && !self.has_score_word()
     }
 
     fn has_score_word(&self) -> bool {
-        self.find_word(SUMMED_WORDS).or(self.find_word(AVERAGED_WORDS)).is_some()
+        self.find_word(SUMMED_WORDS)
+            .or(self.find_word(AVERAGED_WORDS))
+            .is_some()
     }
 
     /// Returns true for times, also as plain seconds, and for places.
     fn is_lower_better(&self) -> bool {
-        self.is_time() || self.is_place() || (self.find_word(TIME_WORDS).is_some() && !self.has_score_word())
+        self.is_time()
+            || self.is_place()
+            || (self.find_word(TIME_WORDS).is_some() && !self.has_score_word())
     }
 
     fn may_be_score(&self) -> bool {
         let has_word = self.has_score_word() || self.find_word(PLACE_WORDS).is_some();
-        let is_label = self.find_word(LABEL_WORDS).is_some() || self.column.has_years() || self.column.numbers_rows();
+        let is_label = self.find_word(LABEL_WORDS).is_some()
+            || self.column.has_years()
+            || self.column.numbers_rows();
         self.field_type.is_numeric() && !self.is_personal && (has_word || !is_label)
     }
 }
@@ -92,11 +104,19 @@ pub struct ContestPlan<'a> {
 
 impl<'a> ContestPlan<'a> {
     pub fn new(survey: &'a FileSurvey, options: &InitOptions) -> Result<Self, Failure> {
-        let mut plan = Self { fields: vec![], tallies: vec![] };
+        let mut plan = Self {
+            fields: vec![],
+            tallies: vec![],
+        };
         for column in &survey.columns {
             let name = name_field(&column.heading, &plan.fields);
             let is_personal = column.is_personal();
-            plan.fields.push(FittedField { name, field_type: column.find_type(false), column, is_personal });
+            plan.fields.push(FittedField {
+                name,
+                field_type: column.find_type(false),
+                column,
+                is_personal,
+            });
         }
 
         let asked = &options.ranking;
@@ -130,14 +150,21 @@ impl<'a> ContestPlan<'a> {
             (.., Some(column)) => Some(Measure::Best(self.find_field(column)?)),
             _ => None,
         };
-        let score =
-            named.and_then(Measure::field).or_else(|| (kind == KindName::Scores).then(|| self.guess_score(&by))?);
+        let score = named
+            .and_then(Measure::field)
+            .or_else(|| (kind == KindName::Scores).then(|| self.guess_score(&by))?);
         if by.is_empty() {
-            by.extend(if score.is_some() { self.guess_ranked(score) } else { self.list_usual_keys().first().copied() });
+            by.extend(if score.is_some() {
+                self.guess_ranked(score)
+            } else {
+                self.list_usual_keys().first().copied()
+            });
         }
 
         let (measure, is_lowest_best) = match (named, score) {
-            (Some(Measure::Best(field)), _) => (Measure::Best(field), self.fields[field].is_lower_better()),
+            (Some(Measure::Best(field)), _) => {
+                (Measure::Best(field), self.fields[field].is_lower_better())
+            }
             (Some(named), _) => (named, false),
             (None, Some(score)) => self.guess_measure(score, &by),
             (None, None) => (Measure::Count, false),
@@ -148,7 +175,10 @@ impl<'a> ContestPlan<'a> {
     }
 
     fn find_field(&self, column: &str) -> Result<usize, Failure> {
-        let labels = self.fields.iter().map(|field| (field.name.as_str(), Some(field.column.heading.as_str())));
+        let labels = self
+            .fields
+            .iter()
+            .map(|field| (field.name.as_str(), Some(field.column.heading.as_str())));
         find_label(labels, column).ok_or_else(|| {
             let headings: Vec<&str> = self.fields.iter().map(|field| field.column.heading.as_str()).collect();
             let message = if COMMON_FIELDS.iter().any(|name| name.eq_ignore_ascii_case(column)) {
@@ -164,7 +194,9 @@ impl<'a> ContestPlan<'a> {
 
     /// Gives the field of a measure a type that the measure accepts.
     fn fit_measured(&mut self, measure: Measure) -> Result<(), Failure> {
-        let Some(position) = measure.field() else { return Ok(()) };
+        let Some(position) = measure.field() else {
+            return Ok(());
+        };
         let field = &mut self.fields[position];
         let is_summed = !matches!(measure, Measure::Best(_));
         field.field_type = field.column.find_type(is_summed);
@@ -172,7 +204,9 @@ impl<'a> ContestPlan<'a> {
         let heading = &field.column.heading;
         let problem = match &field.field_type {
             FittingType::Number(number) if is_summed && !number.is_summable() => {
-                format!("the numbers of `{heading}` are too large to add up; divide them, or use --best")
+                format!(
+                    "the numbers of `{heading}` are too large to add up; divide them, or use --best"
+                )
             }
             FittingType::Number(_) | FittingType::Duration { .. } => return Ok(()),
             _ => {
@@ -186,8 +220,15 @@ impl<'a> ContestPlan<'a> {
     /// Returns the column that looks most like a score, else the last numeric one.
     fn guess_score(&self, by: &[usize]) -> Option<usize> {
         let rate = |(_, field): &(usize, &FittedField<'_>)| {
-            let score = field.find_word(SUMMED_WORDS).or(field.find_word(AVERAGED_WORDS));
-            match (score, field.is_time(), field.find_word(TIME_WORDS), field.find_word(PLACE_WORDS)) {
+            let score = field
+                .find_word(SUMMED_WORDS)
+                .or(field.find_word(AVERAGED_WORDS));
+            match (
+                score,
+                field.is_time(),
+                field.find_word(TIME_WORDS),
+                field.find_word(PLACE_WORDS),
+            ) {
                 (Some(word), ..) => (0, word),
                 (_, true, Some(_), _) => (1, 0),
                 (_, true, ..) | (_, _, Some(_), _) => (2, 0),
@@ -196,20 +237,31 @@ impl<'a> ContestPlan<'a> {
             }
         };
         let fields = self.fields.iter().enumerate().rev();
-        let candidates = fields.filter(|(position, field)| field.may_be_score() && !by.contains(position));
+        let candidates =
+            fields.filter(|(position, field)| field.may_be_score() && !by.contains(position));
         candidates.min_by_key(rate).map(|(position, _)| position)
     }
 
     /// Returns the column that looks most like those who get the scores, else the first one with texts.
     fn guess_ranked(&self, score: Option<usize>) -> Option<usize> {
         let rate = |(_, field): &(usize, &FittedField<'_>)| {
-            let has_other_role = field.find_word(UNRANKED_WORDS).or(field.find_word(PLACE_WORDS)).is_some();
-            let is_unlikely = field.is_personal || field.column.count_different() <= 1 || has_other_role;
+            let has_other_role = field
+                .find_word(UNRANKED_WORDS)
+                .or(field.find_word(PLACE_WORDS))
+                .is_some();
+            let is_unlikely =
+                field.is_personal || field.column.count_different() <= 1 || has_other_role;
             let is_numeric = field.field_type.is_numeric();
-            let word = field.find_word(RANKED_WORDS).filter(|_| !is_numeric || field.find_word(LABEL_WORDS).is_some());
+            let word = field
+                .find_word(RANKED_WORDS)
+                .filter(|_| !is_numeric || field.find_word(LABEL_WORDS).is_some());
             (is_unlikely, word.is_none(), is_numeric, word)
         };
-        let candidates = self.fields.iter().enumerate().filter(|(position, _)| Some(*position) != score);
+        let candidates = self
+            .fields
+            .iter()
+            .enumerate()
+            .filter(|(position, _)| Some(*position) != score);
         candidates.min_by_key(rate).map(|(position, _)| position)
     }
 
@@ -217,11 +269,15 @@ impl<'a> ContestPlan<'a> {
     fn guess_measure(&self, score: usize, by: &[usize]) -> (Measure, bool) {
         let field = &self.fields[score];
         let is_summable = !matches!(field.column.find_type(true), FittingType::Number(number) if !number.is_summable());
-        let has_one_each =
-            by.iter().any(|key| self.fields[*key].column.count_different() as u64 >= field.column.filled);
+        let has_one_each = by
+            .iter()
+            .any(|key| self.fields[*key].column.count_different() as u64 >= field.column.filled);
 
         let is_time = field.is_lower_better() && !field.is_place();
-        let is_rating = field.find_word(AVERAGED_WORDS).or(field.find_word(PLACE_WORDS)).is_some();
+        let is_rating = field
+            .find_word(AVERAGED_WORDS)
+            .or(field.find_word(PLACE_WORDS))
+            .is_some();
         let measure = if is_time || !is_summable || (field.is_place() && has_one_each) {
             Measure::Best(score)
         } else if is_rating && field.find_word(SUMMED_WORDS).is_none() {
@@ -235,12 +291,17 @@ impl<'a> ContestPlan<'a> {
     /// Returns the texts that repeat, else the one with the fewest values. Personal data comes last.
     fn list_usual_keys(&self) -> Vec<usize> {
         let is_all_personal = self.fields.iter().all(|field| field.is_personal);
-        let public = (0..self.fields.len()).filter(|position| is_all_personal || !self.fields[*position].is_personal);
+        let public = (0..self.fields.len())
+            .filter(|position| is_all_personal || !self.fields[*position].is_personal);
         let texts = public.filter(|position| !self.fields[*position].field_type.is_numeric());
 
-        let is_choice =
-            |field: &FittedField<'_>| field.column.has_repeats() || matches!(field.field_type, FittingType::Choices(_));
-        let mut repeated: Vec<usize> = texts.clone().filter(|position| is_choice(&self.fields[*position])).collect();
+        let is_choice = |field: &FittedField<'_>| {
+            field.column.has_repeats() || matches!(field.field_type, FittingType::Choices(_))
+        };
+        let mut repeated: Vec<usize> = texts
+            .clone()
+            .filter(|position| is_choice(&self.fields[*position]))
+            .collect();
         // A column with a single value ranks nothing.
         repeated.sort_by_key(|position| self.fields[*position].column.count_different() == 1);
         if !repeated.is_empty() {
@@ -262,7 +323,8 @@ impl<'a> ContestPlan<'a> {
         let Some(&first) = keys.first() else { return };
         for position in (0..self.fields.len()).filter(|position| *position != first) {
             let field = &self.fields[position];
-            let is_summable = matches!(field.field_type, FittingType::Number(number) if number.is_summable());
+            let is_summable =
+                matches!(field.field_type, FittingType::Number(number) if number.is_summable());
             if is_summable && field.may_be_score() {
                 self.add_tally(vec![first], Measure::Average(position), false);
             }
@@ -278,7 +340,13 @@ impl<'a> ContestPlan<'a> {
             Measure::Best(field) => format!("best_{}", self.fields[field].name),
         };
         if self.tallies.iter().all(|tally| tally.name != name) {
-            self.tallies.push(FittedTally { name, by, measure, is_ascending, keys: 0 });
+            self.tallies.push(FittedTally {
+                name,
+                by,
+                measure,
+                is_ascending,
+                keys: 0,
+            });
         }
     }
 }
@@ -286,14 +354,23 @@ impl<'a> ContestPlan<'a> {
 /// Returns a name that is made of the heading's letters and digits, and that no other field has.
 fn name_field(heading: &str, others: &[FittedField<'_>]) -> String {
     let letters: String = fold_accents(heading).collect();
-    let words: Vec<&str> = letters.split(|c: char| !c.is_ascii_alphanumeric()).filter(|w| !w.is_empty()).collect();
+    let words: Vec<&str> = letters
+        .split(|c: char| !c.is_ascii_alphanumeric())
+        .filter(|w| !w.is_empty())
+        .collect();
     let mut name = words.join("_");
     if !name.starts_with(|c: char| c.is_ascii_lowercase()) {
         name.insert_str(0, "field_");
     }
     name.truncate(MAX_NAME_LENGTH);
     let name = name.trim_end_matches('_');
-    let is_free = |name: &String| !COMMON_FIELDS.contains(&name.as_str()) && others.iter().all(|f| f.name != *name);
+    let is_free = |name: &String| {
+        !COMMON_FIELDS.contains(&name.as_str()) && others.iter().all(|f| f.name != *name)
+    };
     let numbered = (2..).map(|number| format!("{name}_{number}"));
-    [name.to_owned()].into_iter().chain(numbered).find(is_free).expect("there are more numbers than fields")
+    [name.to_owned()]
+        .into_iter()
+        .chain(numbered)
+        .find(is_free)
+        .expect("there are more numbers than fields")
 }

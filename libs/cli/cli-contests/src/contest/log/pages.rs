@@ -40,7 +40,16 @@ impl<'a> Pages<'a> {
         limit: usize,
         is_secret: bool,
     ) -> Self {
-        Self { client, contest, filters, left: limit, is_secret, cursor: None, has_ended: false, check: None }
+        Self {
+            client,
+            contest,
+            filters,
+            left: limit,
+            is_secret,
+            cursor: None,
+            has_ended: false,
+            check: None,
+        }
     }
 
     /// Returns the cursor of the page after those that were read.
@@ -58,7 +67,9 @@ impl<'a> Pages<'a> {
             false => self.request_page(self.left.min(MAX_PAGE)).await?,
         };
         if let Some(check) = &mut self.check {
-            ballots.iter_mut().for_each(|ballot| check.complete_row(ballot));
+            ballots
+                .iter_mut()
+                .for_each(|ballot| check.complete_row(ballot));
         }
         self.left = self.left.saturating_sub(ballots.len());
         Ok(Some(ballots))
@@ -70,19 +81,35 @@ impl<'a> Pages<'a> {
         while !self.has_ended {
             for mut ballot in self.request_page(MAX_PAGE).await? {
                 ballot.retain(|key, _| ANONYMOUS_KEYS.contains(&key.as_str()));
-                distinct.entry(json!(ballot).to_string()).or_insert((ballot, 0)).1 += 1;
+                distinct
+                    .entry(json!(ballot).to_string())
+                    .or_insert((ballot, 0))
+                    .1 += 1;
             }
         }
-        Ok(distinct.into_values().flat_map(|(ballot, copies)| iter::repeat_n(ballot, copies)).take(self.left).collect())
+        Ok(distinct
+            .into_values()
+            .flat_map(|(ballot, copies)| iter::repeat_n(ballot, copies))
+            .take(self.left)
+            .collect())
     }
 
     /// Retries while the server restarts, because earlier pages may have been printed already.
     async fn request_page(&mut self, size: usize) -> Result<Vec<LoggedBallot>, Failure> {
         let limit = size.to_string();
-        let mut query: Vec<(&str, &str)> = self.filters.iter().map(|(k, v)| (k.as_str(), v.as_str())).collect();
+        let mut query: Vec<(&str, &str)> = self
+            .filters
+            .iter()
+            .map(|(k, v)| (k.as_str(), v.as_str()))
+            .collect();
         query.push(("limit", &limit));
         query.extend(self.cursor.as_deref().map(|cursor| ("cursor", cursor)));
-        let answer = self.client.clone().retry_for(RETRY_TIME).ballots(self.contest, &query).await;
+        let answer = self
+            .client
+            .clone()
+            .retry_for(RETRY_TIME)
+            .ballots(self.contest, &query)
+            .await;
         let mut page = check_answer(self.client, self.contest, answer).await?;
         page.ballots.truncate(size);
         self.has_ended = page.next.is_none();

@@ -25,7 +25,13 @@ pub struct Printer {
 
 impl Printer {
     pub fn new(order: Vec<String>, possible: Vec<String>) -> Self {
-        Self { order, possible, printed: 0, rows: vec![], heading: None }
+        Self {
+            order,
+            possible,
+            printed: 0,
+            rows: vec![],
+            heading: None,
+        }
     }
 
     /// Prints the ballots of one page.
@@ -43,12 +49,18 @@ impl Printer {
                 Ok(ui.print_text(&format!("{key}{}", manifests::to_yaml(&items.into())))?)
             }
             OutputFormat::Name => {
-                let ids = ballots.iter().filter_map(|ballot| ballot.get("id")?.as_str());
+                let ids = ballots
+                    .iter()
+                    .filter_map(|ballot| ballot.get("id")?.as_str());
                 Ok(ui.print_text(&ids.map(|id| format!("{id}\n")).collect::<String>())?)
             }
             OutputFormat::Table | OutputFormat::Wide => {
                 self.rows.extend(ballots.iter().map(flatten_ballot));
-                if self.rows.len() >= MEASURED_ROWS { self.print_rows(false, ui) } else { Ok(()) }
+                if self.rows.len() >= MEASURED_ROWS {
+                    self.print_rows(false, ui)
+                } else {
+                    Ok(())
+                }
             }
         }
     }
@@ -57,13 +69,15 @@ impl Printer {
     pub fn finish(mut self, next: Option<&str>, ui: &mut Ui) -> CommandResult {
         let is_empty = self.printed == 0;
         match ui.format {
-            OutputFormat::Json if is_empty => {
-                ui.print_json_or_yaml(&json!({ "ballots": [], "next": next })).map(drop)?
+            OutputFormat::Json if is_empty => ui
+                .print_json_or_yaml(&json!({ "ballots": [], "next": next }))
+                .map(drop)?,
+            OutputFormat::Json => {
+                ui.print_text(&format!("\n  ],\n  \"next\": {}\n}}\n", json!(next)))?
             }
-            OutputFormat::Json => ui.print_text(&format!("\n  ],\n  \"next\": {}\n}}\n", json!(next)))?,
-            OutputFormat::Yaml if is_empty => {
-                ui.print_json_or_yaml(&json!({ "ballots": [], "next": next })).map(drop)?
-            }
+            OutputFormat::Yaml if is_empty => ui
+                .print_json_or_yaml(&json!({ "ballots": [], "next": next }))
+                .map(drop)?,
             OutputFormat::Yaml => ui.print_json_or_yaml(&json!({ "next": next })).map(drop)?,
             OutputFormat::Name => {}
             OutputFormat::Table | OutputFormat::Wide if is_empty => ui.print_line("no ballots")?,
@@ -78,16 +92,30 @@ impl Printer {
         let (columns, widths) = self.heading.get_or_insert_with(|| {
             let mut found = order_columns(&rows, &self.order);
             if !is_last {
-                let missing = self.possible.iter().filter(|name| !found.contains(name)).cloned().collect::<Vec<_>>();
+                let missing = self
+                    .possible
+                    .iter()
+                    .filter(|name| !found.contains(name))
+                    .cloned()
+                    .collect::<Vec<_>>();
                 found.extend(missing);
             }
             (found, vec![])
         });
         let titles: Vec<String> = columns.iter().map(|column| column.to_uppercase()).collect();
         let titles: Vec<&str> = titles.iter().map(String::as_str).collect();
-        let mut table = if is_heading { Table::new(&titles) } else { Table::continued() };
+        let mut table = if is_heading {
+            Table::new(&titles)
+        } else {
+            Table::continued()
+        };
         for row in &rows {
-            table.row(order_cells(row, columns).into_iter().map(Into::into).collect());
+            table.row(
+                order_cells(row, columns)
+                    .into_iter()
+                    .map(Into::into)
+                    .collect(),
+            );
         }
         Ok(table.print_within(widths, ui)?)
     }
@@ -95,11 +123,19 @@ impl Printer {
 
 /// Formats items of the list `ballots`, as they appear in the whole answer.
 fn json_items(ballots: &[Map<String, Value>], is_first: bool) -> Result<String, Failure> {
-    let mut text = if is_first { "{\n  \"ballots\": [\n" } else { ",\n" }.to_owned();
+    let mut text = if is_first {
+        "{\n  \"ballots\": [\n"
+    } else {
+        ",\n"
+    }
+    .to_owned();
     for (at, ballot) in ballots.iter().enumerate() {
         text.push_str(if at > 0 { ",\n" } else { "" });
         let pretty = serde_json::to_string_pretty(ballot).map_err(Failure::failed)?;
-        let lines: Vec<String> = pretty.lines().map(|line| format!("{INDENT}{line}")).collect();
+        let lines: Vec<String> = pretty
+            .lines()
+            .map(|line| format!("{INDENT}{line}"))
+            .collect();
         text.push_str(&lines.join("\n"));
     }
     Ok(text)

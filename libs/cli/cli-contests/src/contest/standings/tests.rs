@@ -12,17 +12,24 @@ fn colors_do_not_make_the_heading_wider() {
     }))
     .expect("standings");
     let ui = Ui::new("marea".to_owned(), OutputFormat::Table, ColorWhen::Always);
-    assert!(format_heading(&standings, "bands", true, &ui).0.starts_with("bands, round 1: "));
+    assert!(
+        format_heading(&standings, "bands", true, &ui)
+            .0
+            .starts_with("bands, round 1: ")
+    );
     let (heading, width) = format_heading(&standings, "bands", false, &ui);
-    assert_eq!(heading, "bands: 楽団 (\x1b[32mfinal\x1b[0m)  bands  15 votes");
+    assert_eq!(
+        heading,
+        "bands: 楽団 (\x1b[32mfinal\x1b[0m)  bands  15 votes"
+    );
     // A terminal shows each Japanese character in two columns.
     assert_eq!(width, "bands: Band (final)  bands  15 votes".len());
 }
 
 #[test]
 fn the_note_about_hidden_rows_says_how_to_see_them() {
-    let notes =
-        [(0, 0), (80, 0), (0, 5), (80, 5)].map(|(beyond_top, removed)| describe_hidden_rows(beyond_top, removed));
+    let notes = [(0, 0), (80, 0), (0, 5), (80, 5)]
+        .map(|(beyond_top, removed)| describe_hidden_rows(beyond_top, removed));
     let expected = [
         "and 80 more (--top N)",
         "and 5 more (in a larger window)",

@@ -21,7 +21,11 @@ pub(super) fn find_route(path: &str, capabilities: &Capabilities) -> Option<Rout
     let parts: Vec<_> = path.split('/').collect();
     let (api_version, rest) = match parts.as_slice() {
         ["version"] => return Some(Route::Discovery(capabilities.version.clone())),
-        ["api"] => return Some(Route::Discovery(json!({"kind": "APIVersions", "versions": ["v1"]}))),
+        ["api"] => {
+            return Some(Route::Discovery(
+                json!({"kind": "APIVersions", "versions": ["v1"]}),
+            ));
+        }
         ["apis"] => return Some(Route::Discovery(list_groups(capabilities))),
         ["api", version, rest @ ..] => ((*version).to_owned(), rest),
         ["apis", group, version, rest @ ..] => (format!("{group}/{version}"), rest),
@@ -47,15 +51,27 @@ pub(super) fn find_route(path: &str, capabilities: &Capabilities) -> Option<Rout
         _ => return None,
     };
 
-    let kind = resources.iter().find(|resource| resource.name == plural)?.kind.clone();
-    Some(Route::Objects(LookupRequest { api_version, kind, namespace: namespace.to_owned(), name: name.to_owned() }))
+    let kind = resources
+        .iter()
+        .find(|resource| resource.name == plural)?
+        .kind
+        .clone();
+    Some(Route::Objects(LookupRequest {
+        api_version,
+        kind,
+        namespace: namespace.to_owned(),
+        name: name.to_owned(),
+    }))
 }
 
 fn list_groups(capabilities: &Capabilities) -> Value {
     let mut groups = BTreeMap::<&str, Vec<Value>>::new();
     for api_version in capabilities.resources.keys() {
         if let Some((group, version)) = api_version.split_once('/') {
-            groups.entry(group).or_default().push(json!({"groupVersion": api_version, "version": version}));
+            groups
+                .entry(group)
+                .or_default()
+                .push(json!({"groupVersion": api_version, "version": version}));
         }
     }
 
@@ -65,16 +81,30 @@ fn list_groups(capabilities: &Capabilities) -> Value {
 
 /// Returns the object or the list. A withheld Secret that is never updated has `stand_in` for each value, because some
 /// charts refuse an upgrade without them.
-pub(super) fn write_answer(request: &LookupRequest, answer: LookupAnswer, stand_in: &str) -> Option<Value> {
-    let LookupRequest { api_version, kind, namespace, name } = request;
+pub(super) fn write_answer(
+    request: &LookupRequest,
+    answer: LookupAnswer,
+    stand_in: &str,
+) -> Option<Value> {
+    let LookupRequest {
+        api_version,
+        kind,
+        namespace,
+        name,
+    } = request;
     if name.is_empty() {
         return Some(
             json!({"apiVersion": api_version, "kind": format!("{kind}List"), "metadata": {}, "items": answer.objects}),
         );
     }
 
-    let Some(keys) = answer.kept_keys else { return answer.objects.into_iter().next() };
-    let data: Map<_, _> = keys.into_iter().map(|key| (key, STANDARD.encode(stand_in).into())).collect();
+    let Some(keys) = answer.kept_keys else {
+        return answer.objects.into_iter().next();
+    };
+    let data: Map<_, _> = keys
+        .into_iter()
+        .map(|key| (key, STANDARD.encode(stand_in).into()))
+        .collect();
     Some(
         json!({"apiVersion": api_version, "kind": kind, "metadata": {"name": name, "namespace": namespace}, "data": data}),
     )

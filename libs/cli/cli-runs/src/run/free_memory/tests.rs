@@ -14,7 +14,10 @@ fn measure(cgroups: &str, files: &[(&str, &str)]) -> String {
 fn the_limit_of_a_slurm_job_counts_less_what_its_processes_hold() {
     let files = [
         ("slurm/job_7/memory.max", "8000\n"),
-        ("slurm/job_7/memory.stat", "anon 900\nfile 5000\nshmem 100\n"),
+        (
+            "slurm/job_7/memory.stat",
+            "anon 900\nfile 5000\nshmem 100\n",
+        ),
         ("slurm/job_7/step_0/memory.max", "max\n"),
         ("slurm/job_8/memory.max", "10\n"),
     ];
@@ -24,6 +27,12 @@ fn the_limit_of_a_slurm_job_counts_less_what_its_processes_hold() {
 
 #[test]
 fn with_version_1_a_container_finds_its_limit_at_the_root() {
-    let files = [("memory/memory.limit_in_bytes", "4000\n"), ("memory/memory.stat", "rss 1\ntotal_rss 500\n")];
-    assert_eq!(measure("5:cpu:/docker/a\n4:memory:/docker/a\n0::/\n", &files), "3500");
+    let files = [
+        ("memory/memory.limit_in_bytes", "4000\n"),
+        ("memory/memory.stat", "rss 1\ntotal_rss 500\n"),
+    ];
+    assert_eq!(
+        measure("5:cpu:/docker/a\n4:memory:/docker/a\n0::/\n", &files),
+        "3500"
+    );
 }

@@ -12,7 +12,9 @@ use piece_engine::follow::list_matches;
 use pieces::{ListedPiece, RawText};
 
 /// Folders of programs and data that an image has itself.
-const SYSTEM_FOLDERS: [&str; 8] = ["/bin", "/dev", "/etc", "/lib", "/opt", "/proc", "/sbin", "/usr"];
+const SYSTEM_FOLDERS: [&str; 8] = [
+    "/bin", "/dev", "/etc", "/lib", "/opt", "/proc", "/sbin", "/usr",
+];
 
 /// Why something that a piece names is not sent.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -83,11 +85,18 @@ impl PieceFileSearch {
 /// Returns why an existing path is not sent; no reason if the image has its own.
 fn judge(path: &Path, is_folder: bool, here: &Path) -> Result<(), Option<Refusal>> {
     let real = fs::canonicalize(path).map_err(|_| None)?;
-    let is_hidden = |path: &Path| path.iter().any(|name| name.as_encoded_bytes().starts_with(b"."));
+    let is_hidden = |path: &Path| {
+        path.iter()
+            .any(|name| name.as_encoded_bytes().starts_with(b"."))
+    };
     let leaves = path.is_absolute() || path.iter().any(|name| name == "..");
     Err(Some(match real.strip_prefix(here) {
         Ok(_) if path.is_absolute() => Refusal::Absolute,
-        _ if SYSTEM_FOLDERS.iter().any(|folder| path.starts_with(folder)) || (leaves && is_folder) => return Err(None),
+        _ if SYSTEM_FOLDERS.iter().any(|folder| path.starts_with(folder))
+            || (leaves && is_folder) =>
+        {
+            return Err(None);
+        }
         _ if leaves => Refusal::Outside,
         Err(_) => Refusal::LinkOutside,
         Ok(target) if is_hidden(path) || is_hidden(target) => Refusal::Hidden,

@@ -28,7 +28,9 @@ impl LocalFile {
     fn read_part(&self, number: usize) -> Result<Vec<u8>, Failure> {
         let offset = number as u64 * PART_BYTES;
         let mut content = vec![0; PART_BYTES.min(self.sent.bytes - offset) as usize];
-        File::open(&self.path).and_then(|file| file.read_exact_at(&mut content, offset)).on_path("read", &self.path)?;
+        File::open(&self.path)
+            .and_then(|file| file.read_exact_at(&mut content, offset))
+            .on_path("read", &self.path)?;
         Ok(content)
     }
 }
@@ -44,7 +46,9 @@ pub fn read_parts(files: &LocalFiles) -> Result<FileUpload, Failure> {
         for number in 0..sent.bytes.div_ceil(PART_BYTES) as usize {
             let content = file.read_part(number)?;
             done += content.len() as u64;
-            line.show_bar(done, total, || format!("reading {} of {}", format_bytes(done), format_bytes(total)));
+            line.show_bar(done, total, || {
+                format!("reading {} of {}", format_bytes(done), format_bytes(total))
+            });
             sent.parts.push(digest_bytes(&content));
         }
         upload.files.push(sent);
@@ -69,29 +73,43 @@ pub async fn send_files(client: &Client, files: &LocalFiles) -> Result<String, F
     }
     let mut line = StatusLine::new();
     let is_too_long = || serde_json::to_vec(&upload).is_ok_and(|list| list.len() > MAX_BODY_BYTES);
-    let too_long =
-        || is_too_long().then(|| "the list of their names exceeds 8 MiB; pack them into archives".to_owned());
+    let too_long = || {
+        is_too_long()
+            .then(|| "the list of their names exceeds 8 MiB; pack them into archives".to_owned())
+    };
     if let Some(fault) = upload.find_fault().or_else(too_long) {
         return Err(Failure::usage(format!("the files cannot be sent: {fault}")));
     }
     let state = client.announce_upload(&upload).await?;
-    let missing: Vec<_> = state.missing.iter().filter_map(|name| places.get_key_value(name)).collect();
+    let missing: Vec<_> = state
+        .missing
+        .iter()
+        .filter_map(|name| places.get_key_value(name))
+        .collect();
     let needed = missing.iter().map(|(_, (.., bytes))| bytes).sum();
     let mut done = 0;
     let window = Semaphore::new(PART_BYTES as usize);
     let send = async |(name, (file, number, bytes)): (&String, &(&LocalFile, usize, u64))| {
         let _room = window.acquire_many(*bytes as u32).await;
         let began = Instant::now();
-        client.send_part(&state.id, name, file.read_part(*number)?.into()).await?;
+        client
+            .send_part(&state.id, name, file.read_part(*number)?.into())
+            .await?;
         if *bytes > PART_BYTES / 8 && began.elapsed() < FAST_PART_TIME {
             window.add_permits(*bytes as usize);
         }
         Ok::<_, Failure>(*bytes)
     };
-    let mut sent = std::pin::pin!(stream::iter(missing).map(send).buffer_unordered(CONCURRENT_PARTS));
+    let mut sent = std::pin::pin!(
+        stream::iter(missing)
+            .map(send)
+            .buffer_unordered(CONCURRENT_PARTS)
+    );
     while let Some(bytes) = sent.try_next().await? {
         done += bytes;
-        line.show_bar(done, needed, || format!("sent {} of {}", format_bytes(done), format_bytes(needed)));
+        line.show_bar(done, needed, || {
+            format!("sent {} of {}", format_bytes(done), format_bytes(needed))
+        });
     }
     if total > needed {
         line.print(&format!(

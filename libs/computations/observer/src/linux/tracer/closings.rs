@@ -39,18 +39,38 @@ impl ClosingWatch {
             events.write(&Event::Reopened(&path.absolute));
         }
         let has_room = self.open.len() < MAX_OPEN_FILES && self.looks < MAX_LOOKS;
-        if has_room && !path.is_virtual() && self.open.iter().all(|file| file.path.absolute != path.absolute) {
-            self.open.push(OpenFile { path: path.clone(), holder: None });
+        if has_room
+            && !path.is_virtual()
+            && self
+                .open
+                .iter()
+                .all(|file| file.path.absolute != path.absolute)
+        {
+            self.open.push(OpenFile {
+                path: path.clone(),
+                holder: None,
+            });
         }
     }
 
     /// Reports the files that none of these processes has open any more.
-    pub fn report_closed(&mut self, processes: impl Iterator<Item = Tracee> + Clone, events: &mut EventWriter) {
+    pub fn report_closed(
+        &mut self,
+        processes: impl Iterator<Item = Tracee> + Clone,
+        events: &mut EventWriter,
+    ) {
         self.open.retain_mut(|file| {
-            if file.holder.as_ref().is_some_and(|(entry, inode)| refers_to(entry, *inode)) {
+            if file
+                .holder
+                .as_ref()
+                .is_some_and(|(entry, inode)| refers_to(entry, *inode))
+            {
                 return true;
             }
-            let Some(about) = fs::metadata(file.path.as_path()).ok().filter(fs::Metadata::is_file) else {
+            let Some(about) = fs::metadata(file.path.as_path())
+                .ok()
+                .filter(fs::Metadata::is_file)
+            else {
                 return false;
             };
             file.holder = list_open_files(processes.clone())
@@ -59,7 +79,10 @@ impl ClosingWatch {
                 .map(|entry| (entry, about.ino()));
             if file.holder.is_none() {
                 self.closed.insert(xxh3_64(&file.path.absolute));
-                events.write(&Event::Closed { path: &file.path.absolute, state: (&about).into() });
+                events.write(&Event::Closed {
+                    path: &file.path.absolute,
+                    state: (&about).into(),
+                });
             }
             file.holder.is_some()
         });
@@ -71,6 +94,8 @@ fn refers_to(entry: &Path, inode: u64) -> bool {
 }
 
 fn list_open_files(processes: impl Iterator<Item = Tracee>) -> impl Iterator<Item = PathBuf> {
-    let entries = processes.filter_map(|process| fs::read_dir(format!("/proc/{}/fd", process.0)).ok()).flatten();
+    let entries = processes
+        .filter_map(|process| fs::read_dir(format!("/proc/{}/fd", process.0)).ok())
+        .flatten();
     entries.flatten().map(|entry| entry.path())
 }

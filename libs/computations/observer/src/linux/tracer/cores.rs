@@ -53,7 +53,9 @@ impl BoundThreads {
     }
 
     fn release(&self) {
-        self.lock().drain(..).for_each(|(thread, binding)| binding.undo(thread));
+        self.lock()
+            .drain(..)
+            .for_each(|(thread, binding)| binding.undo(thread));
     }
 }
 
@@ -90,18 +92,32 @@ impl CoreSharing {
     /// Returns `None` if the thread has only one core, or may not use that of the tracer.
     fn bind(&mut self, thread: Tracee) -> Option<()> {
         let core = Some(sched_getcpu()).filter(|core| *core < CpuSet::MAX_CPU)?;
-        let own = sched_getaffinity(Pid::from_raw(thread.0)).ok().filter(|own| own.count() > 1 && own.is_set(core))?;
+        let own = sched_getaffinity(Pid::from_raw(thread.0))
+            .ok()
+            .filter(|own| own.count() > 1 && own.is_set(core))?;
         let mut shared = CpuSet::new();
         shared.set(core);
-        let tracer = (Tracee(std::process::id() as i32), Binding { own: sched_getaffinity(None).ok()?, shared });
+        let tracer = (
+            Tracee(std::process::id() as i32),
+            Binding {
+                own: sched_getaffinity(None).ok()?,
+                shared,
+            },
+        );
         let binding = Binding { own, shared };
         // First, so that the timer's own thread is not bound.
-        self.timer = self.timer.take().or_else(|| start_timer(self.bound.clone()));
+        self.timer = self
+            .timer
+            .take()
+            .or_else(|| start_timer(self.bound.clone()));
         let mut bound = self.bound.lock();
         self.timer.as_ref()?.send(()).ok()?;
         self.bindings.insert(thread, binding);
         bound.extend([(thread, binding), tracer]);
-        bound.iter().try_for_each(|(thread, _)| sched_setaffinity(Pid::from_raw(thread.0), &shared)).ok()
+        bound
+            .iter()
+            .try_for_each(|(thread, _)| sched_setaffinity(Pid::from_raw(thread.0), &shared))
+            .ok()
     }
 
     /// Notes that a thread is about to read or set its cores, or to get another id.
@@ -118,7 +134,10 @@ impl CoreSharing {
 
     /// Gives a new thread or process the cores of its parent.
     pub fn note_child(&mut self, parent: Tracee, child: Tracee) {
-        self.bindings.get(&parent).into_iter().for_each(|binding| binding.undo(child));
+        self.bindings
+            .get(&parent)
+            .into_iter()
+            .for_each(|binding| binding.undo(child));
         self.release();
     }
 
@@ -141,8 +160,13 @@ fn start_timer(bound: BoundThreads) -> Option<mpsc::Sender<()>> {
             // Under the lock, so that no later sharing loses its request.
             let mut threads = bound.lock();
             requests.try_iter().for_each(drop);
-            threads.drain(..).for_each(|(thread, binding)| binding.undo(thread));
+            threads
+                .drain(..)
+                .for_each(|(thread, binding)| binding.undo(thread));
         }
     };
-    std::thread::Builder::new().spawn(serve).ok().map(|_| sender)
+    std::thread::Builder::new()
+        .spawn(serve)
+        .ok()
+        .map(|_| sender)
 }

@@ -33,7 +33,10 @@ impl FilterInstaller {
         let registers = thread.read_registers()?;
         let instructions = encode_error_filter();
         let length = instructions.len() as u64;
-        let address = registers.rsp.checked_sub(RED_ZONE_BYTES + HEAD_BYTES + length)? & !(HEAD_BYTES - 1);
+        let address = registers
+            .rsp
+            .checked_sub(RED_ZONE_BYTES + HEAD_BYTES + length)?
+            & !(HEAD_BYTES - 1);
         let head = [length / INSTRUCTION_BYTES, address + HEAD_BYTES].map(u64::to_ne_bytes);
         let program = [head.as_flattened(), &instructions].concat();
         let mut memory = vec![0; program.len()];
@@ -46,19 +49,39 @@ impl FilterInstaller {
             rdx: address,
             ..registers
         })?;
-        self.0.insert(thread, PostponedCall { registers, address, memory });
+        self.0.insert(
+            thread,
+            PostponedCall {
+                registers,
+                address,
+                memory,
+            },
+        );
         thread.resume_until_return();
         Some(())
     }
 
     /// Prepares a thread to repeat its own call. Returns true if its process has the filter now.
     pub fn end(&mut self, thread: Tracee) -> bool {
-        let Some(PostponedCall { registers, address, memory }) = self.0.remove(&thread) else { return false };
-        let is_installed = thread.read_registers().is_some_and(|returned| returned.rax == 0);
+        let Some(PostponedCall {
+            registers,
+            address,
+            memory,
+        }) = self.0.remove(&thread)
+        else {
+            return false;
+        };
+        let is_installed = thread
+            .read_registers()
+            .is_some_and(|returned| returned.rax == 0);
         // These fail only if the thread has been killed.
         let _ = thread.write_memory(address, &memory);
         let rip = registers.rip - SYSCALL_BYTES;
-        thread.write_registers(libc::user_regs_struct { rip, rax: registers.orig_rax, ..registers });
+        thread.write_registers(libc::user_regs_struct {
+            rip,
+            rax: registers.orig_rax,
+            ..registers
+        });
         is_installed
     }
 

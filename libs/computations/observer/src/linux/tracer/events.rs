@@ -32,18 +32,37 @@ impl EventWriter {
     /// Opens the file, which is standard output.
     pub fn open() -> io::Result<Self> {
         let file = io::stdout().as_fd().try_clone_to_owned()?.into();
-        Ok(Self { file, length: 0, position: 0, reported: HashSet::new(), is_full: false, buffer: vec![] })
+        Ok(Self {
+            file,
+            length: 0,
+            position: 0,
+            reported: HashSet::new(),
+            is_full: false,
+            buffer: vec![],
+        })
     }
 
     /// Writes an event, unless it repeats an access that the caller has not read yet.
     pub fn write(&mut self, event: &Event<'_>) {
         let key = match event {
-            Event::Access { access: Access::Read, path, state: Some(state), .. } if path.ends_with(LOCK_ENDING) => {
-                Some(xxh3_64_with_seed(path, state.inode ^ (state.modified.1 as u64) << 32))
-            }
-            Event::Access { access, path, state, .. } => {
-                Some(xxh3_64_with_seed(path, (*access as u64) << 1 | u64::from(state.is_some())))
-            }
+            Event::Access {
+                access: Access::Read,
+                path,
+                state: Some(state),
+                ..
+            } if path.ends_with(LOCK_ENDING) => Some(xxh3_64_with_seed(
+                path,
+                state.inode ^ (state.modified.1 as u64) << 32,
+            )),
+            Event::Access {
+                access,
+                path,
+                state,
+                ..
+            } => Some(xxh3_64_with_seed(
+                path,
+                (*access as u64) << 1 | u64::from(state.is_some()),
+            )),
             Event::BlindSpot(_) => Some(0),
             _ => None,
         };
@@ -56,7 +75,9 @@ impl EventWriter {
                 self.is_full = false;
             }
         }
-        if self.length.saturating_sub(self.position) > MAX_UNREAD_BYTES && !matches!(event, Event::Obstacle(_)) {
+        if self.length.saturating_sub(self.position) > MAX_UNREAD_BYTES
+            && !matches!(event, Event::Obstacle(_))
+        {
             if !std::mem::replace(&mut self.is_full, true) {
                 self.append(&Event::BlindSpot("it uses more than a million paths"));
             }
@@ -71,7 +92,9 @@ impl EventWriter {
         self.buffer.clear();
         postcard::to_io(event, &mut self.buffer).expect("a Vec takes all that is written");
         // A missing event could cause a wrong result. Without the tracer, the caller runs the command again unobserved.
-        self.file.write_all_at(&self.buffer, self.length).expect("the events fit into memory");
+        self.file
+            .write_all_at(&self.buffer, self.length)
+            .expect("the events fit into memory");
         self.length += self.buffer.len() as u64;
     }
 }

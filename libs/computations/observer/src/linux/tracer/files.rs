@@ -92,7 +92,11 @@ impl FileWatch {
     }
 
     /// Reports the written files that none of these processes has open any more.
-    pub fn report_closed(&mut self, processes: impl Iterator<Item = Tracee> + Clone, events: &mut EventWriter) {
+    pub fn report_closed(
+        &mut self,
+        processes: impl Iterator<Item = Tracee> + Clone,
+        events: &mut EventWriter,
+    ) {
         if !self.is_elsewhere {
             self.closings.report_closed(processes, events);
         }
@@ -107,9 +111,20 @@ impl FileWatch {
         process: &mut Process,
         events: &mut EventWriter,
     ) -> Option<&'static str> {
-        let mut stopped = StoppedCall { watch: self, tracee, leader, arguments, process, events, obstacle: None };
+        let mut stopped = StoppedCall {
+            watch: self,
+            tracee,
+            leader,
+            arguments,
+            process,
+            events,
+            obstacle: None,
+        };
         // After any other error, the call itself fails, too.
-        if stopped.note(call).is_err_and(|error| error.kind() == io::ErrorKind::PermissionDenied) {
+        if stopped
+            .note(call)
+            .is_err_and(|error| error.kind() == io::ErrorKind::PermissionDenied)
+        {
             stopped.note_blind_spot("which the system lets nobody inspect");
         }
         stopped.obstacle
@@ -122,7 +137,9 @@ impl StoppedCall<'_> {
             Call::Use(Access::Run, path) => self.note_program(&self.read_path(path)?),
             // Looking at a mount of the command could wait for one of its stopped processes.
             _ if self.watch.is_elsewhere => {}
-            Call::Use(Access::ReadLink, path) => self.note_link(&self.read_entry(path)?, Access::Probe),
+            Call::Use(Access::ReadLink, path) => {
+                self.note_link(&self.read_entry(path)?, Access::Probe)
+            }
             Call::Use(access @ (Access::Remove | Access::MakeFolder), path) => {
                 _ = self.note_access(access, &self.read_entry(path)?)
             }
@@ -136,27 +153,45 @@ impl StoppedCall<'_> {
                 self.note_access(Access::Write, &link);
             }
             Call::Use(access, path) => _ = self.note_access(access, &self.read_path(path)?),
-            Call::Open(path) => self.note_open(self.read_path(path)?, self.arguments[path.text + 1] as i32),
-            Call::OpenHow(path) => {
-                self.note_open(self.read_path(path)?, self.tracee.read_number(self.arguments[path.text + 1])? as i32);
+            Call::Open(path) => {
+                self.note_open(self.read_path(path)?, self.arguments[path.text + 1] as i32)
             }
-            Call::Stat(path, flags) if self.arguments[flags] as i32 & libc::AT_SYMLINK_NOFOLLOW == 0 => {
+            Call::OpenHow(path) => {
+                self.note_open(
+                    self.read_path(path)?,
+                    self.tracee.read_number(self.arguments[path.text + 1])? as i32,
+                );
+            }
+            Call::Stat(path, flags)
+                if self.arguments[flags] as i32 & libc::AT_SYMLINK_NOFOLLOW == 0 =>
+            {
                 self.note_access(Access::Stat, &self.read_path(path)?);
             }
-            Call::Stat(path, _) | Call::StatLink(path) => self.note_link(&self.read_entry(path)?, Access::Stat),
-            Call::Rename(from, to) => self.note_rename(&self.read_entry(from)?, &self.read_entry(to)?),
+            Call::Stat(path, _) | Call::StatLink(path) => {
+                self.note_link(&self.read_entry(path)?, Access::Stat)
+            }
+            Call::Rename(from, to) => {
+                self.note_rename(&self.read_entry(from)?, &self.read_entry(to)?)
+            }
             Call::Link(from, to) => {
                 self.note_access(Access::Write, &self.read_entry(to)?);
                 self.note_access(Access::Read, &self.read_path(from)?);
             }
-            Call::UseOpen(Access::List) => self.note_listing(self.locate_open(self.arguments[0] as i32)?),
-            Call::UseOpen(access) => _ = self.note_access(access, &self.locate_open(self.arguments[0] as i32)?),
+            Call::UseOpen(Access::List) => {
+                self.note_listing(self.locate_open(self.arguments[0] as i32)?)
+            }
+            Call::UseOpen(access) => {
+                _ = self.note_access(access, &self.locate_open(self.arguments[0] as i32)?)
+            }
             Call::Bind => self.note_bind(&self.read_address()?)?,
             Call::Connect => self.note_connect(&self.read_address()?)?,
             Call::Ring => {
                 // libuv uses a ring for files only with `IORING_SETUP_SQPOLL`, which is in the third field of 32 bits.
-                let uses_files = self.tracee.read_number(self.arguments[1].wrapping_add(8))? & 2 != 0;
-                if uses_files || ![&b"node"[..], b"nodejs", b"julia"].contains(&&*self.read_executable()) {
+                let uses_files =
+                    self.tracee.read_number(self.arguments[1].wrapping_add(8))? & 2 != 0;
+                if uses_files
+                    || ![&b"node"[..], b"nodejs", b"julia"].contains(&&*self.read_executable())
+                {
                     self.note_blind_spot("which uses io_uring");
                 }
             }
@@ -164,14 +199,20 @@ impl StoppedCall<'_> {
                 self.watch.is_elsewhere = true;
                 self.note_blind_spot("which mounts files or enters a container");
             }
-            Call::Duplicate | Call::Print { .. } | Call::Signal { .. } | Call::Trace | Call::Cores | Call::Sandbox => {}
+            Call::Duplicate
+            | Call::Print { .. }
+            | Call::Signal { .. }
+            | Call::Trace
+            | Call::Cores
+            | Call::Sandbox => {}
         }
         Ok(())
     }
 
     fn note_blind_spot(&mut self, clause: &str) {
         let program = String::from_utf8_lossy(&self.process.program);
-        self.events.write(&Event::BlindSpot(&format!("it runs `{program}`, {clause}")));
+        self.events
+            .write(&Event::BlindSpot(&format!("it runs `{program}`, {clause}")));
     }
 
     fn read_executable(&self) -> Vec<u8> {
@@ -185,13 +226,20 @@ impl StoppedCall<'_> {
 
     /// Returns the path of a call that follows a link at its end.
     fn read_path(&self, argument: PathArgument) -> io::Result<NamedPath> {
-        self.read_entry(argument).map(|path| self.watch.links.resolve(path, true))
+        self.read_entry(argument)
+            .map(|path| self.watch.links.resolve(path, true))
     }
 
     /// Returns the path of a call that concerns such a link itself.
     fn read_entry(&self, argument: PathArgument) -> io::Result<NamedPath> {
-        let folder = argument.folder.map_or(libc::AT_FDCWD, |position| self.arguments[position] as i32);
-        let path = NamedPath::complete(self.tracee, folder, &self.tracee.read_text(self.arguments[argument.text])?)?;
+        let folder = argument
+            .folder
+            .map_or(libc::AT_FDCWD, |position| self.arguments[position] as i32);
+        let path = NamedPath::complete(
+            self.tracee,
+            folder,
+            &self.tracee.read_text(self.arguments[argument.text])?,
+        )?;
         Ok(self.watch.links.resolve(path, false))
     }
 
@@ -207,7 +255,10 @@ impl StoppedCall<'_> {
             self.events.write(&Event::Withdrawal(&folder));
         }
         for folder in &path.detours {
-            let folder = NamedPath { is_relative: path.is_relative, ..NamedPath::new(folder.clone()) };
+            let folder = NamedPath {
+                is_relative: path.is_relative,
+                ..NamedPath::new(folder.clone())
+            };
             self.report_access(Access::Probe, &self.watch.links.resolve(folder, true));
         }
         if access.opens_for_writing() {
@@ -234,7 +285,10 @@ impl StoppedCall<'_> {
 
     /// Reports a call that does not follow a link.
     fn note_link(&mut self, path: &NamedPath, otherwise: Access) {
-        match (!path.is_virtual()).then(|| path.as_path().symlink_metadata().ok()).flatten() {
+        match (!path.is_virtual())
+            .then(|| path.as_path().symlink_metadata().ok())
+            .flatten()
+        {
             Some(about) if about.is_symlink() => _ = self.note_access(Access::ReadLink, path),
             about => self.note_state(otherwise, path, about.as_ref()),
         }
@@ -243,9 +297,14 @@ impl StoppedCall<'_> {
 
     fn note_rename(&mut self, from: &NamedPath, to: &NamedPath) {
         self.note_access(Access::Read, from);
-        let is_folder = self.note_access(Access::Remove, from).is_some_and(|about| about.is_dir());
+        let is_folder = self
+            .note_access(Access::Remove, from)
+            .is_some_and(|about| about.is_dir());
         if is_folder {
-            self.events.write(&Event::Move { from: &from.absolute, to: &to.absolute });
+            self.events.write(&Event::Move {
+                from: &from.absolute,
+                to: &to.absolute,
+            });
         }
         self.watch.links.rename(from, to, is_folder);
         self.note_access(Access::Replace, to);
@@ -256,20 +315,38 @@ impl StoppedCall<'_> {
         let mode = flags & libc::O_ACCMODE;
         // Those are most calls of a short program.
         if flags == libc::O_RDONLY | libc::O_CLOEXEC
-            && LOCALE_FILES.iter().any(|start| path.absolute.starts_with(start))
+            && LOCALE_FILES
+                .iter()
+                .any(|start| path.absolute.starts_with(start))
         {
             return;
         }
-        let is_in_vain =
-            mode != libc::O_RDONLY && !has(libc::O_CREAT) && !path.is_virtual() && !path.as_path().exists();
+        let is_in_vain = mode != libc::O_RDONLY
+            && !has(libc::O_CREAT)
+            && !path.is_virtual()
+            && !path.as_path().exists();
         if has(libc::O_PATH) || has(libc::O_TMPFILE) || is_in_vain {
             self.note_access(Access::Probe, &path);
             return;
         } else if has(libc::O_APPEND) && !has(libc::O_TRUNC) && mode != libc::O_RDONLY {
-            self.note_access(if mode == libc::O_RDWR { Access::AppendOrRead } else { Access::Append }, &path);
+            self.note_access(
+                if mode == libc::O_RDWR {
+                    Access::AppendOrRead
+                } else {
+                    Access::Append
+                },
+                &path,
+            );
             return;
         } else if mode != libc::O_RDONLY || has(libc::O_CREAT) {
-            self.note_access(if has(libc::O_TRUNC) { Access::Truncate } else { Access::Write }, &path);
+            self.note_access(
+                if has(libc::O_TRUNC) {
+                    Access::Truncate
+                } else {
+                    Access::Write
+                },
+                &path,
+            );
         }
         if mode == libc::O_WRONLY || has(libc::O_TRUNC) {
             return;
@@ -280,19 +357,31 @@ impl StoppedCall<'_> {
             self.process.opened_folder = Some((path, false));
         } else if let Some(pipe) = about.as_ref().filter(|about| about.file_type().is_fifo()) {
             self.events.write(&Event::PipeReader(pipe.ino()));
-        } else if about.is_some() && (name.starts_with(b"libasan.so.") || name.starts_with(b"liblsan.so.")) {
+        } else if about.is_some()
+            && (name.starts_with(b"libasan.so.") || name.starts_with(b"liblsan.so."))
+        {
             // It would fail only at its end.
             self.obstacle = Some("has a sanitizer");
         } else if let Some(file) = path.absolute.strip_prefix(b"/dev/fd/") {
             // As for `<(…)`.
-            let pipe = String::from_utf8_lossy(file).parse().ok().and_then(|file| identify_pipe(self.tracee, file));
-            pipe.into_iter().for_each(|pipe| self.events.write(&Event::PipeReader(pipe)));
+            let pipe = String::from_utf8_lossy(file)
+                .parse()
+                .ok()
+                .and_then(|file| identify_pipe(self.tracee, file));
+            pipe.into_iter()
+                .for_each(|pipe| self.events.write(&Event::PipeReader(pipe)));
         }
     }
 
     fn note_program(&mut self, path: &NamedPath) {
-        let about = if self.watch.is_elsewhere { None } else { self.note_access(Access::Run, path) };
-        let Some(about) = about.filter(fs::Metadata::is_file) else { return };
+        let about = if self.watch.is_elsewhere {
+            None
+        } else {
+            self.note_access(Access::Run, path)
+        };
+        let Some(about) = about.filter(fs::Metadata::is_file) else {
+            return;
+        };
         let name = path.as_path().file_name().unwrap_or_default();
         self.process.program = name.as_bytes().to_vec();
         self.process.programs = self.process.programs.saturating_add(1);
@@ -306,11 +395,19 @@ impl StoppedCall<'_> {
 
     fn note_listing(&mut self, real: NamedPath) {
         let is_same = |named: &NamedPath| {
-            let identify =
-                |path: &NamedPath| fs::metadata(path.as_path()).ok().map(|about| FileStat::from(&about).inode);
+            let identify = |path: &NamedPath| {
+                fs::metadata(path.as_path())
+                    .ok()
+                    .map(|about| FileStat::from(&about).inode)
+            };
             named.absolute == real.absolute || identify(named) == identify(&real)
         };
-        let folder = match self.process.opened_folder.as_mut().filter(|(named, _)| is_same(named)) {
+        let folder = match self
+            .process
+            .opened_folder
+            .as_mut()
+            .filter(|(named, _)| is_same(named))
+        {
             // One listing takes several calls.
             Some((_, true)) => return,
             Some((named, is_listed)) => {
@@ -326,7 +423,9 @@ impl StoppedCall<'_> {
         match self.process.imports.note_listing(&folder.absolute) {
             ListingKind::Search => self.report_access(Access::Search, &folder),
             ListingKind::Doubtful => self.events.write(&Event::DoubtfulListing(&folder.absolute)),
-            ListingKind::Plain if self.process.programs == 1 => self.report_access(Access::Expand, &folder),
+            ListingKind::Plain if self.process.programs == 1 => {
+                self.report_access(Access::Expand, &folder)
+            }
             ListingKind::Plain => self.report_access(Access::List, &folder),
         }
     }
@@ -337,8 +436,10 @@ impl StoppedCall<'_> {
             self.events.write(&Event::ForgottenEntries);
         }
         if self.watch.listed.insert(xxh3_64(&folder.absolute)) {
-            self.events
-                .write(&Event::Entries { folder: &folder.absolute, entries: FolderEntry::list(folder.as_path()) });
+            self.events.write(&Event::Entries {
+                folder: &folder.absolute,
+                entries: FolderEntry::list(folder.as_path()),
+            });
         }
     }
 
@@ -351,14 +452,25 @@ impl StoppedCall<'_> {
 
     /// Returns the path in an address, if it is that of a socket in a folder.
     fn locate_socket(&self, address: &[u8]) -> io::Result<Option<NamedPath>> {
-        let path = address.strip_prefix(&(libc::AF_UNIX as u16).to_ne_bytes()).unwrap_or_default();
-        let path = path.split(|byte| *byte == 0).next().filter(|path| !path.is_empty());
-        path.map(|path| NamedPath::complete(self.tracee, libc::AT_FDCWD, path)).transpose()
+        let path = address
+            .strip_prefix(&(libc::AF_UNIX as u16).to_ne_bytes())
+            .unwrap_or_default();
+        let path = path
+            .split(|byte| *byte == 0)
+            .next()
+            .filter(|path| !path.is_empty());
+        path.map(|path| NamedPath::complete(self.tracee, libc::AT_FDCWD, path))
+            .transpose()
     }
 
     fn note_bind(&mut self, address: &[u8]) -> io::Result<()> {
         if let Some(address) = parse_address(address) {
-            self.watch.servers.note_bind(self.tracee, self.arguments[0] as i32, address, self.events);
+            self.watch.servers.note_bind(
+                self.tracee,
+                self.arguments[0] as i32,
+                address,
+                self.events,
+            );
         } else if let Some(socket) = self.locate_socket(address)? {
             self.watch.own_sockets.insert(socket.absolute);
         }
@@ -367,13 +479,24 @@ impl StoppedCall<'_> {
 
     fn note_connect(&mut self, address: &[u8]) -> io::Result<()> {
         if let Some(address) = parse_address(address) {
-            self.watch.servers.note_connect(self.tracee, self.arguments[0] as i32, address, self.events);
+            self.watch.servers.note_connect(
+                self.tracee,
+                self.arguments[0] as i32,
+                address,
+                self.events,
+            );
         }
-        let Some(socket) = self.locate_socket(address)? else { return Ok(()) };
+        let Some(socket) = self.locate_socket(address)? else {
+            return Ok(());
+        };
 
         let name = String::from_utf8_lossy(&socket.absolute);
-        let is_system = SYSTEM_SOCKETS.iter().any(|part| name.contains(part)) || name.ends_with("/bus");
-        if !is_system && !self.watch.own_sockets.contains(&socket.absolute) && socket.as_path().exists() {
+        let is_system =
+            SYSTEM_SOCKETS.iter().any(|part| name.contains(part)) || name.ends_with("/bus");
+        if !is_system
+            && !self.watch.own_sockets.contains(&socket.absolute)
+            && socket.as_path().exists()
+        {
             self.events.write(&Event::Connection { local_port: None });
             self.note_blind_spot(&format!("which asks the daemon at {name}"));
         }

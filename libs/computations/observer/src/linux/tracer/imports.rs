@@ -36,12 +36,17 @@ impl ImportWatch {
     /// Notes a call with a path. Returns the folder of the last listing if this call shows that it was a search.
     pub fn note_access(&mut self, access: Access, path: &[u8]) -> Option<Vec<u8>> {
         let hash = xxh3_64(path);
-        let stats = if self.latest.0 == hash { self.latest.1 } else { 0 };
+        let stats = if self.latest.0 == hash {
+            self.latest.1
+        } else {
+            0
+        };
         // The folder is opened between the last `stat` and the listing.
         self.latest = (hash, stats.saturating_add(u8::from(access == Access::Stat)));
         self.is_python |= path.ends_with(b"/pyvenv.cfg") || path.ends_with(b"/os.py");
         let folder = self.doubtful.take()?;
-        let is_module = path.starts_with(&folder) && [&b".py"[..], b".so"].iter().any(|end| path.ends_with(end));
+        let is_module = path.starts_with(&folder)
+            && [&b".py"[..], b".so"].iter().any(|end| path.ends_with(end));
         // `sys.path` has an archive that need not exist, such as `python312.zip`.
         let name = path.rsplit(|byte| *byte == b'/').next().unwrap_or_default();
         let is_archive = name.starts_with(b"python3") && name.ends_with(b".zip");
@@ -60,7 +65,11 @@ impl ImportWatch {
         let (latest, stats) = std::mem::take(&mut self.latest);
         // Python also lists these for the files `.pth` and the metadata of packages.
         let has_packages = path.ends_with(b"/site-packages") || path.ends_with(b"/dist-packages");
-        let stats = if self.is_python && latest == hash { stats } else { 0 };
+        let stats = if self.is_python && latest == hash {
+            stats
+        } else {
+            0
+        };
         let is_first = stats >= FIRST_STATS && self.searched.insert(hash);
         if is_first || (has_packages && self.is_python) {
             ListingKind::Search

@@ -53,12 +53,24 @@ impl PipeState {
     pub fn inherit(&self, parent: Tracee) -> Self {
         let is_shell = |_: &u64| {
             let program = fs::read_link(format!("/proc/{}/exe", parent.0)).unwrap_or_default();
-            program.file_name().is_some_and(|name| SHELLS.iter().any(|shell| name == *shell))
+            program
+                .file_name()
+                .is_some_and(|name| SHELLS.iter().any(|shell| name == *shell))
         };
-        let shell_output = self.pipes.output.or(self.pipes.shell_output).filter(is_shell);
-        let inherited = [self.pipes.input.or(self.inherited[0]), self.pipes.output.or(self.inherited[1])];
+        let shell_output = self
+            .pipes
+            .output
+            .or(self.pipes.shell_output)
+            .filter(is_shell);
+        let inherited = [
+            self.pipes.input.or(self.inherited[0]),
+            self.pipes.output.or(self.inherited[1]),
+        ];
         Self {
-            pipes: ProcessPipes { shell_output, ..ProcessPipes::default() },
+            pipes: ProcessPipes {
+                shell_output,
+                ..ProcessPipes::default()
+            },
             inherited,
             printing: self.printing,
             ..Self::default()
@@ -66,7 +78,12 @@ impl PipeState {
     }
 
     /// Notes that standard input or output is about to be replaced.
-    pub fn note_duplicate(&mut self, tracee: Tracee, [from, to, ..]: [u64; 4], events: &mut EventWriter) {
+    pub fn note_duplicate(
+        &mut self,
+        tracee: Tracee,
+        [from, to, ..]: [u64; 4],
+        events: &mut EventWriter,
+    ) {
         let is_output = to as i32 == 1;
         if is_output && from as i32 == 2 {
             // A shell does this for `echo … >&2`.
@@ -75,7 +92,10 @@ impl PipeState {
         }
         // A shell also restores its own streams after a redirection.
         let inherited = self.inherited[usize::from(is_output)];
-        let Some(pipe) = identify_pipe(tracee, from as i32).filter(|pipe| Some(*pipe) != inherited) else { return };
+        let Some(pipe) = identify_pipe(tracee, from as i32).filter(|pipe| Some(*pipe) != inherited)
+        else {
+            return;
+        };
         if is_output {
             self.pipes.output.get_or_insert(pipe);
             events.write(&Event::PipeWriter(pipe));
@@ -91,34 +111,50 @@ impl PipeState {
     }
 
     /// Notes a write to standard error.
-    pub fn note_message(&mut self, tracee: Tracee, [_, address, count, _]: [u64; 4], is_vector: bool) {
+    pub fn note_message(
+        &mut self,
+        tracee: Tracee,
+        [_, address, count, _]: [u64; 4],
+        is_vector: bool,
+    ) {
         /// Size of an `iovec`, and the most of them that are read.
         const VECTOR_BYTES: u64 = 16;
         const MAX_VECTORS: u64 = 8;
         // Whoever redirects to `/dev/null` expects errors.
-        let is_discarded = || fs::read_link(format!("/proc/{}/fd/2", tracee.0)).is_ok_and(|file| file == *"/dev/null");
+        let is_discarded = || {
+            fs::read_link(format!("/proc/{}/fd/2", tracee.0)).is_ok_and(|file| file == *"/dev/null")
+        };
         if !self.is_in_pipe() || (self.message.is_none() && is_discarded()) {
             return;
         }
         let read_vector = |number: u64| {
             let at = address.wrapping_add(number * VECTOR_BYTES);
-            tracee.read_number(at).ok().zip(tracee.read_number(at.wrapping_add(8)).ok())
+            tracee
+                .read_number(at)
+                .ok()
+                .zip(tracee.read_number(at.wrapping_add(8)).ok())
         };
         let parts = if is_vector {
-            (0..count.min(MAX_VECTORS)).filter_map(read_vector).collect()
+            (0..count.min(MAX_VECTORS))
+                .filter_map(read_vector)
+                .collect()
         } else {
             vec![(address, count)]
         };
         let message = self.message.get_or_insert_default();
         for (address, length) in parts {
             let mut end = vec![0; length.min(MESSAGE_BYTES as u64) as usize];
-            if tracee.read_memory(address.wrapping_add(length - end.len() as u64), &mut end).is_ok() {
+            if tracee
+                .read_memory(address.wrapping_add(length - end.len() as u64), &mut end)
+                .is_ok()
+            {
                 message.extend(end);
             }
         }
         if let Some(excess @ 1..) = message.len().checked_sub(MESSAGE_BYTES - 1) {
             // Whole lines only, because a part of a secret would not be masked.
-            let line_end = memchr::memchr(b'\n', &message[excess..]).map_or(message.len(), |at| excess + at + 1);
+            let line_end = memchr::memchr(b'\n', &message[excess..])
+                .map_or(message.len(), |at| excess + at + 1);
             message.drain(..line_end);
         }
     }
@@ -133,17 +169,44 @@ impl PipeState {
     }
 
     /// Reports the end of the process if it has failed. A parent that fails next, such as `time`, shares the cause.
-    pub fn end(self, program: &[u8], status: i32, parent: Option<&mut Self>, events: &mut EventWriter) {
-        let code = if libc::WIFEXITED(status) { libc::WEXITSTATUS(status) } else { 0 };
-        let is_unexpected = |signal: &i32| *signal != libc::SIGPIPE && self.expected_signals & 1 << (signal & 63) == 0;
-        let own_signal = libc::WIFSIGNALED(status).then(|| libc::WTERMSIG(status)).filter(is_unexpected);
+    pub fn end(
+        self,
+        program: &[u8],
+        status: i32,
+        parent: Option<&mut Self>,
+        events: &mut EventWriter,
+    ) {
+        let code = if libc::WIFEXITED(status) {
+            libc::WEXITSTATUS(status)
+        } else {
+            0
+        };
+        let is_unexpected = |signal: &i32| {
+            *signal != libc::SIGPIPE && self.expected_signals & 1 << (signal & 63) == 0
+        };
+        let own_signal = libc::WIFSIGNALED(status)
+            .then(|| libc::WTERMSIG(status))
+            .filter(is_unexpected);
         let signal = own_signal.or(self.child_signal.filter(|signal| code == 128 + signal));
-        let message = self.message.or((self.printing == Printing::Hidden).then(Vec::new));
-        let message = message.filter(|_| code != 0 && !self.has_lost_reader && code != 128 + libc::SIGPIPE);
-        let ProcessPipes { input, output, shell_output } = self.pipes;
+        let message = self
+            .message
+            .or((self.printing == Printing::Hidden).then(Vec::new));
+        let message =
+            message.filter(|_| code != 0 && !self.has_lost_reader && code != 128 + libc::SIGPIPE);
+        let ProcessPipes {
+            input,
+            output,
+            shell_output,
+        } = self.pipes;
         if (signal.is_some() || message.is_some()) && input.or(output).or(shell_output).is_some() {
             let message = message.as_deref().unwrap_or_default();
-            events.write(&Event::Failure { program, pipes: self.pipes, signal, code, message });
+            events.write(&Event::Failure {
+                program,
+                pipes: self.pipes,
+                signal,
+                code,
+                message,
+            });
         }
         if let Some(parent) = parent {
             parent.child_signal = signal;
@@ -173,9 +236,13 @@ impl Receivers {
 pub(super) fn find_receivers(sender: Tracee, target: i32, is_pidfd: bool) -> Receivers {
     match target {
         _ if is_pidfd => {
-            let about = fs::read_to_string(format!("/proc/{}/fdinfo/{target}", sender.0)).unwrap_or_default();
+            let about = fs::read_to_string(format!("/proc/{}/fdinfo/{target}", sender.0))
+                .unwrap_or_default();
             Receivers::Process(
-                about.lines().find_map(|line| line.strip_prefix("Pid:")?.trim().parse().ok()).unwrap_or(0),
+                about
+                    .lines()
+                    .find_map(|line| line.strip_prefix("Pid:")?.trim().parse().ok())
+                    .unwrap_or(0),
             )
         }
         1.. => Receivers::Process(target),

@@ -1,6 +1,9 @@
 //! Safe forms of ptrace(2) and of the calls that the tracer needs besides.
 
-#![expect(unsafe_code, reason = "`nix` lacks PTRACE_LISTEN, and the rest is as small as its wrappers")]
+#![expect(
+    unsafe_code,
+    reason = "`nix` lacks PTRACE_LISTEN, and the rest is as small as its wrappers"
+)]
 
 use std::{
     ffi::{c_int, c_long, c_void},
@@ -60,14 +63,25 @@ pub(super) fn await_report() -> Option<(Tracee, Report)> {
 
 /// Lets no signal from a terminal or from `kill` end the tracer, and closes all inherited files but the standard ones.
 pub(super) fn detach_from_caller() {
-    for signal in
-        [libc::SIGHUP, libc::SIGINT, libc::SIGQUIT, libc::SIGTERM, libc::SIGUSR1, libc::SIGUSR2, libc::SIGXFSZ]
-    {
+    for signal in [
+        libc::SIGHUP,
+        libc::SIGINT,
+        libc::SIGQUIT,
+        libc::SIGTERM,
+        libc::SIGUSR1,
+        libc::SIGUSR2,
+        libc::SIGXFSZ,
+    ] {
         // SAFETY: no handler is installed.
         unsafe { libc::signal(signal, libc::SIG_IGN) };
     }
-    let entries = std::fs::read_dir("/proc/self/fd").into_iter().flatten().flatten();
-    let numbers: Vec<c_int> = entries.filter_map(|entry| entry.file_name().to_str()?.parse().ok()).collect();
+    let entries = std::fs::read_dir("/proc/self/fd")
+        .into_iter()
+        .flatten()
+        .flatten();
+    let numbers: Vec<c_int> = entries
+        .filter_map(|entry| entry.file_name().to_str()?.parse().ok())
+        .collect();
     for number in numbers.into_iter().filter(|number| *number > 2) {
         // SAFETY: the tracer calls this first, so no value of this program owns a file.
         unsafe { libc::close(number) };
@@ -79,23 +93,45 @@ impl Tracee {
     /// `data` must be what the request expects.
     unsafe fn request(self, request: c_long, address: usize, data: *mut c_void) -> io::Result<()> {
         // SAFETY: see above.
-        let result = unsafe { libc::syscall(libc::SYS_ptrace, request, c_long::from(self.0), address, data) };
-        if result < 0 { Err(io::Error::last_os_error()) } else { Ok(()) }
+        let result = unsafe {
+            libc::syscall(
+                libc::SYS_ptrace,
+                request,
+                c_long::from(self.0),
+                address,
+                data,
+            )
+        };
+        if result < 0 {
+            Err(io::Error::last_os_error())
+        } else {
+            Ok(())
+        }
     }
 
     /// Makes a request whose data is a number.
     fn command(self, request: c_long, number: c_int) -> io::Result<()> {
         // SAFETY: the callers' requests do not use the data as an address.
-        unsafe { self.request(request, 0, std::ptr::without_provenance_mut(number as usize)) }
+        unsafe {
+            self.request(
+                request,
+                0,
+                std::ptr::without_provenance_mut(number as usize),
+            )
+        }
     }
 
     /// Attaches to a process and to all that it will start. They are killed if the tracer is, because their calls would
     /// fail.
     pub fn attach(self) -> io::Result<()> {
-        let descendants = libc::PTRACE_O_TRACEFORK | libc::PTRACE_O_TRACEVFORK | libc::PTRACE_O_TRACECLONE;
+        let descendants =
+            libc::PTRACE_O_TRACEFORK | libc::PTRACE_O_TRACEVFORK | libc::PTRACE_O_TRACECLONE;
         self.command(
             libc::PTRACE_SEIZE.into(),
-            descendants | libc::PTRACE_O_TRACESECCOMP | libc::PTRACE_O_TRACESYSGOOD | libc::PTRACE_O_EXITKILL,
+            descendants
+                | libc::PTRACE_O_TRACESECCOMP
+                | libc::PTRACE_O_TRACESYSGOOD
+                | libc::PTRACE_O_EXITKILL,
         )
     }
 
@@ -132,11 +168,24 @@ impl Tracee {
     }
 
     /// Makes a request for the general registers.
-    fn transfer_registers(self, request: c_long, registers: &mut libc::user_regs_struct) -> Option<()> {
-        let mut vector =
-            libc::iovec { iov_len: size_of_val(registers), iov_base: std::ptr::from_mut(registers).cast() };
+    fn transfer_registers(
+        self,
+        request: c_long,
+        registers: &mut libc::user_regs_struct,
+    ) -> Option<()> {
+        let mut vector = libc::iovec {
+            iov_len: size_of_val(registers),
+            iov_base: std::ptr::from_mut(registers).cast(),
+        };
         // SAFETY: the request reads or writes at most the bytes of the vector.
-        unsafe { self.request(request, libc::NT_PRSTATUS as usize, (&raw mut vector).cast()) }.ok()?;
+        unsafe {
+            self.request(
+                request,
+                libc::NT_PRSTATUS as usize,
+                (&raw mut vector).cast(),
+            )
+        }
+        .ok()?;
         // A 32-bit program has fewer.
         (vector.iov_len == size_of_val(registers)).then_some(())
     }
@@ -144,7 +193,8 @@ impl Tracee {
     pub fn read_registers(self) -> Option<libc::user_regs_struct> {
         // SAFETY: the registers are integers.
         let mut registers = unsafe { std::mem::zeroed() };
-        self.transfer_registers(libc::PTRACE_GETREGSET.into(), &mut registers).map(|()| registers)
+        self.transfer_registers(libc::PTRACE_GETREGSET.into(), &mut registers)
+            .map(|()| registers)
     }
 
     #[cfg(target_arch = "x86_64")]
@@ -155,7 +205,10 @@ impl Tracee {
     /// Writes whole words into its memory.
     #[cfg(target_arch = "x86_64")]
     pub fn write_memory(self, address: u64, bytes: &[u8]) -> io::Result<()> {
-        for (at, word) in (address as usize..).step_by(size_of::<usize>()).zip(bytes.as_chunks().0) {
+        for (at, word) in (address as usize..)
+            .step_by(size_of::<usize>())
+            .zip(bytes.as_chunks().0)
+        {
             let word = std::ptr::without_provenance_mut(usize::from_ne_bytes(*word));
             // SAFETY: the request takes the word itself, and changes only the tracee.
             unsafe { self.request(libc::PTRACE_POKEDATA.into(), at, word) }?;
@@ -167,9 +220,15 @@ impl Tracee {
     pub fn read_call(self) -> Option<(c_long, [u64; 4])> {
         let registers = self.read_registers()?;
         #[cfg(target_arch = "x86_64")]
-        return Some((registers.orig_rax as c_long, [registers.rdi, registers.rsi, registers.rdx, registers.r10]));
+        return Some((
+            registers.orig_rax as c_long,
+            [registers.rdi, registers.rsi, registers.rdx, registers.r10],
+        ));
         #[cfg(target_arch = "aarch64")]
-        return Some((registers.regs[8] as c_long, std::array::from_fn(|at| registers.regs[at])));
+        return Some((
+            registers.regs[8] as c_long,
+            std::array::from_fn(|at| registers.regs[at]),
+        ));
     }
 
     /// Repeats an interrupted call such as `epoll_wait`, unless a handler runs for the signal. The kernel drops an
@@ -178,7 +237,9 @@ impl Tracee {
     pub fn hide_interruption(self) {
         /// `-ERESTARTNOHAND`, which the kernel turns into `-EINTR` if it calls a handler.
         const RESTART_WITHOUT_HANDLER: i64 = -514;
-        let Some(mut registers) = self.read_registers() else { return };
+        let Some(mut registers) = self.read_registers() else {
+            return;
+        };
         let call = registers.orig_rax as c_long;
         if call >= 0 && call != libc::SYS_close && registers.rax as i64 == -i64::from(libc::EINTR) {
             registers.rax = RESTART_WITHOUT_HANDLER as u64;
@@ -192,11 +253,18 @@ impl Tracee {
 
     /// Fills a buffer from its memory.
     pub fn read_memory(self, address: u64, buffer: &mut [u8]) -> io::Result<()> {
-        let local = libc::iovec { iov_base: buffer.as_mut_ptr().cast(), iov_len: buffer.len() };
-        let remote =
-            libc::iovec { iov_base: std::ptr::without_provenance_mut(address as usize), iov_len: buffer.len() };
+        let local = libc::iovec {
+            iov_base: buffer.as_mut_ptr().cast(),
+            iov_len: buffer.len(),
+        };
+        let remote = libc::iovec {
+            iov_base: std::ptr::without_provenance_mut(address as usize),
+            iov_len: buffer.len(),
+        };
         // SAFETY: in this process, the call writes only to the buffer.
-        match unsafe { libc::process_vm_readv(self.0, &raw const local, 1, &raw const remote, 1, 0) } {
+        match unsafe {
+            libc::process_vm_readv(self.0, &raw const local, 1, &raw const remote, 1, 0)
+        } {
             ..0 => {
                 let error = io::Error::last_os_error();
                 self.peek_memory(address, buffer).map_err(|_| error)
@@ -213,7 +281,13 @@ impl Tracee {
             let at = (address as usize).wrapping_add(position);
             if position == 0 || at.is_multiple_of(word.len()) {
                 // SAFETY: as a system call, the request writes one word to `data`.
-                unsafe { self.request(libc::PTRACE_PEEKDATA.into(), at - at % word.len(), word.as_mut_ptr().cast()) }?;
+                unsafe {
+                    self.request(
+                        libc::PTRACE_PEEKDATA.into(),
+                        at - at % word.len(),
+                        word.as_mut_ptr().cast(),
+                    )
+                }?;
             }
             *byte = word[at % word.len()];
         }
@@ -223,7 +297,8 @@ impl Tracee {
     /// Reads a number of 64 bits from its memory.
     pub fn read_number(self, address: u64) -> io::Result<u64> {
         let mut bytes = [0; 8];
-        self.read_memory(address, &mut bytes).map(|()| u64::from_ne_bytes(bytes))
+        self.read_memory(address, &mut bytes)
+            .map(|()| u64::from_ne_bytes(bytes))
     }
 
     /// Reads a path from its memory.

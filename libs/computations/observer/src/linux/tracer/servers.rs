@@ -37,7 +37,13 @@ pub(super) fn parse_address(bytes: &[u8]) -> Option<SocketAddr> {
 }
 
 impl ServerWatch {
-    pub fn note_bind(&mut self, tracee: Tracee, socket: i32, address: SocketAddr, events: &mut EventWriter) {
+    pub fn note_bind(
+        &mut self,
+        tracee: Tracee,
+        socket: i32,
+        address: SocketAddr,
+        events: &mut EventWriter,
+    ) {
         if address.port() != 0 {
             self.own_ports.insert(address.port());
             // A script may have waited for its server by trying to connect.
@@ -50,7 +56,13 @@ impl ServerWatch {
         }
     }
 
-    pub fn note_connect(&mut self, tracee: Tracee, socket: i32, address: SocketAddr, events: &mut EventWriter) {
+    pub fn note_connect(
+        &mut self,
+        tracee: Tracee,
+        socket: i32,
+        address: SocketAddr,
+        events: &mut EventWriter,
+    ) {
         let is_local = address.ip().is_loopback() || address.ip().is_unspecified();
         let local_port = is_local.then_some(address.port());
         if self.reported.contains(&local_port) || !is_tcp(tracee, socket) {
@@ -70,8 +82,12 @@ impl ServerWatch {
     fn is_own_port(&mut self, tracee: Tracee, port: u16) -> bool {
         if !self.own_ports.contains(&port) && !self.own_sockets.is_empty() {
             for name in ["tcp", "tcp6"] {
-                let table = fs::read_to_string(format!("/proc/{}/net/{name}", tracee.0)).unwrap_or_default();
-                let own = table.lines().filter_map(parse_socket).filter(|(inode, _)| self.own_sockets.contains(inode));
+                let table = fs::read_to_string(format!("/proc/{}/net/{name}", tracee.0))
+                    .unwrap_or_default();
+                let own = table
+                    .lines()
+                    .filter_map(parse_socket)
+                    .filter(|(inode, _)| self.own_sockets.contains(inode));
                 self.own_ports.extend(own.map(|(_, port)| port));
             }
         }
@@ -86,7 +102,11 @@ fn locate_socket(tracee: Tracee, socket: i32) -> String {
 /// Programs also connect UDP sockets to look up names, or only to learn their own address.
 fn is_tcp(tracee: Tracee, socket: i32) -> bool {
     let mut protocol = [0; 32];
-    let length = rustix::fs::getxattr(locate_socket(tracee, socket), "system.sockprotoname", &mut protocol[..]);
+    let length = rustix::fs::getxattr(
+        locate_socket(tracee, socket),
+        "system.sockprotoname",
+        &mut protocol[..],
+    );
     length.is_err() || protocol.starts_with(b"TCP") || protocol.starts_with(b"MPTCP")
 }
 

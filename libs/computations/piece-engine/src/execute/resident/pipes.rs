@@ -84,7 +84,11 @@ impl Pipes {
     pub fn new(mut child: Child, protocol: Protocol) -> Result<Self> {
         let input = child.stdin.take().expect("it is a pipe");
         ioctl_fionbio(&input, true).during(WATCH)?;
-        let read_bytes = if protocol == Protocol::Call { enlarge_output(&child) } else { READ_BYTES };
+        let read_bytes = if protocol == Protocol::Call {
+            enlarge_output(&child)
+        } else {
+            READ_BYTES
+        };
         Ok(Self {
             pid: child.pid,
             child,
@@ -106,7 +110,9 @@ impl Pipes {
 
     /// Returns the first line with its line break, and what follows it.
     pub fn take_line(&mut self) -> (Vec<u8>, Vec<u8>) {
-        let rest = self.stdout.split_off(self.line_bytes.take().unwrap_or_default());
+        let rest = self
+            .stdout
+            .split_off(self.line_bytes.take().unwrap_or_default());
         (std::mem::take(&mut self.stdout), rest)
     }
 
@@ -122,10 +128,14 @@ impl Pipes {
 
     /// Returns true if the process has ended, has closed its output, or waits for the terminal.
     pub fn has_ended(&self) -> bool {
-        let options = WaitIdOptions::EXITED | WaitIdOptions::STOPPED | WaitIdOptions::NOHANG | WaitIdOptions::NOWAIT;
+        let options = WaitIdOptions::EXITED
+            | WaitIdOptions::STOPPED
+            | WaitIdOptions::NOHANG
+            | WaitIdOptions::NOWAIT;
         let state = waitid(WaitId::Pid(self.pid), options).ok().flatten();
         let signal = state.map(|state| state.stopping_signal().map(Signal::from_named_raw));
-        self.child.stdout.is_none() || matches!(signal, Some(None | Some(Some(Signal::TTIN | Signal::TTOU))))
+        self.child.stdout.is_none()
+            || matches!(signal, Some(None | Some(Some(Signal::TTIN | Signal::TTOU))))
     }
 
     /// Sends as much as the pipe takes, and keeps the rest for [`Pipes::exchange`].
@@ -139,7 +149,12 @@ impl Pipes {
     }
 
     /// Waits for a goal, and meanwhile sends that rest.
-    pub fn exchange(&mut self, job: ResidentJob<'_>, goal: Goal, limit: Option<Duration>) -> Result<Waited> {
+    pub fn exchange(
+        &mut self,
+        job: ResidentJob<'_>,
+        goal: Goal,
+        limit: Option<Duration>,
+    ) -> Result<Waited> {
         let mut unsent = std::mem::take(&mut self.unsent);
         let mut rest = &unsent[..];
         let waited = self.wait(job, &mut rest, goal, limit);
@@ -159,19 +174,26 @@ impl Pipes {
     ) -> Result<Waited> {
         let began = Instant::now();
         let earlier_pauses = job.executor.measure_pauses();
-        let mut watch = IdleWatch { inspected: began, cpu_micros: 0, idle: 0 };
+        let mut watch = IdleWatch {
+            inspected: began,
+            cpu_micros: 0,
+            idle: 0,
+        };
         let known_bytes = self.stdout.len();
         loop {
             self.send(input).during(WATCH)?;
             let awaits_reading = goal == Goal::Consumed && input.is_empty() && self.input.is_some();
-            let time = began.elapsed().saturating_sub(job.executor.measure_pauses().saturating_sub(earlier_pauses));
+            let time = began
+                .elapsed()
+                .saturating_sub(job.executor.measure_pauses().saturating_sub(earlier_pauses));
             let timeout = match limit {
                 _ if awaits_reading && !self.shows_reading => Duration::ZERO,
                 Some(limit) => limit.saturating_sub(time).min(CHECK_INTERVAL),
                 None => CHECK_INTERVAL,
             };
-            let [has_stdout, has_stderr, has_room] =
-                self.poll(!input.is_empty() || awaits_reading, timeout).during(WATCH)?;
+            let [has_stdout, has_stderr, has_room] = self
+                .poll(!input.is_empty() || awaits_reading, timeout)
+                .during(WATCH)?;
             let is_consumed = awaits_reading && (has_room || !self.shows_reading);
             // What the process printed before it read may have arrived while `poll` looked at the pipes.
             if has_stdout || (is_consumed && count_waiting(self.child.stdout.as_ref()) > 0) {
@@ -179,20 +201,28 @@ impl Pipes {
             }
             let is_reached = match goal {
                 Goal::Output => self.stdout.len() > known_bytes,
-                Goal::Consumed | Goal::Line => self.has_line() || (is_consumed && self.child.stdout.is_some()),
+                Goal::Consumed | Goal::Line => {
+                    self.has_line() || (is_consumed && self.child.stdout.is_some())
+                }
             };
             if has_stderr || (is_reached && count_waiting(self.child.stderr.as_ref()) > 0) {
                 self.read_stderr(job).during(WATCH)?;
             }
             let is_silent = !(has_stdout || has_stderr || has_room);
             match () {
-                () if is_reached && !input.is_empty() && goal == Goal::Line => return Ok(Waited::Early),
+                () if is_reached && !input.is_empty() && goal == Goal::Line => {
+                    return Ok(Waited::Early);
+                }
                 () if is_reached => return Ok(Waited::Reached),
                 () if job.executor.is_stopped() => return Ok(Waited::Stopped),
                 () if self.stdout.len() > MAX_ANSWER_BYTES => return Ok(Waited::TooLong),
-                () if self.child.stdout.is_none() || (is_silent && self.has_ended()) => return Ok(Waited::Ended),
+                () if self.child.stdout.is_none() || (is_silent && self.has_ended()) => {
+                    return Ok(Waited::Ended);
+                }
                 () if limit.is_some_and(|limit| time >= limit) => return Ok(Waited::TimedOut),
-                () if self.inspect(&mut watch) && goal == Goal::Line && input.is_empty() => return Ok(Waited::Idle),
+                () if self.inspect(&mut watch) && goal == Goal::Line && input.is_empty() => {
+                    return Ok(Waited::Idle);
+                }
                 () => {}
             }
         }
@@ -200,11 +230,17 @@ impl Pipes {
 
     /// Writes as much as the pipe takes.
     fn send(&mut self, input: &mut &[u8]) -> io::Result<()> {
-        let Some(pipe) = self.input.as_mut().filter(|_| !input.is_empty()) else { return Ok(()) };
+        let Some(pipe) = self.input.as_mut().filter(|_| !input.is_empty()) else {
+            return Ok(());
+        };
         match pipe.write(input) {
             Ok(written) => *input = &input[written..],
             Err(error) if error.kind() == io::ErrorKind::BrokenPipe => self.close_input(),
-            Err(error) if matches!(error.kind(), io::ErrorKind::WouldBlock | io::ErrorKind::Interrupted) => {}
+            Err(error)
+                if matches!(
+                    error.kind(),
+                    io::ErrorKind::WouldBlock | io::ErrorKind::Interrupted
+                ) => {}
             Err(error) => return Err(error),
         }
         Ok(())
@@ -213,37 +249,69 @@ impl Pipes {
     /// Returns whether each output has data, and whether the input has room.
     fn poll(&mut self, needs_room: bool, timeout: Duration) -> io::Result<[bool; 3]> {
         let sources = [
-            self.child.stdout.as_ref().map(|pipe| (pipe.as_fd(), PollFlags::IN)),
-            self.child.stderr.as_ref().map(|pipe| (pipe.as_fd(), PollFlags::IN)),
-            self.input.as_ref().filter(|_| needs_room).map(|pipe| (pipe.as_fd(), PollFlags::OUT)),
+            self.child
+                .stdout
+                .as_ref()
+                .map(|pipe| (pipe.as_fd(), PollFlags::IN)),
+            self.child
+                .stderr
+                .as_ref()
+                .map(|pipe| (pipe.as_fd(), PollFlags::IN)),
+            self.input
+                .as_ref()
+                .filter(|_| needs_room)
+                .map(|pipe| (pipe.as_fd(), PollFlags::OUT)),
         ];
-        let mut polled: Vec<_> = sources.iter().flatten().map(|(fd, flags)| PollFd::new(fd, *flags)).collect();
-        match poll(&mut polled, Some(&Timespec { tv_sec: 0, tv_nsec: timeout.subsec_nanos().into() })) {
+        let mut polled: Vec<_> = sources
+            .iter()
+            .flatten()
+            .map(|(fd, flags)| PollFd::new(fd, *flags))
+            .collect();
+        match poll(
+            &mut polled,
+            Some(&Timespec {
+                tv_sec: 0,
+                tv_nsec: timeout.subsec_nanos().into(),
+            }),
+        ) {
             Ok(_) | Err(Errno::INTR) => {}
             Err(error) => return Err(error.into()),
         }
         let mut events = polled.iter().map(PollFd::revents);
-        let [stdout, stderr, input] =
-            sources.map(|source| source.and_then(|_| events.next()).unwrap_or(PollFlags::empty()));
+        let [stdout, stderr, input] = sources.map(|source| {
+            source
+                .and_then(|_| events.next())
+                .unwrap_or(PollFlags::empty())
+        });
         let is_broken = input.intersects(PollFlags::ERR | PollFlags::HUP);
         if is_broken {
             self.close_input();
         }
-        Ok([!stdout.is_empty(), !stderr.is_empty(), !input.is_empty() && !is_broken])
+        Ok([
+            !stdout.is_empty(),
+            !stderr.is_empty(),
+            !input.is_empty() && !is_broken,
+        ])
     }
 
     fn read_stdout(&mut self) -> io::Result<()> {
-        let Some(pipe) = &mut self.child.stdout else { return Ok(()) };
+        let Some(pipe) = &mut self.child.stdout else {
+            return Ok(());
+        };
         let length = pipe.read(&mut self.buffer)?;
         let bytes = &self.buffer[..length];
-        self.line_bytes = self.line_bytes.or_else(|| memchr::memchr(b'\n', bytes).map(|at| self.stdout.len() + at + 1));
+        self.line_bytes = self
+            .line_bytes
+            .or_else(|| memchr::memchr(b'\n', bytes).map(|at| self.stdout.len() + at + 1));
         self.stdout.extend_from_slice(bytes);
         self.child.stdout.take_if(|_| length == 0);
         Ok(())
     }
 
     fn read_stderr(&mut self, job: ResidentJob<'_>) -> io::Result<()> {
-        let Some(pipe) = &mut self.child.stderr else { return Ok(()) };
+        let Some(pipe) = &mut self.child.stderr else {
+            return Ok(());
+        };
         let length = pipe.read(&mut self.buffer)?;
         self.stderr.append(&self.buffer[..length]);
         job.live.append(Stream::Stderr, &self.buffer[..length]);
@@ -259,7 +327,8 @@ impl Pipes {
         watch.inspected = Instant::now();
         self.peak_memory_kib = self.peak_memory_kib.max(measure_memory(self.pid));
         if self.may_be_idle {
-            let has_worked = std::mem::replace(&mut watch.cpu_micros, measure_cpu(self.pid)) != watch.cpu_micros;
+            let has_worked =
+                std::mem::replace(&mut watch.cpu_micros, measure_cpu(self.pid)) != watch.cpu_micros;
             watch.idle = if !matches!(read_activity(self.pid), Activity::Reading { .. }) {
                 0
             } else if has_worked {
@@ -281,7 +350,8 @@ struct IdleWatch {
 }
 
 fn count_waiting(pipe: Option<&impl std::os::fd::AsFd>) -> u64 {
-    pipe.and_then(|pipe| ioctl_fionread(pipe).ok()).unwrap_or_default()
+    pipe.and_then(|pipe| ioctl_fionread(pipe).ok())
+        .unwrap_or_default()
 }
 
 /// Lets large results pass with few turns between the two processes. Returns the size of the pipe.

@@ -55,17 +55,28 @@ impl ReplyHead {
             "P" => ReplyKind::Pong,
             _ => return None,
         };
-        Some(Self { kind, call: words.next()?.parse().ok()?, bytes: words.next()?.parse().ok()? })
+        Some(Self {
+            kind,
+            call: words.next()?.parse().ok()?,
+            bytes: words.next()?.parse().ok()?,
+        })
     }
 }
 
 impl Resident {
     /// Waits until a new process has loaded the function, and returns true if that takes `out`. The inner error is the
     /// end of the process; `None` after a stop.
-    pub fn await_function(&mut self, job: ResidentJob<'_>) -> Result<Result<bool, Option<Finished>>> {
-        let limit = job.time_limit.map(|limit| limit.saturating_mul(START_FACTOR));
+    pub fn await_function(
+        &mut self,
+        job: ResidentJob<'_>,
+    ) -> Result<Result<bool, Option<Finished>>> {
+        let limit = job
+            .time_limit
+            .map(|limit| limit.saturating_mul(START_FACTOR));
         let reply = match self.await_reply(job, limit)? {
-            Ok(head) => self.read_payload(job, head)?.map(|payload| (head.kind, payload)),
+            Ok(head) => self
+                .read_payload(job, head)?
+                .map(|payload| (head.kind, payload)),
             Err(waited) => Err(waited),
         };
         match reply {
@@ -77,18 +88,28 @@ impl Resident {
 
     /// Sends a request. What the pipe does not take follows during the next waits.
     pub fn send_request(&mut self, request: &[u8]) -> Result<()> {
-        self.pipes.iter_mut().try_for_each(|pipes| pipes.send_later(request))
+        self.pipes
+            .iter_mut()
+            .try_for_each(|pipes| pipes.send_later(request))
     }
 
     /// Waits for the beginning of the next reply.
-    pub fn await_reply(&mut self, job: ResidentJob<'_>, limit: Option<Duration>) -> Result<Received<ReplyHead>> {
-        let Some(pipes) = &mut self.pipes else { return Ok(Err(Waited::Ended)) };
+    pub fn await_reply(
+        &mut self,
+        job: ResidentJob<'_>,
+        limit: Option<Duration>,
+    ) -> Result<Received<ReplyHead>> {
+        let Some(pipes) = &mut self.pipes else {
+            return Ok(Err(Waited::Ended));
+        };
         loop {
             if let Some(end) = memchr::memchr(b'\n', &pipes.stdout) {
                 let head = ReplyHead::parse(&pipes.stdout[..end]);
                 pipes.stdout.drain(..=end);
                 let hint = "it must not write to file descriptors that it has not opened";
-                return head.map(Ok).ok_or_else(|| Error::invalid("the function has disturbed Marea's pipe", hint));
+                return head.map(Ok).ok_or_else(|| {
+                    Error::invalid("the function has disturbed Marea's pipe", hint)
+                });
             }
             match pipes.exchange(job, Goal::Output, limit)? {
                 Waited::Reached => {}
@@ -104,7 +125,9 @@ impl Resident {
         head: ReplyHead,
         sink: OutputSink<'_>,
     ) -> Result<Received<()>> {
-        let Some(pipes) = &mut self.pipes else { return Ok(Err(Waited::Ended)) };
+        let Some(pipes) = &mut self.pipes else {
+            return Ok(Err(Waited::Ended));
+        };
         let mut missing = head.bytes;
         loop {
             let length = missing.min(pipes.stdout.len());
@@ -122,7 +145,11 @@ impl Resident {
     }
 
     /// Returns the rest of a reply.
-    pub fn read_payload(&mut self, job: ResidentJob<'_>, head: ReplyHead) -> Result<Received<Vec<u8>>> {
+    pub fn read_payload(
+        &mut self,
+        job: ResidentJob<'_>,
+        head: ReplyHead,
+    ) -> Result<Received<Vec<u8>>> {
         let mut payload = vec![];
         let mut append = |bytes: &[u8]| {
             payload.extend_from_slice(bytes);
@@ -135,7 +162,10 @@ impl Resident {
     pub fn end_attempt(&mut self, job: ResidentJob<'_>) -> Finished {
         let mut record = Record::default();
         self.measure(&mut record);
-        Finished { record, stderr: self.take_stderr(job) }
+        Finished {
+            record,
+            stderr: self.take_stderr(job),
+        }
     }
 
     /// Ends the process after a wait with this time limit, and returns why its calls have failed; `None` after a stop.
@@ -152,7 +182,16 @@ impl Resident {
 
 /// Returns the error for a function that cannot be called. The reply has a message, a tab and a hint.
 fn explain_refusal(reply: &[u8], stderr: &[u8]) -> Error {
-    let mut parts = reply.trim_ascii_end().splitn(2, |byte| *byte == b'\t').map(|part| RawText(part.to_vec()));
-    let lines: String = find_last_lines(stderr, TRACEBACK_LINES).iter().map(|line| format!("\n    {line}")).collect();
-    Error::invalid(format!("{}{lines}", parts.next().unwrap_or_default()), parts.next().unwrap_or_default())
+    let mut parts = reply
+        .trim_ascii_end()
+        .splitn(2, |byte| *byte == b'\t')
+        .map(|part| RawText(part.to_vec()));
+    let lines: String = find_last_lines(stderr, TRACEBACK_LINES)
+        .iter()
+        .map(|line| format!("\n    {line}"))
+        .collect();
+    Error::invalid(
+        format!("{}{lines}", parts.next().unwrap_or_default()),
+        parts.next().unwrap_or_default(),
+    )
 }

@@ -36,7 +36,9 @@ pub(super) fn await_idle_activity(job: ResidentJob<'_>, pid: Pid) -> Activity {
     let mut backoff = SETTLE_BACKOFF;
     loop {
         match read_activity(pid) {
-            Activity::Running if began.elapsed() < MAX_FIRST_SETTLE_TIME && !job.executor.is_stopped() => {
+            Activity::Running
+                if began.elapsed() < MAX_FIRST_SETTLE_TIME && !job.executor.is_stopped() =>
+            {
                 job.executor.sleep(backoff.next_pause());
             }
             activity => return activity,
@@ -46,10 +48,17 @@ pub(super) fn await_idle_activity(job: ResidentJob<'_>, pid: Pid) -> Activity {
 
 impl Resident {
     /// Returns why a piece fails with a second line. Fails if the `earlier` answers before its own may have shifted.
-    pub(super) fn blame_second_line(&self, job: ResidentJob<'_>, text: &[u8], earlier: u64) -> Result<String> {
+    pub(super) fn blame_second_line(
+        &self,
+        job: ResidentJob<'_>,
+        text: &[u8],
+        earlier: u64,
+    ) -> Result<String> {
         let line = show_line(text, &job.executor.masker);
         if earlier > 0 && self.idle_activity != (Activity::Reading { is_alone: true }) {
-            return Err(Error::ShiftedAnswers(format!("it printed a second line, {line}")));
+            return Err(Error::ShiftedAnswers(format!(
+                "it printed a second line, {line}"
+            )));
         }
         Ok(format!(
             "it printed a second line, {line}; with --persistent, print exactly one line per piece, and messages to \
@@ -74,9 +83,15 @@ impl Resident {
 
     /// Checks that the process has printed nothing after its last answer. `first_byte` begins the next line, if that is
     /// known. Returns why the last piece has failed after all.
-    pub fn check_silence(&mut self, job: ResidentJob<'_>, first_byte: Option<u8>) -> Result<Option<String>> {
+    pub fn check_silence(
+        &mut self,
+        job: ResidentJob<'_>,
+        first_byte: Option<u8>,
+    ) -> Result<Option<String>> {
         let is_unchecked = self.answers > 0 && self.sent.is_none();
-        let Some(pipes) = self.pipes.as_ref().filter(|_| is_unchecked) else { return Ok(None) };
+        let Some(pipes) = self.pipes.as_ref().filter(|_| is_unchecked) else {
+            return Ok(None);
+        };
         let waited = match first_byte {
             _ if pipes.input.is_none() => Waited::Ended,
             Some(byte) => {
@@ -91,7 +106,8 @@ impl Resident {
             (Waited::Ended, _) => self.close(job),
             (_, has_line) => {
                 let rest = self.end(job, Duration::ZERO)?.filter(|_| has_line);
-                rest.map(|(_, output)| self.blame_second_line(job, &output, self.answers - 1)).transpose()
+                rest.map(|(_, output)| self.blame_second_line(job, &output, self.answers - 1))
+                    .transpose()
             }
         }
     }
@@ -110,7 +126,9 @@ impl Resident {
             };
             match self.wait(job, &[], Goal::Line, Some(time))? {
                 Waited::TimedOut if is_idle || !shows_idleness => return Ok(Waited::Reached),
-                Waited::TimedOut if began.elapsed() > MAX_SETTLE_TIME => self.idle_activity = Activity::Other,
+                Waited::TimedOut if began.elapsed() > MAX_SETTLE_TIME => {
+                    self.idle_activity = Activity::Other
+                }
                 Waited::TimedOut => {}
                 waited => return Ok(waited),
             }
@@ -120,17 +138,26 @@ impl Resident {
     /// Ends the process after its last piece. Returns why that piece has failed after all.
     pub fn close(&mut self, job: ResidentJob<'_>) -> Result<Option<String>> {
         let is_running = self.pipes.is_some();
-        let Some((finished, output)) = self.end(job, END_TIME)?.filter(|_| is_running) else { return Ok(None) };
+        let Some((finished, output)) = self.end(job, END_TIME)?.filter(|_| is_running) else {
+            return Ok(None);
+        };
         if finished.record.ending != Ending::Success
             && (self.sent.is_none() || !matches!(finished.record.ending, Ending::TimedOut(_)))
         {
-            let line = find_last_lines(&finished.stderr, 1).pop().map(|line| format!(": {line}")).unwrap_or_default();
+            let line = find_last_lines(&finished.stderr, 1)
+                .pop()
+                .map(|line| format!(": {line}"))
+                .unwrap_or_default();
             self.remark = Some(format!(
                 "after its last answer, a worker's process ended badly ({}){line}",
                 finished.record.ending
             ));
         }
-        let is_extra = self.protocol == Protocol::Lines && !output.is_empty() && output != Vec::from_iter(self.sent);
-        is_extra.then(|| self.blame_second_line(job, &output, self.answers.saturating_sub(1))).transpose()
+        let is_extra = self.protocol == Protocol::Lines
+            && !output.is_empty()
+            && output != Vec::from_iter(self.sent);
+        is_extra
+            .then(|| self.blame_second_line(job, &output, self.answers.saturating_sub(1)))
+            .transpose()
     }
 }

@@ -23,7 +23,8 @@ impl StartFiles<'_> {
     /// Notes the scripts that only the command of this piece names.
     pub fn note_scripts(&self, listed: &ListedPiece) {
         let scripts = self.named.list_own_scripts(listed);
-        self.observed.add_scripts(scripts.iter().map(PathBuf::as_path));
+        self.observed
+            .add_scripts(scripts.iter().map(PathBuf::as_path));
     }
 
     /// Returns the variables that the command of a piece and its scripts name.
@@ -34,17 +35,23 @@ impl StartFiles<'_> {
 
         let files = &self.observed;
         let own_command = self.named.find_own_command(listed);
-        let mut variables = BTreeSet::from_iter(files.list_command_variables(own_command).iter().cloned());
+        let mut variables =
+            BTreeSet::from_iter(files.list_command_variables(own_command).iter().cloned());
         if let Some(observation) = &record.observed {
             variables.extend(files.list_observed_variables(observation));
         }
 
         if !record.is_fully_observed() {
-            let inputs = record.seen.iter().filter(|seen| matches!(seen.usage, Usage::Input | Usage::Read));
+            let inputs = record
+                .seen
+                .iter()
+                .filter(|seen| matches!(seen.usage, Usage::Input | Usage::Read));
             let inputs = inputs.filter(|seen| seen.change == Change::None);
             variables.extend(files.list_file_variables(inputs.map(|seen| seen.path.as_path())));
             if own_command.is_none() {
-                let shared = self.shared_variables.get_or_init(|| files.list_file_variables(self.named.list_code()));
+                let shared = self
+                    .shared_variables
+                    .get_or_init(|| files.list_file_variables(self.named.list_code()));
                 variables.extend(shared.iter().cloned());
             }
         }
@@ -67,25 +74,43 @@ impl StartFiles<'_> {
 
         let variables = self.list_variables(listed, record);
         let now = hash_set_variables(&variables);
-        let change = record.variables.as_ref().zip(now.as_ref()).and_then(|(before, now)| {
-            let has_changed =
-                |name: &&String| before.get(*name) != now.get(*name) && self.observed.follows_variable(name);
-            let name = before.keys().chain(now.keys()).find(has_changed)?;
-            Some(Cause { kind: CauseKind::Variable, path: name.as_str().into() })
-        });
+        let change = record
+            .variables
+            .as_ref()
+            .zip(now.as_ref())
+            .and_then(|(before, now)| {
+                let has_changed = |name: &&String| {
+                    before.get(*name) != now.get(*name) && self.observed.follows_variable(name)
+                };
+                let name = before.keys().chain(now.keys()).find(has_changed)?;
+                Some(Cause {
+                    kind: CauseKind::Variable,
+                    path: name.as_str().into(),
+                })
+            });
 
         if is_of_earlier_version && change.is_none() {
-            let likely = variables.into_iter().filter(|variable| variable.hash != 0 || variable.is_certain);
+            let likely = variables
+                .into_iter()
+                .filter(|variable| variable.hash != 0 || variable.is_certain);
             let likely = likely.filter(|variable| self.observed.follows_variable(&variable.name));
-            self.unknown_variables.lock().extend(likely.map(|variable| variable.name));
+            self.unknown_variables
+                .lock()
+                .extend(likely.map(|variable| variable.name));
         }
         let is_outdated = record.variables.is_none() || change.is_some();
-        VariableCheck { renewed: if is_outdated { now } else { None }, change }
+        VariableCheck {
+            renewed: if is_outdated { now } else { None },
+            change,
+        }
     }
 }
 
 /// Returns the hashes of those variables that are set; `None` for an empty list.
 fn hash_set_variables(variables: &BTreeSet<NamedVariable>) -> Option<VariableHashes> {
     let set = variables.iter().filter(|variable| variable.hash != 0);
-    (!variables.is_empty()).then(|| set.map(|variable| (variable.name.clone(), variable.hash)).collect())
+    (!variables.is_empty()).then(|| {
+        set.map(|variable| (variable.name.clone(), variable.hash))
+            .collect()
+    })
 }

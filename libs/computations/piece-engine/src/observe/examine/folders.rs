@@ -29,8 +29,17 @@ impl ObservedFiles {
     /// Returns the names that a folder has now and that a set lacks, and those that are gone.
     fn compare_names(&self, before: SetId, now: &[RawText]) -> Option<[Vec<RawText>; 2]> {
         let before = self.sets.lock().find(before)?;
-        let new = now.iter().filter(|name| before.paths.binary_search_by(|path| path.0.cmp(name)).is_err());
-        let gone = before.paths.iter().map(|path| &path.0).filter(|name| now.binary_search(name).is_err());
+        let new = now.iter().filter(|name| {
+            before
+                .paths
+                .binary_search_by(|path| path.0.cmp(name))
+                .is_err()
+        });
+        let gone = before
+            .paths
+            .iter()
+            .map(|path| &path.0)
+            .filter(|name| now.binary_search(name).is_err());
         Some([new.cloned().collect(), gone.cloned().collect()])
     }
 
@@ -46,10 +55,20 @@ impl ObservedFiles {
         let examine = || {
             let mut findings = vec![];
             let renewed = match state {
-                PathState::Listed(listing) => self.examine_listing(viewer, folder, listing, &mut findings),
-                _ => self.examine_modules(folder, state.find_names().unwrap_or_default(), &mut findings),
+                PathState::Listed(listing) => {
+                    self.examine_listing(viewer, folder, listing, &mut findings)
+                }
+                _ => self.examine_modules(
+                    folder,
+                    state.find_names().unwrap_or_default(),
+                    &mut findings,
+                ),
             };
-            self.folder_verdicts.lock().entry(key).or_insert(FolderVerdict { findings, renewed }).clone()
+            self.folder_verdicts
+                .lock()
+                .entry(key)
+                .or_insert(FolderVerdict { findings, renewed })
+                .clone()
         };
         let known = self.folder_verdicts.lock().get(&key).cloned();
         let verdict = known.unwrap_or_else(examine);
@@ -69,18 +88,26 @@ impl ObservedFiles {
             findings.push(change(CauseKind::Unrecorded, folder));
             return None;
         };
-        let gone_paths: HashSet<RawText> = gone.iter().map(|name| locate_entry(folder, name)).collect();
+        let gone_paths: HashSet<RawText> =
+            gone.iter().map(|name| locate_entry(folder, name)).collect();
         let mut remarks = vec![];
         let earlier_findings = findings.len();
-        for (names, kind, since) in [(new, CauseKind::NewEntry, listing.start), (gone, CauseKind::Gone, 0)] {
+        for (names, kind, since) in [
+            (new, CauseKind::NewEntry, listing.start),
+            (gone, CauseKind::Gone, 0),
+        ] {
             let is_match = |name: &&RawText| {
-                let is_shown = |part: &RawText| !name.0.starts_with(b".") || part.0.starts_with(b".");
+                let is_shown =
+                    |part: &RawText| !name.0.starts_with(b".") || part.0.starts_with(b".");
                 listing.patterns.is_empty()
-                    || listing.patterns.iter().any(|part| is_shown(part) && matches_part(&part.0, &name.0))
+                    || listing
+                        .patterns
+                        .iter()
+                        .any(|part| is_shown(part) && matches_part(&part.0, &name.0))
             };
             let counts = |path: &RawText| {
-                let is_own =
-                    self.places.own.is_redirected_path(path.as_path()) || self.places.own.holds_results(path.as_path());
+                let is_own = self.places.own.is_redirected_path(path.as_path())
+                    || self.places.own.holds_results(path.as_path());
                 let mut writes = self.writes.lock();
                 is_own.then(|| writes.note_entry(path));
                 !is_own
@@ -88,24 +115,41 @@ impl ObservedFiles {
                     && !self.is_ignored(path.as_path())
                     && !has_cache_tag(path.as_path())
             };
-            let paths = names.iter().filter(is_match).map(|name| locate_entry(folder, name)).filter(counts);
-            let paths =
-                paths.filter(|path| !self.is_later_entry(viewer, path, &gone_paths, listing.start, &mut remarks));
+            let paths = names
+                .iter()
+                .filter(is_match)
+                .map(|name| locate_entry(folder, name))
+                .filter(counts);
+            let paths = paths.filter(|path| {
+                !self.is_later_entry(viewer, path, &gone_paths, listing.start, &mut remarks)
+            });
             findings.extend(paths.take(MAX_SET_CHANGES).map(|path| change(kind, &path)));
         }
         let has_changed = findings.len() > earlier_findings;
         findings.extend(remarks.into_iter().take(1));
-        has_changed.then(|| PathState::Listed(Listing { names: self.add_names(now), ..listing.clone() }))
+        has_changed.then(|| {
+            PathState::Listed(Listing {
+                names: self.add_names(now),
+                ..listing.clone()
+            })
+        })
     }
 
-    fn examine_modules(&self, folder: &RawText, names: SetId, findings: &mut Vec<Finding>) -> Option<PathState> {
+    fn examine_modules(
+        &self,
+        folder: &RawText,
+        names: SetId,
+        findings: &mut Vec<Finding>,
+    ) -> Option<PathState> {
         let now = list_modules(folder.as_path(), &FolderEntry::list(folder.as_path()));
         let Some([new, _]) = self.compare_names(names, &now) else {
             findings.push(change(CauseKind::Unrecorded, folder));
             return None;
         };
         let paths = new.iter().map(|name| locate_entry(folder, name));
-        let counts = |path: &RawText| !self.is_ignored(path.as_path()) && !self.writes.lock().is_written_since(path, 0);
+        let counts = |path: &RawText| {
+            !self.is_ignored(path.as_path()) && !self.writes.lock().is_written_since(path, 0)
+        };
         let earlier_findings = findings.len();
         findings.extend(paths.filter(counts).map(Finding::NewModule));
         (findings.len() > earlier_findings).then(|| PathState::Searched(self.add_names(now)))

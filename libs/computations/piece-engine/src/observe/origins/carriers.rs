@@ -25,7 +25,9 @@ use super::{
     staleness::{Remedy, Staleness, describe_unknown_origin},
     verdicts::Verdict,
 };
-use crate::observe::{ObservedFiles, examine::Viewer, hash_quickly, uses::ReadUses, variables::hide_name};
+use crate::observe::{
+    ObservedFiles, examine::Viewer, hash_quickly, uses::ReadUses, variables::hide_name,
+};
 
 /// Inherited paths are stored as a set from this number on, so that no reader has to handle each of them.
 const MIN_INHERITED_SET: usize = 32;
@@ -83,8 +85,16 @@ impl ObservedFiles {
     pub(in crate::observe) fn read_carriers(&self, execution: &Execution<'_>, uses: &mut ReadUses) {
         let carriers = std::mem::take(&mut uses.carriers);
         if !carriers.is_empty() {
-            let seen = uses.paths.iter().map(|path| hash_quickly(&path.0)).collect();
-            let written = uses.written.iter().map(|file| hash_quickly(&file.path)).collect();
+            let seen = uses
+                .paths
+                .iter()
+                .map(|path| hash_quickly(&path.0))
+                .collect();
+            let written = uses
+                .written
+                .iter()
+                .map(|file| hash_quickly(&file.path))
+                .collect();
             let mut reader = CarrierReader {
                 files: self,
                 execution,
@@ -99,7 +109,8 @@ impl ObservedFiles {
         self.find_missed_files(execution, uses);
         // When the piece runs again for those, a later run may have changed its other inputs, too.
         if !uses.wanted.is_empty() {
-            uses.wanted.extend(carriers.iter().map(|carrier| carrier.path.clone()));
+            uses.wanted
+                .extend(carriers.iter().map(|carrier| carrier.path.clone()));
             uses.wanted.sort_unstable();
             uses.wanted.dedup();
         }
@@ -116,7 +127,9 @@ impl CarrierReader<'_> {
         };
         // A piece that still runs may have written the same content again.
         let version = version.filter(|version| {
-            !carrier.is_new || version.has_stamp(carrier.stamp) || self.files.is_of_this_start(version)
+            !carrier.is_new
+                || version.has_stamp(carrier.stamp)
+                || self.files.is_of_this_start(version)
         });
         let is_scratch = carrier.is_cache || !self.files.places.is_in_working_folder(&carrier.path);
         match version {
@@ -124,10 +137,16 @@ impl CarrierReader<'_> {
             None if carrier.is_new && is_scratch && carrier.is_read => {
                 self.uses.add(
                     carrier.order,
-                    ObservedPath(carrier.path.clone(), PathState::Unsettled(self.files.start.time)),
+                    ObservedPath(
+                        carrier.path.clone(),
+                        PathState::Unsettled(self.files.start.time),
+                    ),
                 );
             }
-            Some(version) if self.is_own(&version) || matches!(version.file().kind, VersionKind::Scratch(_)) => {
+            Some(version)
+                if self.is_own(&version)
+                    || matches!(version.file().kind, VersionKind::Scratch(_)) =>
+            {
                 self.inherit(carrier, &version)
             }
             Some(version) if carrier.is_read => self.refer(carrier, &version),
@@ -141,7 +160,11 @@ impl CarrierReader<'_> {
     fn is_shared_index(&self, carrier: &Carrier, version: Option<&Version>) -> bool {
         match version {
             Some(version) if self.is_own(version) => false,
-            Some(version) => carrier.is_writable || version.origin.has_failed || !version.file().edited.is_empty(),
+            Some(version) => {
+                carrier.is_writable
+                    || version.origin.has_failed
+                    || !version.file().edited.is_empty()
+            }
             None => carrier.is_writable,
         }
     }
@@ -175,38 +198,74 @@ impl CarrierReader<'_> {
             return;
         }
         if carrier.unchanged.is_none() {
-            self.uses.add(carrier.order, ObservedPath(path.clone(), PathState::Replaced(carrier.stamp & WRITE_BITS)));
+            self.uses.add(
+                carrier.order,
+                ObservedPath(
+                    path.clone(),
+                    PathState::Replaced(carrier.stamp & WRITE_BITS),
+                ),
+            );
         }
-        let staleness = files.find_staleness(version, Viewer::OWN).or_else(|| files.find_other_settings(version));
+        let staleness = files
+            .find_staleness(version, Viewer::OWN)
+            .or_else(|| files.find_other_settings(version));
         if let Some(staleness) = staleness {
             // Repeating the piece would not help until the file is made again.
-            let stays = carrier.unchanged.filter(|_| !is_foreign && staleness.remedy == Remedy::Start(OWN_RUN));
-            stays.into_iter().for_each(|now| self.uses.replace(carrier, PathState::Outdated(now)));
-            let staleness = if stays.is_some() { staleness.until_deleted(path) } else { staleness };
-            files.note_outdated(&OutdatedFile { path: path.clone(), staleness });
+            let stays = carrier
+                .unchanged
+                .filter(|_| !is_foreign && staleness.remedy == Remedy::Start(OWN_RUN));
+            stays
+                .into_iter()
+                .for_each(|now| self.uses.replace(carrier, PathState::Outdated(now)));
+            let staleness = if stays.is_some() {
+                staleness.until_deleted(path)
+            } else {
+                staleness
+            };
+            files.note_outdated(&OutdatedFile {
+                path: path.clone(),
+                staleness,
+            });
         }
     }
 
     /// Returns true if a version is an edit of this piece's earlier output.
     fn continues_own_edit(&self, version: &Version) -> bool {
-        let find = |stamp: &u64| self.files.origins().find_earlier(&version.file().path, *stamp);
-        version.file().edited.iter().filter_map(find).any(|earlier| self.is_own(&earlier))
+        let find = |stamp: &u64| {
+            self.files
+                .origins()
+                .find_earlier(&version.file().path, *stamp)
+        };
+        version
+            .file()
+            .edited
+            .iter()
+            .filter_map(find)
+            .any(|earlier| self.is_own(&earlier))
     }
 
     /// Returns true if the piece is a step between the run that makes a file and the one that has edited it.
     fn was_read_unedited(&self, version: &Version) -> bool {
-        let Some(stamp) = self.files.find_skipped_maker(version) else { return false };
+        let Some(stamp) = self.files.find_skipped_maker(version) else {
+            return false;
+        };
         let list = || {
             let mut inputs = HashSet::new();
             let mut add = |ObservedPath(path, state): &ObservedPath| {
-                inputs.extend(state.fingerprint().map(|state| hash_quickly(&(path, state.stamp & WRITE_BITS))));
+                inputs.extend(
+                    state
+                        .fingerprint()
+                        .map(|state| hash_quickly(&(path, state.stamp & WRITE_BITS))),
+                );
             };
             (self.execution.read_earlier)()
                 .iter()
                 .for_each(|earlier| self.files.visit_paths(earlier, |_| true, &mut add));
             inputs
         };
-        self.earlier_inputs.get_or_init(list).contains(&hash_quickly(&(&version.file().path, stamp)))
+        self.earlier_inputs
+            .get_or_init(list)
+            .contains(&hash_quickly(&(&version.file().path, stamp)))
     }
 
     /// Handles a file that may disappear without a repeat: a cache, or a file of an earlier execution of the piece.
@@ -215,7 +274,8 @@ impl CarrierReader<'_> {
         let Carrier { path, .. } = carrier;
         let is_scratch = matches!(version.file().kind, VersionKind::Scratch(_));
         let is_inside = files.places.is_in_working_folder(path);
-        let is_shared_setting = carrier.unchanged.is_none() && is_scratch && !is_inside && !self.is_own(version);
+        let is_shared_setting =
+            carrier.unchanged.is_none() && is_scratch && !is_inside && !self.is_own(version);
         if matches!(version.file().kind, VersionKind::Shared(_)) || is_shared_setting {
             return;
         } else if !is_inside && version.run != OWN_RUN {
@@ -227,7 +287,8 @@ impl CarrierReader<'_> {
             return self.confirm(carrier);
         }
 
-        let is_repeated = !is_scratch && !version.origin.has_failed && !files.is_of_this_start(version);
+        let is_repeated =
+            !is_scratch && !version.origin.has_failed && !files.is_of_this_start(version);
         if is_repeated && carrier.unchanged.is_none() && !version.file().edited.is_empty() {
             self.uses.wanted.push(path.clone());
         }
@@ -239,19 +300,28 @@ impl CarrierReader<'_> {
     /// Returns true if a program that builds files has compared the time of one with those of all its changed sources, and
     /// has had these sources read.
     fn is_checked(&self, carrier: &Carrier, changes: &[Staleness]) -> bool {
-        let find_check = |path: &RawText| self.uses.time_checks.find(&self.files.places.normalize(path));
-        let Some(check) = find_check(&carrier.path) else { return false };
+        let find_check = |path: &RawText| {
+            self.uses
+                .time_checks
+                .find(&self.files.places.normalize(path))
+        };
+        let Some(check) = find_check(&carrier.path) else {
+            return false;
+        };
 
         let is_noticed = |change: &Staleness| {
             change.cause.kind != CauseKind::Tainted
-                && find_check(&change.source).is_some_and(|source| source.process == check.process && source.is_read)
+                && find_check(&change.source)
+                    .is_some_and(|source| source.process == check.process && source.is_read)
         };
         carrier.unchanged.is_some() && changes.iter().all(is_noticed)
     }
 
     /// Takes an earlier output of the piece for one of this execution, so that it gets a new origin.
     fn confirm(&mut self, carrier: &Carrier) {
-        let Some(state) = self.files.states.read_path(carrier.path.as_path()) else { return };
+        let Some(state) = self.files.states.read_path(carrier.path.as_path()) else {
+            return;
+        };
         self.uses.replace(carrier, PathState::Output(state));
         self.uses.written.push(WrittenFile {
             path: carrier.path.clone(),
@@ -278,30 +348,47 @@ impl CarrierReader<'_> {
             let hash = hash_quickly(&change.source);
             let is_used = |hash| self.seen.contains(&hash) || self.execution.known.contains(&hash);
             let is_unset = || is_used(hash_quickly(&hide_name(&change.source.to_string())));
-            let has_looked = is_used(hash) || (change.cause.kind == CauseKind::Variable && is_unset());
-            change.cause.kind == CauseKind::Settings || (has_looked && change.cause.kind != CauseKind::Tainted)
+            let has_looked =
+                is_used(hash) || (change.cause.kind == CauseKind::Variable && is_unset());
+            change.cause.kind == CauseKind::Settings
+                || (has_looked && change.cause.kind != CauseKind::Tainted)
         };
         let unseen = changes.iter().find(|change| !is_seen(change));
-        let Some(staleness) = unseen.or(changes.first()).cloned() else { return false };
+        let Some(staleness) = unseen.or(changes.first()).cloned() else {
+            return false;
+        };
         let may_be_checked = unseen.is_none();
         let mut remedy = Remedy::Delete(path.clone());
         match carrier.unchanged {
             _ if may_be_checked && carrier.is_maintained => return false,
-            Some(now) if is_scratch && may_be_checked && !self.files.places.is_in_working_folder(path) => {
+            Some(now)
+                if is_scratch
+                    && may_be_checked
+                    && !self.files.places.is_in_working_folder(path) =>
+            {
                 self.uses.replace(carrier, PathState::Unconfirmed(now));
                 return false;
             }
             Some(now) => self.uses.replace(carrier, PathState::Outdated(now)),
             None if is_scratch && may_be_checked => return false,
             None if self.is_removed(carrier) => {
-                self.uses.add(carrier.order, ObservedPath(path.clone(), PathState::Tainted));
+                self.uses.add(
+                    carrier.order,
+                    ObservedPath(path.clone(), PathState::Tainted),
+                );
                 remedy = Remedy::Start(OWN_RUN);
             }
             None if may_be_checked && is_repeated => return false,
             None if may_be_checked => {}
             None => self.uses.continued.push((path.clone(), carrier.order)),
         }
-        self.files.note_outdated(&OutdatedFile { path: path.clone(), staleness: Staleness { remedy, ..staleness } });
+        self.files.note_outdated(&OutdatedFile {
+            path: path.clone(),
+            staleness: Staleness {
+                remedy,
+                ..staleness
+            },
+        });
         true
     }
 
@@ -310,16 +397,27 @@ impl CarrierReader<'_> {
         // A cache to which every piece adds would otherwise pass on the files of all of them.
         let is_collected = !version.file().edited.is_empty() && !self.is_own(version);
         // Outside the working folder, a tool may keep a file for each input.
-        let may_be_own = self.is_own(version) && !self.files.places.is_in_working_folder(&carrier.path);
-        let unrelated = if may_be_own { &[] } else { self.files.list_unrelated(version) };
+        let may_be_own =
+            self.is_own(version) && !self.files.places.is_in_working_folder(&carrier.path);
+        let unrelated = if may_be_own {
+            &[]
+        } else {
+            self.files.list_unrelated(version)
+        };
         let mut changes = vec![];
-        for (verdict, is_shared) in self.files.list_verdicts(version, Viewer::of_run(version.run)) {
+        for (verdict, is_shared) in self
+            .files
+            .list_verdicts(version, Viewer::of_run(version.run))
+        {
             let counts = |change: &&Staleness| {
-                change.cause.kind == CauseKind::Tainted || !self.is_left_out(&change.source, unrelated)
+                change.cause.kind == CauseKind::Tainted
+                    || !self.is_left_out(&change.source, unrelated)
             };
             changes.extend(verdict.changes.iter().filter(counts).cloned());
             let key = (Arc::as_ptr(&verdict), unrelated.is_empty());
-            if (is_shared || !is_collected) && self.inherited.insert(key, Arc::clone(&verdict)).is_none() {
+            if (is_shared || !is_collected)
+                && self.inherited.insert(key, Arc::clone(&verdict)).is_none()
+            {
                 self.add_current(&verdict, version.run, carrier.order, unrelated);
             }
         }
@@ -335,23 +433,38 @@ impl CarrierReader<'_> {
     fn add_current(&mut self, verdict: &Verdict, run: usize, order: u32, unrelated: &[RawText]) {
         let files = self.files;
         // A change that another run may pass over can still count for the own one.
-        let holds =
-            |path: &&ObservedPath| path.1 != PathState::Disturbed && (run == OWN_RUN || !files.has_changed(path));
+        let holds = |path: &&ObservedPath| {
+            path.1 != PathState::Disturbed && (run == OWN_RUN || !files.has_changed(path))
+        };
         let paths = || verdict.current.iter().filter(holds);
         let store = || {
             let paths: Vec<ObservedPath> = paths().cloned().collect();
             let hashes = paths.iter().map(|path| hash_quickly(&path.0)).collect();
-            (files.sets.lock().add(PathSet { parent: None, paths }), hashes)
+            (
+                files.sets.lock().add(PathSet {
+                    parent: None,
+                    paths,
+                }),
+                hashes,
+            )
         };
         let is_whole = |hashes: &HashSet<u64>| {
-            hashes.is_disjoint(&self.written) && !unrelated.iter().any(|path| hashes.contains(&hash_quickly(path)))
+            hashes.is_disjoint(&self.written)
+                && !unrelated
+                    .iter()
+                    .any(|path| hashes.contains(&hash_quickly(path)))
         };
-        let set = (verdict.current.len() >= MIN_INHERITED_SET).then(|| verdict.inherited.get_or_init(store));
+        let set = (verdict.current.len() >= MIN_INHERITED_SET)
+            .then(|| verdict.inherited.get_or_init(store));
         if let Some((id, _)) = set.filter(|(_, hashes)| is_whole(hashes)) {
             return self.uses.sets.push((*id, order));
         }
-        let paths: Vec<&ObservedPath> = paths().filter(|path| !self.is_left_out(&path.0, unrelated)).collect();
-        paths.into_iter().for_each(|path| self.uses.add(order, path.clone()));
+        let paths: Vec<&ObservedPath> = paths()
+            .filter(|path| !self.is_left_out(&path.0, unrelated))
+            .collect();
+        paths
+            .into_iter()
+            .for_each(|path| self.uses.add(order, path.clone()));
     }
 
     /// Handles a file that a piece may have written when its start was killed.
@@ -359,16 +472,20 @@ impl CarrierReader<'_> {
         let Carrier { path, .. } = carrier;
         let is_inside = self.files.places.is_in_working_folder(path);
         match carrier.unchanged {
-            Some(now) if carrier.is_cache && !is_inside => self.uses.replace(carrier, PathState::Unconfirmed(now)),
+            Some(now) if carrier.is_cache && !is_inside => {
+                self.uses.replace(carrier, PathState::Unconfirmed(now))
+            }
             _ if !is_inside => {}
             Some(now) if carrier.is_cache => self.uses.replace(carrier, PathState::Outdated(now)),
-            None if self.is_removed(carrier) => {
-                self.uses.add(carrier.order, ObservedPath(path.clone(), PathState::Tainted))
-            }
+            None if self.is_removed(carrier) => self.uses.add(
+                carrier.order,
+                ObservedPath(path.clone(), PathState::Tainted),
+            ),
             _ => {}
         }
         if is_inside {
-            self.files.add_file_note("killed", path, || describe_unknown_origin(path));
+            self.files
+                .add_file_note("killed", path, || describe_unknown_origin(path));
         }
     }
 }

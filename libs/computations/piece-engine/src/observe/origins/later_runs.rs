@@ -33,16 +33,24 @@ impl ObservedFiles {
             None if path.as_path().symlink_metadata().is_err() => origins.find_removal(path),
             None => None,
         };
-        if now.is_none() && later.as_ref().is_some_and(|removal| self.is_cleanup(path, state, removal, viewer)) {
+        if now.is_none()
+            && later
+                .as_ref()
+                .is_some_and(|removal| self.is_cleanup(path, state, removal, viewer))
+        {
             return true;
         }
 
         let stamp = state.fingerprint().map(|state| state.stamp & WRITE_BITS);
         let continues = |later: &Version| match stamp {
-            Some(stamp) if now.is_some() || origins.is_of(later, path) => later.file().edited.contains(&stamp),
+            Some(stamp) if now.is_some() || origins.is_of(later, path) => {
+                later.file().edited.contains(&stamp)
+            }
             _ => now.is_none(),
         };
-        let Some(later) = later.filter(|later| origins.is_later(later, viewer.run) && continues(later)) else {
+        let Some(later) =
+            later.filter(|later| origins.is_later(later, viewer.run) && continues(later))
+        else {
             return false;
         };
         let versions = origins.list_versions(path);
@@ -55,17 +63,28 @@ impl ObservedFiles {
                 is_edit || (!is_wanted() && self.would_reuse(&later, viewer))
             }
             PathState::Missing | PathState::Disturbed => false,
-            _ if now.is_some() => self.find_skipped_maker(&later).is_some_and(|maker| Some(maker) == stamp),
+            _ if now.is_some() => self
+                .find_skipped_maker(&later)
+                .is_some_and(|maker| Some(maker) == stamp),
             _ => self.accepts_removal(path, &later, findings),
         }
     }
 
     /// Returns true if another piece of the same run has removed a temporary file: any file in a temporary folder, or an
     /// output that it has not read. That file would be gone in a fresh folder, too.
-    fn is_cleanup(&self, path: &RawText, state: &PathState, removal: &Version, viewer: Viewer) -> bool {
+    fn is_cleanup(
+        &self,
+        path: &RawText,
+        state: &PathState,
+        removal: &Version,
+        viewer: Viewer,
+    ) -> bool {
         let origins = self.origins();
         let is_made = || {
-            origins.list_versions(path).iter().any(|made| made.run == viewer.run && made.file().kind.state().is_some())
+            origins
+                .list_versions(path)
+                .iter()
+                .any(|made| made.run == viewer.run && made.file().kind.state().is_some())
         };
         let is_of_piece = removal.run == viewer.run
             && removal.origin.piece != PieceId::JOIN.to_number()
@@ -80,9 +99,17 @@ impl ObservedFiles {
     }
 
     /// Returns true if a removed input is ignored: a piece that is still listed has made it, or it was packed.
-    fn accepts_removal(&self, path: &RawText, removal: &Version, findings: &mut Vec<Finding>) -> bool {
+    fn accepts_removal(
+        &self,
+        path: &RawText,
+        removal: &Version,
+        findings: &mut Vec<Finding>,
+    ) -> bool {
         let origins = self.origins();
-        let is_made = origins.list_versions(path).iter().any(|version| version.file().kind.state().is_some());
+        let is_made = origins
+            .list_versions(path)
+            .iter()
+            .any(|version| version.file().kind.state().is_some());
         let is_packed = removal.file().kind == VersionKind::Packed;
         if is_packed && !is_made {
             let run = &origins.run(removal.run).name;
@@ -99,9 +126,15 @@ impl ObservedFiles {
     pub(super) fn find_skipped_maker(&self, edit: &Version) -> Option<u64> {
         let origins = self.origins();
         let is_skipped = |maker: &Version| {
-            origins.is_later(edit, maker.run) && origins.run(maker.run).start > origins.run(edit.run).start
+            origins.is_later(edit, maker.run)
+                && origins.run(maker.run).start > origins.run(edit.run).start
         };
-        let find = |stamp: &&u64| origins.find_earlier(&edit.file().path, **stamp).as_ref().is_some_and(is_skipped);
+        let find = |stamp: &&u64| {
+            origins
+                .find_earlier(&edit.file().path, **stamp)
+                .as_ref()
+                .is_some_and(is_skipped)
+        };
         edit.file().edited.iter().rev().find(find).copied()
     }
 
@@ -111,21 +144,28 @@ impl ObservedFiles {
         if let Some(known) = self.verdicts.lock().reusable.get(&key) {
             return *known;
         }
-        let Some(inner) = viewer.enter(version.run) else { return true };
+        let Some(inner) = viewer.enter(version.run) else {
+            return true;
+        };
         // Two runs may each edit an output of the other.
         self.verdicts.lock().reusable.insert(key, true);
         let has_outputs = inner.call(|| {
             let mut findings = vec![];
             for file in &version.origin.files {
                 if let VersionKind::Output(state) = file.kind {
-                    self.examine_as(inner, &ObservedPath(file.path.clone(), PathState::Output(state)), &mut findings);
+                    self.examine_as(
+                        inner,
+                        &ObservedPath(file.path.clone(), PathState::Output(state)),
+                        &mut findings,
+                    );
                 }
             }
             !findings.iter().any(Finding::is_change)
         });
         let staleness = || self.find_staleness_of_parts(version, usize::MAX, viewer);
-        let is_reusable =
-            has_outputs && !version.origin.has_failed && staleness().is_none_or(|found| found.needs_deletion());
+        let is_reusable = has_outputs
+            && !version.origin.has_failed
+            && staleness().is_none_or(|found| found.needs_deletion());
         self.verdicts.lock().reusable.insert(key, is_reusable);
         is_reusable
     }
@@ -140,14 +180,22 @@ impl ObservedFiles {
         listed: Start,
         findings: &mut Vec<Finding>,
     ) -> bool {
-        let is_later = |version: &Version| version.run != viewer.run && version.origin.ended >= listed * 1_000;
+        let is_later =
+            |version: &Version| version.run != viewer.run && version.origin.ended >= listed * 1_000;
         if gone.contains(path) {
             let removal = self.origins().find_removal(path).filter(is_later);
             return removal.is_some_and(|removal| self.accepts_removal(path, &removal, findings));
         }
-        let is_packed = |file: &FileVersion| file.kind == VersionKind::Packed && gone.contains(&file.path);
-        let find_version = || self.origins().find_current(path, self.states.read_path(path.as_path())?);
-        !gone.is_empty() && find_version().filter(is_later).is_some_and(|new| new.origin.files.iter().any(is_packed))
+        let is_packed =
+            |file: &FileVersion| file.kind == VersionKind::Packed && gone.contains(&file.path);
+        let find_version = || {
+            self.origins()
+                .find_current(path, self.states.read_path(path.as_path())?)
+        };
+        !gone.is_empty()
+            && find_version()
+                .filter(is_later)
+                .is_some_and(|new| new.origin.files.iter().any(is_packed))
     }
 
     /// Finds those of these files that one run has made and a later one has packed or removed.
@@ -166,13 +214,21 @@ impl ObservedFiles {
             let versions = origins.list_versions(&path);
             // One piece may have packed many files.
             let is_packer = |version: &&Version| {
-                version.file().kind == VersionKind::Packed && packers.insert((version.run, version.offset))
+                version.file().kind == VersionKind::Packed
+                    && packers.insert((version.run, version.offset))
             };
-            let files = versions.iter().filter(is_packer).flat_map(|packer| &packer.origin.files);
+            let files = versions
+                .iter()
+                .filter(is_packer)
+                .flat_map(|packer| &packer.origin.files);
             let outputs = files.filter(|file| matches!(file.kind, VersionKind::Output(_)));
-            removed.archives.extend(outputs.map(|file| file.path.as_path().to_owned()));
+            removed
+                .archives
+                .extend(outputs.map(|file| file.path.as_path().to_owned()));
         }
-        removed.archives.retain(|archive| !listed.contains(&hash_quickly(&archive.as_path())));
+        removed
+            .archives
+            .retain(|archive| !listed.contains(&hash_quickly(&archive.as_path())));
         removed
     }
 
@@ -184,8 +240,12 @@ impl ObservedFiles {
     /// Returns true if the pieces have appended to another run's output, and that run has made it again since.
     pub(in crate::observe) fn is_made_again(&self, path: &RawText) -> bool {
         let versions = self.origins().list_versions(path);
-        let own = versions.iter().find(|version| version.run == OWN_RUN && !version.file().edited.is_empty());
-        let is_new = |latest: &Version| latest.run != OWN_RUN && latest.is_output() && latest.file().edited.is_empty();
+        let own = versions
+            .iter()
+            .find(|version| version.run == OWN_RUN && !version.file().edited.is_empty());
+        let is_new = |latest: &Version| {
+            latest.run != OWN_RUN && latest.is_output() && latest.file().edited.is_empty()
+        };
         own.is_some() && versions.first().is_some_and(is_new)
     }
 }

@@ -20,33 +20,57 @@ impl ObservedFiles {
     }
 
     /// Warns if a piece uses a file without an origin that it has written before, or writes one that it had looked for in vain.
-    pub(super) fn find_repeated_writes(&self, execution: &Execution<'_>, uses: &ReadUses, carriers: &[Carrier]) {
+    pub(super) fn find_repeated_writes(
+        &self,
+        execution: &Execution<'_>,
+        uses: &ReadUses,
+        carriers: &[Carrier],
+    ) {
         let has_files = !uses.written.is_empty() || !carriers.is_empty();
-        let Some(earlier) = has_files.then(execution.read_earlier).flatten() else { return };
+        let Some(earlier) = has_files.then(execution.read_earlier).flatten() else {
+            return;
+        };
         let origins = self.origins();
-        let had_written: HashSet<&RawText> =
-            earlier.paths.iter().filter(|path| path.1.is_write()).map(|path| &path.0).collect();
-        for path in uses.appended.iter().filter(|path| had_written.contains(path) && !is_named_log(path)) {
+        let had_written: HashSet<&RawText> = earlier
+            .paths
+            .iter()
+            .filter(|path| path.1.is_write())
+            .map(|path| &path.0)
+            .collect();
+        for path in uses
+            .appended
+            .iter()
+            .filter(|path| had_written.contains(path) && !is_named_log(path))
+        {
             self.add_file_note("appended", path, || {
                 let verb = origins.advise_removal(path);
                 format!("warning: a piece that ran again has appended to {path}, which still has its earlier lines; {verb} the file and use --again, or print the lines instead")
             });
         }
         let is_earlier_log = |carrier: &&Carrier| {
-            let is_log =
-                |version: &Version| version.run == OWN_RUN && matches!(version.file().kind, VersionKind::Shared(_));
+            let is_log = |version: &Version| {
+                version.run == OWN_RUN && matches!(version.file().kind, VersionKind::Shared(_))
+            };
             carrier.is_read
                 && !carrier.is_new
                 && had_written.contains(&carrier.path)
                 && origins.list_versions(&carrier.path).iter().any(is_log)
         };
-        carriers.iter().filter(is_earlier_log).for_each(|carrier| self.note_own_output(&carrier.path));
+        carriers
+            .iter()
+            .filter(is_earlier_log)
+            .for_each(|carrier| self.note_own_output(&carrier.path));
         let mut new = HashSet::new();
-        for file in uses.written.iter().filter(|file| matches!(file.kind, VersionKind::Output(_))) {
+        for file in uses
+            .written
+            .iter()
+            .filter(|file| matches!(file.kind, VersionKind::Output(_)))
+        {
             let versions = origins.list_versions(&file.path);
             if had_written.contains(&file.path) {
                 self.find_second_edit(file, &versions, uses);
-            } else if !execution.has_failed && versions.iter().all(|version| version.run != OWN_RUN) {
+            } else if !execution.has_failed && versions.iter().all(|version| version.run != OWN_RUN)
+            {
                 new.insert(&file.path);
                 file.is_sought.then(|| self.note_sought(&file.path));
             }
@@ -60,7 +84,8 @@ impl ObservedFiles {
     /// Notes if a piece has edited its output again, after somebody has changed that outside Marea.
     fn find_second_edit(&self, file: &WrittenFile, versions: &[Version], uses: &ReadUses) {
         let WrittenFile { path, earlier, .. } = file;
-        let is_unknown = earlier.is_some_and(|stamp| !versions.iter().any(|version| version.has_stamp(stamp)));
+        let is_unknown =
+            earlier.is_some_and(|stamp| !versions.iter().any(|version| version.has_stamp(stamp)));
         if is_unknown && !uses.appended.contains(path) {
             self.add_file_note("second edit", path, || {
                 format!("a piece that ran again has edited {path} once more; unless you had restored or replaced that file, it has both edits now")
@@ -77,8 +102,13 @@ impl ObservedFiles {
     /// Warns if one run has made a file and another has removed it, and returns true then.
     fn note_missed(&self, path: &RawText) -> bool {
         let origins = self.origins();
-        let maker = origins.may_know(path, 0).then(|| origins.find_maker(path)).flatten();
-        let Some((maker, removal)) = maker.and_then(|maker| Some((maker, origins.find_removal(path)?))) else {
+        let maker = origins
+            .may_know(path, 0)
+            .then(|| origins.find_maker(path))
+            .flatten();
+        let Some((maker, removal)) =
+            maker.and_then(|maker| Some((maker, origins.find_removal(path)?)))
+        else {
             return false;
         };
         let [maker, remover] = [maker.run, removal.run].map(|run| &origins.run(run).name);
@@ -90,17 +120,33 @@ impl ObservedFiles {
 
     /// Asks for such files, if a piece has looked for them in vain, or has listed their folder after reading them before.
     pub(super) fn find_missed_files(&self, execution: &Execution<'_>, uses: &mut ReadUses) {
-        let missing = uses.paths.iter().filter(|path| path.1 == PathState::Missing && self.note_missed(&path.0));
-        uses.wanted.extend(missing.map(|path| path.0.clone()).collect::<Vec<_>>());
+        let missing = uses
+            .paths
+            .iter()
+            .filter(|path| path.1 == PathState::Missing && self.note_missed(&path.0));
+        uses.wanted
+            .extend(missing.map(|path| path.0.clone()).collect::<Vec<_>>());
         let is_listed = |path: &&ObservedPath| matches!(path.1, PathState::Listed(_));
-        let mut listed: HashSet<RawText> = uses.paths.iter().filter(is_listed).map(|path| path.0.clone()).collect();
-        let Some(earlier) = (!listed.is_empty()).then(execution.read_earlier).flatten() else { return };
+        let mut listed: HashSet<RawText> = uses
+            .paths
+            .iter()
+            .filter(is_listed)
+            .map(|path| path.0.clone())
+            .collect();
+        let Some(earlier) = (!listed.is_empty()).then(execution.read_earlier).flatten() else {
+            return;
+        };
         let own: HashSet<&RawText> = uses.written.iter().map(|file| &file.path).collect();
         let mut missed = vec![];
         let visit = |ObservedPath(path, state): &ObservedPath| {
             let folder = locate_parent(path);
-            let was_input = matches!(state, PathState::Read(_) | PathState::Replaced(_)) && listed.contains(&folder);
-            if was_input && !own.contains(path) && !path.as_path().exists() && self.note_missed(path) {
+            let was_input = matches!(state, PathState::Read(_) | PathState::Replaced(_))
+                && listed.contains(&folder);
+            if was_input
+                && !own.contains(path)
+                && !path.as_path().exists()
+                && self.note_missed(path)
+            {
                 listed.remove(&folder);
                 missed.push((folder, path.clone()));
             }

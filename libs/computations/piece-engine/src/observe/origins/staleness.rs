@@ -39,7 +39,10 @@ pub(in crate::observe) enum Remedy {
 impl Staleness {
     /// Returns the same change for a file that no piece makes again by itself.
     pub fn until_deleted(self, path: &RawText) -> Self {
-        Self { remedy: Remedy::Delete(path.clone()), ..self }
+        Self {
+            remedy: Remedy::Delete(path.clone()),
+            ..self
+        }
     }
 
     pub fn needs_deletion(&self) -> bool {
@@ -49,7 +52,9 @@ impl Staleness {
 
 /// Returns the first change that a start of a run would end, or else the first.
 pub(super) fn choose_worst<'s>(changes: impl Iterator<Item = &'s Staleness>) -> Option<Staleness> {
-    changes.min_by_key(|change| change.needs_deletion()).cloned()
+    changes
+        .min_by_key(|change| change.needs_deletion())
+        .cloned()
 }
 
 /// A file that a piece has read, and that is outdated.
@@ -61,18 +66,38 @@ pub(in crate::observe) struct OutdatedFile {
 
 impl ObservedFiles {
     /// Returns why a version is outdated.
-    pub(in crate::observe) fn find_staleness(&self, version: &Version, viewer: Viewer) -> Option<Staleness> {
+    pub(in crate::observe) fn find_staleness(
+        &self,
+        version: &Version,
+        viewer: Viewer,
+    ) -> Option<Staleness> {
         self.find_staleness_of_parts(version, version.file().parts, viewer)
     }
 
     /// Does the same for this many parts of its origin.
-    pub(super) fn find_staleness_of_parts(&self, version: &Version, parts: usize, viewer: Viewer) -> Option<Staleness> {
-        let viewer = viewer.enter(version.run).filter(|_| !self.is_of_this_start(version))?;
+    pub(super) fn find_staleness_of_parts(
+        &self,
+        version: &Version,
+        parts: usize,
+        viewer: Viewer,
+    ) -> Option<Staleness> {
+        let viewer = viewer
+            .enter(version.run)
+            .filter(|_| !self.is_of_this_start(version))?;
         viewer.call(|| {
             let mut changes = vec![];
             for (position, part) in version.origin.reads.iter().enumerate().take(parts) {
-                changes.extend(self.judge_part(version, position, viewer).changes.first().cloned());
-                changes.extend(part.sets.iter().filter_map(|id| self.judge_set(version, *id, viewer)?.worst));
+                changes.extend(
+                    self.judge_part(version, position, viewer)
+                        .changes
+                        .first()
+                        .cloned(),
+                );
+                changes.extend(
+                    part.sets
+                        .iter()
+                        .filter_map(|id| self.judge_set(version, *id, viewer)?.worst),
+                );
             }
             choose_worst(changes.iter())
         })
@@ -85,9 +110,15 @@ impl ObservedFiles {
     /// Returns the change of the command since the own run has made a version.
     pub(in crate::observe) fn find_other_settings(&self, version: &Version) -> Option<Staleness> {
         let settings = version.origin.settings;
-        let differs = version.run == OWN_RUN && settings != 0 && self.start.settings.is_some_and(|now| now != settings);
+        let differs = version.run == OWN_RUN
+            && settings != 0
+            && self.start.settings.is_some_and(|now| now != settings);
         let cause = Cause::without_path(CauseKind::Settings);
-        differs.then_some(Staleness { cause, source: RawText::default(), remedy: Remedy::Start(OWN_RUN) })
+        differs.then_some(Staleness {
+            cause,
+            source: RawText::default(),
+            remedy: Remedy::Start(OWN_RUN),
+        })
     }
 
     /// Examines the origin of a file that a piece has read. Returns true if that file is outdated.
@@ -100,8 +131,13 @@ impl ObservedFiles {
     ) -> bool {
         let origins = self.origins();
         let is_known = matches!(state, PathState::Outdated(_));
-        let Some(version) = origins.may_know(path, now.stamp).then(|| origins.find_current(path, now)).flatten() else {
-            findings.extend(is_known.then(|| Finding::Remark("killed", describe_unknown_origin(path))));
+        let Some(version) = origins
+            .may_know(path, now.stamp)
+            .then(|| origins.find_current(path, now))
+            .flatten()
+        else {
+            findings
+                .extend(is_known.then(|| Finding::Remark("killed", describe_unknown_origin(path))));
             return false;
         };
         if version.run != viewer.run && self.find_skipped_maker(&version).is_some() {
@@ -112,16 +148,27 @@ impl ObservedFiles {
             );
             findings.push(Finding::Remark("skipped edit", note));
         }
-        let staleness = (is_known || version.is_output()).then(|| self.find_staleness(&version, viewer)).flatten();
-        let Some(staleness) = staleness.or_else(|| self.find_other_settings(&version).filter(|_| is_known)) else {
+        let staleness = (is_known || version.is_output())
+            .then(|| self.find_staleness(&version, viewer))
+            .flatten();
+        let Some(staleness) =
+            staleness.or_else(|| self.find_other_settings(&version).filter(|_| is_known))
+        else {
             return false;
         };
         // Its writer runs again in this start, and may make it again.
         if !is_known && version.run == viewer.run && staleness.remedy == Remedy::Start(viewer.run) {
             findings.push(Finding::Change(staleness.cause));
         } else {
-            let staleness = if is_known { staleness.until_deleted(path) } else { staleness };
-            findings.push(Finding::Outdated(OutdatedFile { path: path.clone(), staleness }));
+            let staleness = if is_known {
+                staleness.until_deleted(path)
+            } else {
+                staleness
+            };
+            findings.push(Finding::Outdated(OutdatedFile {
+                path: path.clone(),
+                staleness,
+            }));
         }
         true
     }
@@ -134,11 +181,19 @@ impl ObservedFiles {
         stamp: u64,
         findings: &mut Vec<Finding>,
     ) {
-        let Some(input) = self.origins().find_earlier(path, stamp) else { return };
+        let Some(input) = self.origins().find_earlier(path, stamp) else {
+            return;
+        };
         if !path.as_path().exists() && self.origins().is_abandoned(path) {
-            findings.push(Finding::Change(Cause { kind: CauseKind::Gone, path: path.clone() }));
+            findings.push(Finding::Change(Cause {
+                kind: CauseKind::Gone,
+                path: path.clone(),
+            }));
         } else if let Some(staleness) = self.find_staleness(&input, viewer) {
-            findings.push(Finding::Outdated(OutdatedFile { path: path.clone(), staleness }));
+            findings.push(Finding::Outdated(OutdatedFile {
+                path: path.clone(),
+                staleness,
+            }));
         }
     }
 
@@ -155,22 +210,39 @@ impl ObservedFiles {
                 && version.origin.start >= start
                 && matches!(version.file().kind, VersionKind::Scratch(_))
         };
-        let Some(version) = self.origins().list_versions(path).into_iter().find(is_cache) else { return };
-        let Some(viewer) = viewer.enter(version.run) else { return };
+        let Some(version) = self
+            .origins()
+            .list_versions(path)
+            .into_iter()
+            .find(is_cache)
+        else {
+            return;
+        };
+        let Some(viewer) = viewer.enter(version.run) else {
+            return;
+        };
         let verdicts = viewer.call(|| self.list_verdicts(&version, viewer));
         let unrelated = self.list_unrelated(&version);
         let mut changes = verdicts.iter().flat_map(|(verdict, _)| &verdict.changes);
-        let change = changes.find(|change| !change.needs_deletion() && !unrelated.contains(&change.source));
+        let change =
+            changes.find(|change| !change.needs_deletion() && !unrelated.contains(&change.source));
         findings.extend(change.map(|change| Finding::Change(change.cause.clone())));
     }
 
     /// Returns the files of an origin that other pieces do not inherit.
     pub(super) fn list_unrelated<'v>(&self, version: &'v Version) -> &'v [RawText] {
-        if self.places.is_tool_cache(&version.file().path) { &version.origin.own_files } else { &[] }
+        if self.places.is_tool_cache(&version.file().path) {
+            &version.origin.own_files
+        } else {
+            &[]
+        }
     }
 
     /// Warns about an outdated file.
-    pub(in crate::observe) fn note_outdated(&self, OutdatedFile { path, staleness }: &OutdatedFile) {
+    pub(in crate::observe) fn note_outdated(
+        &self,
+        OutdatedFile { path, staleness }: &OutdatedFile,
+    ) {
         if self.is_ignored(path.as_path()) {
             return;
         } else if let Remedy::Delete(file) = &staleness.remedy {
@@ -182,17 +254,29 @@ impl ObservedFiles {
             let reason = staleness.cause.describe(false);
             let advice = match &staleness.remedy {
                 Remedy::Start(run) => {
-                    format!("start the run `{}` again, and then the later steps", self.origins().run(*run).name)
+                    format!(
+                        "start the run `{}` again, and then the later steps",
+                        self.origins().run(*run).name
+                    )
                 }
                 Remedy::Delete(file) if file == path => {
-                    let verb = if self.origins().is_created(file) { "delete" } else { "update" };
+                    let verb = if self.origins().is_created(file) {
+                        "delete"
+                    } else {
+                        "update"
+                    };
                     format!("{verb} it, and start again, or use --ignore if its program checks it")
                 }
                 Remedy::Delete(file) => {
-                    format!("{} {file}, and start all steps again", self.origins().advise_removal(file))
+                    format!(
+                        "{} {file}, and start all steps again",
+                        self.origins().advise_removal(file)
+                    )
                 }
             };
-            format!("warning: pieces have read {path}, which is outdated, because {reason}; {advice}")
+            format!(
+                "warning: pieces have read {path}, which is outdated, because {reason}; {advice}"
+            )
         });
     }
 
@@ -200,12 +284,30 @@ impl ObservedFiles {
     pub(in crate::observe) fn list_outdated(&self) -> Option<String> {
         let files = self.outdated.lock();
         let first = files.first().filter(|_| files.len() > 1)?;
-        let has_all = |folder: &&std::path::Path| files.iter().all(|file| file.as_path().starts_with(folder));
-        let folder = first.as_path().ancestors().find(has_all).filter(|folder| folder.parent().is_some());
-        let names: Vec<String> = files.iter().take(MAX_NAMED_FILES).map(RawText::to_string).collect();
-        let more = if files.len() > MAX_NAMED_FILES { ", and more" } else { "" };
-        let place = folder.map(|folder| format!(" in {}", RawText::from(folder))).unwrap_or_default();
-        Some(format!("several files{place} are outdated: {}{more}", names.join(", ")))
+        let has_all =
+            |folder: &&std::path::Path| files.iter().all(|file| file.as_path().starts_with(folder));
+        let folder = first
+            .as_path()
+            .ancestors()
+            .find(has_all)
+            .filter(|folder| folder.parent().is_some());
+        let names: Vec<String> = files
+            .iter()
+            .take(MAX_NAMED_FILES)
+            .map(RawText::to_string)
+            .collect();
+        let more = if files.len() > MAX_NAMED_FILES {
+            ", and more"
+        } else {
+            ""
+        };
+        let place = folder
+            .map(|folder| format!(" in {}", RawText::from(folder)))
+            .unwrap_or_default();
+        Some(format!(
+            "several files{place} are outdated: {}{more}",
+            names.join(", ")
+        ))
     }
 }
 

@@ -55,32 +55,57 @@ pub(in crate::observe) struct Verdicts {
 
 fn describe_change(run: usize, cause: Cause) -> Staleness {
     let is_continued = cause.kind == CauseKind::Tainted && cause.path.as_path().exists();
-    let remedy = if is_continued { Remedy::Delete(cause.path.clone()) } else { Remedy::Start(run) };
-    Staleness { source: cause.path.clone(), cause, remedy }
+    let remedy = if is_continued {
+        Remedy::Delete(cause.path.clone())
+    } else {
+        Remedy::Start(run)
+    };
+    Staleness {
+        source: cause.path.clone(),
+        cause,
+        remedy,
+    }
 }
 
 impl ObservedFiles {
     /// Returns the verdicts about all that the piece of a version had read, each with true if other pieces share its paths.
-    pub(super) fn list_verdicts(&self, version: &Version, viewer: Viewer) -> Vec<(Arc<Verdict>, bool)> {
+    pub(super) fn list_verdicts(
+        &self,
+        version: &Version,
+        viewer: Viewer,
+    ) -> Vec<(Arc<Verdict>, bool)> {
         let mut verdicts = vec![];
-        for (position, part) in version.origin.reads.iter().enumerate().take(version.file().parts) {
+        for (position, part) in version
+            .origin
+            .reads
+            .iter()
+            .enumerate()
+            .take(version.file().parts)
+        {
             verdicts.push((self.judge_part(version, position, viewer), false));
             for id in &part.sets {
                 let judge = |id: Option<SetId>| self.judge_set(version, id?, viewer);
                 verdicts.extend(
-                    std::iter::successors(judge(Some(*id)), |set| judge(set.parent)).map(|set| (set.own, true)),
+                    std::iter::successors(judge(Some(*id)), |set| judge(set.parent))
+                        .map(|set| (set.own, true)),
                 );
             }
         }
         verdicts
     }
 
-    pub(super) fn judge_part(&self, version: &Version, position: usize, viewer: Viewer) -> Arc<Verdict> {
+    pub(super) fn judge_part(
+        &self,
+        version: &Version,
+        position: usize,
+        viewer: Viewer,
+    ) -> Arc<Verdict> {
         let key = (version.run, version.offset, position);
         if let Some(known) = self.verdicts.lock().parts.get(&key) {
             return Arc::clone(known);
         }
-        let verdict = Arc::new(self.judge_paths(version, &version.origin.reads[position].paths, viewer));
+        let verdict =
+            Arc::new(self.judge_paths(version, &version.origin.reads[position].paths, viewer));
         let parts = &mut self.verdicts.lock().parts;
         if parts.len() == MAX_PART_VERDICTS {
             parts.clear();
@@ -90,11 +115,20 @@ impl ObservedFiles {
     }
 
     fn find_set(&self, run: usize, id: SetId) -> Option<Arc<PathSet>> {
-        if run == OWN_RUN { self.sets.lock().find(id) } else { self.origins().find_foreign_set(run, id) }
+        if run == OWN_RUN {
+            self.sets.lock().find(id)
+        } else {
+            self.origins().find_foreign_set(run, id)
+        }
     }
 
     /// Returns `None` if the set is lost.
-    pub(super) fn judge_set(&self, version: &Version, id: SetId, viewer: Viewer) -> Option<SetVerdict> {
+    pub(super) fn judge_set(
+        &self,
+        version: &Version,
+        id: SetId,
+        viewer: Viewer,
+    ) -> Option<SetVerdict> {
         let find_known = |id: SetId| self.verdicts.lock().sets.get(&(version.run, id)).cloned();
         let mut pending = vec![];
         let mut next = Some(id);
@@ -108,8 +142,15 @@ impl ObservedFiles {
             let own = Arc::new(self.judge_paths(version, &set.paths, viewer));
             let inherited = verdict.and_then(|parent| parent.worst);
             let worst = choose_worst(own.changes.first().into_iter().chain(&inherited));
-            let judged = SetVerdict { own, parent: set.parent, worst };
-            self.verdicts.lock().sets.insert((version.run, id), judged.clone());
+            let judged = SetVerdict {
+                own,
+                parent: set.parent,
+                worst,
+            };
+            self.verdicts
+                .lock()
+                .sets
+                .insert((version.run, id), judged.clone());
             verdict = Some(judged);
         }
         verdict
@@ -117,27 +158,50 @@ impl ObservedFiles {
 
     fn judge_paths(&self, version: &Version, paths: &[ObservedPath], viewer: Viewer) -> Verdict {
         if self.is_of_this_start(version) {
-            let paths = paths.iter().filter_map(|path| self.import_path(version.run, path));
-            let (tainted, current): (Vec<_>, _) = paths.partition(|path| path.1 == PathState::Tainted);
-            let describe =
-                |path: ObservedPath| describe_change(OWN_RUN, Cause { kind: CauseKind::Tainted, path: path.0 });
-            return Verdict { current, changes: tainted.into_iter().map(describe).collect(), ..Verdict::default() };
+            let paths = paths
+                .iter()
+                .filter_map(|path| self.import_path(version.run, path));
+            let (tainted, current): (Vec<_>, _) =
+                paths.partition(|path| path.1 == PathState::Tainted);
+            let describe = |path: ObservedPath| {
+                describe_change(
+                    OWN_RUN,
+                    Cause {
+                        kind: CauseKind::Tainted,
+                        path: path.0,
+                    },
+                )
+            };
+            return Verdict {
+                current,
+                changes: tainted.into_iter().map(describe).collect(),
+                ..Verdict::default()
+            };
         }
         let ignored = parse_ignored(&version.origin.ignored);
         let counts = |change: &Staleness| {
-            !self.places.matches_any(&ignored, change.source.as_path()) && !self.is_own_work(version.run, change)
+            !self.places.matches_any(&ignored, change.source.as_path())
+                && !self.is_own_work(version.run, change)
         };
         let mut verdict = Verdict::default();
-        for path in paths.iter().filter_map(|path| self.import_path(version.run, path)) {
+        for path in paths
+            .iter()
+            .filter_map(|path| self.import_path(version.run, path))
+        {
             let mut findings = vec![];
             self.examine_as(viewer, &path, &mut findings);
             let is_changed = findings.iter().any(Finding::is_change);
             let describe = |finding| match finding {
                 Finding::Change(cause) => Some(describe_change(version.run, cause)),
-                Finding::Outdated(OutdatedFile { path, staleness }) => Some(Staleness { source: path, ..staleness }),
+                Finding::Outdated(OutdatedFile { path, staleness }) => Some(Staleness {
+                    source: path,
+                    ..staleness
+                }),
                 _ => None,
             };
-            verdict.changes.extend(findings.into_iter().filter_map(describe).filter(&counts));
+            verdict
+                .changes
+                .extend(findings.into_iter().filter_map(describe).filter(&counts));
             verdict.current.extend(Some(path).filter(|_| !is_changed));
         }
         verdict.changes.sort_by_key(Staleness::needs_deletion);
@@ -158,8 +222,17 @@ impl ObservedFiles {
             // Only that run knows which entries are its saved or redirected results.
             PathState::Listed(listing) if path.0.0 == b"." && listing.patterns.is_empty() => None,
             PathState::Listed(listing) => {
-                let names = self.sets.lock().add(PathSet::clone(&*self.find_set(run, listing.names)?));
-                Some(ObservedPath(path.0.clone(), PathState::Listed(Listing { names, ..listing.clone() })))
+                let names = self
+                    .sets
+                    .lock()
+                    .add(PathSet::clone(&*self.find_set(run, listing.names)?));
+                Some(ObservedPath(
+                    path.0.clone(),
+                    PathState::Listed(Listing {
+                        names,
+                        ..listing.clone()
+                    }),
+                ))
             }
             _ => Some(path.clone()),
         }
@@ -167,7 +240,10 @@ impl ObservedFiles {
 
     /// Returns true if the pieces of a run have caused a change themselves: by a new or removed file, or in a log or a cache.
     fn is_own_work(&self, run: usize, Staleness { cause, source, .. }: &Staleness) -> bool {
-        let is_new = matches!(cause.kind, CauseKind::Appeared | CauseKind::NewEntry | CauseKind::ChangedMeanwhile);
+        let is_new = matches!(
+            cause.kind,
+            CauseKind::Appeared | CauseKind::NewEntry | CauseKind::ChangedMeanwhile
+        );
         let explains = |version: &Version| match version.file().kind {
             _ if version.run != run => false,
             VersionKind::Shared(_) => true,

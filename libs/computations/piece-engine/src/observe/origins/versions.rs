@@ -52,12 +52,23 @@ impl ObservedFiles {
         kept: Observation,
         number: u32,
     ) {
-        let wanted = uses.wanted.iter().map(|path| describe_file(path, VersionKind::Wanted));
-        let mut files: Vec<(FileVersion, u32)> =
-            uses.written.iter().filter_map(|file| Some((self.continue_version(file)?, file.closed))).collect();
-        let has_origin = |file: &FileVersion| !matches!(file.kind, VersionKind::Shared(_)) || !file.edited.is_empty();
-        let closed: BTreeSet<u32> =
-            files.iter().filter(|(file, _)| has_origin(file)).map(|(_, closed)| *closed).collect();
+        let wanted = uses
+            .wanted
+            .iter()
+            .map(|path| describe_file(path, VersionKind::Wanted));
+        let mut files: Vec<(FileVersion, u32)> = uses
+            .written
+            .iter()
+            .filter_map(|file| Some((self.continue_version(file)?, file.closed)))
+            .collect();
+        let has_origin = |file: &FileVersion| {
+            !matches!(file.kind, VersionKind::Shared(_)) || !file.edited.is_empty()
+        };
+        let closed: BTreeSet<u32> = files
+            .iter()
+            .filter(|(file, _)| has_origin(file))
+            .map(|(_, closed)| *closed)
+            .collect();
         let mut cuts = Vec::from_iter(closed);
         if cuts.len() > MAX_PARTS {
             cuts.drain(MAX_PARTS / 2..cuts.len() - MAX_PARTS / 2);
@@ -70,12 +81,26 @@ impl ObservedFiles {
         for (file, closed) in files.iter_mut().filter(|(file, _)| has_origin(file)) {
             file.parts = cuts.partition_point(|cut| cut < closed) + 1;
         }
-        let files: Vec<FileVersion> = files.into_iter().map(|(file, _)| file).chain(wanted).collect();
-        let is_of_tool =
-            |file: &FileVersion| matches!(file.kind, VersionKind::Scratch(_)) && self.places.is_tool_cache(&file.path);
-        let candidates = reads.iter().filter(|_| files.iter().any(is_of_tool)).flat_map(|part| &part.paths);
-        let is_own = |path: &&ObservedPath| !matches!(path.1, PathState::Cached(_)) && (execution.has_value)(&path.0);
-        let own_files = candidates.filter(is_own).take(MAX_OWN_FILES).map(|path| path.0.clone()).collect();
+        let files: Vec<FileVersion> = files
+            .into_iter()
+            .map(|(file, _)| file)
+            .chain(wanted)
+            .collect();
+        let is_of_tool = |file: &FileVersion| {
+            matches!(file.kind, VersionKind::Scratch(_)) && self.places.is_tool_cache(&file.path)
+        };
+        let candidates = reads
+            .iter()
+            .filter(|_| files.iter().any(is_of_tool))
+            .flat_map(|part| &part.paths);
+        let is_own = |path: &&ObservedPath| {
+            !matches!(path.1, PathState::Cached(_)) && (execution.has_value)(&path.0)
+        };
+        let own_files = candidates
+            .filter(is_own)
+            .take(MAX_OWN_FILES)
+            .map(|path| path.0.clone())
+            .collect();
         self.store_origin(Origin {
             has_failed: execution.has_failed,
             own_files,
@@ -88,21 +113,35 @@ impl ObservedFiles {
     fn divide_reads(&self, uses: &ReadUses, cuts: &[u32], number: u32) -> Vec<Observation> {
         let mut parts = vec![Observation::default(); cuts.len()];
         let locate = |order: &u32| cuts.partition_point(|cut| cut <= order);
-        for (path, order) in uses.paths.iter().zip(&uses.orders).filter(|(path, _)| !path.1.is_write()) {
-            parts.get_mut(locate(order)).into_iter().for_each(|part| part.paths.push(path.clone()));
-        }
-        for (path, order) in &uses.continued {
+        for (path, order) in uses
+            .paths
+            .iter()
+            .zip(&uses.orders)
+            .filter(|(path, _)| !path.1.is_write())
+        {
             parts
                 .get_mut(locate(order))
                 .into_iter()
-                .for_each(|part| part.paths.push(ObservedPath(path.clone(), PathState::Tainted)));
+                .for_each(|part| part.paths.push(path.clone()));
+        }
+        for (path, order) in &uses.continued {
+            parts.get_mut(locate(order)).into_iter().for_each(|part| {
+                part.paths
+                    .push(ObservedPath(path.clone(), PathState::Tainted))
+            });
         }
         for (id, order) in &uses.sets {
-            parts.get_mut(locate(order)).into_iter().for_each(|part| part.sets.push(*id));
+            parts
+                .get_mut(locate(order))
+                .into_iter()
+                .for_each(|part| part.sets.push(*id));
         }
         let share = |part: Observation| {
             let shared = self.share_paths(part.paths, number);
-            Observation { sets: [part.sets, shared.sets].concat(), ..shared }
+            Observation {
+                sets: [part.sets, shared.sets].concat(),
+                ..shared
+            }
         };
         parts.into_iter().map(share).collect()
     }
@@ -115,26 +154,47 @@ impl ObservedFiles {
         state: Fingerprint,
         source: ObservedPath,
     ) {
-        let files = vec![FileVersion { parts: 1, ..describe_file(code, VersionKind::Scratch(state)) }];
-        let reads = vec![Observation { paths: vec![source], ..Observation::default() }];
-        self.store_origin(Origin { reads, settings: 0, ..self.begin_origin(execution, files) });
+        let files = vec![FileVersion {
+            parts: 1,
+            ..describe_file(code, VersionKind::Scratch(state))
+        }];
+        let reads = vec![Observation {
+            paths: vec![source],
+            ..Observation::default()
+        }];
+        self.store_origin(Origin {
+            reads,
+            settings: 0,
+            ..self.begin_origin(execution, files)
+        });
     }
 
     /// Lets the outputs of a reused piece have its record as their origin. They may have that of another edition, one
     /// that `--keep-results` has outdated, or none.
     pub(in crate::observe) fn renew_origin(&self, record: &Record, observation: &Observation) {
         let renew = |ObservedPath(path, state): &ObservedPath| {
-            let PathState::Output(state) = state else { return None };
+            let PathState::Output(state) = state else {
+                return None;
+            };
             if self.has_origin(path, record) || self.writes.lock().find_log(path).is_some() {
                 return None;
             }
-            let own = self.origins().list_versions(path).into_iter().find(|version| version.run == OWN_RUN);
+            let own = self
+                .origins()
+                .list_versions(path)
+                .into_iter()
+                .find(|version| version.run == OWN_RUN);
             let kind = VersionKind::Output(*state);
-            Some(FileVersion { kind, ..own.map_or_else(|| describe_file(path, kind), |own| own.file().clone()) })
+            Some(FileVersion {
+                kind,
+                ..own.map_or_else(|| describe_file(path, kind), |own| own.file().clone())
+            })
         };
-        self.add_record_origin(record, observation.paths.iter().filter_map(renew).collect(), || {
-            vec![observation.clone()]
-        });
+        self.add_record_origin(
+            record,
+            observation.paths.iter().filter_map(renew).collect(),
+            || vec![observation.clone()],
+        );
     }
 
     /// Gives the files that `--save` is about to write the origin of their record. `list_reads` returns its inputs.
@@ -146,18 +206,34 @@ impl ObservedFiles {
         list_reads: impl FnOnce() -> Vec<Observation>,
     ) {
         let describe = |(file, place): (&OutputFile, Extent)| {
-            let path = self.places.shorten(&self.places.locate(folder).join(file.path.as_path()));
-            let content =
-                (file.bytes <= MAX_COMPARED_BYTES && !self.has_origin(&path, record)).then(|| data.open_extent(place));
-            let content = content?.and_then(|content| hash_bytes(content, file.bytes)).ok()?;
-            let kind = VersionKind::Output(Fingerprint { content, bytes: file.bytes, ..Fingerprint::default() });
-            Some(FileVersion { is_created: Some(true), ..describe_file(&path, kind) })
+            let path = self
+                .places
+                .shorten(&self.places.locate(folder).join(file.path.as_path()));
+            let content = (file.bytes <= MAX_COMPARED_BYTES && !self.has_origin(&path, record))
+                .then(|| data.open_extent(place));
+            let content = content?
+                .and_then(|content| hash_bytes(content, file.bytes))
+                .ok()?;
+            let kind = VersionKind::Output(Fingerprint {
+                content,
+                bytes: file.bytes,
+                ..Fingerprint::default()
+            });
+            Some(FileVersion {
+                is_created: Some(true),
+                ..describe_file(&path, kind)
+            })
         };
-        self.add_record_origin(record, record.list_files().filter_map(describe).collect(), list_reads);
+        self.add_record_origin(
+            record,
+            record.list_files().filter_map(describe).collect(),
+            list_reads,
+        );
     }
 
     fn has_origin(&self, path: &RawText, record: &Record) -> bool {
-        self.origins().find_own_execution(path) == Some(identify_execution(record.start, record.kept_changes))
+        self.origins().find_own_execution(path)
+            == Some(identify_execution(record.start, record.kept_changes))
     }
 
     fn add_record_origin(
@@ -173,7 +249,12 @@ impl ObservedFiles {
         let mut reads = Observation::default();
         for observation in list_reads() {
             reads.sets.extend(observation.sets);
-            reads.paths.extend(observation.paths.into_iter().filter(|path| !path.1.is_write()));
+            reads.paths.extend(
+                observation
+                    .paths
+                    .into_iter()
+                    .filter(|path| !path.1.is_write()),
+            );
         }
         reads.sets.sort_unstable();
         reads.sets.dedup();
@@ -214,30 +295,48 @@ impl ObservedFiles {
         let origins = self.origins();
         let versions = origins.list_versions(&file.path);
         let is_shared = |kind: VersionKind| matches!(kind, VersionKind::Shared(_));
-        let is_own_log =
-            |latest: &&Version| is_shared(file.kind) && is_shared(latest.file().kind) && self.is_of_this_start(latest);
+        let is_own_log = |latest: &&Version| {
+            is_shared(file.kind) && is_shared(latest.file().kind) && self.is_of_this_start(latest)
+        };
         let own_log = versions.first().filter(is_own_log);
         let mut version = describe_file(&file.path, file.kind);
         // A log has no version for most of its stamps.
         let is_created = |stamp| {
-            let known = versions.iter().find(|version| version.has_stamp(stamp) || is_shared(version.file().kind));
+            let known = versions
+                .iter()
+                .find(|version| version.has_stamp(stamp) || is_shared(version.file().kind));
             known.is_some_and(|known| known.file().is_created())
         };
         version.is_created = Some(!file.is_moved && file.replaced.is_none_or(is_created));
 
-        let earlier =
-            file.earlier.and_then(|stamp| versions.iter().find(|version| version.has_stamp(stamp)).or(own_log));
-        version.edited = earlier.map(|earlier| earlier.file().edited.clone()).unwrap_or_default();
+        let earlier = file.earlier.and_then(|stamp| {
+            versions
+                .iter()
+                .find(|version| version.has_stamp(stamp))
+                .or(own_log)
+        });
+        version.edited = earlier
+            .map(|earlier| earlier.file().edited.clone())
+            .unwrap_or_default();
         let is_own = earlier.is_some_and(|earlier| earlier.run == OWN_RUN);
         // A log has a version for each write only if it continues the file of another run.
         if is_shared(file.kind) && version.edited.is_empty() && (is_own || earlier.is_none()) {
             return own_log.is_none().then_some(version);
         }
         let is_same_edit = is_own && !version.edited.is_empty();
-        version.edited.extend(file.earlier.filter(|_| !is_same_edit).map(|stamp| stamp & WRITE_BITS));
-        version.edited.drain(..version.edited.len().saturating_sub(MAX_EDITS));
+        version.edited.extend(
+            file.earlier
+                .filter(|_| !is_same_edit)
+                .map(|stamp| stamp & WRITE_BITS),
+        );
+        version
+            .edited
+            .drain(..version.edited.len().saturating_sub(MAX_EDITS));
         // The order of the runs outlasts an edit by hand.
-        if let Some(before) = earlier.or(versions.first()).filter(|_| file.earlier.is_some()) {
+        if let Some(before) = earlier
+            .or(versions.first())
+            .filter(|_| file.earlier.is_some())
+        {
             let name = &origins.run(OWN_RUN).name;
             let mut editors = origins.list_editors(before);
             editors.extend((!editors.contains(name)).then(|| name.clone()));
@@ -248,5 +347,12 @@ impl ObservedFiles {
 }
 
 fn describe_file(path: &RawText, kind: VersionKind) -> FileVersion {
-    FileVersion { path: path.clone(), kind, parts: 0, edited: vec![], editors: vec![], is_created: None }
+    FileVersion {
+        path: path.clone(),
+        kind,
+        parts: 0,
+        edited: vec![],
+        editors: vec![],
+        is_created: None,
+    }
 }

@@ -26,7 +26,9 @@ const PRIVATE_MODE: u32 = 0o700;
 /// True if the user's mask makes every new folder private, so that the permissions say nothing.
 static ARE_ALL_PRIVATE: LazyLock<bool> = LazyLock::new(|| {
     let status = fs::read_to_string("/proc/self/status").unwrap_or_default();
-    status.lines().any(|line| line.starts_with("Umask:") && line.ends_with("77"))
+    status
+        .lines()
+        .any(|line| line.starts_with("Umask:") && line.ends_with("77"))
 });
 
 /// How a piece uses the cache that a path is in.
@@ -56,7 +58,9 @@ fn is_private(folder: &Path) -> bool {
 
 /// Returns true if a folder has nothing but private folders and links. Otherwise the user may keep files in it.
 fn has_only_private_folders(folder: &Path) -> bool {
-    let Ok(entries) = fs::read_dir(folder) else { return false };
+    let Ok(entries) = fs::read_dir(folder) else {
+        return false;
+    };
     let mut attributes = entries.flatten().filter_map(|entry| entry.metadata().ok());
     attributes.all(|about| about.is_symlink() || (about.is_dir() && has_private_mode(&about)))
 }
@@ -66,9 +70,14 @@ impl TraceCaches {
         let mut caches = Self::default();
 
         // A program keeps the private folders of its last few runs in one of its own, and removes the older ones.
-        for used in uses.iter().filter(|used| used.before.is_none() && used.has_any(&[Access::MakeFolder])) {
+        for used in uses
+            .iter()
+            .filter(|used| used.before.is_none() && used.has_any(&[Access::MakeFolder]))
+        {
             if let Some(top) = used.path.parent()
-                && top.parent().is_some_and(|folder| places.is_temporary_folder(folder))
+                && top
+                    .parent()
+                    .is_some_and(|folder| places.is_temporary_folder(folder))
                 && !places.contains_working_folder(top)
                 && !caches.maintained.contains(top)
                 && is_private(top)
@@ -82,7 +91,10 @@ impl TraceCaches {
 
         for used in uses.iter().filter(|used| used.has_any(&[Access::Write])) {
             if !used.path.ends_with(CACHE_TAG) {
-                let top = used.path.parent().and_then(|folder| caches.find_top(folder, places));
+                let top = used
+                    .path
+                    .parent()
+                    .and_then(|folder| caches.find_top(folder, places));
                 caches.maintained.extend(top);
             }
         }
@@ -97,7 +109,9 @@ impl TraceCaches {
         let top = if places.contains_working_folder(folder) {
             None
         } else {
-            let outer = folder.parent().and_then(|parent| self.find_top(parent, places));
+            let outer = folder
+                .parent()
+                .and_then(|parent| self.find_top(parent, places));
             outer.or_else(|| has_cache_tag(folder).then(|| folder.to_owned()))
         };
         self.tops.insert(folder.into(), top.clone());
@@ -107,13 +121,21 @@ impl TraceCaches {
     /// Returns `None` unless a use concerns a cache and counts as such.
     pub fn classify(&mut self, used: &FileUse, places: &Places) -> Option<CacheUse> {
         let bytes = used.path.as_os_str().as_encoded_bytes();
-        if SYSTEM_FOLDERS.iter().any(|folder| bytes.starts_with(folder)) && places.is_foreign(&used.path) {
+        if SYSTEM_FOLDERS
+            .iter()
+            .any(|folder| bytes.starts_with(folder))
+            && places.is_foreign(&used.path)
+        {
             return None;
         }
 
         let is_file = used.found.is_some_and(|stat| stat.kind == FileKind::File);
         let is_folder = used.found.is_some_and(|stat| stat.kind == FileKind::Folder);
-        let folder = if is_folder || used.has_any(&[Access::MakeFolder]) { &used.path } else { used.path.parent()? };
+        let folder = if is_folder || used.has_any(&[Access::MakeFolder]) {
+            &used.path
+        } else {
+            used.path.parent()?
+        };
         let top = self.find_top(folder, places)?;
 
         let is_written = used.has_any(&WRITES);

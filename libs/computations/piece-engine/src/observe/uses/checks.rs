@@ -30,7 +30,11 @@ impl TimeChecks {
                 && used.writer.is_some()
                 && used.writer != used.inspector
         };
-        let builders: HashSet<i32> = uses.iter().filter(is_rebuilt).filter_map(|used| used.inspector).collect();
+        let builders: HashSet<i32> = uses
+            .iter()
+            .filter(is_rebuilt)
+            .filter_map(|used| used.inspector)
+            .collect();
         if builders.is_empty() {
             return Self::default();
         }
@@ -39,7 +43,10 @@ impl TimeChecks {
         let mut checks = HashMap::new();
         for used in uses.iter().filter(|used| used.inspector != used.reader) {
             if let Some(process) = used.inspector.filter(|process| builders.contains(process)) {
-                let check = TimeCheck { process, is_read: used.reader.is_some() };
+                let check = TimeCheck {
+                    process,
+                    is_read: used.reader.is_some(),
+                };
                 checks.insert(hash_quickly(&places.shorten(&used.path)), check);
             }
         }

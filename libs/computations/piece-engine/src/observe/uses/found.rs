@@ -44,7 +44,10 @@ pub(in crate::observe) struct ReadUses {
 
 impl ReadUses {
     pub fn new(blind_spot: Option<String>) -> Self {
-        Self { blind_spot, ..Self::default() }
+        Self {
+            blind_spot,
+            ..Self::default()
+        }
     }
 
     pub fn add(&mut self, order: u32, path: ObservedPath) {
@@ -54,7 +57,8 @@ impl ReadUses {
 
     /// Gives a file that the piece has left unchanged another state.
     pub fn replace(&mut self, carrier: &Carrier, state: PathState) {
-        let is_file = |state: &PathState| state.fingerprint().is_some() || *state == PathState::FileExists;
+        let is_file =
+            |state: &PathState| state.fingerprint().is_some() || *state == PathState::FileExists;
         // The paths of the trace are sorted by their orders, and the inherited ones follow.
         let first = self.orders[..self.own_paths].partition_point(|order| *order < carrier.order);
         let mut own = self.paths[first..self.own_paths]

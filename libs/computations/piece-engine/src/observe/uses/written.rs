@@ -31,16 +31,23 @@ impl UseReader<'_, '_> {
         let ObservedFiles { places, writes, .. } = self.files;
         let is_named = || {
             used.path.ancestors().any(|path| {
-                self.named.contains(path) && !places.is_temporary_folder(path) && !places.contains_working_folder(path)
+                self.named.contains(path)
+                    && !places.is_temporary_folder(path)
+                    && !places.contains_working_folder(path)
             })
         };
         if class == PathClass::Plain
             && let Some(after) = after
             && let Some([replaced, left]) = self.find_refresh(used, &name, neighbors)
         {
-            writes.lock().refreshes().add(&name, stamp_file(replaced), stamp_file(left));
+            writes
+                .lock()
+                .refreshes()
+                .add(&name, stamp_file(replaced), stamp_file(left));
             let state = if after.has_same_content(left) {
-                self.files.states.read(&used.path, after, None, MAX_COMPARED_BYTES)
+                self.files
+                    .states
+                    .read(&used.path, after, None, MAX_COMPARED_BYTES)
             } else {
                 describe_stamp(left)
             };
@@ -50,29 +57,45 @@ impl UseReader<'_, '_> {
         let scratch = match class {
             PathClass::Cache => Some(Scratch::Setting),
             _ => places
-                .find_scratch(&used.path, |folder| neighbors.created_folders.contains(folder))
+                .find_scratch(&used.path, |folder| {
+                    neighbors.created_folders.contains(folder)
+                })
                 .filter(|_| !is_named()),
         };
         // Nothing is stored about either.
         let is_lock = after.or(used.found).is_some_and(|stat| is_lock(used, stat))
-            || ((scratch.is_some() || (after.is_none() && !used.reads_earlier)) && (self.has_secret)(&name));
-        let is_file = after.or(used.found).is_none_or(|stat| stat.kind == FileKind::File);
+            || ((scratch.is_some() || (after.is_none() && !used.reads_earlier))
+                && (self.has_secret)(&name));
+        let is_file = after
+            .or(used.found)
+            .is_none_or(|stat| stat.kind == FileKind::File);
         if is_file && !is_lock {
-            used.reads_earlier.then(|| self.add_carrier(used, &name, class, None));
-            if self.cache_use.is_none() && (scratch != Some(Scratch::Setting) || places.is_in_working_folder(&name)) {
+            used.reads_earlier
+                .then(|| self.add_carrier(used, &name, class, None));
+            if self.cache_use.is_none()
+                && (scratch != Some(Scratch::Setting) || places.is_in_working_folder(&name))
+            {
                 self.add_shared_use(used, &name, after);
             }
         }
         match (after, scratch) {
             (Some(stat), None) if !is_lock => return self.read_output(used, name, stat, neighbors),
-            (Some(stat), Some(scratch)) if !is_lock => self.read_scratch(used, &name, stat, scratch),
-            (None, Some(Scratch::Temporary | Scratch::Stored)) if used.before.is_some() && !is_lock => {
+            (Some(stat), Some(scratch)) if !is_lock => {
+                self.read_scratch(used, &name, stat, scratch)
+            }
+            (None, Some(Scratch::Temporary | Scratch::Stored))
+                if used.before.is_some() && !is_lock =>
+            {
                 self.add_version(used, &name, VersionKind::Removed, None);
             }
-            (None, None) if used.before.is_some() && !is_lock && self.read_removal(used, &name) => return,
+            (None, None) if used.before.is_some() && !is_lock && self.read_removal(used, &name) => {
+                return;
+            }
             _ => {}
         }
-        writes.lock().note_scratch(&name, after.is_some(), class == PathClass::Cache);
+        writes
+            .lock()
+            .note_scratch(&name, after.is_some(), class == PathClass::Cache);
         // Later commits of another program may be only there.
         if scratch.is_none() && is_sqlite_log(&name) {
             self.add(name, PathState::Missing);
@@ -81,27 +104,50 @@ impl UseReader<'_, '_> {
 
     /// Recognizes that a program has updated a file in its hidden folder by renaming the file's lock to it, as programs do
     /// with their indexes even when they only read. Returns the version that it has replaced, and the one that it has left.
-    fn find_refresh(&self, used: &FileUse, name: &RawText, neighbors: &Neighbors<'_>) -> Option<[FileStat; 2]> {
+    fn find_refresh(
+        &self,
+        used: &FileUse,
+        name: &RawText,
+        neighbors: &Neighbors<'_>,
+    ) -> Option<[FileStat; 2]> {
         let replaced = **used.replaced.as_ref()?;
-        let left = *neighbors.renamed_locks.get(used.path.as_os_str().as_encoded_bytes())?;
-        let is_index = used.reads_earlier && is_in_hidden_folder(name) && !self.named.contains(&used.path);
+        let left = *neighbors
+            .renamed_locks
+            .get(used.path.as_os_str().as_encoded_bytes())?;
+        let is_index =
+            used.reads_earlier && is_in_hidden_folder(name) && !self.named.contains(&used.path);
         is_index.then_some([replaced, left])
     }
 
     fn add_shared_use(&mut self, used: &FileUse, name: &RawText, after: Option<FileStat>) {
         // Pieces that each put a missing file into its place make the same one.
-        let replaces = used.has_any(&[Access::Replace]) && (used.before.is_some() || after.is_none());
+        let replaces =
+            used.has_any(&[Access::Replace]) && (used.before.is_some() || after.is_none());
         let overwrites = replaces || used.has_any(&[Access::Truncate]);
         let reads = used.has_any(&[Access::Read, Access::Run]);
         if overwrites || reads {
-            self.found.shared.push((name.clone(), SharedUse { overwrites, reads, updates: used.reads_earlier }));
+            self.found.shared.push((
+                name.clone(),
+                SharedUse {
+                    overwrites,
+                    reads,
+                    updates: used.reads_earlier,
+                },
+            ));
         }
     }
 
-    fn add_version(&mut self, used: &FileUse, name: &RawText, kind: VersionKind, after: Option<FileStat>) {
+    fn add_version(
+        &mut self,
+        used: &FileUse,
+        name: &RawText,
+        kind: VersionKind,
+        after: Option<FileStat>,
+    ) {
         // Programs may set the times of a file afterwards.
-        let is_final =
-            |state: &FileStat| after.is_some_and(|after| (after.inode, after.bytes) == (state.inode, state.bytes));
+        let is_final = |state: &FileStat| {
+            after.is_some_and(|after| (after.inode, after.bytes) == (state.inode, state.bytes))
+        };
         let closed = used.closed.filter(|(_, state)| is_final(state));
         let continues = used.reads_earlier || after.is_none() || !used.is_overwritten();
         // The state of a link is that of its target, which the piece has not written.
@@ -121,9 +167,23 @@ impl UseReader<'_, '_> {
     /// Returns true if the piece must run again when the file is back.
     fn read_removal(&mut self, used: &FileUse, name: &RawText) -> bool {
         let is_packed = used.reads_earlier && !used.has_any(&[Access::List, Access::Expand]);
-        self.add_version(used, name, if is_packed { VersionKind::Packed } else { VersionKind::Removed }, None);
-        let is_made =
-            || self.files.origins().list_versions(name).iter().any(|made| made.run != OWN_RUN && made.is_output());
+        self.add_version(
+            used,
+            name,
+            if is_packed {
+                VersionKind::Packed
+            } else {
+                VersionKind::Removed
+            },
+            None,
+        );
+        let is_made = || {
+            self.files
+                .origins()
+                .list_versions(name)
+                .iter()
+                .any(|made| made.run != OWN_RUN && made.is_output())
+        };
         let counts = (used.reads_earlier || is_made()) && !used.has_any(&[Access::Write]);
         if counts {
             self.files.writes.lock().note_write(name, self.piece, false);
@@ -134,22 +194,38 @@ impl UseReader<'_, '_> {
 
     fn read_scratch(&mut self, used: &FileUse, name: &RawText, stat: FileStat, scratch: Scratch) {
         if stat.kind != FileKind::File {
-            return self.add_version(used, name, VersionKind::Shared(describe_stamp(stat)), Some(stat));
+            return self.add_version(
+                used,
+                name,
+                VersionKind::Shared(describe_stamp(stat)),
+                Some(stat),
+            );
         }
         // A file that grows with each piece would be read again and again.
         let state = match used.before.is_none() || used.is_overwritten() {
-            true => self.files.states.read(&used.path, stat, None, MAX_COMPARED_BYTES),
+            true => self
+                .files
+                .states
+                .read(&used.path, stat, None, MAX_COMPARED_BYTES),
             false => describe_stamp(stat),
         };
         self.add_version(used, name, VersionKind::Scratch(state), Some(stat));
         let file_name = || used.path.file_name().unwrap_or_default().to_owned().into();
         // It may be a result, so its loss is reported.
-        if scratch == Scratch::Stored || (scratch == Scratch::Temporary && (self.has_value)(&file_name())) {
+        if scratch == Scratch::Stored
+            || (scratch == Scratch::Temporary && (self.has_value)(&file_name()))
+        {
             self.add(name.clone(), PathState::Log);
         }
     }
 
-    fn read_output(&mut self, used: &FileUse, name: RawText, stat: FileStat, neighbors: &Neighbors<'_>) {
+    fn read_output(
+        &mut self,
+        used: &FileUse,
+        name: RawText,
+        stat: FileStat,
+        neighbors: &Neighbors<'_>,
+    ) {
         let ObservedFiles { writes, states, .. } = self.files;
         let read_state = || states.read(&used.path, stat, None, MAX_COMPARED_BYTES);
         let mut version = VersionKind::Shared(describe_stamp(stat));
@@ -171,32 +247,55 @@ impl UseReader<'_, '_> {
                     && !self.is_still_written(used) =>
             {
                 writes.lock().note_log(&name, used.reads_earlier);
-                used.has_any(&[Access::Read]).then(|| self.add(name.clone(), PathState::Read(read_state())));
+                used.has_any(&[Access::Read])
+                    .then(|| self.add(name.clone(), PathState::Read(read_state())));
                 version = VersionKind::Scratch(read_state());
             }
             FileKind::File if self.owner == TraceOwner::Opening || self.is_still_written(used) => {
                 writes.lock().note_log(&name, used.has_any(&[Access::Read]));
                 let is_read = used.has_any(&[Access::Read]);
-                self.add(name.clone(), if is_read { PathState::Read(read_state()) } else { PathState::Log });
+                self.add(
+                    name.clone(),
+                    if is_read {
+                        PathState::Read(read_state())
+                    } else {
+                        PathState::Log
+                    },
+                );
             }
             FileKind::File => {
-                let is_appended = used.has_any(&[Access::Append]) && !used.has_any(&[Access::Write, Access::Remove]);
+                let is_appended = used.has_any(&[Access::Append])
+                    && !used.has_any(&[Access::Write, Access::Remove]);
                 if is_appended && writes.lock().note_append(&name, self.is_fresh(used, &name)) {
                     self.found.appended.insert(name.clone());
                 }
                 let is_only_appended = is_appended && !used.has_any(&[Access::Read]);
-                let is_log = writes.lock().note_write(&name, self.piece, used.reads_earlier) || is_only_appended;
+                let is_log = writes
+                    .lock()
+                    .note_write(&name, self.piece, used.reads_earlier)
+                    || is_only_appended;
                 if !is_log || used.before.is_none() || used.is_overwritten() {
                     version = VersionKind::Output(read_state());
                 }
                 let output = version.state().filter(|_| !is_log);
-                self.add(name.clone(), output.map_or(PathState::Log, PathState::Output));
+                self.add(
+                    name.clone(),
+                    output.map_or(PathState::Log, PathState::Output),
+                );
             }
         }
         self.add_version(used, &name, version, Some(stat));
 
-        if let Some(file) = self.found.written.last_mut().filter(|file| file.path == name) {
-            file.is_moved = neighbors.moved.get(&stat.inode).is_some_and(|moved| moved.has_same_content(stat));
+        if let Some(file) = self
+            .found
+            .written
+            .last_mut()
+            .filter(|file| file.path == name)
+        {
+            file.is_moved = neighbors
+                .moved
+                .get(&stat.inode)
+                .is_some_and(|moved| moved.has_same_content(stat));
         }
     }
 
@@ -204,14 +303,19 @@ impl UseReader<'_, '_> {
     fn is_fresh(&self, used: &FileUse, name: &RawText) -> bool {
         let is_foreign = |before| {
             let version = self.files.origins().find_earlier(name, stamp_file(before));
-            version.is_some_and(|version| version.run != OWN_RUN && version.file().edited.is_empty())
+            version
+                .is_some_and(|version| version.run != OWN_RUN && version.file().edited.is_empty())
         };
-        used.before.is_none_or(|before| before.bytes == 0 || is_foreign(before))
+        used.before
+            .is_none_or(|before| before.bytes == 0 || is_foreign(before))
     }
 
     /// Returns true if the writer of a file may write more: it is a daemon, or a resident process that keeps it open.
     fn is_still_written(&self, used: &FileUse) -> bool {
-        let Some(mut open) = used.writer.and_then(|process| fs::read_dir(format!("/proc/{process}/fd")).ok()) else {
+        let Some(mut open) = used
+            .writer
+            .and_then(|process| fs::read_dir(format!("/proc/{process}/fd")).ok())
+        else {
             return false;
         };
         if self.owner == TraceOwner::Command {
@@ -219,7 +323,8 @@ impl UseReader<'_, '_> {
             return open.next().is_some();
         }
         let real = fs::canonicalize(&used.path).ok();
-        open.flatten().any(|file| fs::read_link(file.path()).ok() == real)
+        open.flatten()
+            .any(|file| fs::read_link(file.path()).ok() == real)
     }
 }
 
@@ -242,7 +347,12 @@ pub(super) fn has_written(used: &FileUse, after: Option<FileStat>) -> bool {
 }
 
 pub(super) fn is_lock(used: &FileUse, stat: FileStat) -> bool {
-    let has_ending = |ending: &str| used.path.as_os_str().as_encoded_bytes().ends_with(ending.as_bytes());
+    let has_ending = |ending: &str| {
+        used.path
+            .as_os_str()
+            .as_encoded_bytes()
+            .ends_with(ending.as_bytes())
+    };
     let is_empty_lock = stat.bytes == 0 && (used.has_any(&[Access::Lock]) || has_ending("-wal"));
     is_empty_lock || LOCK_ENDINGS.into_iter().any(has_ending)
 }

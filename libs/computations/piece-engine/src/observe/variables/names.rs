@@ -6,7 +6,9 @@ mod tests;
 use std::collections::BTreeMap;
 
 /// Words by which code reads the environment, in lower case. Any word that ends with `getenv` counts, too.
-const READERS: [&str; 7] = ["env", "environ", "environb", "envvar", "ifdef", "ifndef", "printenv"];
+const READERS: [&str; 7] = [
+    "env", "environ", "environb", "envvar", "ifdef", "ifndef", "printenv",
+];
 /// Longer words are data.
 const MAX_NAME_BYTES: usize = 128;
 /// Maximum distance between the braces in `const { A, B } = process.env`.
@@ -34,14 +36,19 @@ fn is_name_byte(byte: u8) -> bool {
 
 fn split_words(line: &[u8]) -> impl Iterator<Item = Word<'_>> {
     let mut end = 0;
-    line.chunk_by(|a, b| is_name_byte(*a) == is_name_byte(*b)).filter_map(move |part| {
-        let begin = end;
-        end += part.len();
-        if !is_name_byte(part[0]) || part[0].is_ascii_digit() || part.len() > MAX_NAME_BYTES {
-            return None;
-        }
-        Some(Word { before: &line[..begin], name: str::from_utf8(part).ok()?, after: &line[end..] })
-    })
+    line.chunk_by(|a, b| is_name_byte(*a) == is_name_byte(*b))
+        .filter_map(move |part| {
+            let begin = end;
+            end += part.len();
+            if !is_name_byte(part[0]) || part[0].is_ascii_digit() || part.len() > MAX_NAME_BYTES {
+                return None;
+            }
+            Some(Word {
+                before: &line[..begin],
+                name: str::from_utf8(part).ok()?,
+                after: &line[end..],
+            })
+        })
 }
 
 /// Returns the words of a text.
@@ -51,8 +58,13 @@ pub(super) fn list_words(text: &[u8]) -> impl Iterator<Item = &str> {
 
 impl Word<'_> {
     fn is_reader(&self) -> bool {
-        let has_ending = |end: &str| self.name[self.name.len().saturating_sub(end.len())..].eq_ignore_ascii_case(end);
-        READERS.iter().any(|reader| reader.eq_ignore_ascii_case(self.name)) || has_ending("getenv")
+        let has_ending = |end: &str| {
+            self.name[self.name.len().saturating_sub(end.len())..].eq_ignore_ascii_case(end)
+        };
+        READERS
+            .iter()
+            .any(|reader| reader.eq_ignore_ascii_case(self.name))
+            || has_ending("getenv")
     }
 
     fn is_upper_case(&self) -> bool {
@@ -61,11 +73,15 @@ impl Word<'_> {
     }
 
     fn follows_any(&self, texts: &[&str]) -> bool {
-        texts.iter().any(|text| self.before.ends_with(text.as_bytes()))
+        texts
+            .iter()
+            .any(|text| self.before.ends_with(text.as_bytes()))
     }
 
     fn precedes_any(&self, texts: &[&str]) -> bool {
-        texts.iter().any(|text| self.after.trim_ascii_start().starts_with(text.as_bytes()))
+        texts
+            .iter()
+            .any(|text| self.after.trim_ascii_start().starts_with(text.as_bytes()))
     }
 
     /// Returns true for a whole string. Within JSON, its quotes have backslashes.
@@ -77,21 +93,30 @@ impl Word<'_> {
     /// `is_near_reader` is true if its line reads the environment, or continues a call that does.
     fn judge(&self, is_near_reader: bool, is_in_arithmetic: bool) -> Option<Evidence> {
         let is_member = self.follows_any(&["process.env.", "ENV{", "env:", "printenv "]);
-        let has_default = self.follows_any(&["${"]) && self.precedes_any(&[":-", ":=", ":?", "-", "=", "?"]);
+        let has_default =
+            self.follows_any(&["${"]) && self.precedes_any(&[":-", ":=", ":?", "-", "=", "?"]);
         let is_expanded = self.follows_any(&["$", "${", "${#", "${!"])
             || (self.follows_any(&["$("]) && self.precedes_any(&[")", ":"]));
         let is_looked_up = is_member || (is_near_reader && self.is_quoted());
         // A further argument is a default.
-        let is_key =
-            is_member || (is_looked_up && !self.before[..self.before.len() - 1].trim_ascii_end().ends_with(b","));
+        let is_key = is_member
+            || (is_looked_up
+                && !self.before[..self.before.len() - 1]
+                    .trim_ascii_end()
+                    .ends_with(b","));
 
         if self.is_upper_case() && (is_key || has_default || self.precedes_any(&["?="])) {
             return Some(Evidence::Certain);
         }
 
-        let may_be_bare =
-            is_near_reader || self.is_quoted() || self.follows_any(&["-v "]) || self.precedes_any(&["+="]);
-        let is_possible = is_expanded || is_looked_up || is_in_arithmetic || (self.is_upper_case() && may_be_bare);
+        let may_be_bare = is_near_reader
+            || self.is_quoted()
+            || self.follows_any(&["-v "])
+            || self.precedes_any(&["+="]);
+        let is_possible = is_expanded
+            || is_looked_up
+            || is_in_arithmetic
+            || (self.is_upper_case() && may_be_bare);
         (is_possible && !self.is_reader()).then_some(Evidence::Possible)
     }
 }
@@ -118,8 +143,13 @@ pub(super) fn find_names(text: &[u8]) -> BTreeMap<&str, Evidence> {
 
         if has_reader && line.trim_ascii_start().starts_with(b"}") {
             let before = &text[begin - MAX_LIST_BYTES.min(begin)..begin];
-            let list = before.rsplit(|byte| *byte == b'{').next().unwrap_or_default();
-            split_words(list).filter(Word::is_upper_case).for_each(|word| add(word.name, Evidence::Possible));
+            let list = before
+                .rsplit(|byte| *byte == b'{')
+                .next()
+                .unwrap_or_default();
+            split_words(list)
+                .filter(Word::is_upper_case)
+                .for_each(|word| add(word.name, Evidence::Possible));
         }
 
         continues_reader = has_reader && matches!(line.trim_ascii_end().last(), Some(b'(' | b'['));
@@ -132,6 +162,8 @@ pub(super) fn find_names(text: &[u8]) -> BTreeMap<&str, Evidence> {
 fn find_arithmetic(line: &[u8]) -> Option<usize> {
     let position = memchr::memmem::find(line, b"((")?;
     let before = &line[..position];
-    let is_command = ["", "if", "elif", "for", "while", "until"].map(str::as_bytes).contains(&before.trim_ascii());
+    let is_command = ["", "if", "elif", "for", "while", "until"]
+        .map(str::as_bytes)
+        .contains(&before.trim_ascii());
     (is_command || before.ends_with(b"$")).then_some(position)
 }

@@ -29,17 +29,29 @@ impl Layout {
     /// Chooses the layout of a text, unless the user has set the lines of a group.
     pub fn recognize(beginning: &[u8], group_lines: Option<u32>) -> Self {
         let beginning = skip_byte_order_mark(beginning);
-        let lines = beginning.split(|byte| *byte == b'\n').map(<[u8]>::trim_ascii_end);
+        let lines = beginning
+            .split(|byte| *byte == b'\n')
+            .map(<[u8]>::trim_ascii_end);
         let mut lines = lines.skip_while(|line| matches!(line.first(), None | Some(b';' | b'#')));
         let mark = lines.next().and_then(|line| line.first());
-        let is_sequence = |line: &&[u8]| line.iter().all(|byte| byte.is_ascii_alphabetic() || b"*-.".contains(byte));
-        match (group_lines, mark, lines.find(|line| !is_sequence(line)).and_then(|line| line.first())) {
+        let is_sequence = |line: &&[u8]| {
+            line.iter()
+                .all(|byte| byte.is_ascii_alphabetic() || b"*-.".contains(byte))
+        };
+        match (
+            group_lines,
+            mark,
+            lines
+                .find(|line| !is_sequence(line))
+                .and_then(|line| line.first()),
+        ) {
             (Some(1), ..) => Self::Rows,
             (Some(lines), ..) => Self::Groups(lines),
             (None, Some(b'>'), None | Some(b'>' | b';')) => Self::Fasta,
             // A long read may fill the whole beginning.
             (None, Some(b'@'), after)
-                if beginning[0] == b'@' && after.map_or(is_long(beginning), |mark| *mark == b'+') =>
+                if beginning[0] == b'@'
+                    && after.map_or(is_long(beginning), |mark| *mark == b'+') =>
             {
                 Self::Fastq(FastqPart::Name)
             }
@@ -49,11 +61,18 @@ impl Layout {
 
     /// Takes the next line, which is the `count`th of its record, and returns true if the record ends with it. `next` is
     /// the byte after it. Fails if the line does not fit the format.
-    pub fn ends_record(&mut self, line: &[u8], count: u64, next: Option<u8>) -> Result<bool, &'static str> {
+    pub fn ends_record(
+        &mut self,
+        line: &[u8],
+        count: u64,
+        next: Option<u8>,
+    ) -> Result<bool, &'static str> {
         let part = match self {
             Self::Rows => return Ok(true),
             Self::Groups(lines) => return Ok(count == u64::from(*lines)),
-            Self::Fasta => return Ok(next == Some(b'>') && !matches!(line.first(), Some(b';' | b'#'))),
+            Self::Fasta => {
+                return Ok(next == Some(b'>') && !matches!(line.first(), Some(b';' | b'#')));
+            }
             Self::Fastq(part) => part,
         };
         let line = line.trim_ascii_end();
@@ -64,7 +83,9 @@ impl Layout {
             (FastqPart::Bases(bases), Some(b'+')) => FastqPart::Qualities(bases),
             (FastqPart::Bases(bases), _) => FastqPart::Bases(bases + line.len()),
             (FastqPart::Qualities(missing), _) => match missing.checked_sub(line.len()) {
-                None => return Err("this record of FASTQ has other numbers of bases and qualities"),
+                None => {
+                    return Err("this record of FASTQ has other numbers of bases and qualities");
+                }
                 Some(0) => FastqPart::Name,
                 Some(missing) => FastqPart::Qualities(missing),
             },

@@ -8,7 +8,10 @@ fn a_heading_has_its_comments_and_no_row() {
         ("\u{feff}# station 4\r\n\r\nPOS,depth\r\n", "1,9\r\n"),
         ("# measured, by hand\nPOS,depth\n", "1,9\n"),
         ("#source\ncountry,2020\n", "Peru,3\n"),
-        ("##fileformat=VCFv4.2\n##contig=<ID=c1,length=9>\n#CHROM\tPOS\n", "c1\t1\n"),
+        (
+            "##fileformat=VCFv4.2\n##contig=<ID=c1,length=9>\n#CHROM\tPOS\n",
+            "c1\t1\n",
+        ),
         ("##gff-version 3\n", "c1\t.\tgene\t1\t9\n"),
         ("@HD\tVN:1.6\n@SQ\tSN:c\tLN:8\n", "read\t0\tc\n"),
         ("# from numpy\n# x,y\n", "a,b\n"),
@@ -18,6 +21,9 @@ fn a_heading_has_its_comments_and_no_row() {
         ("# x y\n", "1 2\n"),
     ] {
         let text = format!("{heading}{rows}");
-        assert_eq!(find_heading(text.as_bytes()).map(|found| &text[..found.end]), Some(heading));
+        assert_eq!(
+            find_heading(text.as_bytes()).map(|found| &text[..found.end]),
+            Some(heading)
+        );
     }
 }

@@ -6,7 +6,9 @@ use std::{
 };
 
 use document::csv::{normalize_name, remove_byte_order_mark, skip_byte_order_mark};
-use pieces::{Error, IoContext as _, Piece, PieceKind, PieceList, RawText, Result, results::parse_texts};
+use pieces::{
+    Error, IoContext as _, Piece, PieceKind, PieceList, RawText, Result, results::parse_texts,
+};
 
 use super::{MAX_COLUMNS, describe_comments};
 
@@ -23,17 +25,29 @@ pub(super) fn is_json_lines(beginning: &[u8], name: &str) -> Result<bool> {
     while is_comment(text) {
         text = memchr::memchr(b'\n', text).map_or(&[], |end| text[end..].trim_ascii_start());
     }
-    let begins_object =
-        |text: &[u8]| text.strip_prefix(b"{").is_some_and(|rest| rest.trim_ascii_start().starts_with(b"\""));
-    if text.strip_prefix(b"[").is_some_and(|rest| begins_object(rest.trim_ascii_start())) {
+    let begins_object = |text: &[u8]| {
+        text.strip_prefix(b"{")
+            .is_some_and(|rest| rest.trim_ascii_start().starts_with(b"\""))
+    };
+    if text
+        .strip_prefix(b"[")
+        .is_some_and(|rest| begins_object(rest.trim_ascii_start()))
+    {
         let hint = "convert it: jq -c '.[]' FILE | marea run … --rows -";
-        return Err(Error::invalid(format!("{name} is one list of JSON; expected one object per line"), hint));
+        return Err(Error::invalid(
+            format!("{name} is one list of JSON; expected one object per line"),
+            hint,
+        ));
     }
     Ok(begins_object(text))
 }
 
 /// Lists one piece per object. A missing key is an empty cell.
-pub(super) fn list_objects(mut reader: impl BufRead + Seek, name: &str, limit: u32) -> Result<PieceList> {
+pub(super) fn list_objects(
+    mut reader: impl BufRead + Seek,
+    name: &str,
+    limit: u32,
+) -> Result<PieceList> {
     let mut columns = vec![];
     let mut positions = HashMap::new();
     let comments = visit_objects(&mut reader, name, |fields| {
@@ -44,7 +58,10 @@ pub(super) fn list_objects(mut reader: impl BufRead + Seek, name: &str, limit: u
             });
         }
         if columns.len() > MAX_COLUMNS {
-            return Err(Error::invalid(format!("{name} has more than {MAX_COLUMNS} keys"), "remove unused ones"));
+            return Err(Error::invalid(
+                format!("{name} has more than {MAX_COLUMNS} keys"),
+                "remove unused ones",
+            ));
         }
         Ok(())
     })?;
@@ -63,7 +80,9 @@ pub(super) fn list_objects(mut reader: impl BufRead + Seek, name: &str, limit: u
     reader.rewind().during(&format!("read {name}"))?;
     visit_objects(&mut reader, name, |fields| {
         let mut cells = vec![RawText::default(); positions.len()];
-        fields.into_iter().for_each(|(key, text)| cells[positions[&key]] = RawText(text.into_bytes()));
+        fields
+            .into_iter()
+            .for_each(|(key, text)| cells[positions[&key]] = RawText(text.into_bytes()));
         list.push(&Piece(cells))
     })?;
     Ok(list)
@@ -79,9 +98,17 @@ fn visit_objects(
     let action = format!("read {name}");
     for number in 1u64.. {
         let mut line = vec![];
-        let length = reader.take(MAX_LINE_BYTES).read_until(b'\n', &mut line).during(&action)?;
+        let length = reader
+            .take(MAX_LINE_BYTES)
+            .read_until(b'\n', &mut line)
+            .during(&action)?;
         remove_byte_order_mark(&mut line);
-        let refuse = |fault, hint| Err(Error::invalid(format!("{name}:{number}: this line {fault}"), hint));
+        let refuse = |fault, hint| {
+            Err(Error::invalid(
+                format!("{name}:{number}: this line {fault}"),
+                hint,
+            ))
+        };
         match std::str::from_utf8(&line).map(|text| (text.trim(), parse_texts(text))) {
             _ if length == 0 => break,
             _ if length as u64 == MAX_LINE_BYTES => {
@@ -92,7 +119,8 @@ fn visit_objects(
             Ok(("" | "{}", None)) => {}
             Ok((text, None)) if is_comment(text.as_bytes()) => comments.push(number),
             Ok(_) => {
-                let hint = "expected one object per line, as `jq -c` prints them; the file may be cut off";
+                let hint =
+                    "expected one object per line, as `jq -c` prints them; the file may be cut off";
                 return refuse("is no whole object of JSON", hint);
             }
         }

@@ -23,13 +23,22 @@ impl CallRound<'_> {
             AttemptEnd::Answered(head) => self.store_results(head, answered, has_out, bundle),
             // A fetch fails at a stop, too.
             _ if self.context.executor.is_stopped() => Ok(vec![]),
-            AttemptEnd::Failed(number, finished) => self.fail_calls(vec![number], finished, has_out, bundle),
-            AttemptEnd::Late(numbers, finished) => self.fail_calls(numbers, finished, has_out, bundle),
+            AttemptEnd::Failed(number, finished) => {
+                self.fail_calls(vec![number], finished, has_out, bundle)
+            }
+            AttemptEnd::Late(numbers, finished) => {
+                self.fail_calls(numbers, finished, has_out, bundle)
+            }
             AttemptEnd::Crashed(finished) => self.settle_crash(finished, has_out, bundle),
         }
     }
 
-    fn settle_crash(&mut self, finished: Finished, has_out: bool, bundle: &mut BundleWriter) -> Result<EndedPieces> {
+    fn settle_crash(
+        &mut self,
+        finished: Finished,
+        has_out: bool,
+        bundle: &mut BundleWriter,
+    ) -> Result<EndedPieces> {
         let numbers: Vec<u64> = self.state.queue.running.keys().copied().collect();
         if numbers.len() == 1 {
             return self.fail_calls(numbers, finished, has_out, bundle);
@@ -53,10 +62,17 @@ impl CallRound<'_> {
         }
         let mut ended = vec![];
         for number in numbers {
-            let Some(mut call) = self.state.queue.running.remove(&number) else { continue };
+            let Some(mut call) = self.state.queue.running.remove(&number) else {
+                continue;
+            };
             self.remove_folders(number, call.pieces.len(), has_out)?;
             let mut own = self.complete_attempt(&mut call, &mut finished);
-            if let Some(limit) = self.state.queue.find_time_limit(&call).filter(|_| is_late && self.is_concurrent()) {
+            if let Some(limit) = self
+                .state
+                .queue
+                .find_time_limit(&call)
+                .filter(|_| is_late && self.is_concurrent())
+            {
                 own.record.ending = Ending::TimedOut(limit);
             }
             ended.extend(self.fail_call(call, own, bundle)?);
@@ -69,12 +85,20 @@ impl CallRound<'_> {
 
     /// Returns the end of an attempt with its own time and log. It takes the CPU time and the log of the process.
     fn complete_attempt(&self, call: &mut Call, finished: &mut Finished) -> Finished {
-        let micros = self.read_clock().saturating_sub(call.begin).as_micros() as u64 / call.pieces.len() as u64;
+        let micros = self.read_clock().saturating_sub(call.begin).as_micros() as u64
+            / call.pieces.len() as u64;
         let cpu_micros = std::mem::take(&mut finished.record.cpu_micros) + call.cpu_micros;
         let mut stderr = std::mem::take(&mut finished.stderr);
         stderr.append(&mut call.log.take(&self.context.executor.masker));
         call.copies.clear();
-        Finished { record: Record { micros, cpu_micros, ..finished.record.clone() }, stderr }
+        Finished {
+            record: Record {
+                micros,
+                cpu_micros,
+                ..finished.record.clone()
+            },
+            stderr,
+        }
     }
 
     /// Returns the piece with its record, unless it runs again.
@@ -86,16 +110,38 @@ impl CallRound<'_> {
     ) -> Result<Option<(ListedPiece, Record)>> {
         call.cpu_micros = finished.record.cpu_micros;
         let may_retry = !matches!(finished.record.ending, Ending::OutOfMemory(_));
-        let Some(mut call) = self.state.queue.fail(call, may_retry, self.read_clock()) else { return Ok(None) };
-        let record = self.context.executor.store_outputs(finished, bundle.end(), None, bundle)?;
-        Ok(Some(self.complete_record(call.pieces.remove(0), Record { attempts: call.failures, ..record })))
+        let Some(mut call) = self.state.queue.fail(call, may_retry, self.read_clock()) else {
+            return Ok(None);
+        };
+        let record = self
+            .context
+            .executor
+            .store_outputs(finished, bundle.end(), None, bundle)?;
+        Ok(Some(self.complete_record(
+            call.pieces.remove(0),
+            Record {
+                attempts: call.failures,
+                ..record
+            },
+        )))
     }
 
-    fn complete_record(&mut self, listed: ListedPiece, mut record: Record) -> (ListedPiece, Record) {
+    fn complete_record(
+        &mut self,
+        listed: ListedPiece,
+        mut record: Record,
+    ) -> (ListedPiece, Record) {
         record.notes.append(&mut self.state.notes);
         let input_version = listed.input.as_ref().map_or(0, PieceInput::version);
         let id = listed.id;
-        (listed, Record { id, input_version, ..record })
+        (
+            listed,
+            Record {
+                id,
+                input_version,
+                ..record
+            },
+        )
     }
 
     /// Stores the result of each piece of a call, beginning with this reply.
@@ -108,9 +154,15 @@ impl CallRound<'_> {
     ) -> Result<EndedPieces> {
         let number = first.call;
         let Some(mut call) = self.state.queue.running.remove(&number) else {
-            return Err(pieces::Error::invalid("a copy of the function's process has answered", "do not call os.fork"));
+            return Err(pieces::Error::invalid(
+                "a copy of the function's process has answered",
+                "do not call os.fork",
+            ));
         };
-        let Finished { record: mut shared, stderr: log } = self.complete_attempt(&mut call, &mut finished);
+        let Finished {
+            record: mut shared,
+            stderr: log,
+        } = self.complete_attempt(&mut call, &mut finished);
         let begin = bundle.end();
         let mut records = vec![];
         for position in 0..call.pieces.len() {
@@ -120,14 +172,24 @@ impl CallRound<'_> {
                 Err(waited) => {
                     bundle.truncate(begin.offset)?;
                     self.state.queue.running.insert(number, call);
-                    let Some(end) = self.end_process(waited)? else { return Ok(vec![]) };
+                    let Some(end) = self.end_process(waited)? else {
+                        return Ok(vec![]);
+                    };
                     return self.settle_crash(end, has_out, bundle);
                 }
             };
             // The log of a batch is that of its first piece, and of those that have failed.
-            let stderr = if position == 0 || failure.is_some() { log.clone() } else { vec![] };
+            let stderr = if position == 0 || failure.is_some() {
+                log.clone()
+            } else {
+                vec![]
+            };
             let ending = failure.map_or_else(|| shared.ending.clone(), Ending::Other);
-            let record = Record { ending, cpu_micros: std::mem::take(&mut shared.cpu_micros), ..shared.clone() };
+            let record = Record {
+                ending,
+                cpu_micros: std::mem::take(&mut shared.cpu_micros),
+                ..shared.clone()
+            };
             let out = has_out.then(|| self.locate_out(number, position));
             records.push(self.context.executor.store_outputs(
                 Finished { record, stderr },
@@ -141,11 +203,21 @@ impl CallRound<'_> {
         for (listed, mut record) in call.pieces.into_iter().zip(records) {
             record.attempts = call.failures + 1;
             if record.is_success() {
-                inspect_output(self.context, std::slice::from_ref(&listed), &mut record, bundle)?;
+                inspect_output(
+                    self.context,
+                    std::slice::from_ref(&listed),
+                    &mut record,
+                    bundle,
+                )?;
             } else {
                 let mut alone = self.state.queue.create_call(vec![listed.clone()]);
                 alone.failures = call.failures;
-                if self.state.queue.fail(alone, true, self.read_clock()).is_none() {
+                if self
+                    .state
+                    .queue
+                    .fail(alone, true, self.read_clock())
+                    .is_none()
+                {
                     continue;
                 }
             }
@@ -155,17 +227,24 @@ impl CallRound<'_> {
     }
 
     /// Appends the next result to the bundle. Returns the reason if its piece has failed instead.
-    fn read_result(&mut self, head: Option<ReplyHead>, bundle: &mut BundleWriter) -> Result<Received<Option<String>>> {
+    fn read_result(
+        &mut self,
+        head: Option<ReplyHead>,
+        bundle: &mut BundleWriter,
+    ) -> Result<Received<Option<String>>> {
         let resident = self.resident.as_mut().expect("it has answered");
-        let head = match head.map_or_else(|| resident.await_reply(self.job, None), |head| Ok(Ok(head)))? {
-            Ok(head) => head,
-            Err(waited) => return Ok(Err(waited)),
-        };
+        let head =
+            match head.map_or_else(|| resident.await_reply(self.job, None), |head| Ok(Ok(head)))? {
+                Ok(head) => head,
+                Err(waited) => return Ok(Err(waited)),
+            };
         Ok(match head.kind {
-            ReplyKind::Output => {
-                resident.copy_payload(self.job, head, &mut |bytes| bundle.append(bytes))?.map(|()| None)
-            }
-            _ => resident.read_payload(self.job, head)?.map(|reason| Some(RawText(reason).to_string())),
+            ReplyKind::Output => resident
+                .copy_payload(self.job, head, &mut |bytes| bundle.append(bytes))?
+                .map(|()| None),
+            _ => resident
+                .read_payload(self.job, head)?
+                .map(|reason| Some(RawText(reason).to_string())),
         })
     }
 }

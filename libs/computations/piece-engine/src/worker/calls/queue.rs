@@ -57,7 +57,11 @@ impl CallQueue {
     }
 
     pub(super) fn create_call(&self, pieces: Vec<ListedPiece>) -> Call {
-        Call { pieces, max_calls: self.concurrency, ..Call::default() }
+        Call {
+            pieces,
+            max_calls: self.concurrency,
+            ..Call::default()
+        }
     }
 
     pub fn is_empty(&self) -> bool {
@@ -70,7 +74,11 @@ impl CallQueue {
 
     /// Returns the time until the next waiting call may start.
     pub fn measure_pause(&self, now: Duration) -> Duration {
-        self.waiting.iter().map(|call| call.begin.saturating_sub(now)).min().unwrap_or_default()
+        self.waiting
+            .iter()
+            .map(|call| call.begin.saturating_sub(now))
+            .min()
+            .unwrap_or_default()
     }
 
     pub(super) fn find_next(&self) -> Option<&Call> {
@@ -81,38 +89,56 @@ impl CallQueue {
     pub fn find_due(&self, now: Duration) -> Option<usize> {
         let position = self.waiting.iter().position(|call| call.begin <= now)?;
         let has_room = |call: &Call| self.running.len() < call.max_calls;
-        (has_room(&self.waiting[position]) && self.running.values().all(has_room)).then_some(position)
+        (has_room(&self.waiting[position]) && self.running.values().all(has_room))
+            .then_some(position)
     }
 
     /// Lets that call count as running, and returns its number.
     pub(super) fn start(&mut self, position: usize, now: Duration) -> u64 {
-        let call = self.waiting.remove(position).expect("the position is that of a waiting call");
+        let call = self
+            .waiting
+            .remove(position)
+            .expect("the position is that of a waiting call");
         self.last_number += 1;
-        let call = Call { begin: now, log: ErrorLog::default(), ..call };
+        let call = Call {
+            begin: now,
+            log: ErrorLog::default(),
+            ..call
+        };
         self.running.insert(self.last_number, call);
         self.last_number
     }
 
     pub(super) fn find_time_limit(&self, call: &Call) -> Option<Duration> {
-        self.time_limit.map(|limit| limit.saturating_mul(call.pieces.len() as u32))
+        self.time_limit
+            .map(|limit| limit.saturating_mul(call.pieces.len() as u32))
     }
 
     /// Returns the number of each running call that has a time limit, and the time that it has left.
     pub fn list_time_left(&self, now: Duration) -> impl Iterator<Item = (u64, Duration)> {
         self.running.iter().map_while(move |(number, call)| {
-            Some((*number, self.find_time_limit(call)?.saturating_sub(now.saturating_sub(call.begin))))
+            Some((
+                *number,
+                self.find_time_limit(call)?
+                    .saturating_sub(now.saturating_sub(call.begin)),
+            ))
         })
     }
 
     /// Lets the running calls start again, which costs no retry.
     pub fn restart_running(&mut self) {
-        std::mem::take(&mut self.running).into_values().rev().for_each(|call| self.waiting.push_front(call));
+        std::mem::take(&mut self.running)
+            .into_values()
+            .rev()
+            .for_each(|call| self.waiting.push_front(call));
     }
 
     /// Does the same if one of them has ended the process. Half as many run at once then, until that one is alone.
     pub fn separate_running(&mut self) {
         let max_calls = self.running.len().div_ceil(2);
-        self.running.values_mut().for_each(|call| call.max_calls = max_calls);
+        self.running
+            .values_mut()
+            .for_each(|call| call.max_calls = max_calls);
         self.restart_running();
     }
 
@@ -121,7 +147,11 @@ impl CallQueue {
         if call.pieces.len() > 1 {
             let second = call.pieces.split_off(call.pieces.len().div_ceil(2));
             for pieces in [second, call.pieces] {
-                self.waiting.push_front(Call { pieces, max_calls: call.max_calls, ..Call::default() });
+                self.waiting.push_front(Call {
+                    pieces,
+                    max_calls: call.max_calls,
+                    ..Call::default()
+                });
             }
             return None;
         }
@@ -129,7 +159,10 @@ impl CallQueue {
         if !may_retry || call.failures > self.retries {
             return Some(call);
         }
-        self.waiting.push_back(Call { begin: now + RETRY_BACKOFF.pause_after(call.failures - 1), ..call });
+        self.waiting.push_back(Call {
+            begin: now + RETRY_BACKOFF.pause_after(call.failures - 1),
+            ..call
+        });
         None
     }
 }

@@ -29,13 +29,20 @@ impl Cell {
     }
 
     pub fn to_number(&self) -> Option<f64> {
-        self.text().parse().ok().filter(|number: &f64| number.is_finite())
+        self.text()
+            .parse()
+            .ok()
+            .filter(|number: &f64| number.is_finite())
     }
 
     /// Returns the text for a spreadsheet. A negative number is no formula.
     pub fn to_csv(&self) -> Cow<'_, str> {
         let is_number = self.to_number().is_some() && !self.text().starts_with('+');
-        if is_number { self.text().into() } else { escape_formula(self.text()) }
+        if is_number {
+            self.text().into()
+        } else {
+            escape_formula(self.text())
+        }
     }
 
     pub fn to_json(&self) -> Cow<'_, str> {
@@ -55,12 +62,19 @@ pub(super) fn parse_object(text: &str) -> Option<Vec<(String, Cell)>> {
         reader.end().ok().map(|()| fields)
     };
     let text = Some(text.trim()).filter(|text| text.starts_with('{'))?;
-    parse(text).or_else(|| parse(&quote_special_numbers(text))).filter(|fields| !fields.is_empty())
+    parse(text)
+        .or_else(|| parse(&quote_special_numbers(text)))
+        .filter(|fields| !fields.is_empty())
 }
 
 /// Returns the fields of such an object as texts: a string without its quotes, `null` empty, and anything else as JSON.
 pub fn parse_texts(text: &str) -> Option<Vec<(String, String)>> {
-    Some(parse_object(text)?.into_iter().map(|(name, cell)| (name, cell.text().to_owned())).collect())
+    Some(
+        parse_object(text)?
+            .into_iter()
+            .map(|(name, cell)| (name, cell.text().to_owned()))
+            .collect(),
+    )
 }
 
 /// Puts quotes around `NaN` and the infinities, so that a diverged fit still has its other columns.
@@ -69,13 +83,20 @@ fn quote_special_numbers(text: &str) -> String {
     let mut rest = text;
     let mut is_in_text = false;
     while let Some(character) = rest.chars().next() {
-        if let Some(word) = SPECIAL_NUMBERS.iter().find(|word| !is_in_text && rest.starts_with(**word)) {
+        if let Some(word) = SPECIAL_NUMBERS
+            .iter()
+            .find(|word| !is_in_text && rest.starts_with(**word))
+        {
             quoted.extend(["\"", word, "\""]);
             rest = &rest[word.len()..];
             continue;
         }
         is_in_text ^= character == '"';
-        let length = rest.chars().take(if character == '\\' { 2 } else { 1 }).map(char::len_utf8).sum();
+        let length = rest
+            .chars()
+            .take(if character == '\\' { 2 } else { 1 })
+            .map(char::len_utf8)
+            .sum();
         quoted.push_str(&rest[..length]);
         rest = &rest[length..];
     }

@@ -28,17 +28,24 @@ pub enum NameKind {
 
 /// Programs that run the command in their arguments.
 const WRAPPERS: [&str; 18] = [
-    "env", "nice", "ionice", "nohup", "timeout", "time", "stdbuf", "taskset", "xargs", "exec", "command", "setsid",
-    "flock", "sudo", "srun", "mpirun", "mpiexec", "parallel",
+    "env", "nice", "ionice", "nohup", "timeout", "time", "stdbuf", "taskset", "xargs", "exec",
+    "command", "setsid", "flock", "sudo", "srun", "mpirun", "mpiexec", "parallel",
 ];
 /// Programs whose arguments are text, even if they look like `.` or come from an expansion.
 const TEXT_PROGRAMS: [&str; 16] = [
-    "echo", "printf", "tr", "expr", "basename", "dirname", "seq", "sleep", "kill", "exit", "wait", "test", "[", "[[",
-    ":", "return",
+    "echo", "printf", "tr", "expr", "basename", "dirname", "seq", "sleep", "kill", "exit", "wait",
+    "test", "[", "[[", ":", "return",
 ];
 /// Programs whose arguments are text too, apart from files at the end, and the number of texts before those.
-const FILTERS: [(&str, usize); 7] =
-    [("jq", 1), ("yq", 1), ("awk", 1), ("sed", 1), ("cut", 0), ("paste", 0), ("sort", 0)];
+const FILTERS: [(&str, usize); 7] = [
+    ("jq", 1),
+    ("yq", 1),
+    ("awk", 1),
+    ("sed", 1),
+    ("cut", 0),
+    ("paste", 0),
+    ("sort", 0),
+];
 /// Interpreters of languages whose imports Marea does not read. A version may follow, as in `php8`.
 const OTHER_INTERPRETERS: [&str; 7] = ["node", "perl", "ruby", "php", "julia", "lua", "deno"];
 /// Bytes that separate several paths in one word, or a path from an option or from code.
@@ -102,20 +109,30 @@ pub(super) fn assign_roles(words: &[Word]) -> Vec<Role> {
     let has_option = |option| words.iter().any(|word| word.is_one_of(&[option]));
     let usual = |word: &Word| match program.as_str() {
         "rm" | "rmdir" | "case" | "unset" | "set" | "trap" => Role::Ignored,
-        "tee" if has_option("-a") || has_option("--append") => Role::Name(NameKind::Data(Usage::Append)),
+        "tee" if has_option("-a") || has_option("--append") => {
+            Role::Name(NameKind::Data(Usage::Append))
+        }
         "tee" => Role::Name(NameKind::Data(Usage::Write)),
         "mkdir" | "touch" => Role::Name(NameKind::Data(Usage::Create)),
         "source" | "." if word.source == words[1].source => Role::Name(NameKind::Sourced),
         "env" if word.split_assignment().is_some() => Role::Assignment,
         "echo" | "printf" => Role::Argument { also: &[] },
         // Any program may run another one, as `uv run` does.
-        _ if word.slots.is_empty() => Role::Argument { also: &[NameKind::Program, NameKind::Importer] },
-        name if WRAPPERS.contains(&name) => Role::Argument { also: &[NameKind::Program] },
-        _ if words.iter().any(|word| word.file_name() == "pytest") => Role::Argument { also: &[NameKind::Importer] },
+        _ if word.slots.is_empty() => Role::Argument {
+            also: &[NameKind::Program, NameKind::Importer],
+        },
+        name if WRAPPERS.contains(&name) => Role::Argument {
+            also: &[NameKind::Program],
+        },
+        _ if words.iter().any(|word| word.file_name() == "pytest") => Role::Argument {
+            also: &[NameKind::Importer],
+        },
         _ => Role::Argument { also: &[] },
     };
-    let mut roles: Vec<Role> =
-        [Role::Name(NameKind::Program)].into_iter().chain(words[1..].iter().map(usual)).collect();
+    let mut roles: Vec<Role> = [Role::Name(NameKind::Program)]
+        .into_iter()
+        .chain(words[1..].iter().map(usual))
+        .collect();
     if matches!(program.as_str(), "echo" | "printf") {
         return roles;
     }
@@ -125,7 +142,8 @@ pub(super) fn assign_roles(words: &[Word]) -> Vec<Role> {
     }
     let find_language = |(at, word): (usize, &Word)| {
         // An `R` among the arguments is more often a letter.
-        let name = Some(word.file_name()).filter(|name| word.slots.is_empty() && (at == 0 || name != "R"))?;
+        let name = Some(word.file_name())
+            .filter(|name| word.slots.is_empty() && (at == 0 || name != "R"))?;
         Some((at, Language::of_interpreter(&name)?))
     };
     if let Some((interpreter, language)) = words.iter().enumerate().find_map(find_language)
@@ -144,8 +162,12 @@ fn find_code(arguments: &[Word], language: Language) -> Option<(usize, NameKind)
         let kind = match (language, &text[..]) {
             (_, b"-") => return None,
             (Language::Python, [b'-', b'B' | b'u' | b'I' | b'O', b'm'] | b"-m") => NameKind::Module,
-            (Language::Python, [b'-', b'B' | b'u' | b'I' | b'O', b'c'] | b"-c") => NameKind::Inline(language),
-            (Language::R | Language::Other, [b'-', .., b'e' | b'E']) if text[1] != b'-' => NameKind::Inline(language),
+            (Language::Python, [b'-', b'B' | b'u' | b'I' | b'O', b'c'] | b"-c") => {
+                NameKind::Inline(language)
+            }
+            (Language::R | Language::Other, [b'-', .., b'e' | b'E']) if text[1] != b'-' => {
+                NameKind::Inline(language)
+            }
             (Language::Python, b"-W" | b"-X") | (Language::Shell, [b'-', .., b'o']) => {
                 at += 2;
                 continue;
@@ -165,29 +187,54 @@ pub(super) fn may_be_text(words: &[Word], at: usize) -> bool {
     let program = words[0].file_name();
     let is_option = |word: &Word| word.text().starts_with(b"-");
     let Some((_, texts)) = FILTERS.iter().find(|(name, _)| *name == program) else {
-        return TEXT_PROGRAMS.contains(&&*program) || (program.ends_with("grep") && words[1..at].iter().all(is_option));
+        return TEXT_PROGRAMS.contains(&&*program)
+            || (program.ends_with("grep") && words[1..at].iter().all(is_option));
     };
-    let is_value = is_option(&words[at]) || words[at - 1].is_one_of(&["-d", "-f", "-c", "-t", "-k", "-e"]);
-    let is_file = at + 1 == words.len() && words[1..at].iter().filter(|word| !is_option(word)).count() >= *texts;
+    let is_value =
+        is_option(&words[at]) || words[at - 1].is_one_of(&["-d", "-f", "-c", "-t", "-k", "-e"]);
+    let is_file = at + 1 == words.len()
+        && words[1..at].iter().filter(|word| !is_option(word)).count() >= *texts;
     is_value || !is_file || !words[at].atoms.contains(&Atom::Unknown)
 }
 
 /// Splits a word at the blanks that a variable outside of quotes has brought into it.
 pub(super) fn split_at_blanks(word: &Word) -> Vec<Word> {
-    let parts = word.atoms.split(|atom| matches!(atom, Atom::Unquoted(b' ' | b'\t' | b'\n')));
-    let parts: Vec<Word> =
-        parts.filter(|atoms| !atoms.is_empty()).map(|atoms| Word { atoms: atoms.to_vec(), ..word.clone() }).collect();
-    if parts.is_empty() { vec![word.clone()] } else { parts }
+    let parts = word
+        .atoms
+        .split(|atom| matches!(atom, Atom::Unquoted(b' ' | b'\t' | b'\n')));
+    let parts: Vec<Word> = parts
+        .filter(|atoms| !atoms.is_empty())
+        .map(|atoms| Word {
+            atoms: atoms.to_vec(),
+            ..word.clone()
+        })
+        .collect();
+    if parts.is_empty() {
+        vec![word.clone()]
+    } else {
+        parts
+    }
 }
 
 /// Makes the here-document of an interpreter without a script its argument, as after `-c`.
 pub(super) fn insert_document(words: &mut Vec<Word>, document: Option<&[u8]>) {
     let Some(document) = document else { return };
-    let find_language = |(at, word): (usize, &Word)| Some((at, Language::of_interpreter(&word.file_name())?));
-    let Some((at, language)) = words.iter().enumerate().find_map(find_language) else { return };
+    let find_language =
+        |(at, word): (usize, &Word)| Some((at, Language::of_interpreter(&word.file_name())?));
+    let Some((at, language)) = words.iter().enumerate().find_map(find_language) else {
+        return;
+    };
     if find_code(&words[at + 1..], language).is_none() {
-        let option = if matches!(language, Language::Python | Language::Shell) { b"-c" } else { b"-e" };
-        let to_word = |text: &[u8]| Word { atoms: to_atoms(text), source: text.to_vec(), slots: 0..0 };
+        let option = if matches!(language, Language::Python | Language::Shell) {
+            b"-c"
+        } else {
+            b"-e"
+        };
+        let to_word = |text: &[u8]| Word {
+            atoms: to_atoms(text),
+            source: text.to_vec(),
+            slots: 0..0,
+        };
         words.splice(at + 1..at + 1, [to_word(option), to_word(document)]);
     }
 }
@@ -201,21 +248,48 @@ pub(super) struct Fragment<'w> {
 
 /// Returns the parts of a word that may be paths, as in `--in=a.txt`, `-Imodel`, `a.bed,b.bed` and `open("a.json")`.
 pub(super) fn split_fragments(atoms: &[Atom]) -> Vec<Fragment<'_>> {
-    let is_one_of = |atom: &Atom, bytes: &[u8]| atom.byte().is_some_and(|byte| bytes.contains(&byte));
-    let after_equals = atoms.iter().position(|atom| is_one_of(atom, b"=")).map(|at| &atoms[at + 1..]);
+    let is_one_of =
+        |atom: &Atom, bytes: &[u8]| atom.byte().is_some_and(|byte| bytes.contains(&byte));
+    let after_equals = atoms
+        .iter()
+        .position(|atom| is_one_of(atom, b"="))
+        .map(|at| &atoms[at + 1..]);
     let after_option = match atoms {
-        [dash, letter, rest @ ..] if is_one_of(dash, b"-") && !is_one_of(letter, b"-") && rest.len() > 1 => Some(rest),
+        [dash, letter, rest @ ..]
+            if is_one_of(dash, b"-") && !is_one_of(letter, b"-") && rest.len() > 1 =>
+        {
+            Some(rest)
+        }
         _ => None,
     };
     // In code, only texts that look like the names of files count.
     let is_code = atoms.iter().any(|atom| is_one_of(atom, b"\"'() \t\n;"));
     let is_name = |part: &&[Atom]| {
-        let has_letter = part.iter().any(|atom| atom.byte().is_none_or(|byte| byte.is_ascii_alphanumeric()));
-        has_letter && part.len() < atoms.len() && (!is_code || part.iter().any(|atom| is_one_of(atom, b"./")))
+        let has_letter = part
+            .iter()
+            .any(|atom| atom.byte().is_none_or(|byte| byte.is_ascii_alphanumeric()));
+        has_letter
+            && part.len() < atoms.len()
+            && (!is_code || part.iter().any(|atom| is_one_of(atom, b"./")))
     };
-    let parts = atoms.split(|atom| is_one_of(atom, SEPARATORS)).chain(after_option).filter(is_name);
-    let parts = parts.filter(|part| Some(*part) != after_equals && !part.first().is_some_and(|a| is_one_of(a, b"-")));
-    let parts = parts.map(|atoms| Fragment { atoms, follows_equals: false });
-    let after_equals = after_equals.map(|atoms| Fragment { atoms, follows_equals: true });
-    after_equals.into_iter().chain(parts).take(MAX_FRAGMENTS).collect()
+    let parts = atoms
+        .split(|atom| is_one_of(atom, SEPARATORS))
+        .chain(after_option)
+        .filter(is_name);
+    let parts = parts.filter(|part| {
+        Some(*part) != after_equals && !part.first().is_some_and(|a| is_one_of(a, b"-"))
+    });
+    let parts = parts.map(|atoms| Fragment {
+        atoms,
+        follows_equals: false,
+    });
+    let after_equals = after_equals.map(|atoms| Fragment {
+        atoms,
+        follows_equals: true,
+    });
+    after_equals
+        .into_iter()
+        .chain(parts)
+        .take(MAX_FRAGMENTS)
+        .collect()
 }

@@ -28,7 +28,8 @@ impl ShellReader<'_> {
             }
             match self.rest() {
                 [b'<' | b'>', b'(', ..] => {
-                    self.found.require_bash(if self.rest()[0] == b'<' { "<(" } else { ">(" });
+                    self.found
+                        .require_bash(if self.rest()[0] == b'<' { "<(" } else { ">(" });
                     self.at += 2;
                     self.read_subshell(b')')?;
                     atoms.extend(to_atoms(b"/dev/fd/63"));
@@ -42,7 +43,11 @@ impl ShellReader<'_> {
                     self.found.has_extended_pattern = true;
                     self.read_group("an extended pattern", &mut atoms)?;
                 }
-                [] | [b' ' | b'\t' | b'\n' | b';' | b'&' | b'|' | b'<' | b'>' | b'(' | b')', ..] => break,
+                []
+                | [
+                    b' ' | b'\t' | b'\n' | b';' | b'&' | b'|' | b'<' | b'>' | b'(' | b')',
+                    ..,
+                ] => break,
                 [b'`', ..] if end == Some(b'`') => break,
                 [b'[', ..] if may_assign && self.is_indexed_assignment(begin) => {
                     self.found.require_bash("an array");
@@ -57,14 +62,24 @@ impl ShellReader<'_> {
             }
         }
         let source = self.text[begin..self.at.min(self.text.len())].to_vec();
-        Ok(Word { atoms, source, slots: first_slot..self.found.slots.len() })
+        Ok(Word {
+            atoms,
+            source,
+            slots: first_slot..self.found.slots.len(),
+        })
     }
 
     /// Returns true at the bracket of `name[…]=`.
     fn is_indexed_assignment(&self, begin: usize) -> bool {
         let name = &self.text[begin..self.at];
-        let after_index = self.rest().splitn(2, |byte| *byte == b']').nth(1).unwrap_or_default();
-        !name.is_empty() && measure_name(name) == name.len() && matches!(after_index, [b'=', ..] | [b'+', b'=', ..])
+        let after_index = self
+            .rest()
+            .splitn(2, |byte| *byte == b']')
+            .nth(1)
+            .unwrap_or_default();
+        !name.is_empty()
+            && measure_name(name) == name.len()
+            && matches!(after_index, [b'=', ..] | [b'+', b'=', ..])
     }
 
     /// Reads the list of an array, or of an extended pattern.
@@ -86,11 +101,18 @@ impl ShellReader<'_> {
     }
 
     /// Reads a placeholder or escaped braces. Returns false if neither comes next.
-    pub(super) fn read_braces(&mut self, quoting: Quoting, begins_word: bool, atoms: &mut Vec<Atom>) -> Result<bool> {
+    pub(super) fn read_braces(
+        &mut self,
+        quoting: Quoting,
+        begins_word: bool,
+        atoms: &mut Vec<Atom>,
+    ) -> Result<bool> {
         if !self.rest().starts_with(b"{") {
             return Ok(false);
         }
-        let Some((braces, length)) = self.vocabulary.read_braces(self.text, self.at)? else { return Ok(false) };
+        let Some((braces, length)) = self.vocabulary.read_braces(self.text, self.at)? else {
+            return Ok(false);
+        };
         let token = match braces {
             Braces::Escaped(text) => {
                 atoms.extend(to_atoms(text));
@@ -98,17 +120,26 @@ impl ShellReader<'_> {
             }
             Braces::Placeholder(placeholder) => {
                 atoms.push(Atom::Slot(self.found.slots.len()));
-                self.found.slots.push(Slot::new(placeholder, begins_word, quoting));
+                self.found
+                    .slots
+                    .push(Slot::new(placeholder, begins_word, quoting));
                 Token::Slot(self.found.slots.len() - 1)
             }
         };
-        self.found.replacements.push((self.at..self.at + length, token));
+        self.found
+            .replacements
+            .push((self.at..self.at + length, token));
         self.at += length;
         Ok(true)
     }
 
     /// Reads one byte, quoted text or expansion, outside of quotes or within double quotes.
-    pub(super) fn read_part(&mut self, quoting: Quoting, begins_word: bool, atoms: &mut Vec<Atom>) -> Result<()> {
+    pub(super) fn read_part(
+        &mut self,
+        quoting: Quoting,
+        begins_word: bool,
+        atoms: &mut Vec<Atom>,
+    ) -> Result<()> {
         let is_quoted = quoting == Quoting::Double;
         let rest = self.rest();
         self.at += 1;
@@ -129,21 +160,36 @@ impl ShellReader<'_> {
             [b'$', b'"', ..] if !is_quoted => self.found.require_bash("$\""),
             [b'$', ..] => {
                 self.descend(|reader| reader.read_expansion(quoting, atoms))?;
-                if let (Quoting::None, Some(Atom::Variable { is_split, .. })) = (quoting, atoms.last_mut()) {
+                if let (Quoting::None, Some(Atom::Variable { is_split, .. })) =
+                    (quoting, atoms.last_mut())
+                {
                     *is_split = true;
                 }
             }
             [b'`', ..] => self.read_substitution(b'`', atoms)?,
-            [byte, ..] => atoms.push(if is_quoted { Atom::Byte(*byte) } else { Atom::Unquoted(*byte) }),
+            [byte, ..] => atoms.push(if is_quoted {
+                Atom::Byte(*byte)
+            } else {
+                Atom::Unquoted(*byte)
+            }),
             [] => {}
         }
         Ok(())
     }
 
     /// Reads a text in quotes, after the opening one.
-    fn read_quoted(&mut self, quoting: Quoting, begins_word: bool, atoms: &mut Vec<Atom>) -> Result<()> {
+    fn read_quoted(
+        &mut self,
+        quoting: Quoting,
+        begins_word: bool,
+        atoms: &mut Vec<Atom>,
+    ) -> Result<()> {
         let before = atoms.len();
-        while !self.skip(if quoting == Quoting::Double { "\"" } else { "'" }) {
+        while !self.skip(if quoting == Quoting::Double {
+            "\""
+        } else {
+            "'"
+        }) {
             let begins_word = begins_word && atoms.len() == before;
             match self.rest() {
                 [] => return Err(self.refuse_open_quote()),
@@ -165,9 +211,13 @@ impl ShellReader<'_> {
     /// Reads what follows a dollar sign.
     fn read_expansion(&mut self, quoting: Quoting, atoms: &mut Vec<Atom>) -> Result<()> {
         let name_length = measure_name(self.rest());
-        if self.rest().starts_with(b"{}") && self.vocabulary.read_braces(self.text, self.at)?.is_some() {
+        if self.rest().starts_with(b"{}")
+            && self.vocabulary.read_braces(self.text, self.at)?.is_some()
+        {
             // A price such as `${}`. The sign must not join the reference that replaces the placeholder.
-            self.found.replacements.push((self.at - 1..self.at, Token::Text(b"\\$".to_vec())));
+            self.found
+                .replacements
+                .push((self.at - 1..self.at, Token::Text(b"\\$".to_vec())));
             atoms.push(Atom::Byte(b'$'));
         } else if self.skip("((") {
             self.read_arithmetic(b')')?;
@@ -186,7 +236,10 @@ impl ShellReader<'_> {
         } else if let [digit @ b'0'..=b'9', ..] = self.rest() {
             self.at += 1;
             atoms.push(Atom::variable(&char::from(*digit).to_string()));
-        } else if matches!(self.rest(), [b'$' | b'?' | b'!' | b'#' | b'@' | b'*' | b'-', ..]) {
+        } else if matches!(
+            self.rest(),
+            [b'$' | b'?' | b'!' | b'#' | b'@' | b'*' | b'-', ..]
+        ) {
             self.at += 1;
             atoms.push(Atom::Unknown);
         } else {
@@ -210,7 +263,11 @@ impl ShellReader<'_> {
         }
         self.read_subshell(end)?;
         let inner = String::from_utf8_lossy(&self.text[begin..self.at.min(self.text.len())]);
-        if inner.contains("dirname") && ["$0", "${0}", "BASH_SOURCE"].iter().any(|name| inner.contains(name)) {
+        if inner.contains("dirname")
+            && ["$0", "${0}", "BASH_SOURCE"]
+                .iter()
+                .any(|name| inner.contains(name))
+        {
             atoms.push(Atom::variable(SCRIPT_FOLDER));
             atoms.extend(to_atoms(&b"/..".repeat(inner.matches("/..").count())));
         } else if inner.trim_end_matches([')', '`']).trim() == "pwd" {
@@ -226,7 +283,11 @@ impl ShellReader<'_> {
         let begin = self.at;
         let is_indirect = !self.rest().starts_with(b"!}") && self.skip("!");
         let is_plain = !is_indirect && !self.skip("#");
-        let digits = self.rest().iter().take_while(|byte| byte.is_ascii_digit()).count();
+        let digits = self
+            .rest()
+            .iter()
+            .take_while(|byte| byte.is_ascii_digit())
+            .count();
         let name = self.read_name(measure_name(self.rest()).max(digits));
         if is_indirect {
             self.found.require_bash("${!");
@@ -244,7 +305,8 @@ impl ShellReader<'_> {
                 return self.read_arithmetic(b'}').map(|()| Atom::Unknown);
             }
             [b'/' | b'^' | b',' | b'@', ..] if !name.is_empty() => {
-                self.found.require_bash(&format!("${{NAME{}…}}", char::from(self.rest()[0])));
+                self.found
+                    .require_bash(&format!("${{NAME{}…}}", char::from(self.rest()[0])));
             }
             _ => {}
         }
@@ -258,9 +320,11 @@ impl ShellReader<'_> {
             b"%/*}" if name == "0" || name == "BASH_SOURCE" => Atom::variable(SCRIPT_FOLDER),
             _ if !is_plain || operator != begin + name.len() => Atom::Unknown,
             b"}" => Atom::variable(&name),
-            [b':', b'-' | b'=', default @ .., b'}'] if is_text(default) => {
-                Atom::Variable { name, default: default.to_vec(), is_split: false }
-            }
+            [b':', b'-' | b'=', default @ .., b'}'] if is_text(default) => Atom::Variable {
+                name,
+                default: default.to_vec(),
+                is_split: false,
+            },
             _ => Atom::Unknown,
         })
     }
@@ -271,7 +335,10 @@ impl ShellReader<'_> {
         while let [byte, ..] = self.rest() {
             let mut atoms = vec![];
             let name_length = measure_name(self.rest());
-            if let Some(operator) = ["**", "++", "--", "10#"].into_iter().find(|operator| self.skip(operator)) {
+            if let Some(operator) = ["**", "++", "--", "10#"]
+                .into_iter()
+                .find(|operator| self.skip(operator))
+            {
                 self.found.require_bash(operator);
             } else if *byte == end {
                 self.at += 1;
@@ -280,7 +347,9 @@ impl ShellReader<'_> {
                 atoms.push(Atom::variable(&self.read_name(name_length)));
             } else if matches!(byte, b'(' | b'[') {
                 self.at += 1;
-                self.descend(|reader| reader.read_arithmetic(if *byte == b'(' { b')' } else { b']' }))?;
+                self.descend(|reader| {
+                    reader.read_arithmetic(if *byte == b'(' { b')' } else { b']' })
+                })?;
             } else if matches!(byte, b'$' | b'`') {
                 self.read_part(Quoting::Arithmetic, false, &mut atoms)?;
             } else if !self.read_braces(Quoting::Arithmetic, false, &mut atoms)? {

@@ -13,11 +13,18 @@ fn an_error_of_the_server_is_reported_in_its_own_words() {
     let refused = ConnectError::from_driver(command_error(238, "NotImplemented", message));
     assert!(matches!(refused, ConnectError::Refused(_)), "{refused}");
     let said = refused.to_string();
-    assert!(said.contains("NotImplemented") && said.contains(message), "{said}");
+    assert!(
+        said.contains("NotImplemented") && said.contains(message),
+        "{said}"
+    );
 }
 
 #[test]
 fn an_election_is_a_temporary_failure() {
-    let failure = ConnectError::from_driver(command_error(189, "PrimarySteppedDown", "an election is running"));
+    let failure = ConnectError::from_driver(command_error(
+        189,
+        "PrimarySteppedDown",
+        "an election is running",
+    ));
     assert!(matches!(failure, ConnectError::Unreachable(_)), "{failure}");
 }

@@ -25,19 +25,31 @@ fn collections_sharded_by_hashed_id_are_accepted() {
 
 #[test]
 fn any_other_shard_key_is_refused_with_the_command_that_changes_it() {
-    for key in [doc! { "contest": 1, "batch": 1 }, doc! { "_id": 1 }, doc! { "_id": "hashed", "contest": 1 }, doc! {}] {
-        let refused = check_collections("marea", &[collection("ballots", key.clone())]).expect_err("another key");
+    for key in [
+        doc! { "contest": 1, "batch": 1 },
+        doc! { "_id": 1 },
+        doc! { "_id": "hashed", "contest": 1 },
+        doc! {},
+    ] {
+        let refused = check_collections("marea", &[collection("ballots", key.clone())])
+            .expect_err("another key");
         let command = "reshardCollection: \"marea.ballots\", key: { _id: \"hashed\" }";
-        assert!(refused.contains(command) && refused.contains(&key.to_string()), "{refused}");
+        assert!(
+            refused.contains(command) && refused.contains(&key.to_string()),
+            "{refused}"
+        );
     }
 }
 
 #[test]
 fn collections_with_a_second_unique_key_must_not_be_sharded() {
     for name in ["claims", "keys"] {
-        let refused =
-            check_collections("marea", &[collection(name, doc! { "_id": "hashed" })]).expect_err("two unique keys");
-        assert!(refused.contains(&format!("unshardCollection: \"marea.{name}\"")), "{refused}");
+        let refused = check_collections("marea", &[collection(name, doc! { "_id": "hashed" })])
+            .expect_err("two unique keys");
+        assert!(
+            refused.contains(&format!("unshardCollection: \"marea.{name}\"")),
+            "{refused}"
+        );
     }
 }
 

@@ -17,5 +17,8 @@ tallies:
         "Lost races: Scores per team name, if the end is lost",
         "Fastest: Best lap time per team name · Lowest wins",
     ];
-    assert_eq!(contest.tallies.iter().map(describe).collect::<Vec<_>>(), expected);
+    assert_eq!(
+        contest.tallies.iter().map(describe).collect::<Vec<_>>(),
+        expected
+    );
 }

@@ -4,7 +4,8 @@ use document::{Reader, YamlMap, YamlValue};
 
 use super::{
     super::{
-        BallotField, Condition, ContestKind, ExpectedValue, LaneDefinition, MAX_LANES, QueueRule, is_contest_name,
+        BallotField, Condition, ContestKind, ExpectedValue, LaneDefinition, MAX_LANES, QueueRule,
+        is_contest_name,
     },
     tallies::{read_conditions, read_positions},
 };
@@ -46,7 +47,11 @@ pub(super) fn read_routes(
     if count > MAX_LANES
         && let Some(at) = at
     {
-        reader.report_problem(at, "out_of_range", format!("expected at most {MAX_LANES} routes, found {count}"));
+        reader.report_problem(
+            at,
+            "out_of_range",
+            format!("expected at most {MAX_LANES} routes, found {count}"),
+        );
         return Routes::default();
     }
     let lanes = list_lanes(fields, &by, &queues, &format!("{kind}.{name}"), kind);
@@ -62,27 +67,36 @@ pub(super) fn read_routes(
     Routes { by, queues, lanes }
 }
 
-fn read_route_fields(reader: &mut Reader, at: &YamlValue<'_>, fields: &[BallotField]) -> Vec<usize> {
+fn read_route_fields(
+    reader: &mut Reader,
+    at: &YamlValue<'_>,
+    fields: &[BallotField],
+) -> Vec<usize> {
     let by = read_positions(reader, at, fields);
     for field in by.iter().filter_map(|i| fields.get(*i)) {
         let values = field.field_type.values();
         if values.is_empty() || !values.iter().all(|value| is_route_word(value)) {
-            let message =
-                "expected a field whose `values` have only letters, digits, - and _, as parts of the routing key";
+            let message = "expected a field whose `values` have only letters, digits, - and _, as parts of the routing key";
             reader.report_problem(at, "not_a_route", format!("`{}`: {message}", field.name));
         }
         if field.max_choices.is_some() {
             reader.report_problem(
                 at,
                 "not_a_route",
-                format!("`{}` has several choices, but a ballot has one route", field.name),
+                format!(
+                    "`{}` has several choices, but a ballot has one route",
+                    field.name
+                ),
             );
         }
         if field.optional {
             reader.report_problem(
                 at,
                 "not_a_route",
-                format!("`{}` is optional, so a ballot may have no route", field.name),
+                format!(
+                    "`{}` is optional, so a ballot may have no route",
+                    field.name
+                ),
             );
         }
     }
@@ -90,31 +104,68 @@ fn read_route_fields(reader: &mut Reader, at: &YamlValue<'_>, fields: &[BallotFi
 }
 
 fn is_route_word(value: &str) -> bool {
-    value.bytes().all(|byte| byte.is_ascii_alphanumeric() || byte == b'-' || byte == b'_')
+    value
+        .bytes()
+        .all(|byte| byte.is_ascii_alphanumeric() || byte == b'-' || byte == b'_')
 }
 
-fn read_queue_rules(reader: &mut Reader, at: &YamlValue<'_>, fields: &[BallotField], by: &[usize]) -> Vec<QueueRule> {
+fn read_queue_rules(
+    reader: &mut Reader,
+    at: &YamlValue<'_>,
+    fields: &[BallotField],
+    by: &[usize],
+) -> Vec<QueueRule> {
     let items = reader.list(at).unwrap_or_default();
     if items.len() > MAX_QUEUE_RULES {
-        reader.report_problem(at, "out_of_range", format!("expected at most {MAX_QUEUE_RULES} queues"));
+        reader.report_problem(
+            at,
+            "out_of_range",
+            format!("expected at most {MAX_QUEUE_RULES} queues"),
+        );
     }
-    items.iter().filter_map(|at| read_queue_rule(reader, at, fields, by)).collect()
+    items
+        .iter()
+        .filter_map(|at| read_queue_rule(reader, at, fields, by))
+        .collect()
 }
 
-fn read_queue_rule(reader: &mut Reader, at: &YamlValue<'_>, fields: &[BallotField], by: &[usize]) -> Option<QueueRule> {
+fn read_queue_rule(
+    reader: &mut Reader,
+    at: &YamlValue<'_>,
+    fields: &[BallotField],
+    by: &[usize],
+) -> Option<QueueRule> {
     let map = reader.map(at, &["queue", "where"])?;
-    let Some(name) = map.get("queue") else { return reader.report_missing(&map, "queue", "the queue group's name") };
+    let Some(name) = map.get("queue") else {
+        return reader.report_missing(&map, "queue", "the queue group's name");
+    };
     let group = reader.text(name)?;
     if !is_contest_name(group) {
-        reader.report_problem(name, "not_a_name", "expected 1 to 40 lower case letters, digits and inner hyphens");
+        reader.report_problem(
+            name,
+            "not_a_name",
+            "expected 1 to 40 lower case letters, digits and inner hyphens",
+        );
     }
-    let conditions = map.get("where").map(|at| read_conditions(reader, at, fields)).unwrap_or_default();
-    if conditions.iter().any(|condition| !by.contains(&condition.field))
+    let conditions = map
+        .get("where")
+        .map(|at| read_conditions(reader, at, fields))
+        .unwrap_or_default();
+    if conditions
+        .iter()
+        .any(|condition| !by.contains(&condition.field))
         && let Some(at) = map.get("where")
     {
-        reader.report_problem(at, "not_a_route", "expected only fields that `routes.by` lists");
+        reader.report_problem(
+            at,
+            "not_a_route",
+            "expected only fields that `routes.by` lists",
+        );
     }
-    Some(QueueRule { group: group.to_owned(), conditions })
+    Some(QueueRule {
+        group: group.to_owned(),
+        conditions,
+    })
 }
 
 /// Combines all values of the route fields; the last field changes fastest, as [`super::Definition::lane_index`]
@@ -136,15 +187,30 @@ fn list_lanes(
         }
         combinations = longer;
     }
-    combinations.iter().map(|words| make_lane(words, by, queues, prefix, kind)).collect()
+    combinations
+        .iter()
+        .map(|words| make_lane(words, by, queues, prefix, kind))
+        .collect()
 }
 
-fn make_lane(words: &[&str], by: &[usize], queues: &[QueueRule], prefix: &str, kind: ContestKind) -> LaneDefinition {
+fn make_lane(
+    words: &[&str],
+    by: &[usize],
+    queues: &[QueueRule],
+    prefix: &str,
+    kind: ContestKind,
+) -> LaneDefinition {
     let meets = |condition: &Condition| {
-        let ExpectedValue::Text(wanted) = &condition.value else { return false };
-        by.iter().zip(words).any(|(field, word)| *field == condition.field && wanted == word)
+        let ExpectedValue::Text(wanted) = &condition.value else {
+            return false;
+        };
+        by.iter()
+            .zip(words)
+            .any(|(field, word)| *field == condition.field && wanted == word)
     };
-    let queue = queues.iter().find(|queue| queue.conditions.iter().all(meets));
+    let queue = queues
+        .iter()
+        .find(|queue| queue.conditions.iter().all(meets));
     LaneDefinition {
         words: words.iter().map(|w| (*w).to_owned()).collect(),
         key: [&[prefix], words].concat().join("."),

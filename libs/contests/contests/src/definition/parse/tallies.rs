@@ -4,8 +4,8 @@ use document::{Node, Reader, YamlMap, YamlValue};
 
 use super::{
     super::{
-        BallotField, Condition, DEFAULT_TALLY_KEYS, ExpectedValue, FieldType, MAX_SUMMED, MAX_TALLY_KEYS, Measure,
-        Order, Tally,
+        BallotField, Condition, DEFAULT_TALLY_KEYS, ExpectedValue, FieldType, MAX_SUMMED,
+        MAX_TALLY_KEYS, Measure, Order, Tally,
     },
     fields::{Units, check_word, is_possible_text, read_units},
     parse_title,
@@ -13,8 +13,19 @@ use super::{
 use crate::{decimal, spelling::normalized};
 
 /// Keys of a tally.
-const KEYS: [&str; 11] =
-    ["title", "by", "sum", "average", "best", "order", "where", "max_keys", "drop_extremes", "then", "min_ballots"];
+const KEYS: [&str; 11] = [
+    "title",
+    "by",
+    "sum",
+    "average",
+    "best",
+    "order",
+    "where",
+    "max_keys",
+    "drop_extremes",
+    "then",
+    "min_ballots",
+];
 /// Highest `min_ballots`.
 const MAX_MIN_BALLOTS: u32 = 1_000_000;
 /// Maximum number of tallies of a contest, because each ballot updates all of them.
@@ -24,35 +35,73 @@ const MAX_KEY_FIELDS: usize = 4;
 /// Maximum number of tallies that break the ties of one, because each is a column.
 const MAX_TIE_BREAKERS: usize = 4;
 
-pub(super) fn read_tallies(reader: &mut Reader, map: &YamlMap<'_>, fields: &[BallotField]) -> Vec<Tally> {
+pub(super) fn read_tallies(
+    reader: &mut Reader,
+    map: &YamlMap<'_>,
+    fields: &[BallotField],
+) -> Vec<Tally> {
     let Some(at) = map.get("tallies") else {
-        return reader.report_missing(map, "tallies", "a map of tallies").unwrap_or_default();
+        return reader
+            .report_missing(map, "tallies", "a map of tallies")
+            .unwrap_or_default();
     };
-    let Some(map) = reader.open_map(at) else { return vec![] };
+    let Some(map) = reader.open_map(at) else {
+        return vec![];
+    };
     if map.is_empty() || map.len() > MAX_TALLIES {
-        reader.report_problem(at, "out_of_range", format!("expected 1 to {MAX_TALLIES} tallies"));
+        reader.report_problem(
+            at,
+            "out_of_range",
+            format!("expected 1 to {MAX_TALLIES} tallies"),
+        );
     }
-    let read = map.iter().filter_map(|(name, at)| read_tally(reader, name, at, fields));
+    let read = map
+        .iter()
+        .filter_map(|(name, at)| read_tally(reader, name, at, fields));
     let (mut tallies, maps): (Vec<Tally>, Vec<YamlMap<'_>>) = read.unzip();
     for (own, map) in maps.iter().enumerate() {
-        tallies[own].then = map.get("then").map(|at| read_tie_breakers(reader, at, own, &tallies)).unwrap_or_default();
+        tallies[own].then = map
+            .get("then")
+            .map(|at| read_tie_breakers(reader, at, own, &tallies))
+            .unwrap_or_default();
     }
     tallies
 }
 
 /// Parses the `then` of the tally at the index `own`.
-fn read_tie_breakers(reader: &mut Reader, at: &YamlValue<'_>, own: usize, tallies: &[Tally]) -> Vec<usize> {
+fn read_tie_breakers(
+    reader: &mut Reader,
+    at: &YamlValue<'_>,
+    own: usize,
+    tallies: &[Tally],
+) -> Vec<usize> {
     let items = reader.list(at).unwrap_or_default();
     if items.len() > MAX_TIE_BREAKERS {
-        reader.report_problem(at, "out_of_range", format!("expected at most {MAX_TIE_BREAKERS} tallies"));
+        reader.report_problem(
+            at,
+            "out_of_range",
+            format!("expected at most {MAX_TIE_BREAKERS} tallies"),
+        );
     }
     let mut then = Vec::new();
     for at in &items {
-        let Some(other) = reader.text(at).and_then(|name| find_tally(reader, at, name, tallies)) else { continue };
+        let Some(other) = reader
+            .text(at)
+            .and_then(|name| find_tally(reader, at, name, tallies))
+        else {
+            continue;
+        };
         if other == own || then.contains(&other) {
-            reader.report_problem(at, "duplicate", "expected another tally, which is not listed yet");
+            reader.report_problem(
+                at,
+                "duplicate",
+                "expected another tally, which is not listed yet",
+            );
         } else if tallies[other].by != tallies[own].by {
-            let message = format!("`{}` must have the same `by` as `{}`", tallies[other].name, tallies[own].name);
+            let message = format!(
+                "`{}` must have the same `by` as `{}`",
+                tallies[other].name, tallies[own].name
+            );
             reader.report_problem(at, "contradiction", message);
         }
         then.push(other);
@@ -60,11 +109,21 @@ fn read_tie_breakers(reader: &mut Reader, at: &YamlValue<'_>, own: usize, tallie
     then
 }
 
-pub(super) fn find_tally(reader: &mut Reader, at: &YamlValue<'_>, name: &str, tallies: &[Tally]) -> Option<usize> {
+pub(super) fn find_tally(
+    reader: &mut Reader,
+    at: &YamlValue<'_>,
+    name: &str,
+    tallies: &[Tally],
+) -> Option<usize> {
     let found = tallies.iter().position(|tally| tally.name == name);
     if found.is_none() {
-        let suggestion = document::format_suggestion(name, tallies.iter().map(|tally| tally.name.as_str()));
-        reader.report_problem(at, "unknown_tally", format!("`{name}` is not a tally of this contest{suggestion}"));
+        let suggestion =
+            document::format_suggestion(name, tallies.iter().map(|tally| tally.name.as_str()));
+        reader.report_problem(
+            at,
+            "unknown_tally",
+            format!("`{name}` is not a tally of this contest{suggestion}"),
+        );
     }
     found
 }
@@ -81,33 +140,77 @@ fn read_tally<'n>(
     let title = map.get("title").and_then(|at| parse_title(reader, at));
     let by = match map.get("by") {
         Some(at) => read_positions(reader, at, fields),
-        None => reader.report_missing(&map, "by", "a list of fields").unwrap_or_default(),
+        None => reader
+            .report_missing(&map, "by", "a list of fields")
+            .unwrap_or_default(),
     };
     if by.len() > MAX_KEY_FIELDS
         && let Some(at) = map.get("by")
     {
-        reader.report_problem(at, "out_of_range", format!("expected at most {MAX_KEY_FIELDS} fields"));
+        reader.report_problem(
+            at,
+            "out_of_range",
+            format!("expected at most {MAX_KEY_FIELDS} fields"),
+        );
     }
-    if let Some(at) = map.get("by").filter(|_| by.iter().filter(|f| fields[**f].max_choices.is_some()).count() > 1) {
-        reader.report_problem(at, "out_of_range", "expected at most one field with several choices");
+    if let Some(at) = map.get("by").filter(|_| {
+        by.iter()
+            .filter(|f| fields[**f].max_choices.is_some())
+            .count()
+            > 1
+    }) {
+        reader.report_problem(
+            at,
+            "out_of_range",
+            "expected at most one field with several choices",
+        );
     }
     let measure = read_measure(reader, &map, fields);
-    let drops_extremes = map.get("drop_extremes").and_then(|at| reader.bool(at)).unwrap_or_default();
-    if let Some(at) = map.get("drop_extremes").filter(|_| drops_extremes && map.get("average").is_none()) {
+    let drops_extremes = map
+        .get("drop_extremes")
+        .and_then(|at| reader.bool(at))
+        .unwrap_or_default();
+    if let Some(at) = map
+        .get("drop_extremes")
+        .filter(|_| drops_extremes && map.get("average").is_none())
+    {
         reader.report_problem(at, "contradiction", "`drop_extremes` requires `average`");
     }
-    let min_ballots = map.get("min_ballots").and_then(|at| reader.count(at, 1..=MAX_MIN_BALLOTS));
+    let min_ballots = map
+        .get("min_ballots")
+        .and_then(|at| reader.count(at, 1..=MAX_MIN_BALLOTS));
     if let (Some(at), None) = (map.get("min_ballots"), map.get("average")) {
         reader.report_problem(at, "contradiction", "`min_ballots` requires `average`");
     }
     let order = read_order(reader, at, &map, measure, fields);
-    let conditions = map.get("where").map(|at| read_conditions(reader, at, fields)).unwrap_or_default();
+    let conditions = map
+        .get("where")
+        .map(|at| read_conditions(reader, at, fields))
+        .unwrap_or_default();
     let limit = i64::try_from(MAX_TALLY_KEYS).expect("a small constant");
-    let max_keys = map.get("max_keys").and_then(|at| reader.integer(at, 1, limit));
-    let max_keys = max_keys.and_then(|keys| usize::try_from(keys).ok()).unwrap_or(DEFAULT_TALLY_KEYS);
+    let max_keys = map
+        .get("max_keys")
+        .and_then(|at| reader.integer(at, 1, limit));
+    let max_keys = max_keys
+        .and_then(|keys| usize::try_from(keys).ok())
+        .unwrap_or(DEFAULT_TALLY_KEYS);
     let name = name.to_owned();
     let then = vec![];
-    Some((Tally { name, title, by, measure, order, then, drops_extremes, min_ballots, conditions, max_keys }, map))
+    Some((
+        Tally {
+            name,
+            title,
+            by,
+            measure,
+            order,
+            then,
+            drops_extremes,
+            min_ballots,
+            conditions,
+            max_keys,
+        },
+        map,
+    ))
 }
 
 /// By default, the best time is the shortest. A sum of times may be that of a race, or of hours of work.
@@ -120,7 +223,11 @@ fn read_order(
 ) -> Order {
     if let Some(at) = map.get("order") {
         let is_ascending = reader.word(at, &["descending", "ascending"]) == Some(1);
-        return if is_ascending { Order::Ascending } else { Order::Descending };
+        return if is_ascending {
+            Order::Ascending
+        } else {
+            Order::Descending
+        };
     }
 
     match measure {
@@ -135,10 +242,19 @@ fn read_order(
 }
 
 /// Parses a list of field names into positions.
-pub(super) fn read_positions(reader: &mut Reader, at: &YamlValue<'_>, fields: &[BallotField]) -> Vec<usize> {
+pub(super) fn read_positions(
+    reader: &mut Reader,
+    at: &YamlValue<'_>,
+    fields: &[BallotField],
+) -> Vec<usize> {
     let mut positions = Vec::new();
     for at in &reader.list(at).unwrap_or_default() {
-        let Some(position) = reader.text(at).and_then(|name| find_position(reader, at, name, fields)) else { continue };
+        let Some(position) = reader
+            .text(at)
+            .and_then(|name| find_position(reader, at, name, fields))
+        else {
+            continue;
+        };
         if positions.contains(&position) {
             reader.report_problem(at, "duplicate", "the field is listed twice");
         }
@@ -155,31 +271,54 @@ pub(super) fn find_position(
 ) -> Option<usize> {
     let found = fields.iter().position(|f| f.name == name);
     if found.is_none() {
-        let suggestion = document::format_suggestion(name, fields.iter().map(|field| field.name.as_str()));
-        reader.report_problem(at, "unknown_field", format!("`{name}` is not a field of this contest{suggestion}"));
+        let suggestion =
+            document::format_suggestion(name, fields.iter().map(|field| field.name.as_str()));
+        reader.report_problem(
+            at,
+            "unknown_field",
+            format!("`{name}` is not a field of this contest{suggestion}"),
+        );
     }
     found
 }
 
 fn read_measure(reader: &mut Reader, map: &YamlMap<'_>, fields: &[BallotField]) -> Measure {
-    let mut given = ["sum", "average", "best"].into_iter().filter_map(|key| Some((key, map.get(key)?)));
-    let Some((key, at)) = given.next() else { return Measure::Count };
-    for (_, other) in given {
-        reader.report_problem(other, "contradiction", "expected only one of `sum`, `average` and `best`");
-    }
-    let Some(position) = reader.text(at).and_then(|name| find_position(reader, at, name, fields)) else {
+    let mut given = ["sum", "average", "best"]
+        .into_iter()
+        .filter_map(|key| Some((key, map.get(key)?)));
+    let Some((key, at)) = given.next() else {
         return Measure::Count;
     };
-    let BallotField { field_type, decimals, .. } = &fields[position];
+    for (_, other) in given {
+        reader.report_problem(
+            other,
+            "contradiction",
+            "expected only one of `sum`, `average` and `best`",
+        );
+    }
+    let Some(position) = reader
+        .text(at)
+        .and_then(|name| find_position(reader, at, name, fields))
+    else {
+        return Measure::Count;
+    };
+    let BallotField {
+        field_type,
+        decimals,
+        ..
+    } = &fields[position];
     match field_type {
-        FieldType::Integer { min, max } if key == "best" || (*min >= -MAX_SUMMED && *max <= MAX_SUMMED) => {}
+        FieldType::Integer { min, max }
+            if key == "best" || (*min >= -MAX_SUMMED && *max <= MAX_SUMMED) => {}
         FieldType::Text { .. } if key == "best" => {
             reader.report_problem(at, "not_summable", "expected a numeric field")
         }
         _ => {
             let kind = if *decimals == 0 { "an integer" } else { "a" };
             let limit = MAX_SUMMED / decimal::scale(*decimals);
-            let message = format!("expected {kind} field with `min` and `max` within {limit} of 0, so that sums fit");
+            let message = format!(
+                "expected {kind} field with `min` and `max` within {limit} of 0, so that sums fit"
+            );
             reader.report_problem(at, "not_summable", message);
         }
     }
@@ -191,42 +330,81 @@ fn read_measure(reader: &mut Reader, map: &YamlMap<'_>, fields: &[BallotField]) 
 }
 
 /// Parses a `where`: fields with their required values.
-pub(super) fn read_conditions(reader: &mut Reader, at: &YamlValue<'_>, fields: &[BallotField]) -> Vec<Condition> {
-    let Some(map) = reader.open_map(at) else { return vec![] };
-    map.iter().filter_map(|(name, at)| read_condition(reader, name, at, fields)).collect()
+pub(super) fn read_conditions(
+    reader: &mut Reader,
+    at: &YamlValue<'_>,
+    fields: &[BallotField],
+) -> Vec<Condition> {
+    let Some(map) = reader.open_map(at) else {
+        return vec![];
+    };
+    map.iter()
+        .filter_map(|(name, at)| read_condition(reader, name, at, fields))
+        .collect()
 }
 
-fn read_condition(reader: &mut Reader, name: &str, at: &YamlValue<'_>, fields: &[BallotField]) -> Option<Condition> {
+fn read_condition(
+    reader: &mut Reader,
+    name: &str,
+    at: &YamlValue<'_>,
+    fields: &[BallotField],
+) -> Option<Condition> {
     let field = find_position(reader, at, name, fields)?;
-    let &BallotField { ref field_type, decimals, is_duration, .. } = fields.get(field)?;
-    let own = Units { decimals, is_duration };
+    let &BallotField {
+        ref field_type,
+        decimals,
+        is_duration,
+        ..
+    } = fields.get(field)?;
+    let own = Units {
+        decimals,
+        is_duration,
+    };
     let value = match (field_type, at.node) {
-        (FieldType::Integer { min, max }, _) if decimals > 0 || is_duration => match read_units(reader, at, own)? {
-            units if (*min..=*max).contains(&units) => ExpectedValue::Integer(units),
-            _ => return reader.report_wrong_type(at, "a number that the field allows"),
-        },
+        (FieldType::Integer { min, max }, _) if decimals > 0 || is_duration => {
+            match read_units(reader, at, own)? {
+                units if (*min..=*max).contains(&units) => ExpectedValue::Integer(units),
+                _ => return reader.report_wrong_type(at, "a number that the field allows"),
+            }
+        }
         (FieldType::Integer { min, max }, Node::Integer(value)) if (min..=max).contains(&value) => {
             ExpectedValue::Integer(*value)
         }
         (FieldType::Text { max_length, values }, Node::Text(text)) => {
-            let allowed = if values.is_empty() { Some(text.as_str()) } else { fields[field].find_choice(text) };
-            let Some(text) = allowed else { return reader.report_wrong_type(at, "a text that the field allows") };
+            let allowed = if values.is_empty() {
+                Some(text.as_str())
+            } else {
+                fields[field].find_choice(text)
+            };
+            let Some(text) = allowed else {
+                return reader.report_wrong_type(at, "a text that the field allows");
+            };
             warn_about_impossible_text(reader, at, text, *max_length);
             if values.is_empty() && fields[field].find_current_name(text).is_some() {
-                let message =
-                    format!("`{text}` cannot be in `renamed`, because ballots met this condition as they were cast");
+                let message = format!(
+                    "`{text}` cannot be in `renamed`, because ballots met this condition as they were cast"
+                );
                 reader.report_problem(at, "contradiction", message);
             }
             ExpectedValue::Text(text.to_owned())
         }
-        (FieldType::Integer { .. }, _) => return reader.report_wrong_type(at, "a whole number that the field allows"),
-        (FieldType::Text { .. }, _) => return reader.report_wrong_type(at, "a text that the field allows"),
+        (FieldType::Integer { .. }, _) => {
+            return reader.report_wrong_type(at, "a whole number that the field allows");
+        }
+        (FieldType::Text { .. }, _) => {
+            return reader.report_wrong_type(at, "a text that the field allows");
+        }
     };
     Some(Condition { field, value })
 }
 
 /// Warns about a text that no ballot can have. Not an error, because stored definitions may contain one.
-fn warn_about_impossible_text(reader: &mut Reader, at: &YamlValue<'_>, text: &str, max_length: usize) {
+fn warn_about_impossible_text(
+    reader: &mut Reader,
+    at: &YamlValue<'_>,
+    text: &str,
+    max_length: usize,
+) {
     if is_possible_text(&normalized(text), max_length) {
         return;
     }

@@ -18,12 +18,21 @@ use crate::{
 
 impl Stores {
     pub(super) fn assess_coverage(&self) -> Coverage {
-        Coverage::assess(&self.definition, &Vec::from_iter(&self.revisions), &self.read_counts())
+        Coverage::assess(
+            &self.definition,
+            &Vec::from_iter(&self.revisions),
+            &self.read_counts(),
+        )
     }
 
     fn rank(&self) -> Standings {
         let status = StandingsStatus::new(ContestState::Open);
-        let mut standings = Standings::rank(&self.definition, &self.read_counts(), status, StandingsFilter::default());
+        let mut standings = Standings::rank(
+            &self.definition,
+            &self.read_counts(),
+            status,
+            StandingsFilter::default(),
+        );
         self.assess_coverage().annotate(&mut standings);
         standings
     }
@@ -54,13 +63,27 @@ impl Stores {
         let struck = self.read_counts().group_struck();
         let mut entries = Vec::new();
 
-        for (position, source) in self.ledger.iter().enumerate().filter(|(_, entry)| entry.count_ballots() > 0) {
+        for (position, source) in self
+            .ledger
+            .iter()
+            .enumerate()
+            .filter(|(_, entry)| entry.count_ballots() > 0)
+        {
             for addition in coverage.missing.get(&source.revision).into_iter().flatten() {
-                let supplement = Supplement::new(addition.clone(), &self.definition, self.find_revision(source));
+                let supplement = Supplement::new(
+                    addition.clone(),
+                    &self.definition,
+                    self.find_revision(source),
+                );
                 let ballots = self.list_ballots(position);
                 let mut entry = supplement.create_entry(source, &ballots);
                 if let Some(struck) = struck.get(&source.batch) {
-                    entry.add_rulings(supplement.trace_strikes(source.batch, &entry, &ballots, struck));
+                    entry.add_rulings(supplement.trace_strikes(
+                        source.batch,
+                        &entry,
+                        &ballots,
+                        struck,
+                    ));
                 }
                 entries.push(entry);
             }
@@ -73,12 +96,22 @@ impl Stores {
     fn list_notes(&self) -> Vec<LedgerEntry> {
         let mut notes = Vec::new();
         for (batch, additions) in self.assess_coverage().untraced {
-            let position = self.ledger.iter().position(|entry| entry.batch == batch).unwrap();
+            let position = self
+                .ledger
+                .iter()
+                .position(|entry| entry.batch == batch)
+                .unwrap();
             let source = &self.ledger[position];
             for (addition, struck) in additions {
-                let increments = match self.ledger.iter().find(|entry| entry.batch == addition.name_entry(batch)) {
-                    Some(entry) => Supplement::new(addition, &self.definition, self.find_revision(source))
-                        .trace_strikes(batch, entry, &self.list_ballots(position), &struck),
+                let increments = match self
+                    .ledger
+                    .iter()
+                    .find(|entry| entry.batch == addition.name_entry(batch))
+                {
+                    Some(entry) => {
+                        Supplement::new(addition, &self.definition, self.find_revision(source))
+                            .trace_strikes(batch, entry, &self.list_ballots(position), &struck)
+                    }
                     None => addition.confirm_strikes(&struck),
                 };
                 notes.push(source.create_note(increments));
@@ -91,8 +124,17 @@ impl Stores {
     pub(super) fn check_complete_rankings(&self, model: &Model) {
         let standings = self.rank();
         for rule in &TALLIES {
-            if let Some(ranking) = standings.tallies.get(rule.name).filter(|one| one.list_warnings().is_empty()) {
-                assert_eq!(model.describe_rows(&ranking.rows), model.recount(rule), "{}", rule.name);
+            if let Some(ranking) = standings
+                .tallies
+                .get(rule.name)
+                .filter(|one| one.list_warnings().is_empty())
+            {
+                assert_eq!(
+                    model.describe_rows(&ranking.rows),
+                    model.recount(rule),
+                    "{}",
+                    rule.name
+                );
             }
         }
     }
@@ -106,15 +148,24 @@ impl Stores {
         for (position, ballot) in &self.log {
             let id = ballot.id.as_deref().unwrap();
             let is_struck = counts.is_struck(&name_ballot(self.ledger[*position].batch, "", id));
-            let verdict = if is_struck { LogVerdict::Struck } else { LogVerdict::Counted };
+            let verdict = if is_struck {
+                LogVerdict::Struck
+            } else {
+                LogVerdict::Counted
+            };
             let verdict = corrections.find_verdict("", id).unwrap_or(verdict).as_str();
 
-            let mut row = json!({ "id": id, "voter": ballot.voter, "verdict": verdict, "fields": {} });
+            let mut row =
+                json!({ "id": id, "voter": ballot.voter, "verdict": verdict, "fields": {} });
             for (field, value) in self.definition.fields.iter().zip(&ballot.values) {
                 match value {
-                    FieldValue::Text(text) if field.is_removed(text) => row["removed"] = json!([field.name]),
+                    FieldValue::Text(text) if field.is_removed(text) => {
+                        row["removed"] = json!([field.name])
+                    }
                     FieldValue::Text(text) => row["fields"][&field.name] = json!(text),
-                    FieldValue::Integer(units) => row["fields"][&field.name] = field.to_json(*units),
+                    FieldValue::Integer(units) => {
+                        row["fields"][&field.name] = field.to_json(*units)
+                    }
                     FieldValue::Missing => {}
                 }
             }
@@ -131,7 +182,10 @@ impl Stores {
             check.complete_row(&mut row);
             if let ExportedRow::Ballot(ballot) = ExportedRow::read(row) {
                 let json = Value::Object(ballot).to_string();
-                copy.count_batch("", &[copy.definition.parse_ballot(json.as_bytes(), None).unwrap()]);
+                copy.count_batch(
+                    "",
+                    &[copy.definition.parse_ballot(json.as_bytes(), None).unwrap()],
+                );
             }
         }
 
@@ -141,7 +195,12 @@ impl Stores {
         for rule in &TALLIES {
             let ranking = &standings.tallies[rule.name];
             if !is_announced || ranking.by.iter().any(|field| field == "text") {
-                assert_eq!(model.describe_rows(&ranking.rows), model.recount(rule), "{} of the copy", rule.name);
+                assert_eq!(
+                    model.describe_rows(&ranking.rows),
+                    model.recount(rule),
+                    "{} of the copy",
+                    rule.name
+                );
             }
         }
     }

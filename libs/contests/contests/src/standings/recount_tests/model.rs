@@ -17,8 +17,20 @@ pub struct Rule {
     then: &'static [&'static str],
 }
 
-const fn define(name: &'static str, by: &'static [&'static str], measure: &'static str, is_ascending: bool) -> Rule {
-    Rule { name, by, measure, is_ascending, team: None, then: &[] }
+const fn define(
+    name: &'static str,
+    by: &'static [&'static str],
+    measure: &'static str,
+    is_ascending: bool,
+) -> Rule {
+    Rule {
+        name,
+        by,
+        measure,
+        is_ascending,
+        team: None,
+        then: &[],
+    }
 }
 
 pub const TALLIES: [Rule; 16] = [
@@ -34,10 +46,24 @@ pub const TALLIES: [Rule; 16] = [
     define("teams", &["team"], "count", false),
     define("few", &["team"], "count", true),
     define("team_sum", &["team"], "sum", true),
-    Rule { then: &["few"], ..define("team_best", &["team"], "best", false) },
-    Rule { team: Some("blue"), ..define("silver", &["text"], "count", false) },
-    Rule { team: Some("red"), then: &["silver", "low"], ..define("gold", &["text"], "count", false) },
-    Rule { team: Some("red"), then: &["mean", "count"], ..define("red_sum", &["text"], "sum", false) },
+    Rule {
+        then: &["few"],
+        ..define("team_best", &["team"], "best", false)
+    },
+    Rule {
+        team: Some("blue"),
+        ..define("silver", &["text"], "count", false)
+    },
+    Rule {
+        team: Some("red"),
+        then: &["silver", "low"],
+        ..define("gold", &["text"], "count", false)
+    },
+    Rule {
+        team: Some("red"),
+        then: &["mean", "count"],
+        ..define("red_sum", &["text"], "sum", false)
+    },
 ];
 
 impl Rule {
@@ -47,9 +73,19 @@ impl Rule {
             "trimmed" => ", average: points, drop_extremes: true".to_owned(),
             other => format!(", {other}: points"),
         };
-        let order = if self.is_ascending { "ascending" } else { "descending" };
-        let condition = self.team.map(|team| format!(", where: {{team: {team}}}")).unwrap_or_default();
-        format!("{}: {{by: {:?}, order: {order}, then: {:?}{measure}{condition}}}", self.name, self.by, self.then)
+        let order = if self.is_ascending {
+            "ascending"
+        } else {
+            "descending"
+        };
+        let condition = self
+            .team
+            .map(|team| format!(", where: {{team: {team}}}"))
+            .unwrap_or_default();
+        format!(
+            "{}: {{by: {:?}, order: {order}, then: {:?}{measure}{condition}}}",
+            self.name, self.by, self.then
+        )
     }
 }
 
@@ -68,7 +104,10 @@ pub type Table = BTreeMap<Vec<String>, (Option<u64>, Vec<Option<i64>>)>;
 const ROWS: [&str; 7] = ["sol", "sol", "luna", "luna", "mar", "rio", "rio"];
 
 fn find_own_row(text: &str) -> &'static str {
-    ROWS[TEXTS.iter().position(|known| *known == text).expect("one of the texts")]
+    ROWS[TEXTS
+        .iter()
+        .position(|known| *known == text)
+        .expect("one of the texts")]
 }
 
 pub struct Model {
@@ -83,12 +122,22 @@ pub struct Model {
 impl Model {
     pub fn new(has_corrections: bool) -> Self {
         let rows = TEXTS.into_iter().zip(ROWS).collect();
-        Self { has_corrections, log: vec![], struck_voters: BTreeSet::new(), rows, removed_rows: BTreeSet::new() }
+        Self {
+            has_corrections,
+            log: vec![],
+            struck_voters: BTreeSet::new(),
+            rows,
+            removed_rows: BTreeSet::new(),
+        }
     }
 
     pub fn rule(&mut self, undo: bool, is_voter: bool, number: u8) {
         if is_voter && self.has_corrections {
-            _ = if undo { self.struck_voters.remove(&number) } else { self.struck_voters.insert(number) };
+            _ = if undo {
+                self.struck_voters.remove(&number)
+            } else {
+                self.struck_voters.insert(number)
+            };
             return;
         }
         for (id, ballot) in self.log.iter_mut().enumerate() {
@@ -127,9 +176,16 @@ impl Model {
     pub fn list_counted(&self) -> impl Iterator<Item = &Logged> {
         let is_replaced = |at: usize, own: &Logged| {
             self.has_corrections
-                && self.log[at + 1..].iter().any(|later| (later.voter, later.team) == (own.voter, own.team))
+                && self.log[at + 1..]
+                    .iter()
+                    .any(|later| (later.voter, later.team) == (own.voter, own.team))
         };
-        let current = self.log.iter().enumerate().filter(move |(at, own)| !is_replaced(*at, own)).map(|(_, own)| own);
+        let current = self
+            .log
+            .iter()
+            .enumerate()
+            .filter(move |(at, own)| !is_replaced(*at, own))
+            .map(|(_, own)| own);
         current.filter(|ballot| !ballot.is_struck && !self.struck_voters.contains(&ballot.voter))
     }
 
@@ -139,11 +195,20 @@ impl Model {
         if rule.by == ["team"] {
             groups.extend(TEAMS.map(|team| (vec![team.to_owned()], vec![])));
         }
-        for ballot in self.list_counted().filter(|ballot| rule.team.is_none_or(|team| team == ballot.team)) {
+        for ballot in self
+            .list_counted()
+            .filter(|ballot| rule.team.is_none_or(|team| team == ballot.team))
+        {
             let text = ballot.text.map_or("", |text| self.rows[text]);
-            let key: Vec<_> =
-                rule.by.iter().map(|by| if *by == "text" { text } else { ballot.team }.to_owned()).collect();
-            if !key.iter().any(|part| self.removed_rows.contains(part.as_str())) {
+            let key: Vec<_> = rule
+                .by
+                .iter()
+                .map(|by| if *by == "text" { text } else { ballot.team }.to_owned())
+                .collect();
+            if !key
+                .iter()
+                .any(|part| self.removed_rows.contains(part.as_str()))
+            {
                 groups.entry(key).or_default().push(ballot.points);
             }
         }
@@ -151,15 +216,29 @@ impl Model {
     }
 
     pub fn recount(&self, rule: &Rule) -> Table {
-        let others = rule.then.iter().map(|name| TALLIES.iter().find(|other| other.name == *name).unwrap());
-        let columns: Vec<_> = [rule].into_iter().chain(others).map(|rule| (rule, self.group(rule))).collect();
+        let others = rule
+            .then
+            .iter()
+            .map(|name| TALLIES.iter().find(|other| other.name == *name).unwrap());
+        let columns: Vec<_> = [rule]
+            .into_iter()
+            .chain(others)
+            .map(|rule| (rule, self.group(rule)))
+            .collect();
         let measure_all = |key: &Vec<String>| {
             let measure_one = |(rule, groups): &(&Rule, BTreeMap<_, Vec<_>>)| {
                 measure(rule, groups.get(key).map_or(&[], Vec::as_slice))
             };
-            (key.clone(), columns.iter().map(measure_one).collect::<Vec<_>>())
+            (
+                key.clone(),
+                columns.iter().map(measure_one).collect::<Vec<_>>(),
+            )
         };
-        let mut rows: BTreeMap<_, _> = columns.iter().flat_map(|(_, groups)| groups.keys()).map(measure_all).collect();
+        let mut rows: BTreeMap<_, _> = columns
+            .iter()
+            .flat_map(|(_, groups)| groups.keys())
+            .map(measure_all)
+            .collect();
         rows.retain(|key, values| key != &[""] || values[0].is_some());
         // More is better, and any value is more than none.
         let rate = |values: &[Option<f64>]| {
@@ -171,10 +250,21 @@ impl Model {
         };
         let has_place = |key: &[String], values: &[Option<f64>]| key != [""] && values[0].is_some();
         let describe = |(key, values): (&Vec<String>, &Vec<Option<f64>>)| {
-            let better = rows.iter().filter(|(key, other)| has_place(key, other) && rate(other) > rate(values)).count();
+            let better = rows
+                .iter()
+                .filter(|(key, other)| has_place(key, other) && rate(other) > rate(values))
+                .count();
             // The small amount keeps a half from being just below it.
-            let rounded = values.iter().map(|value| value.map(|value| (value * 100.000_001).round() as i64));
-            (key.clone(), (has_place(key, values).then_some(better as u64 + 1), rounded.collect()))
+            let rounded = values
+                .iter()
+                .map(|value| value.map(|value| (value * 100.000_001).round() as i64));
+            (
+                key.clone(),
+                (
+                    has_place(key, values).then_some(better as u64 + 1),
+                    rounded.collect(),
+                ),
+            )
         };
         rows.iter().map(describe).collect()
     }
@@ -187,10 +277,17 @@ impl Model {
             None if part == "RÍO" => self.rows["Río"].to_owned(),
             None => part.clone(),
         };
-        let to_hundredths = |value: &RowValue| value.units * 10_i64.pow(2 - u32::from(value.decimals));
+        let to_hundredths =
+            |value: &RowValue| value.units * 10_i64.pow(2 - u32::from(value.decimals));
         let describe = |row: &RankingRow| {
-            let values = [&row.value].into_iter().chain(&row.then).map(|value| value.as_ref().map(to_hundredths));
-            (row.key.iter().map(name_row).collect(), (row.place, values.collect()))
+            let values = [&row.value]
+                .into_iter()
+                .chain(&row.then)
+                .map(|value| value.as_ref().map(to_hundredths));
+            (
+                row.key.iter().map(name_row).collect(),
+                (row.place, values.collect()),
+            )
         };
         let table: Table = rows.iter().map(describe).collect();
         assert_eq!(table.len(), rows.len(), "{rows:?}");
@@ -206,7 +303,13 @@ fn measure(rule: &Rule, points: &[Option<i64>]) -> Option<f64> {
         "count" => points.len() as f64,
         _ if values.is_empty() => return None,
         "sum" => values.iter().sum::<i64>() as f64,
-        "best" => values[if rule.is_ascending { 0 } else { values.len() - 1 }] as f64,
+        "best" => {
+            values[if rule.is_ascending {
+                0
+            } else {
+                values.len() - 1
+            }] as f64
+        }
         "trimmed" if values.len() >= 3 => average(&values[1..values.len() - 1]),
         _ => average(&values),
     })

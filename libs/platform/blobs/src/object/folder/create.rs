@@ -27,7 +27,11 @@ pub(super) struct Creator {
 
 impl Creator {
     pub(super) fn new(root: PathBuf) -> Self {
-        Self { root, syncs: FolderSyncs::default(), unsynced: Mutex::default() }
+        Self {
+            root,
+            syncs: FolderSyncs::default(),
+            unsynced: Mutex::default(),
+        }
     }
 
     /// Returns true if no state is left from earlier operations.
@@ -77,7 +81,10 @@ impl Creator {
     }
 
     fn create_folders(&self, folder: Option<&Path>) -> io::Result<()> {
-        let missing = folder.into_iter().flat_map(Path::ancestors).take_while(|folder| !folder.exists());
+        let missing = folder
+            .into_iter()
+            .flat_map(Path::ancestors)
+            .take_while(|folder| !folder.exists());
         let missing: Vec<&Path> = missing.collect();
         for folder in missing.into_iter().rev() {
             // Recorded before the folder is visible, so that concurrent callers know that the folder may not be durable
@@ -108,9 +115,14 @@ impl Creator {
     /// Requests a sync of the parent of each new folder above the file. Returns the folders with these syncs.
     fn request_parent_syncs<'a>(&'a self, path: &'a Path) -> Vec<(&'a Path, RequestedSync<'a>)> {
         let unsynced = self.unsynced.lock();
-        let folders = path.ancestors().skip(1).take_while(|folder| folder.starts_with(&self.root));
+        let folders = path
+            .ancestors()
+            .skip(1)
+            .take_while(|folder| folder.starts_with(&self.root));
         let new_folders = folders.filter(|folder| unsynced.contains_key(*folder));
-        new_folders.filter_map(|folder| Some((folder, self.syncs.request(folder.parent()?)))).collect()
+        new_folders
+            .filter_map(|folder| Some((folder, self.syncs.request(folder.parent()?))))
+            .collect()
     }
 }
 

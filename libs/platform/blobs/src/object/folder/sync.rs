@@ -55,7 +55,12 @@ impl FolderSyncs {
         state.requests += 1;
         let number = state.last_started + 1;
         drop(state);
-        RequestedSync { all: self, folder, syncs, number }
+        RequestedSync {
+            all: self,
+            folder,
+            syncs,
+            number,
+        }
     }
 }
 

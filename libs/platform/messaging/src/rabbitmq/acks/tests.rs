@@ -20,7 +20,10 @@ fn an_unbroken_run_takes_one_frame() {
 #[test]
 fn tags_after_a_gap_are_acknowledged_singly_and_only_once() {
     let mut acks = PendingAcks::default();
-    assert_eq!(handle_and_take(&mut acks, [2, 4]), [ack(2, false), ack(4, false)]);
+    assert_eq!(
+        handle_and_take(&mut acks, [2, 4]),
+        [ack(2, false), ack(4, false)]
+    );
     // 2 and 4 are acknowledged: the multiple ack names 3, which is not.
     assert_eq!(handle_and_take(&mut acks, [1, 3]), [ack(3, true)]);
     assert_eq!(handle_and_take(&mut acks, [5]), [ack(5, false)]);

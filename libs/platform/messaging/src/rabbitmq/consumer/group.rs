@@ -20,8 +20,15 @@ impl ConsumerSession<'_> {
         let mut subscribed = HashSet::new();
         let was_lost = AtomicBool::new(false);
         let searches = stream::unfold(true, async |is_first| {
-            let freshness = if is_first { Freshness::Proven } else { self.bus.ballots.register.wait_for_round().await };
-            Some((self.count_queues(connection, freshness, &was_lost).await, false))
+            let freshness = if is_first {
+                Freshness::Proven
+            } else {
+                self.bus.ballots.register.wait_for_round().await
+            };
+            Some((
+                self.count_queues(connection, freshness, &was_lost).await,
+                false,
+            ))
         });
         let mut searches = pin!(searches);
         let mut end = loop {
@@ -68,7 +75,8 @@ impl ConsumerSession<'_> {
         if was_lost.swap(false, Ordering::Relaxed) {
             groups::list_depths(self.bus, connection, self.queue).await?;
         }
-        let count = groups::count_or_declare_queues(self.bus, connection, self.queue, freshness).await?;
+        let count =
+            groups::count_or_declare_queues(self.bus, connection, self.queue, freshness).await?;
         self.bus.kept_groups.add(self.queue, None);
         Ok(count)
     }

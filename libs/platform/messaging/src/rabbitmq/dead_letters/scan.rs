@@ -8,7 +8,9 @@ use futures::{FutureExt, StreamExt};
 use jiff::Timestamp;
 use lapin::Channel;
 use lapin::message::Delivery;
-use lapin::options::{BasicAckOptions, BasicCancelOptions, BasicConsumeOptions, BasicGetOptions, BasicQosOptions};
+use lapin::options::{
+    BasicAckOptions, BasicCancelOptions, BasicConsumeOptions, BasicGetOptions, BasicQosOptions,
+};
 use lapin::types::FieldTable;
 use uuid::Uuid;
 
@@ -79,21 +81,39 @@ impl<'a> DeadLetterScan<'a> {
         let queue = bus.broker.names.add_prefix(DEAD_LETTER_QUEUE);
         let name = Uuid::now_v7().to_string();
         let (moved, acks, awaiting_ack) = Default::default();
-        Self { bus, channel, queue, name, oldest, wanted, moved, acks, awaiting_ack, is_over: false }
+        Self {
+            bus,
+            channel,
+            queue,
+            name,
+            oldest,
+            wanted,
+            moved,
+            acks,
+            awaiting_ack,
+            is_over: false,
+        }
     }
 
     /// Scans until all letters were seen or all requested letters were found, and answers the callers.
     pub(super) async fn run(mut self) -> Result<(), BrokerError> {
         let passed = self.scan().await;
         for wanted in self.wanted.into_values().flatten().chain(self.awaiting_ack) {
-            wanted.answer(passed.clone().map(|()| false).map_err(DeadLetterError::from));
+            wanted.answer(
+                passed
+                    .clone()
+                    .map(|()| false)
+                    .map_err(DeadLetterError::from),
+            );
         }
         passed
     }
 
     async fn scan(&mut self) -> Result<(), BrokerError> {
         // The queue is usually empty.
-        let Some(first) = self.get_letter().await? else { return Ok(()) };
+        let Some(first) = self.get_letter().await? else {
+            return Ok(());
+        };
         let mut letters = self.subscribe().await?;
         let mut moving = FuturesUnordered::new();
         moving.push(self.start_decision(first));
@@ -111,27 +131,44 @@ impl<'a> DeadLetterScan<'a> {
                 },
             }
         }
-        let cancel = self.channel.basic_cancel(letters.tag(), BasicCancelOptions::default());
+        let cancel = self
+            .channel
+            .basic_cancel(letters.tag(), BasicCancelOptions::default());
         await_answer(ANSWER_TIMEOUT, cancel).await?;
         while let Some(Some(Ok(delivery))) = letters.next().now_or_never() {
             moving.push(self.start_decision(delivery));
         }
         while let Some(moved) = moving.next().await {
-            self.acknowledge_when_idle(moved?, moving.is_empty()).await?;
+            self.acknowledge_when_idle(moved?, moving.is_empty())
+                .await?;
         }
         Ok(())
     }
 
     async fn get_letter(&self) -> Result<Option<Delivery>, BrokerError> {
-        let got = self.channel.basic_get(self.queue.as_str().into(), BasicGetOptions::default());
-        Ok(await_answer(ANSWER_TIMEOUT, got).await?.map(|got| got.delivery))
+        let got = self
+            .channel
+            .basic_get(self.queue.as_str().into(), BasicGetOptions::default());
+        Ok(await_answer(ANSWER_TIMEOUT, got)
+            .await?
+            .map(|got| got.delivery))
     }
 
     async fn subscribe(&self) -> Result<lapin::Consumer, BrokerError> {
-        await_answer(ANSWER_TIMEOUT, self.channel.basic_qos(MAX_MOVING_LETTERS, BasicQosOptions::default())).await?;
+        await_answer(
+            ANSWER_TIMEOUT,
+            self.channel
+                .basic_qos(MAX_MOVING_LETTERS, BasicQosOptions::default()),
+        )
+        .await?;
         let queue = self.queue.as_str().into();
         let options = BasicConsumeOptions::default();
-        await_answer(ANSWER_TIMEOUT, self.channel.basic_consume(queue, "".into(), options, FieldTable::default())).await
+        await_answer(
+            ANSWER_TIMEOUT,
+            self.channel
+                .basic_consume(queue, "".into(), options, FieldTable::default()),
+        )
+        .await
     }
 
     /// Decides about a delivery and starts to carry that out.
@@ -145,12 +182,23 @@ impl<'a> DeadLetterScan<'a> {
     }
 
     fn decide(&mut self, delivery: &Delivery) -> ScanDecision {
-        let LetterHeaders { id, queue, time, scan } = LetterHeaders::of(delivery);
+        let LetterHeaders {
+            id,
+            queue,
+            time,
+            scan,
+        } = LetterHeaders::of(delivery);
         if scan == self.name {
             self.is_over = true;
             return ScanDecision::Keep;
         }
-        if !time.is_empty() && !self.moved.insert(LetterIdentity { id: id.clone(), queue, time }) {
+        if !time.is_empty()
+            && !self.moved.insert(LetterIdentity {
+                id: id.clone(),
+                queue,
+                time,
+            })
+        {
             return ScanDecision::DeleteDuplicate;
         }
         if let Some(mut wanted) = self.wanted.remove(&id) {
@@ -170,14 +218,22 @@ impl<'a> DeadLetterScan<'a> {
     ///
     /// Single acknowledgements could be lost: RabbitMQ buffers acknowledgements while more than 32 wait for the quorum,
     /// and forgets the buffer when the channel is closed.
-    async fn acknowledge_when_idle(&mut self, moved: MovedLetter, was_last: bool) -> Result<(), BrokerError> {
+    async fn acknowledge_when_idle(
+        &mut self,
+        moved: MovedLetter,
+        was_last: bool,
+    ) -> Result<(), BrokerError> {
         self.acks.record_handled(moved.tag);
         self.awaiting_ack.extend(moved.request);
         if !was_last {
             return Ok(());
         }
         for Ack { tag, multiple } in self.acks.take() {
-            await_answer(ANSWER_TIMEOUT, self.channel.basic_ack(tag, BasicAckOptions { multiple })).await?;
+            await_answer(
+                ANSWER_TIMEOUT,
+                self.channel.basic_ack(tag, BasicAckOptions { multiple }),
+            )
+            .await?;
         }
         for request in self.awaiting_ack.drain(..) {
             request.answer(Ok(true));
@@ -197,37 +253,57 @@ async fn apply_decision(
     match decision {
         ScanDecision::DeleteDuplicate => return Ok(MovedLetter { tag, request: None }),
         ScanDecision::Serve(request) if request.action == LetterAction::Delete => {
-            return Ok(MovedLetter { tag, request: Some(request) });
+            return Ok(MovedLetter {
+                tag,
+                request: Some(request),
+            });
         }
         ScanDecision::Serve(request) => match requeue(&bus, &delivery).await {
-            Ok(()) => return Ok(MovedLetter { tag, request: Some(request) }),
+            Ok(()) => {
+                return Ok(MovedLetter {
+                    tag,
+                    request: Some(request),
+                });
+            }
             Err(error) => request.answer(Err(error)),
         },
         ScanDecision::Keep => {}
     }
     let headers = properties::copy_letter_headers(&delivery.properties, &scan);
     let message = properties::read_message(&delivery.properties, delivery.data).message;
-    let published = bus.publisher.publish_to_queue(DEAD_LETTER_QUEUE, &message, headers).await;
+    let published = bus
+        .publisher
+        .publish_to_queue(DEAD_LETTER_QUEUE, &message, headers)
+        .await;
     published.map_err(|e| BrokerError(e.to_string()))?;
     Ok(MovedLetter { tag, request: None })
 }
 
 async fn requeue(bus: &RabbitMqBus, delivery: &Delivery) -> Result<(), DeadLetterError> {
     let name = LetterHeaders::of(delivery).queue;
-    let Some(queue) = topology::find_queue(&name) else { return Err(DeadLetterError::UnknownQueue(name)) };
+    let Some(queue) = topology::find_queue(&name) else {
+        return Err(DeadLetterError::UnknownQueue(name));
+    };
     if queue.is_group {
         bus.ballots.declare_up_to(bus, queue, 0).await?;
     }
     let message = original_message(delivery);
     let headers = properties::build_headers(&message, DeliveryCounters::default());
-    let published = bus.publisher.publish_to_queue(&queue.first_queue_name(), &message, headers).await;
+    let published = bus
+        .publisher
+        .publish_to_queue(&queue.first_queue_name(), &message, headers)
+        .await;
     Ok(published.map_err(|e| BrokerError(e.to_string()))?)
 }
 
 /// Returns the message without the headers of a dead letter.
 fn original_message(delivery: &Delivery) -> Message {
     let mut message = properties::read_message(&delivery.properties, delivery.data.clone()).message;
-    for note in [properties::REASON_HEADER, properties::QUEUE_HEADER, properties::TIME_HEADER] {
+    for note in [
+        properties::REASON_HEADER,
+        properties::QUEUE_HEADER,
+        properties::TIME_HEADER,
+    ] {
         message.headers.remove(note);
     }
     message
@@ -243,8 +319,14 @@ struct LetterHeaders {
 
 impl LetterHeaders {
     fn of(delivery: &Delivery) -> Self {
-        let text = |name| properties::find_text_header(&delivery.properties, name).unwrap_or_default();
-        let id = delivery.properties.message_id().as_ref().map(ToString::to_string).unwrap_or_default();
+        let text =
+            |name| properties::find_text_header(&delivery.properties, name).unwrap_or_default();
+        let id = delivery
+            .properties
+            .message_id()
+            .as_ref()
+            .map(ToString::to_string)
+            .unwrap_or_default();
         Self {
             id,
             queue: text(properties::QUEUE_HEADER),
@@ -263,7 +345,11 @@ pub(super) struct OldestLetters {
 
 impl OldestLetters {
     pub(super) fn new(limit: usize) -> Self {
-        Self { limit, letters: BTreeMap::new(), seen: 0 }
+        Self {
+            limit,
+            letters: BTreeMap::new(),
+            seen: 0,
+        }
     }
 
     fn add(&mut self, letter: DeadLetter) {

@@ -49,7 +49,9 @@ struct ConfirmedRequest {
 
 async fn open_confirming_channel(connection: &Connection) -> lapin::Result<Channel> {
     let channel = open_channel(connection).await?;
-    channel.confirm_select(ConfirmSelectOptions::default()).await?;
+    channel
+        .confirm_select(ConfirmSelectOptions::default())
+        .await?;
     Ok(channel)
 }
 
@@ -117,38 +119,65 @@ async fn serve_requests(
 }
 
 async fn send(channel: &Channel, request: PublishRequest) -> ConfirmedRequest {
-    let options = BasicPublishOptions { mandatory: true, immediate: false };
+    let options = BasicPublishOptions {
+        mandatory: true,
+        immediate: false,
+    };
     let exchange = request.target.exchange.as_str().into();
     let key = request.target.key.as_str().into();
     let properties = request.properties.clone();
-    let sent = channel.basic_publish(exchange, key, options, &request.body, properties).await;
+    let sent = channel
+        .basic_publish(exchange, key, options, &request.body, properties)
+        .await;
     let confirm = match sent {
         Ok(confirm) => confirm.await,
-        Err(error) => return ConfirmedRequest { request, result: Err(unsent(&error)), returned: None },
+        Err(error) => {
+            return ConfirmedRequest {
+                request,
+                result: Err(unsent(&error)),
+                returned: None,
+            };
+        }
     };
     let (result, returned) = match confirm {
         Ok(Confirmation::Ack(returned)) => (Ok(()), returned),
-        Ok(Confirmation::Nack(returned)) => (Err(PublishError::Refused(NACK_REASON.into())), returned),
+        Ok(Confirmation::Nack(returned)) => {
+            (Err(PublishError::Refused(NACK_REASON.into())), returned)
+        }
         Ok(Confirmation::NotRequested) | Err(_) => (Err(PublishError::Unknown), None),
     };
     let returned = returned.map(|message| {
-        let target = Target { exchange: message.exchange.to_string(), key: message.routing_key.to_string() };
-        ReturnedMessage { target, id: message_id(&message.properties) }
+        let target = Target {
+            exchange: message.exchange.to_string(),
+            key: message.routing_key.to_string(),
+        };
+        ReturnedMessage {
+            target,
+            id: message_id(&message.properties),
+        }
     });
-    ConfirmedRequest { request, result, returned }
+    ConfirmedRequest {
+        request,
+        result,
+        returned,
+    }
 }
 
 fn unsent(error: &lapin::Error) -> PublishError {
     match error.kind() {
-        ErrorKind::InvalidChannelState(..) | ErrorKind::InvalidConnectionState(_) | ErrorKind::InvalidChannel(_) => {
-            PublishError::Unreachable(error.to_string())
-        }
+        ErrorKind::InvalidChannelState(..)
+        | ErrorKind::InvalidConnectionState(_)
+        | ErrorKind::InvalidChannel(_) => PublishError::Unreachable(error.to_string()),
         _ => PublishError::Unknown,
     }
 }
 
 fn message_id(properties: &BasicProperties) -> String {
-    properties.message_id().as_ref().map(ToString::to_string).unwrap_or_default()
+    properties
+        .message_id()
+        .as_ref()
+        .map(ToString::to_string)
+        .unwrap_or_default()
 }
 
 /// Counts returned messages whose own confirm has not come yet.
@@ -158,13 +187,21 @@ struct ReturnedMessages(HashMap<ReturnedMessage, usize>);
 impl ReturnedMessages {
     /// Answers requests whose confirms completed together.
     fn answer(&mut self, confirmed: Vec<ConfirmedRequest>) {
-        for returned in confirmed.iter().filter_map(|confirmed| confirmed.returned.clone()) {
+        for returned in confirmed
+            .iter()
+            .filter_map(|confirmed| confirmed.returned.clone())
+        {
             *self.0.entry(returned).or_default() += 1;
         }
-        for ConfirmedRequest { request, result, .. } in confirmed {
+        for ConfirmedRequest {
+            request, result, ..
+        } in confirmed
+        {
             let refused = self.take(&request).then(|| request.target.explain_return());
             // The caller may have stopped waiting.
-            let _gone = request.caller.send(refused.map_or(result, |why| Err(PublishError::Refused(why))));
+            let _gone = request
+                .caller
+                .send(refused.map_or(result, |why| Err(PublishError::Refused(why))));
         }
     }
 
@@ -172,8 +209,13 @@ impl ReturnedMessages {
         if self.0.is_empty() {
             return false;
         }
-        let message = ReturnedMessage { target: request.target.clone(), id: message_id(&request.properties) };
-        let Some(times) = self.0.get_mut(&message) else { return false };
+        let message = ReturnedMessage {
+            target: request.target.clone(),
+            id: message_id(&request.properties),
+        };
+        let Some(times) = self.0.get_mut(&message) else {
+            return false;
+        };
         *times -= 1;
         if *times == 0 {
             self.0.remove(&message);
@@ -188,10 +230,15 @@ struct NackedTargets(HashMap<Target, Instant>);
 
 impl NackedTargets {
     fn record_results(&mut self, confirmed: &[ConfirmedRequest]) {
-        for ConfirmedRequest { request, result, .. } in confirmed {
+        for ConfirmedRequest {
+            request, result, ..
+        } in confirmed
+        {
             match result {
                 Err(PublishError::Refused(_)) => {
-                    self.0.entry(request.target.clone()).or_insert_with(Instant::now);
+                    self.0
+                        .entry(request.target.clone())
+                        .or_insert_with(Instant::now);
                 }
                 Ok(()) if !self.0.is_empty() => drop(self.0.remove(&request.target)),
                 Ok(()) | Err(_) => {}

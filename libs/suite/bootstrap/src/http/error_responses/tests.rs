@@ -16,11 +16,12 @@ async fn list_songs() {}
 
 #[test]
 fn an_error_is_documented_as_problem_details_unless_it_names_a_body() {
-    let (_, mut api) = OpenApiRouter::<()>::new().routes(routes!(list_songs)).split_for_parts();
+    let (_, mut api) = OpenApiRouter::<()>::new()
+        .routes(routes!(list_songs))
+        .split_for_parts();
     add_error_bodies(&mut api);
     let api = json!(api);
-    let problem =
-        json!({ "application/problem+json": { "schema": { "$ref": "#/components/schemas/ProblemDetails" } } });
+    let problem = json!({ "application/problem+json": { "schema": { "$ref": "#/components/schemas/ProblemDetails" } } });
     let expected = json!({
         "204": { "description": "No songs." },
         "404": { "description": "Nothing has this name or id.", "content": problem },
@@ -29,6 +30,9 @@ fn an_error_is_documented_as_problem_details_unless_it_names_a_body() {
     });
     assert_eq!(api["paths"]["/songs"]["get"]["responses"], expected);
     let schemas = &api["components"]["schemas"];
-    assert_eq!(schemas["ProblemDetails"]["required"], json!(["type", "title", "status", "detail", "errors"]));
+    assert_eq!(
+        schemas["ProblemDetails"]["required"],
+        json!(["type", "title", "status", "detail", "errors"])
+    );
     assert!(schemas["Problem"].is_object(), "{schemas}");
 }

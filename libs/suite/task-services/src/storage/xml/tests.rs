@@ -2,7 +2,8 @@ use super::*;
 
 #[test]
 fn refusals_of_s3_and_of_iam_are_read() {
-    let s3 = parse_refusal("<Error><Code>NoSuchKey</Code><Message>gone</Message><Key>a</Key></Error>");
+    let s3 =
+        parse_refusal("<Error><Code>NoSuchKey</Code><Message>gone</Message><Key>a</Key></Error>");
     assert_eq!(s3.to_string(), "NoSuchKey gone");
     let iam = "<ErrorResponse><Error><Type>Sender</Type><Code>NoSuchEntity</Code><Message>none</Message></Error>\
                <RequestId>1</RequestId></ErrorResponse>";
@@ -22,7 +23,12 @@ fn lists_may_be_empty_and_mixed_with_other_elements() {
 #[test]
 fn keys_are_escaped_and_unescaped() {
     let body = "<ListBucketResult><Contents><Key>a &amp; b</Key><Size>1</Size></Contents></ListBucketResult>";
-    let keys: Vec<String> = parse::<ObjectList>(body).unwrap().objects.into_iter().map(|object| object.key).collect();
+    let keys: Vec<String> = parse::<ObjectList>(body)
+        .unwrap()
+        .objects
+        .into_iter()
+        .map(|object| object.key)
+        .collect();
     assert_eq!(keys, ["a & b"]);
     assert!(encode_deletion(&keys).contains("<Object><Key>a &amp; b</Key></Object>"));
     assert!(encode_deletion(&["a\r".to_owned()]).contains("<Key>a&#13;</Key>"));

@@ -8,7 +8,8 @@ const CREATED: &str = "2026-01-01T00:00:00Z";
 
 /// Assesses an object of generation 2 at a number of seconds after its creation.
 fn assess(kind: &str, wait: &str, status: &Value, seconds: i64) -> (Phase, String) {
-    let mut live = json!({"kind": kind, "metadata": {"generation": 2, "creationTimestamp": CREATED}});
+    let mut live =
+        json!({"kind": kind, "metadata": {"generation": 2, "creationTimestamp": CREATED}});
     live["metadata"]["annotations"] = json!({annotations::WAIT: wait});
     if !status.is_null() {
         live["status"] = status.clone();
@@ -26,19 +27,39 @@ fn condition(kind: &str, status: &str) -> Value {
 fn known_conditions_decide() {
     let cases = [
         (condition("Ready", "True"), Phase::Current, "ready"),
-        (condition("Ready", "False"), Phase::InProgress, "not ready: m"),
-        (condition("Available", "Unknown"), Phase::InProgress, "not ready: m"),
+        (
+            condition("Ready", "False"),
+            Phase::InProgress,
+            "not ready: m",
+        ),
+        (
+            condition("Available", "Unknown"),
+            Phase::InProgress,
+            "not ready: m",
+        ),
         (condition("Completed", "True"), Phase::Current, "complete"),
         (condition("Complete", "False"), Phase::Unbounded, "running"),
-        (condition("Succeeded", "Unknown"), Phase::Unbounded, "running"),
+        (
+            condition("Succeeded", "Unknown"),
+            Phase::Unbounded,
+            "running",
+        ),
         (condition("Succeeded", "False"), Phase::Failed, "failed: m"),
         (condition("Failed", "True"), Phase::Failed, "failed: m"),
         (condition("Failed", "False"), Phase::Current, "applied"),
-        (json!({"phase": "Error", "message": "m"}), Phase::Failed, "failed: m"),
+        (
+            json!({"phase": "Error", "message": "m"}),
+            Phase::Failed,
+            "failed: m",
+        ),
         (condition("Valid", "True"), Phase::Current, "applied"),
     ];
     for (status, phase, message) in cases {
-        assert_eq!(assess("Thing", "", &status, 60), (phase, message.to_owned()), "{status}");
+        assert_eq!(
+            assess("Thing", "", &status, 60),
+            (phase, message.to_owned()),
+            "{status}"
+        );
     }
 }
 
@@ -49,7 +70,11 @@ fn an_existing_object_never_gets_the_reason_of_a_missing_or_waiting_one() {
             let mut status = condition(kind, "False");
             status["conditions"][0]["reason"] = json!(given);
             let live = json!({"kind": "Thing", "metadata": {"creationTimestamp": CREATED}, "status": status});
-            assert_eq!(assess_conditions(&live, Timestamp::now()).reason, expected, "{kind}: {given}");
+            assert_eq!(
+                assess_conditions(&live, Timestamp::now()).reason,
+                expected,
+                "{kind}: {given}"
+            );
         }
     }
 }
@@ -78,8 +103,14 @@ fn jobs_are_healthy_when_they_are_complete() {
     assert_eq!(assess("JobSet", "", &running, 60).0, Phase::Unbounded);
     assert_eq!(assess("JobSet", "started", &running, 60).0, Phase::Current);
     assert_eq!(assess("Workflow", "", &running, 60).0, Phase::Current);
-    assert_eq!(assess("Workflow", "complete", &running, 60).0, Phase::Unbounded);
-    assert_eq!(assess("Workflow", "complete", &condition("Ready", "True"), 60).0, Phase::Unbounded);
+    assert_eq!(
+        assess("Workflow", "complete", &running, 60).0,
+        Phase::Unbounded
+    );
+    assert_eq!(
+        assess("Workflow", "complete", &condition("Ready", "True"), 60).0,
+        Phase::Unbounded
+    );
 }
 
 #[test]
@@ -96,6 +127,10 @@ fn an_available_argo_rollout_is_healthy_only_if_its_phase_says_so() {
         status["observedGeneration"] = observed.into();
         let live = json!({"apiVersion": "argoproj.io/v1alpha1", "kind": "Rollout", "metadata": {"generation": 2},
             "status": status});
-        assert_eq!(assess_conditions(&live, Timestamp::now()).phase, expected, "{live}");
+        assert_eq!(
+            assess_conditions(&live, Timestamp::now()).phase,
+            expected,
+            "{live}"
+        );
     }
 }

@@ -14,7 +14,9 @@ pub(super) fn set_pod_defaults(object: &mut Value) {
         for container in items_mut(object, list) {
             copy_limits_to_requests(container);
             if uses_host_network {
-                items_mut(container, "ports").iter_mut().for_each(default_host_port);
+                items_mut(container, "ports")
+                    .iter_mut()
+                    .for_each(default_host_port);
             }
         }
     }
@@ -27,10 +29,13 @@ fn default_host_port(port: &mut Value) {
 
 /// Copies each limit that has no request into the requests.
 fn copy_limits_to_requests(container: &mut Value) {
-    let limits: Vec<(String, Value)> =
-        entries(container, "resources.limits").map(|(k, v)| (k.clone(), v.clone())).collect();
+    let limits: Vec<(String, Value)> = entries(container, "resources.limits")
+        .map(|(k, v)| (k.clone(), v.clone()))
+        .collect();
     for (name, limit) in limits {
-        as_map(get_or_insert(container, "resources.requests")).entry(name).or_insert(limit);
+        as_map(get_or_insert(container, "resources.requests"))
+            .entry(name)
+            .or_insert(limit);
     }
 }
 
@@ -44,23 +49,37 @@ pub(super) fn set_pod_spec_defaults(object: &mut Value, path: &str) {
     put_default(spec, "schedulerName", "default-scheduler");
     // `serviceAccount` is the deprecated name of the same field.
     let account = at(spec, "serviceAccountName").clone();
-    let account = if account.is_null() { at(spec, "serviceAccount").clone() } else { account };
+    let account = if account.is_null() {
+        at(spec, "serviceAccount").clone()
+    } else {
+        account
+    };
     if !account.is_null() {
         put(spec, "serviceAccountName", account.clone());
         put(spec, "serviceAccount", account);
     }
     for list in ["containers", "initContainers", "ephemeralContainers"] {
-        items_mut(spec, list).iter_mut().for_each(set_container_defaults);
+        items_mut(spec, list)
+            .iter_mut()
+            .for_each(set_container_defaults);
     }
-    items_mut(spec, "volumes").iter_mut().for_each(set_volume_defaults);
+    items_mut(spec, "volumes")
+        .iter_mut()
+        .for_each(set_volume_defaults);
 }
 
 fn set_container_defaults(container: &mut Value) {
-    put_default(container, "imagePullPolicy", pull_policy(text(container, "image")));
+    put_default(
+        container,
+        "imagePullPolicy",
+        pull_policy(text(container, "image")),
+    );
     put_default(container, "terminationMessagePath", "/dev/termination-log");
     put_default(container, "terminationMessagePolicy", "File");
     put_default(container, "resources", json!({}));
-    items_mut(container, "ports").iter_mut().for_each(|port| put_default(port, "protocol", "TCP"));
+    items_mut(container, "ports")
+        .iter_mut()
+        .for_each(|port| put_default(port, "protocol", "TCP"));
     for env in items_mut(container, "env") {
         if at(env, "valueFrom.fieldRef").is_object() {
             put_default(env, "valueFrom.fieldRef.apiVersion", "v1");
@@ -73,7 +92,10 @@ fn set_container_defaults(container: &mut Value) {
     }
     for hook in ["postStart", "preStop"] {
         if at(container, &format!("lifecycle.{hook}.httpGet")).is_object() {
-            set_http_get_defaults(get_or_insert(container, &format!("lifecycle.{hook}.httpGet")));
+            set_http_get_defaults(get_or_insert(
+                container,
+                &format!("lifecycle.{hook}.httpGet"),
+            ));
         }
     }
 }
@@ -81,7 +103,8 @@ fn set_container_defaults(container: &mut Value) {
 /// Returns the default pull policy: images without a tag, or with `latest`, are always pulled.
 fn pull_policy(image: &str) -> &'static str {
     let last = image.rsplit('/').next().unwrap_or_default();
-    let always = !image.contains('@') && last.split_once(':').is_none_or(|(_, tag)| tag == "latest");
+    let always =
+        !image.contains('@') && last.split_once(':').is_none_or(|(_, tag)| tag == "latest");
     if always { "Always" } else { "IfNotPresent" }
 }
 
@@ -123,7 +146,11 @@ fn set_volume_defaults(volume: &mut Value) {
     }
     set_field_ref_defaults(volume, "downwardAPI.items");
     if at(volume, "ephemeral.volumeClaimTemplate").is_object() {
-        put_default(volume, "ephemeral.volumeClaimTemplate.spec.volumeMode", "Filesystem");
+        put_default(
+            volume,
+            "ephemeral.volumeClaimTemplate.spec.volumeMode",
+            "Filesystem",
+        );
     }
 }
 

@@ -32,11 +32,21 @@ pub(super) fn set_stateful_set_defaults(object: &mut Value) {
         put_default(spec, "updateStrategy.type", "RollingUpdate");
         put_default(spec, "updateStrategy.rollingUpdate", json!({}));
     }
-    if at(spec, "updateStrategy.type") == "RollingUpdate" && at(spec, "updateStrategy.rollingUpdate").is_object() {
+    if at(spec, "updateStrategy.type") == "RollingUpdate"
+        && at(spec, "updateStrategy.rollingUpdate").is_object()
+    {
         put_default(spec, "updateStrategy.rollingUpdate.partition", 0);
     }
-    put_default(spec, "persistentVolumeClaimRetentionPolicy.whenDeleted", "Retain");
-    put_default(spec, "persistentVolumeClaimRetentionPolicy.whenScaled", "Retain");
+    put_default(
+        spec,
+        "persistentVolumeClaimRetentionPolicy.whenDeleted",
+        "Retain",
+    );
+    put_default(
+        spec,
+        "persistentVolumeClaimRetentionPolicy.whenScaled",
+        "Retain",
+    );
     put_default(spec, "replicas", 1);
     put_default(spec, "revisionHistoryLimit", 10);
     for template in items_mut(spec, "volumeClaimTemplates") {
@@ -56,7 +66,11 @@ pub(super) fn set_job_defaults(object: &mut Value) {
     let spec = get_or_insert(object, "spec");
     put_default(spec, "completionMode", "NonIndexed");
     put_default(spec, "suspend", false);
-    let replacement = if at(spec, "podFailurePolicy").is_object() { "Failed" } else { "TerminatingOrFailed" };
+    let replacement = if at(spec, "podFailurePolicy").is_object() {
+        "Failed"
+    } else {
+        "TerminatingOrFailed"
+    };
     put_default(spec, "podReplacementPolicy", replacement);
     put_default(spec, "manualSelector", false);
     put_default(spec, "backoffLimit", 6);
@@ -71,7 +85,9 @@ fn set_job_spec_defaults(spec: &mut Value) {
         put_default(spec, "backoffLimit", i32::MAX);
     }
     for rule in items_mut(spec, "podFailurePolicy.rules") {
-        items_mut(rule, "onPodConditions").iter_mut().for_each(|pattern| put_default(pattern, "status", "True"));
+        items_mut(rule, "onPodConditions")
+            .iter_mut()
+            .for_each(|pattern| put_default(pattern, "status", "True"));
     }
 }
 

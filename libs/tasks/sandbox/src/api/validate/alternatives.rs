@@ -25,13 +25,24 @@ const VOLUME_TYPES: [&str; 12] = [
 /// Actions of a probe or hook, in the same order.
 const ACTIONS: [&str; 5] = ["exec", "httpGet", "tcpSocket", "grpc", "sleep"];
 /// Probes and hooks of a container.
-const PROBES_AND_HOOKS: [&str; 5] =
-    ["livenessProbe", "readinessProbe", "startupProbe", "lifecycle.postStart", "lifecycle.preStop"];
+const PROBES_AND_HOOKS: [&str; 5] = [
+    "livenessProbe",
+    "readinessProbe",
+    "startupProbe",
+    "lifecycle.postStart",
+    "lifecycle.preStop",
+];
 
 /// Reports every alternative after the first.
 pub(super) fn check_alternatives(pod: &Value, prefix: &str, causes: &mut Vec<Cause>) {
     for (index, volume) in items(pod, "spec.volumes").iter().enumerate() {
-        allow_one(volume, &format!("{prefix}spec.volumes[{index}]"), &VOLUME_TYPES, "volume", causes);
+        allow_one(
+            volume,
+            &format!("{prefix}spec.volumes[{index}]"),
+            &VOLUME_TYPES,
+            "volume",
+            causes,
+        );
     }
     for list in ["initContainers", "containers"] {
         for (index, container) in items(pod, &format!("spec.{list}")).iter().enumerate() {
@@ -43,9 +54,20 @@ pub(super) fn check_alternatives(pod: &Value, prefix: &str, causes: &mut Vec<Cau
     }
 }
 
-fn allow_one(object: &Value, field: &str, alternatives: &[&str], group: &str, causes: &mut Vec<Cause>) {
-    let set = alternatives.iter().filter(|alternative| !at(object, alternative).is_null());
+fn allow_one(
+    object: &Value,
+    field: &str,
+    alternatives: &[&str],
+    group: &str,
+    causes: &mut Vec<Cause>,
+) {
+    let set = alternatives
+        .iter()
+        .filter(|alternative| !at(object, alternative).is_null());
     causes.extend(set.skip(1).map(|alternative| {
-        Cause::forbidden(format!("{field}.{alternative}"), &format!("may not specify more than 1 {group} type"))
+        Cause::forbidden(
+            format!("{field}.{alternative}"),
+            &format!("may not specify more than 1 {group} type"),
+        )
     }));
 }

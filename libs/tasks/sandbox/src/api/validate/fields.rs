@@ -20,7 +20,9 @@ pub(super) fn check_metadata(object: &Value, causes: &mut Vec<Cause>) {
     for (key, value) in entries(object, "metadata.labels") {
         check_label("metadata.labels", key, value, causes);
     }
-    for (key, _) in entries(object, "metadata.annotations").filter(|(key, _)| !is_qualified(&key.to_lowercase())) {
+    for (key, _) in entries(object, "metadata.annotations")
+        .filter(|(key, _)| !is_qualified(&key.to_lowercase()))
+    {
         causes.push(Cause::invalid(
             "metadata.annotations",
             &key.as_str().into(),
@@ -39,7 +41,11 @@ fn check_label(field: &str, key: &str, value: &Value, causes: &mut Vec<Cause>) {
     }
     let given = value.as_str().unwrap_or_default();
     if given.len() > 63 {
-        causes.push(Cause::invalid(field, value, "must be no more than 63 characters"));
+        causes.push(Cause::invalid(
+            field,
+            value,
+            "must be no more than 63 characters",
+        ));
     } else if !given.is_empty() && !is_word(given) {
         causes.push(Cause::invalid(
             field,
@@ -59,14 +65,29 @@ fn is_word(text: &str) -> bool {
 
 /// Returns true for the key of a label or annotation: a word, optionally after a domain and `/`.
 fn is_qualified(key: &str) -> bool {
-    let (prefix, name) = key.split_once('/').map_or((None, key), |(p, n)| (Some(p), n));
+    let (prefix, name) = key
+        .split_once('/')
+        .map_or((None, key), |(p, n)| (Some(p), n));
     prefix.is_none_or(names::is_subdomain) && name.len() <= 63 && is_word(name)
 }
 
 /// Checks a pod, or the pod template at `template` together with the selector.
-pub(super) fn check_pod(resource: &Resource, object: &Value, template: &str, causes: &mut Vec<Cause>) {
-    let prefix = if template.is_empty() { String::new() } else { format!("{template}.") };
-    let pod = if template.is_empty() { object } else { at(object, template) };
+pub(super) fn check_pod(
+    resource: &Resource,
+    object: &Value,
+    template: &str,
+    causes: &mut Vec<Cause>,
+) {
+    let prefix = if template.is_empty() {
+        String::new()
+    } else {
+        format!("{template}.")
+    };
+    let pod = if template.is_empty() {
+        object
+    } else {
+        at(object, template)
+    };
     if !template.is_empty() {
         for (key, value) in entries(pod, "metadata.labels") {
             check_label(&format!("{prefix}metadata.labels"), key, value, causes);
@@ -85,16 +106,24 @@ pub(super) fn check_pod(resource: &Resource, object: &Value, template: &str, cau
         causes.push(Cause::required(format!("{prefix}spec.containers"), ""));
     }
     alternatives::check_alternatives(pod, &prefix, causes);
-    let volumes: BTreeSet<&str> = items(pod, "spec.volumes").iter().map(|v| text(v, "name")).collect();
+    let volumes: BTreeSet<&str> = items(pod, "spec.volumes")
+        .iter()
+        .map(|v| text(v, "name"))
+        .collect();
     // A StatefulSet's claims become volumes of its pods.
-    let claims = items(object, "spec.volumeClaimTemplates").iter().map(|c| text(c, "metadata.name"));
+    let claims = items(object, "spec.volumeClaimTemplates")
+        .iter()
+        .map(|c| text(c, "metadata.name"));
     let volumes: BTreeSet<&str> = volumes.into_iter().chain(claims).collect();
     let mut seen = BTreeSet::new();
     for list in ["initContainers", "containers"] {
         for (index, container) in items(pod, &format!("spec.{list}")).iter().enumerate() {
             let field = format!("{prefix}spec.{list}[{index}]");
             if !seen.insert(text(container, "name")) {
-                causes.push(Cause::duplicate(format!("{field}.name"), at(container, "name")));
+                causes.push(Cause::duplicate(
+                    format!("{field}.name"),
+                    at(container, "name"),
+                ));
             }
             check_container(container, &field, &volumes, causes);
         }
@@ -103,17 +132,30 @@ pub(super) fn check_pod(resource: &Resource, object: &Value, template: &str, cau
 
 /// Returns true if the pods of a resource belong to Jobs, which get a generated selector and let pods end.
 fn runs_jobs(resource: &Resource) -> bool {
-    matches!(resource.id.pods(), PodMode::UntilComplete | PodMode::Scheduled)
+    matches!(
+        resource.id.pods(),
+        PodMode::UntilComplete | PodMode::Scheduled
+    )
 }
 
-fn check_selector(resource: &Resource, object: &Value, pod: &Value, prefix: &str, causes: &mut Vec<Cause>) {
+fn check_selector(
+    resource: &Resource,
+    object: &Value,
+    pod: &Value,
+    prefix: &str,
+    causes: &mut Vec<Cause>,
+) {
     if runs_jobs(resource) {
         return;
     }
     let selector = at(object, "spec.selector");
     if selector.is_object() && crate::selector::matches_labels(selector, pod) {
         if at(selector, "matchLabels").is_null() && items(selector, "matchExpressions").is_empty() {
-            causes.push(Cause::invalid("spec.selector", selector, "empty selector is invalid for deployment"));
+            causes.push(Cause::invalid(
+                "spec.selector",
+                selector,
+                "empty selector is invalid for deployment",
+            ));
         }
         return;
     }
@@ -126,21 +168,32 @@ fn check_selector(resource: &Resource, object: &Value, pod: &Value, prefix: &str
 }
 
 fn check_restart_policy(resource: &Resource, pod: &Value, prefix: &str, causes: &mut Vec<Cause>) {
-    let allowed: &[&str] = if runs_jobs(resource) { &RESTART_POLICIES[1..] } else { &RESTART_POLICIES[..1] };
+    let allowed: &[&str] = if runs_jobs(resource) {
+        &RESTART_POLICIES[1..]
+    } else {
+        &RESTART_POLICIES[..1]
+    };
     let given = at(pod, "spec.restartPolicy");
     let absent = given.is_null() && allowed.len() == 1;
     if !absent && !allowed.iter().any(|a| given == a) {
         let field = format!("{prefix}spec.restartPolicy");
-        causes.push(if allowed.len() > 1 && (given == "Always" || given.is_null()) {
-            // Jobs have a message of their own.
-            Cause::required(field, "valid values: \"OnFailure\", \"Never\"")
-        } else {
-            Cause::unsupported(field, given, allowed)
-        });
+        causes.push(
+            if allowed.len() > 1 && (given == "Always" || given.is_null()) {
+                // Jobs have a message of their own.
+                Cause::required(field, "valid values: \"OnFailure\", \"Never\"")
+            } else {
+                Cause::unsupported(field, given, allowed)
+            },
+        );
     }
 }
 
-fn check_container(container: &Value, field: &str, volumes: &BTreeSet<&str>, causes: &mut Vec<Cause>) {
+fn check_container(
+    container: &Value,
+    field: &str,
+    volumes: &BTreeSet<&str>,
+    causes: &mut Vec<Cause>,
+) {
     let name = text(container, "name");
     if !name.is_empty() && !names::is_label(name) {
         causes.push(Cause::invalid(
@@ -166,8 +219,13 @@ fn check_container(container: &Value, field: &str, volumes: &BTreeSet<&str>, cau
 
 fn check_resources(container: &Value, field: &str, causes: &mut Vec<Cause>) {
     for (name, request) in entries(container, "resources.requests") {
-        let limit = entries(container, "resources.limits").find(|(n, _)| *n == name).map(|(_, v)| v);
-        if parse_quantity(request).zip(limit.and_then(parse_quantity)).is_some_and(|(request, limit)| request > limit) {
+        let limit = entries(container, "resources.limits")
+            .find(|(n, _)| *n == name)
+            .map(|(_, v)| v);
+        if parse_quantity(request)
+            .zip(limit.and_then(parse_quantity))
+            .is_some_and(|(request, limit)| request > limit)
+        {
             let field = format!("{field}.resources.requests");
             let detail = format!(
                 "must be less than or equal to {name} limit of {}",

@@ -9,7 +9,12 @@ use crate::{
     resource::Resource,
 };
 
-pub(super) fn check_unchanged(resource: &Resource, live: &Value, new: &Value, causes: &mut Vec<Cause>) {
+pub(super) fn check_unchanged(
+    resource: &Resource,
+    live: &Value,
+    new: &Value,
+    causes: &mut Vec<Cause>,
+) {
     match resource.id {
         Kind::Deployment => require_same(&["spec.selector"], live, new, causes),
         Kind::StatefulSet => check_stateful_set(live, new, causes),
@@ -23,9 +28,15 @@ pub(super) fn check_unchanged(resource: &Resource, live: &Value, new: &Value, ca
             check_frozen(&["data"], live, new, causes);
         }
         Kind::RoleBinding if at(live, "roleRef") != at(new, "roleRef") => {
-            causes.push(Cause::invalid("roleRef", at(new, "roleRef"), "cannot change roleRef"));
+            causes.push(Cause::invalid(
+                "roleRef",
+                at(new, "roleRef"),
+                "cannot change roleRef",
+            ));
         }
-        Kind::Other if resource.kind == "ReplicaSet" => require_same(&["spec.selector"], live, new, causes),
+        Kind::Other if resource.kind == "ReplicaSet" => {
+            require_same(&["spec.selector"], live, new, causes)
+        }
         Kind::CronJob
         | Kind::HorizontalPodAutoscaler
         | Kind::Ingress
@@ -39,7 +50,9 @@ pub(super) fn check_unchanged(resource: &Resource, live: &Value, new: &Value, ca
 }
 
 fn require_same(fields: &[&str], live: &Value, new: &Value, causes: &mut Vec<Cause>) {
-    let changed = fields.iter().filter(|field| at(live, field) != at(new, field));
+    let changed = fields
+        .iter()
+        .filter(|field| at(live, field) != at(new, field));
     causes.extend(changed.map(|field| Cause::immutable(*field, at(new, field))));
 }
 
@@ -52,7 +65,9 @@ fn check_frozen(fields: &[&str], live: &Value, new: &Value, causes: &mut Vec<Cau
     if !flag(new, "immutable") {
         causes.push(Cause::forbidden("immutable", why));
     }
-    let changed = fields.iter().filter(|field| at(live, field) != at(new, field));
+    let changed = fields
+        .iter()
+        .filter(|field| at(live, field) != at(new, field));
     causes.extend(changed.map(|field| Cause::forbidden(*field, why)));
 }
 
@@ -60,7 +75,9 @@ fn check_frozen(fields: &[&str], live: &Value, new: &Value, causes: &mut Vec<Cau
 fn specs_without(live: &Value, new: &Value, fields: &[&str]) -> (Value, Value) {
     let strip = |o: &Value| {
         let mut spec = at(o, "spec").clone();
-        fields.iter().for_each(|field| drop(remove(&mut spec, field)));
+        fields
+            .iter()
+            .for_each(|field| drop(remove(&mut spec, field)));
         spec
     };
     (strip(live), strip(new))
@@ -120,14 +137,20 @@ fn check_pod(live: &Value, new: &Value, causes: &mut Vec<Cause>) {
     let has_new_gate = gates(new).iter().any(|gate| !gates(live).contains(gate));
     let strip = |o: &Value| {
         let mut spec = at(o, "spec").clone();
-        for field in ["activeDeadlineSeconds", "terminationGracePeriodSeconds", "tolerations"] {
+        for field in [
+            "activeDeadlineSeconds",
+            "terminationGracePeriodSeconds",
+            "tolerations",
+        ] {
             remove(&mut spec, field);
         }
         if !has_new_gate {
             remove(&mut spec, "schedulingGates");
         }
         for list in ["containers", "initContainers"] {
-            crate::json::items_mut(&mut spec, list).iter_mut().for_each(|c| drop(remove(c, "image")));
+            crate::json::items_mut(&mut spec, list)
+                .iter_mut()
+                .for_each(|c| drop(remove(c, "image")));
         }
         spec
     };
@@ -143,7 +166,11 @@ fn check_pod(live: &Value, new: &Value, causes: &mut Vec<Cause>) {
 
 fn check_claim(live: &Value, new: &Value, causes: &mut Vec<Cause>) {
     let bound = text(live, "status.phase") == "Bound";
-    let free: &[&str] = if bound { &["resources", "volumeAttributesClassName", "volumeName"] } else { &["volumeName"] };
+    let free: &[&str] = if bound {
+        &["resources", "volumeAttributesClassName", "volumeName"]
+    } else {
+        &["volumeName"]
+    };
     let (old, new) = specs_without(live, new, free);
     if old != new {
         causes.push(Cause::forbidden(
@@ -158,6 +185,10 @@ fn check_service(live: &Value, new: &Value, causes: &mut Vec<Cause>) {
     let old = at(live, "spec.clusterIP");
     let ip = at(new, "spec.clusterIP");
     if !external(live) && !external(new) && !old.is_null() && old != ip {
-        causes.push(Cause::invalid("spec.clusterIPs[0]", &serde_json::json!([ip]), "may not change once set"));
+        causes.push(Cause::invalid(
+            "spec.clusterIPs[0]",
+            &serde_json::json!([ip]),
+            "may not change once set",
+        ));
     }
 }

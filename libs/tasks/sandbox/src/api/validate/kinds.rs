@@ -40,7 +40,11 @@ fn check_stateful_set(object: &Value, causes: &mut Vec<Cause>) {
     let rolling = at(object, "spec.updateStrategy.rollingUpdate");
     if text(object, "spec.updateStrategy.type") == "OnDelete" && !rolling.is_null() {
         let why = "only allowed for updateStrategy 'RollingUpdate'";
-        causes.push(Cause::invalid("spec.updateStrategy.rollingUpdate", rolling, why));
+        causes.push(Cause::invalid(
+            "spec.updateStrategy.rollingUpdate",
+            rolling,
+            why,
+        ));
     }
 }
 
@@ -79,8 +83,13 @@ fn check_node_port(object: &Value, item: &Value, field: &str, causes: &mut Vec<C
         let why = "may not be used when `type` is 'ClusterIP'";
         causes.push(Cause::forbidden(format!("{field}.nodePort"), why));
     } else if number != 0 && !(30000..32768).contains(&number) {
-        let why = "provided port is not in the valid range. The range of valid ports is 30000-32767";
-        causes.push(Cause::invalid(format!("{field}.nodePort"), at(item, "nodePort"), why));
+        let why =
+            "provided port is not in the valid range. The range of valid ports is 30000-32767";
+        causes.push(Cause::invalid(
+            format!("{field}.nodePort"),
+            at(item, "nodePort"),
+            why,
+        ));
     }
 }
 
@@ -91,17 +100,26 @@ fn check_data_keys(object: &Value, causes: &mut Vec<Cause>) {
                 && key.len() <= 253
                 && key != "."
                 && !key.starts_with("..")
-                && key.bytes().all(|b| b.is_ascii_alphanumeric() || matches!(b, b'-' | b'_' | b'.'));
+                && key
+                    .bytes()
+                    .all(|b| b.is_ascii_alphanumeric() || matches!(b, b'-' | b'_' | b'.'));
             if !fits {
-                let why = "a valid config key must consist of alphanumeric characters, '-', '_' or '.'";
-                causes.push(Cause::invalid(format!("{map}[{key}]"), &key.as_str().into(), why));
+                let why =
+                    "a valid config key must consist of alphanumeric characters, '-', '_' or '.'";
+                causes.push(Cause::invalid(
+                    format!("{map}[{key}]"),
+                    &key.as_str().into(),
+                    why,
+                ));
             }
         }
     }
 }
 
 fn check_deployment(object: &Value, causes: &mut Vec<Cause>) {
-    if text(object, "spec.strategy.type") == "Recreate" && at(object, "spec.strategy.rollingUpdate").is_object() {
+    if text(object, "spec.strategy.type") == "Recreate"
+        && at(object, "spec.strategy.rollingUpdate").is_object()
+    {
         let why = "may not be specified when strategy `type` is 'Recreate'";
         causes.push(Cause::forbidden("spec.strategy.rollingUpdate", why));
     }
@@ -109,7 +127,11 @@ fn check_deployment(object: &Value, causes: &mut Vec<Cause>) {
     let surge = "spec.strategy.rollingUpdate.maxSurge";
     let unavailable = "spec.strategy.rollingUpdate.maxUnavailable";
     if zero(surge) && zero(unavailable) {
-        causes.push(Cause::invalid(unavailable, at(object, unavailable), "may not be 0 when `maxSurge` is 0"));
+        causes.push(Cause::invalid(
+            unavailable,
+            at(object, unavailable),
+            "may not be 0 when `maxSurge` is 0",
+        ));
     }
 }
 
@@ -117,7 +139,10 @@ fn check_job(object: &Value, spec: &str, causes: &mut Vec<Cause>) {
     if text(object, &format!("{spec}.completionMode")) == "Indexed"
         && at(object, &format!("{spec}.completions")).is_null()
     {
-        causes.push(Cause::required(format!("{spec}.completions"), "when completion mode is Indexed"));
+        causes.push(Cause::required(
+            format!("{spec}.completions"),
+            "when completion mode is Indexed",
+        ));
     }
 }
 
@@ -128,21 +153,35 @@ fn check_generated_labels(object: &Value, causes: &mut Vec<Cause>) {
     }
     let field = "spec.template.metadata.labels";
     let labels = at(object, field);
-    for (key, expected) in [("controller-uid", "metadata.uid"), ("job-name", "metadata.name")] {
+    for (key, expected) in [
+        ("controller-uid", "metadata.uid"),
+        ("job-name", "metadata.name"),
+    ] {
         for key in [key.to_owned(), format!("batch.kubernetes.io/{key}")] {
             let label_field = format!("{field}[{key}]");
             let expected = text(object, expected);
             match labels.get(&key) {
-                None => causes.push(Cause::required(label_field, &format!("must be '{expected}'"))),
+                None => causes.push(Cause::required(
+                    label_field,
+                    &format!("must be '{expected}'"),
+                )),
                 Some(held) if held != expected => {
-                    causes.push(Cause::invalid(label_field, held, &format!("must be '{expected}'")));
+                    causes.push(Cause::invalid(
+                        label_field,
+                        held,
+                        &format!("must be '{expected}'"),
+                    ));
                 }
                 Some(_) => {}
             }
         }
     }
     if !crate::selector::matches_labels(at(object, "spec.selector"), at(object, "spec.template")) {
-        causes.push(Cause::invalid(field, labels, "`selector` does not match template `labels`"));
+        causes.push(Cause::invalid(
+            field,
+            labels,
+            "`selector` does not match template `labels`",
+        ));
     }
 }
 
@@ -162,13 +201,20 @@ fn check_autoscaler(object: &Value, causes: &mut Vec<Cause>) {
     let max = int(object, "spec.maxReplicas", 0);
     if max < min && max >= 1 {
         let why = "must be greater than or equal to `minReplicas`";
-        causes.push(Cause::invalid("spec.maxReplicas", at(object, "spec.maxReplicas"), why));
+        causes.push(Cause::invalid(
+            "spec.maxReplicas",
+            at(object, "spec.maxReplicas"),
+            why,
+        ));
     }
 }
 
 fn check_claim(object: &Value, causes: &mut Vec<Cause>) {
     if items(object, "spec.accessModes").is_empty() {
-        causes.push(Cause::required("spec.accessModes", "at least 1 access mode is required"));
+        causes.push(Cause::required(
+            "spec.accessModes",
+            "at least 1 access mode is required",
+        ));
     }
     if at(object, "spec.resources.requests.storage").is_null() {
         causes.push(Cause::required("spec.resources[storage]", ""));
@@ -186,12 +232,20 @@ fn check_ingress(object: &Value, causes: &mut Vec<Cause>) {
             let field = format!("spec.rules[{n}].http.paths[{m}]");
             let exact = matches!(text(path, "pathType"), "Exact" | "Prefix");
             if exact && !text(path, "path").starts_with('/') {
-                causes.push(Cause::invalid(format!("{field}.path"), at(path, "path"), "must be an absolute path"));
+                causes.push(Cause::invalid(
+                    format!("{field}.path"),
+                    at(path, "path"),
+                    "must be an absolute path",
+                ));
             }
             let service = text(path, "backend.service.name");
             if !service.is_empty() && !names::is_service_name(service) {
                 let field = format!("{field}.backend.service.name");
-                causes.push(Cause::invalid(field, &service.into(), "a DNS-1035 label is required"));
+                causes.push(Cause::invalid(
+                    field,
+                    &service.into(),
+                    "a DNS-1035 label is required",
+                ));
             }
         }
     }

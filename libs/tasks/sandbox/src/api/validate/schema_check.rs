@@ -18,8 +18,16 @@ pub(crate) fn check_declared(resource: &Resource, object: &Value) -> Result<(), 
 pub(super) fn find_unknown_fields(resource: &Resource, object: &Value) -> Vec<String> {
     let mut found = Vec::new();
     visit_types(resource.schema(), object, "", &mut |path, ty, value| {
-        let names = value.as_object().into_iter().flatten().map(|(name, _)| name);
-        found.extend(names.filter(|name| !ty.fields.contains_key(*name)).map(|name| format!("{path}.{name}")));
+        let names = value
+            .as_object()
+            .into_iter()
+            .flatten()
+            .map(|(name, _)| name);
+        found.extend(
+            names
+                .filter(|name| !ty.fields.contains_key(*name))
+                .map(|name| format!("{path}.{name}")),
+        );
     });
     found
 }
@@ -50,9 +58,12 @@ fn visit_value(
             visit_types(ty, value, path, visit);
         }
     } else if let (Some(item), Some(list)) = (&schema.items, value.as_array()) {
-        list.iter().enumerate().for_each(|(n, v)| visit_value(item, v, &format!("{path}[{n}]"), visit));
+        list.iter()
+            .enumerate()
+            .for_each(|(n, v)| visit_value(item, v, &format!("{path}[{n}]"), visit));
     } else if let (Some(item), Some(map)) = (&schema.values, value.as_object()) {
-        map.iter().for_each(|(k, v)| visit_value(item, v, &format!("{path}[{k}]"), visit));
+        map.iter()
+            .for_each(|(k, v)| visit_value(item, v, &format!("{path}[{k}]"), visit));
     }
 }
 
@@ -87,26 +98,48 @@ fn check_value(schema: &'static ValueSchema, value: &Value, path: &str) -> Resul
     let expected = match schema.primitive {
         Some(P::String | P::Time) if !value.is_string() => "string",
         Some(P::Boolean) if !value.is_boolean() => "boolean",
-        Some(P::Integer | P::Int32 | P::Int64) if value.as_i64().is_none() => "numeric (int or float)",
-        Some(P::Int32) if value.as_i64().is_some_and(|number| i32::try_from(number).is_err()) => "int32",
+        Some(P::Integer | P::Int32 | P::Int64) if value.as_i64().is_none() => {
+            "numeric (int or float)"
+        }
+        Some(P::Int32)
+            if value
+                .as_i64()
+                .is_some_and(|number| i32::try_from(number).is_err()) =>
+        {
+            "int32"
+        }
         Some(P::Number) if !value.is_number() => "numeric (int or float)",
         Some(P::Bytes) if !value.is_string() => "string",
         Some(P::Quantity) if normalize::parse_quantity(value).is_none() => "quantity",
-        Some(P::IntOrString) if !(value.is_string() || value.is_i64() || value.is_u64()) => "string or integer",
+        Some(P::IntOrString) if !(value.is_string() || value.is_i64() || value.is_u64()) => {
+            "string or integer"
+        }
         Some(P::List) if !value.is_array() => "list",
         Some(P::Map) if !value.is_object() => "map",
         _ => return check_items(schema, value, path),
     };
-    Err(format!("{path}: expected {expected}, got {}", format_value(value)))
+    Err(format!(
+        "{path}: expected {expected}, got {}",
+        format_value(value)
+    ))
 }
 
 /// Refuses values that must be base64 and are not, in Go's words.
 pub(crate) fn check_base64(object: &Value) -> Result<(), String> {
-    let entries = |field: &str| object.get(field).and_then(Value::as_object).into_iter().flatten();
+    let entries = |field: &str| {
+        object
+            .get(field)
+            .and_then(Value::as_object)
+            .into_iter()
+            .flatten()
+    };
     // Only a Secret's `data` is encoded, not a ConfigMap's.
     let is_secret = object["kind"] == "Secret";
     let bytes = entries("binaryData").chain(entries("data").filter(|_| is_secret));
-    let wrong = |v: &Value| v.as_str().is_some_and(|v| STANDARD.decode(v.replace(['\n', '\r'], "")).is_err());
+    let wrong = |v: &Value| {
+        v.as_str()
+            .is_some_and(|v| STANDARD.decode(v.replace(['\n', '\r'], "")).is_err())
+    };
     match bytes.filter(|(_, v)| wrong(v)).count() {
         0 => Ok(()),
         _ => Err("error decoding from json: illegal base64 data".to_owned()),
@@ -115,10 +148,15 @@ pub(crate) fn check_base64(object: &Value) -> Result<(), String> {
 
 fn check_items(schema: &'static ValueSchema, value: &Value, path: &str) -> Result<(), String> {
     if let (Some(item), Some(list)) = (&schema.items, value.as_array()) {
-        return list.iter().enumerate().try_for_each(|(n, v)| check_value(item, v, &format!("{path}[{n}]")));
+        return list
+            .iter()
+            .enumerate()
+            .try_for_each(|(n, v)| check_value(item, v, &format!("{path}[{n}]")));
     }
     if let (Some(item), Some(map)) = (&schema.values, value.as_object()) {
-        return map.iter().try_for_each(|(k, v)| check_value(item, v, &format!("{path}.{k}")));
+        return map
+            .iter()
+            .try_for_each(|(k, v)| check_value(item, v, &format!("{path}.{k}")));
     }
     Ok(())
 }
@@ -136,11 +174,19 @@ pub(super) fn check_required(resource: &Resource, object: &Value, causes: &mut V
         if path.starts_with("status") || path.starts_with("metadata") {
             return;
         }
-        let field = |name: &str| if path.is_empty() { name.to_owned() } else { format!("{path}.{name}") };
+        let field = |name: &str| {
+            if path.is_empty() {
+                name.to_owned()
+            } else {
+                format!("{path}.{name}")
+            }
+        };
         let absent = |v: Option<&Value>| v.is_none_or(|v| v.is_null() || v == "");
         let missing = ty.required.iter().filter(|name| absent(value.get(*name)));
         causes.extend(
-            missing.filter(|name| !MAY_BE_EMPTY.contains(&name.as_str())).map(|name| Cause::required(field(name), "")),
+            missing
+                .filter(|name| !MAY_BE_EMPTY.contains(&name.as_str()))
+                .map(|name| Cause::required(field(name), "")),
         );
         for (name, schema) in &ty.fields {
             if let Some(given) = value.get(name) {
@@ -153,16 +199,26 @@ pub(super) fn check_required(resource: &Resource, object: &Value, causes: &mut V
 
 /// Reports a value that is not among those allowed, or out of range.
 fn check_allowed(schema: &ValueSchema, given: &Value, field: &str, causes: &mut Vec<Cause>) {
-    let is_allowed = |v: &Value| schema.values_allowed.is_empty() || v == "" || schema.values_allowed.contains(v);
+    let is_allowed = |v: &Value| {
+        schema.values_allowed.is_empty() || v == "" || schema.values_allowed.contains(v)
+    };
     let wrong = match given {
         Value::Array(items) => items.iter().find(|v| !is_allowed(v)),
         value => Some(value).filter(|v| !is_allowed(v)),
     };
     if let Some(wrong) = wrong {
-        let allowed: Vec<&str> = schema.values_allowed.iter().filter_map(Value::as_str).collect();
+        let allowed: Vec<&str> = schema
+            .values_allowed
+            .iter()
+            .filter_map(Value::as_str)
+            .collect();
         causes.push(Cause::unsupported(field, wrong, &allowed));
     }
-    if let Some((range, number)) = schema.range.zip(given.as_i64()).filter(|(r, n)| *n < r.least || *n > r.most) {
+    if let Some((range, number)) = schema
+        .range
+        .zip(given.as_i64())
+        .filter(|(r, n)| *n < r.least || *n > r.most)
+    {
         let detail = match range.most {
             i64::MAX => format!("must be greater than or equal to {}", range.least),
             most => format!("must be between {} and {most}, inclusive", range.least),
@@ -174,14 +230,21 @@ fn check_allowed(schema: &ValueSchema, given: &Value, field: &str, causes: &mut 
 /// Checks mutually exclusive fields: at most one may be set, and one must be if the union is `required`.
 fn check_union(ty: &TypeSchema, value: &Value, path: &str, causes: &mut Vec<Cause>) {
     let Some(union) = &ty.union else { return };
-    let mut given: Vec<&String> = union.fields.iter().filter(|f| value.get(*f).is_some_and(|v| !v.is_null())).collect();
+    let mut given: Vec<&String> = union
+        .fields
+        .iter()
+        .filter(|f| value.get(*f).is_some_and(|v| !v.is_null()))
+        .collect();
     // The API server checks this field first, and reports the others.
     given.sort_by_key(|field| *field != "emptyDir");
     if given.is_empty() && union.required {
         causes.push(Cause::required(path, "must specify one of its kinds"));
     }
     for field in given.iter().skip(1) {
-        causes.push(Cause::forbidden(format!("{path}.{field}"), "may not specify more than 1 of its kinds"));
+        causes.push(Cause::forbidden(
+            format!("{path}.{field}"),
+            "may not specify more than 1 of its kinds",
+        ));
     }
 }
 

@@ -46,19 +46,40 @@ pub(super) fn update_status(
     let is_complete = updated == wanted && all == wanted && available == wanted;
     let has_enough = available >= wanted - max_unavailable(deployment).min(wanted);
     let progressing = progressing_condition(view, plan, deployment, newest, is_complete, &status);
-    let mut conditions = vec![available_condition(view, deployment, has_enough), progressing];
-    conditions.extend(newest.and_then(|(_, set)| find_condition(set, replica_set::FAILURE_CONDITION)).cloned());
+    let mut conditions = vec![
+        available_condition(view, deployment, has_enough),
+        progressing,
+    ];
+    conditions.extend(
+        newest
+            .and_then(|(_, set)| find_condition(set, replica_set::FAILURE_CONDITION))
+            .cloned(),
+    );
     status["conditions"] = conditions.into();
     plan.set_status(key, deployment, status);
 }
 
 fn available_condition(view: View, deployment: &Value, has_enough: bool) -> Value {
     let (status, reason, message) = if has_enough {
-        ("True", "MinimumReplicasAvailable", "Deployment has minimum availability.")
+        (
+            "True",
+            "MinimumReplicasAvailable",
+            "Deployment has minimum availability.",
+        )
     } else {
-        ("False", "MinimumReplicasUnavailable", "Deployment does not have minimum availability.")
+        (
+            "False",
+            "MinimumReplicasUnavailable",
+            "Deployment does not have minimum availability.",
+        )
     };
-    updated_at_transition(new_condition(deployment, "Available", status, (reason, message), view.now()))
+    updated_at_transition(new_condition(
+        deployment,
+        "Available",
+        status,
+        (reason, message),
+        view.now(),
+    ))
 }
 
 /// Sets the time of a condition's last update to that of its last transition.
@@ -81,17 +102,26 @@ fn progressing_condition(
     let last_reason = last.map_or("", |condition| text(condition, "reason"));
     if flag(deployment, "spec.paused") && last_reason != DEADLINE_EXCEEDED {
         let reason = (PAUSED, "Deployment is paused");
-        return updated_at_transition(new_condition(deployment, "Progressing", "Unknown", reason, view.now()));
+        return updated_at_transition(new_condition(
+            deployment,
+            "Progressing",
+            "Unknown",
+            reason,
+            view.now(),
+        ));
     }
     let without_conditions = |status: &Value| {
         let mut numbers = status.clone();
         remove(&mut numbers, "conditions");
         numbers
     };
-    let has_changed =
-        last_reason == PAUSED || without_conditions(at(deployment, "status")) != without_conditions(new_status);
-    let last_change = last.and_then(|c| parse_time(c, "lastUpdateTime")).filter(|_| !has_changed);
-    let time_limit = SignedDuration::from_secs(int(deployment, "spec.progressDeadlineSeconds", 600));
+    let has_changed = last_reason == PAUSED
+        || without_conditions(at(deployment, "status")) != without_conditions(new_status);
+    let last_change = last
+        .and_then(|c| parse_time(c, "lastUpdateTime"))
+        .filter(|_| !has_changed);
+    let time_limit =
+        SignedDuration::from_secs(int(deployment, "spec.progressDeadlineSeconds", 600));
     let deadline = last_change.unwrap_or(view.now()) + time_limit;
     // Stays late until something changes.
     let was_late = !has_changed && last_reason == DEADLINE_EXCEEDED;
@@ -99,17 +129,40 @@ fn progressing_condition(
     if !is_complete && !is_late {
         plan.reconcile_at(deadline);
     }
-    let name = newest.map(|(key, _)| key.name.to_string()).unwrap_or_default();
+    let name = newest
+        .map(|(key, _)| key.name.to_string())
+        .unwrap_or_default();
     let (status, reason, message) = if is_complete {
-        ("True", "NewReplicaSetAvailable", format!("ReplicaSet \"{name}\" has successfully progressed."))
+        (
+            "True",
+            "NewReplicaSetAvailable",
+            format!("ReplicaSet \"{name}\" has successfully progressed."),
+        )
     } else if is_late {
-        ("False", DEADLINE_EXCEEDED, format!("ReplicaSet \"{name}\" has timed out progressing."))
+        (
+            "False",
+            DEADLINE_EXCEEDED,
+            format!("ReplicaSet \"{name}\" has timed out progressing."),
+        )
     } else {
-        ("True", "ReplicaSetUpdated", format!("ReplicaSet \"{name}\" is progressing."))
+        (
+            "True",
+            "ReplicaSetUpdated",
+            format!("ReplicaSet \"{name}\" is progressing."),
+        )
     };
-    let mut condition = new_condition(deployment, "Progressing", status, (reason, &message), view.now());
+    let mut condition = new_condition(
+        deployment,
+        "Progressing",
+        status,
+        (reason, &message),
+        view.now(),
+    );
     let kept = last.filter(|_| last_reason == reason && !has_changed);
-    let updated = kept.map_or_else(|| format_time(view.now()), |last| text(last, "lastUpdateTime").to_owned());
+    let updated = kept.map_or_else(
+        || format_time(view.now()),
+        |last| text(last, "lastUpdateTime").to_owned(),
+    );
     condition["lastUpdateTime"] = updated.into();
     condition
 }

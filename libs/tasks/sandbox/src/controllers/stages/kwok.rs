@@ -129,10 +129,16 @@ const STARTED: &str = r#"      initContainerStatuses:
 /// Returns the table as a file for kwok. Pods are bound by the real scheduler, and containers in back-off never
 /// restart.
 pub fn kwok_stages() -> String {
-    let included = STAGES.iter().filter(|s| s.effect != Effect::Bound && s.from != PodState::BackOff);
+    let included = STAGES
+        .iter()
+        .filter(|s| s.effect != Effect::Bound && s.from != PodState::BackOff);
     let stages = included.flat_map(|stage| match stage.effect {
         // One status template cannot express several outcomes, so each gets a stage.
-        Effect::Crashed => stage.outcomes.iter().map(|outcome| format_stage(stage, &[*outcome])).collect(),
+        Effect::Crashed => stage
+            .outcomes
+            .iter()
+            .map(|outcome| format_stage(stage, &[*outcome]))
+            .collect(),
         _ => vec![format_stage(stage, stage.outcomes)],
     });
     format!("{HEADER}{NODE_STAGE}{}", stages.collect::<String>())
@@ -140,11 +146,18 @@ pub fn kwok_stages() -> String {
 
 fn format_stage(stage: &Stage, outcomes: &[Outcome]) -> String {
     let name = match (stage.effect, outcomes) {
-        (Effect::Crashed, [outcome]) => format!("{}-{}", stage.name, annotation_value(*outcome).to_lowercase()),
+        (Effect::Crashed, [outcome]) => format!(
+            "{}-{}",
+            stage.name,
+            annotation_value(*outcome).to_lowercase()
+        ),
         _ => stage.name.to_owned(),
     };
-    let text = STAGE_TEMPLATE.replace("@NAME", &name).replace("@SELECTOR", &format_selector(stage, outcomes));
-    text.replace("@DELAY", &format_delay(stage)).replace("@NEXT", &format_next(stage, outcomes))
+    let text = STAGE_TEMPLATE
+        .replace("@NAME", &name)
+        .replace("@SELECTOR", &format_selector(stage, outcomes));
+    text.replace("@DELAY", &format_delay(stage))
+        .replace("@NEXT", &format_next(stage, outcomes))
 }
 
 /// Returns the annotation's value for an outcome; empty: the annotation is absent.
@@ -160,8 +173,16 @@ fn annotation_value(outcome: Outcome) -> &'static str {
 
 fn format_selector(stage: &Stage, outcomes: &[Outcome]) -> String {
     const WAITING: &str = ".status.containerStatuses.[].state.waiting.reason";
-    let deleted = if stage.from == PodState::Deleted { "Exists" } else { "DoesNotExist" };
-    let mut lines = vec![format_expression(".metadata.deletionTimestamp", deleted, &[])];
+    let deleted = if stage.from == PodState::Deleted {
+        "Exists"
+    } else {
+        "DoesNotExist"
+    };
+    let mut lines = vec![format_expression(
+        ".metadata.deletionTimestamp",
+        deleted,
+        &[],
+    )];
     lines.extend(outcome_selector(outcomes));
     match stage.from {
         // kwok sees a pod only after it was bound, so this stage undoes that.
@@ -181,7 +202,9 @@ fn format_selector(stage: &Stage, outcomes: &[Outcome]) -> String {
         PodState::Deleted | PodState::BackOff | PodState::Ended => {}
     }
     let always = stage.ends.map(|ends| if ends { "NotIn" } else { "In" });
-    lines.extend(always.map(|operator| format_expression(".spec.restartPolicy", operator, &["Always"])));
+    lines.extend(
+        always.map(|operator| format_expression(".spec.restartPolicy", operator, &["Always"])),
+    );
     lines.concat()
 }
 
@@ -192,7 +215,10 @@ fn outcome_selector(outcomes: &[Outcome]) -> Option<String> {
     }
     let key = format!(".metadata.annotations[\"{}\"]", names::OUTCOME);
     let words = |all: &[Outcome], wanted: bool| -> Vec<&str> {
-        all.iter().filter(|o| outcomes.contains(o) == wanted).map(|o| annotation_value(*o)).collect()
+        all.iter()
+            .filter(|o| outcomes.contains(o) == wanted)
+            .map(|o| annotation_value(*o))
+            .collect()
     };
     Some(match outcomes.contains(&Outcome::Normal) {
         true => format_expression(&key, "NotIn", &words(ANY_OUTCOME, false)),
@@ -202,25 +228,38 @@ fn outcome_selector(outcomes: &[Outcome]) -> Option<String> {
 
 fn format_expression(key: &str, operator: &str, values: &[&str]) -> String {
     let quoted: Vec<_> = values.iter().map(|value| format!("'{value}'")).collect();
-    let values = if values.is_empty() { String::new() } else { format!(", values: [{}]", quoted.join(", ")) };
+    let values = if values.is_empty() {
+        String::new()
+    } else {
+        format!(", values: [{}]", quoted.join(", "))
+    };
     format!("    - {{key: '{key}', operator: {operator}{values}}}\n")
 }
 
 fn format_delay(stage: &Stage) -> String {
-    let annotation = |name| format!("    durationFrom: {{expressionFrom: '.metadata.annotations[\"{name}\"]'}}\n");
+    let annotation = |name| {
+        format!("    durationFrom: {{expressionFrom: '.metadata.annotations[\"{name}\"]'}}\n")
+    };
     match stage.delay {
         Delay::Between(0, 0) | Delay::BackOff => String::new(),
         Delay::Between(min, max) => {
             format!("  delay: {{durationMilliseconds: {min}, jitterDurationMilliseconds: {max}}}\n")
         }
         Delay::RunFor(default) => {
-            format!("  delay:\n    durationMilliseconds: {default}\n{}", annotation(names::RUN_FOR))
+            format!(
+                "  delay:\n    durationMilliseconds: {default}\n{}",
+                annotation(names::RUN_FOR)
+            )
         }
     }
 }
 
 fn format_next(stage: &Stage, outcomes: &[Outcome]) -> String {
-    let (code, reason) = if outcomes == [Outcome::OutOfMemory] { ("137", "OOMKilled") } else { ("1", "Error") };
+    let (code, reason) = if outcomes == [Outcome::OutOfMemory] {
+        ("137", "OOMKilled")
+    } else {
+        ("1", "Error")
+    };
     let crashed = || CRASHED.replace("@CODE", code).replace("@REASON", reason);
     match stage.effect {
         Effect::Gone | Effect::Bound => GONE.to_owned(),
@@ -240,7 +279,16 @@ fn format_next(stage: &Stage, outcomes: &[Outcome]) -> String {
 }
 
 fn format_status(ready: bool, restarts: &str, state: &str, more: &str, phase: &str) -> String {
-    let (word, boolean) = if ready { ("True", "true") } else { ("False", "false") };
-    let text = STATUS_TEMPLATE.replace("@READY", word).replace("@BOOL", boolean).replace("@RESTARTS", restarts);
-    text.replace("@STATE", state).replace("@MORE", more).replace("@PHASE", phase)
+    let (word, boolean) = if ready {
+        ("True", "true")
+    } else {
+        ("False", "false")
+    };
+    let text = STATUS_TEMPLATE
+        .replace("@READY", word)
+        .replace("@BOOL", boolean)
+        .replace("@RESTARTS", restarts);
+    text.replace("@STATE", state)
+        .replace("@MORE", more)
+        .replace("@PHASE", phase)
 }

@@ -8,10 +8,22 @@ fn at(second: i64) -> Timestamp {
 fn play(every_seconds: u32, checks: &[(i64, bool)]) -> FollowStatus {
     let mut status = None;
     for (second, is_readable) in checks {
-        let (commit, problem) = if *is_readable { ("a", "") } else { ("", "no answer") };
-        let report =
-            FollowReport { commit: commit.into(), problem: problem.into(), every_seconds, ..Default::default() };
-        status = Some(FollowStatus::after_report(status.as_ref(), report, at(*second)));
+        let (commit, problem) = if *is_readable {
+            ("a", "")
+        } else {
+            ("", "no answer")
+        };
+        let report = FollowReport {
+            commit: commit.into(),
+            problem: problem.into(),
+            every_seconds,
+            ..Default::default()
+        };
+        status = Some(FollowStatus::after_report(
+            status.as_ref(),
+            report,
+            at(*second),
+        ));
     }
     status.expect("a check")
 }
@@ -20,10 +32,25 @@ fn play(every_seconds: u32, checks: &[(i64, bool)]) -> FollowStatus {
 fn a_repository_is_unreadable_after_three_failed_checks_in_half_a_minute_or_more() {
     let find_stall = |checks: &[(i64, bool)]| play(60, checks).describe_stall(at(130));
 
-    assert_eq!(find_stall(&[(0, false), (60, false), (120, false)]).as_deref(), Some("no answer"));
+    assert_eq!(
+        find_stall(&[(0, false), (60, false), (120, false)]).as_deref(),
+        Some("no answer")
+    );
     assert_eq!(find_stall(&[(0, true), (60, false), (120, false)]), None);
-    assert_eq!(find_stall(&[(118, false), (119, false), (120, false)]), None);
-    assert_eq!(find_stall(&[(0, false), (30, false), (60, false), (90, true), (120, false)]), None);
+    assert_eq!(
+        find_stall(&[(118, false), (119, false), (120, false)]),
+        None
+    );
+    assert_eq!(
+        find_stall(&[
+            (0, false),
+            (30, false),
+            (60, false),
+            (90, true),
+            (120, false)
+        ]),
+        None
+    );
 }
 
 #[test]

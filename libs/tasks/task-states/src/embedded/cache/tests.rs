@@ -13,7 +13,10 @@ fn task() -> (TaskKey, Arc<TaskStatus>) {
         stamps: Default::default(),
         body: FactBody::ApplyStarted { objects: 1 },
     };
-    (fact.key(), Arc::new(status::compute_status([&fact]).expect("a fact")))
+    (
+        fact.key(),
+        Arc::new(status::compute_status([&fact]).expect("a fact")),
+    )
 }
 
 #[test]
@@ -51,7 +54,12 @@ fn the_size_of_statuses_in_json_is_that_of_their_text() {
         cache.insert_if_unchanged(&key, &StatusJson::encode(&status), cache.start_read(&key));
     }
     let text = |shard: &Shard<StatusJson>| -> usize {
-        shard.young.values().chain(shard.old.values()).map(|entry| entry.value.json.len()).sum()
+        shard
+            .young
+            .values()
+            .chain(shard.old.values())
+            .map(|entry| entry.value.json.len())
+            .sum()
     };
     let kept: usize = cache.shards.iter().map(|shard| text(&shard.lock())).sum();
     assert!((bound / 8..bound).contains(&kept), "{kept} of {bound}");

@@ -19,12 +19,19 @@ enum Fault {
 
 /// Returns every fault of every service.
 fn service_faults() -> Vec<Fault> {
-    SERVICES.into_iter().flat_map(|service| [Fault::KillService(service), Fault::PauseService(service)]).collect()
+    SERVICES
+        .into_iter()
+        .flat_map(|service| [Fault::KillService(service), Fault::PauseService(service)])
+        .collect()
 }
 
 /// Returns every fault of the servers.
 fn server_faults() -> Vec<Fault> {
-    vec![Fault::KillBroker, Fault::PauseTwoBrokers, Fault::KillRedisMaster]
+    vec![
+        Fault::KillBroker,
+        Fault::PauseTwoBrokers,
+        Fault::KillRedisMaster,
+    ]
 }
 
 /// Causes one fault after the other.
@@ -34,9 +41,16 @@ pub struct Faults {
 }
 
 /// Causes faults until the work is done and every fault has happened once. Returns the result of the work.
-pub async fn until_done<T>(line: &Platform, random: &mut StdRng, work: impl Future<Output = T>) -> T {
+pub async fn until_done<T>(
+    line: &Platform,
+    random: &mut StdRng,
+    work: impl Future<Output = T>,
+) -> T {
     let done = CancellationToken::new();
-    let mut faults = |kinds: Vec<Fault>| Faults { random: StdRng::from_rng(random), kinds };
+    let mut faults = |kinds: Vec<Fault>| Faults {
+        random: StdRng::from_rng(random),
+        kinds,
+    };
     let (services, servers) = (faults(service_faults()), faults(server_faults()));
     let work = async {
         let result = work.await;
@@ -84,7 +98,9 @@ impl Faults {
             Fault::PauseTwoBrokers => {
                 let spared = self.random.random_range(0..3);
                 let nodes = (0..3).filter(|node| *node != spared);
-                nodes.clone().for_each(|node| line.servers.rabbit.pause(node));
+                nodes
+                    .clone()
+                    .for_each(|node| line.servers.rabbit.pause(node));
                 tokio::time::sleep(self.millis(1_000, 4_000)).await;
                 nodes.for_each(|node| line.servers.rabbit.resume(node));
             }
@@ -95,7 +111,9 @@ impl Faults {
     /// Kills the master of a random key. Its last writes are lost, because it keeps nothing on disk.
     async fn kill_redis_master(&mut self, line: &Platform) {
         let key = format!("key-{}", self.random.random::<u32>());
-        let Ok(master) = line.servers.redis.master_of(&key).await else { return };
+        let Ok(master) = line.servers.redis.master_of(&key).await else {
+            return;
+        };
         line.servers.redis.kill(master);
         tokio::time::sleep(self.millis(2_500, 4_000)).await;
         line.servers.redis.restart(master).await;
@@ -103,7 +121,11 @@ impl Faults {
     }
 
     fn replica<'a>(&mut self, line: &'a Platform, service: &str) -> &'a Replica {
-        let replicas: Vec<_> = line.replicas.iter().filter(|replica| replica.service == service).collect();
+        let replicas: Vec<_> = line
+            .replicas
+            .iter()
+            .filter(|replica| replica.service == service)
+            .collect();
         replicas[self.random.random_range(0..replicas.len())]
     }
 

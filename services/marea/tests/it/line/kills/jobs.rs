@@ -31,17 +31,28 @@ impl Jobs {
         let resource = ApiResource::from_gvk(&GroupVersionKind::gvk("batch", "v1", "Job"));
         let api = Api::<DynamicObject>::namespaced_with(client.clone(), namespace, &resource);
         let seen = UidsByName::default();
-        let version = api.list(&Default::default()).await.expect("a list").metadata.resource_version;
+        let version = api
+            .list(&Default::default())
+            .await
+            .expect("a list")
+            .metadata
+            .resource_version;
         let task = tokio::spawn(follow(api, version.unwrap_or_default(), seen.clone()));
         Self { seen, task }
     }
 
     /// Returns the names under which more than one Job was created.
     pub fn ran_twice(&self) -> Vec<String> {
-        assert!(!self.task.is_finished(), "the watch broke: nothing can be said");
+        assert!(
+            !self.task.is_finished(),
+            "the watch broke: nothing can be said"
+        );
         let seen = self.seen.lock().expect("no holder panics");
         assert!(!seen.is_empty(), "no Job was ever seen");
-        seen.iter().filter(|(_, uids)| uids.len() > 1).map(|(name, _)| name.clone()).collect()
+        seen.iter()
+            .filter(|(_, uids)| uids.len() > 1)
+            .map(|(name, _)| name.clone())
+            .collect()
     }
 }
 
@@ -63,8 +74,15 @@ async fn follow(api: Api<DynamicObject>, mut version: String, seen: UidsByName) 
             match event {
                 WatchEvent::Added(job) | WatchEvent::Modified(job) | WatchEvent::Deleted(job) => {
                     version = job.metadata.resource_version.clone().unwrap_or(version);
-                    let (name, uid) = (job.metadata.name.unwrap_or_default(), job.metadata.uid.unwrap_or_default());
-                    seen.lock().expect("no holder panics").entry(name).or_default().insert(uid);
+                    let (name, uid) = (
+                        job.metadata.name.unwrap_or_default(),
+                        job.metadata.uid.unwrap_or_default(),
+                    );
+                    seen.lock()
+                        .expect("no holder panics")
+                        .entry(name)
+                        .or_default()
+                        .insert(uid);
                 }
                 WatchEvent::Bookmark(mark) => version = mark.metadata.resource_version,
                 WatchEvent::Error(_) => return,

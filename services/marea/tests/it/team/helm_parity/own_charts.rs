@@ -46,8 +46,7 @@ data:
 {apiVersion: v1, kind: Service, metadata: {name: web}, spec: {selector: {app: web}, ports: [{port: 80}]}}
 "#;
 /// Changes in each upgrade, also with Helm.
-const NEW_PASSWORD: &str =
-    "{apiVersion: v1, kind: Secret, metadata: {name: cookie}, stringData: {key: '{{ randAlphaNum 20 }}'}}";
+const NEW_PASSWORD: &str = "{apiVersion: v1, kind: Secret, metadata: {name: cookie}, stringData: {key: '{{ randAlphaNum 20 }}'}}";
 
 /// Returns the folder with the charts.
 pub fn write_all(team: &Team) -> PathBuf {
@@ -59,9 +58,15 @@ pub fn write_all(team: &Team) -> PathBuf {
     ];
 
     for (name, templates) in charts {
-        team.write(&format!("charts/{name}/Chart.yaml"), &format!("apiVersion: v2\nname: {name}\nversion: 1.0.0\n"));
+        team.write(
+            &format!("charts/{name}/Chart.yaml"),
+            &format!("apiVersion: v2\nname: {name}\nversion: 1.0.0\n"),
+        );
         for (number, template) in templates.iter().enumerate() {
-            team.write(&format!("charts/{name}/templates/{number}.yaml"), &format!("---\n{template}"));
+            team.write(
+                &format!("charts/{name}/templates/{number}.yaml"),
+                &format!("---\n{template}"),
+            );
         }
     }
     team.locate("charts")

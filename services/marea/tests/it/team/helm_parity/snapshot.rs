@@ -22,8 +22,11 @@ const OWN_FIELDS: [&str; 9] = [
     "/metadata/annotations/deployment.kubernetes.io/",
 ];
 /// Ends of the paths that Marea fills if a manifest lacks them, with their values.
-const DEFAULTS: [(&str, &str); 3] =
-    [("/requests/cpu", "\"100m\""), ("/requests/memory", "\"128Mi\""), ("/automountServiceAccountToken", "false")];
+const DEFAULTS: [(&str, &str); 3] = [
+    ("/requests/cpu", "\"100m\""),
+    ("/requests/memory", "\"128Mi\""),
+    ("/automountServiceAccountToken", "false"),
+];
 
 /// An object as `Kind/name`, and the path of a field.
 type Field = (String, String);
@@ -33,12 +36,21 @@ pub struct Snapshot(BTreeMap<Field, String>);
 
 impl Snapshot {
     pub fn take(team: &Team, namespace: &str) -> Self {
-        let listed = ok(team.run_tool("kubectl", &format!("get {KINDS} --namespace {namespace} --output json")));
+        let listed = ok(team.run_tool(
+            "kubectl",
+            &format!("get {KINDS} --namespace {namespace} --output json"),
+        ));
         let listed: Value = serde_json::from_str(&listed).expect("JSON");
 
         let mut snapshot = Self(BTreeMap::new());
-        for object in listed["items"].as_array().expect("a list").iter().filter(|object| is_released(object)) {
-            let name = format!("{}/{}", object["kind"], object["metadata"]["name"]).replace('"', "");
+        for object in listed["items"]
+            .as_array()
+            .expect("a list")
+            .iter()
+            .filter(|object| is_released(object))
+        {
+            let name =
+                format!("{}/{}", object["kind"], object["metadata"]["name"]).replace('"', "");
             snapshot.add_fields(&name, "", object);
         }
         snapshot
@@ -46,24 +58,34 @@ impl Snapshot {
 
     fn add_fields(&mut self, object: &str, path: &str, value: &Value) {
         if OWN_FIELDS.iter().any(|own| path.starts_with(own))
-            || ["/marea.dev/", "/applyset.kubernetes.io/"].iter().any(|prefix| path.contains(prefix))
+            || ["/marea.dev/", "/applyset.kubernetes.io/"]
+                .iter()
+                .any(|prefix| path.contains(prefix))
         {
             return;
         }
 
         match value {
             Value::Object(fields) => {
-                fields.iter().for_each(|(key, field)| self.add_fields(object, &format!("{path}/{key}"), field));
+                fields.iter().for_each(|(key, field)| {
+                    self.add_fields(object, &format!("{path}/{key}"), field)
+                });
             }
             Value::Array(items) => {
-                (0..).zip(items).for_each(|(index, item)| self.add_fields(object, &format!("{path}/{index}"), item));
+                (0..).zip(items).for_each(|(index, item)| {
+                    self.add_fields(object, &format!("{path}/{index}"), item)
+                });
             }
-            _ => drop(self.0.insert((object.to_owned(), path.to_owned()), value.to_string())),
+            _ => drop(
+                self.0
+                    .insert((object.to_owned(), path.to_owned()), value.to_string()),
+            ),
         }
     }
 
     fn is_hook(&self, object: &str) -> bool {
-        self.0.contains_key(&(object.to_owned(), format!("/metadata/annotations/{HOOK}")))
+        self.0
+            .contains_key(&(object.to_owned(), format!("/metadata/annotations/{HOOK}")))
     }
 
     pub fn without_hooks(&self) -> Self {
@@ -73,12 +95,19 @@ impl Snapshot {
     }
 
     pub fn list_objects(&self) -> Vec<&str> {
-        self.0.keys().filter(|(_, path)| path == "/kind").map(|(object, _)| object.as_str()).collect()
+        self.0
+            .keys()
+            .filter(|(_, path)| path == "/kind")
+            .map(|(object, _)| object.as_str())
+            .collect()
     }
 
     pub fn list_differences(&self, other: &Self) -> BTreeSet<Field> {
         let fields = self.0.keys().chain(other.0.keys());
-        fields.filter(|field| self.0.get(field) != other.0.get(field)).cloned().collect()
+        fields
+            .filter(|field| self.0.get(field) != other.0.get(field))
+            .cloned()
+            .collect()
     }
 
     pub fn list_changed_secrets(&self, earlier: &Self) -> Vec<String> {
@@ -98,19 +127,30 @@ impl Snapshot {
                 (Some(_), Some(_)) if generated.contains(field) => {}
                 // Helm may delete a hook after it has run.
                 (Some(_), None) if self.is_hook(object) && !helm.is_hook(object) => {}
-                (Some(own), None) if DEFAULTS.iter().any(|(end, value)| path.ends_with(end) && own == value) => {}
-                (own, other) => lines.push(format!("{object} {path}: {own:?} instead of {other:?}")),
+                (Some(own), None)
+                    if DEFAULTS
+                        .iter()
+                        .any(|(end, value)| path.ends_with(end) && own == value) => {}
+                (own, other) => {
+                    lines.push(format!("{object} {path}: {own:?} instead of {other:?}"))
+                }
             }
         }
 
-        assert!(!self.0.is_empty() && lines.is_empty(), "after the {action}:\n{}", lines.join("\n"));
+        assert!(
+            !self.0.is_empty() && lines.is_empty(),
+            "after the {action}:\n{}",
+            lines.join("\n")
+        );
     }
 }
 
 /// Leaves out the records of both tools, and what controllers create.
 fn is_released(object: &Value) -> bool {
     let metadata = &object["metadata"];
-    let has_owner = ["meta.helm.sh/release-name", HOOK].iter().any(|key| metadata["annotations"][key].is_string())
+    let has_owner = ["meta.helm.sh/release-name", HOOK]
+        .iter()
+        .any(|key| metadata["annotations"][key].is_string())
         || metadata["labels"]["marea.dev/task"].is_string();
 
     has_owner && metadata["labels"]["marea.dev/parent"].is_null()

@@ -25,9 +25,16 @@ fn a_variable_is_found_in_the_forms_of_common_languages() {
     for text in texts {
         assert!(find_names(text.as_bytes()).contains_key("STAGE"), "{text}");
         let lower = text.replace("STAGE", "MY_STAGE2");
-        assert!(!find_names(lower.as_bytes()).contains_key("STAGE"), "{lower}");
+        assert!(
+            !find_names(lower.as_bytes()).contains_key("STAGE"),
+            "{lower}"
+        );
     }
-    for text in ["echo $stage", "os.environ.get(\n    'stage')", "process.env.stage"] {
+    for text in [
+        "echo $stage",
+        "os.environ.get(\n    'stage')",
+        "process.env.stage",
+    ] {
         assert!(find_names(text.as_bytes()).contains_key("stage"), "{text}");
     }
 }
@@ -50,7 +57,11 @@ fn other_words_name_no_variable() {
 
 #[test]
 fn a_lookup_or_a_default_shows_that_a_variable_comes_from_outside() {
-    let names = find_names(b"out=$OUT; : ${A:-1} $A\nB ?= 2\nos.getenv('C', 'DEFAULT')\nlevel = 'INFO'");
-    let certain = names.into_iter().filter(|(_, evidence)| *evidence == Evidence::Certain).map(|(name, _)| name);
+    let names =
+        find_names(b"out=$OUT; : ${A:-1} $A\nB ?= 2\nos.getenv('C', 'DEFAULT')\nlevel = 'INFO'");
+    let certain = names
+        .into_iter()
+        .filter(|(_, evidence)| *evidence == Evidence::Certain)
+        .map(|(name, _)| name);
     assert_eq!(Vec::from_iter(certain), ["A", "B", "C"]);
 }

@@ -7,9 +7,22 @@ use super::CallQueue;
 const NOW: Duration = Duration::ZERO;
 
 fn create_queue(options: RunOptions, batches: &[&[u32]]) -> CallQueue {
-    let mut queue = CallQueue::new(&RunDescription::new("r".to_owned(), options, CommandLine::Words(vec![]), None));
+    let mut queue = CallQueue::new(&RunDescription::new(
+        "r".to_owned(),
+        options,
+        CommandLine::Words(vec![]),
+        None,
+    ));
     for batch in batches {
-        queue.add(batch.iter().map(|index| ListedPiece { index: *index, ..ListedPiece::default() }).collect());
+        queue.add(
+            batch
+                .iter()
+                .map(|index| ListedPiece {
+                    index: *index,
+                    ..ListedPiece::default()
+                })
+                .collect(),
+        );
     }
     queue
 }
@@ -19,7 +32,12 @@ fn start_all(queue: &mut CallQueue, now: Duration) -> Vec<u32> {
     while let Some(position) = queue.find_due(now) {
         queue.start(position, now);
     }
-    queue.running.values().flat_map(|call| &call.pieces).map(|listed| listed.index).collect()
+    queue
+        .running
+        .values()
+        .flat_map(|call| &call.pieces)
+        .map(|listed| listed.index)
+        .collect()
 }
 
 /// Fails the oldest call, and returns true if that is final.
@@ -30,8 +48,13 @@ fn fail_first(queue: &mut CallQueue) -> bool {
 
 #[test]
 fn after_each_crash_half_as_many_calls_run_at_once() {
-    let mut queue =
-        create_queue(RunOptions { concurrency: Some(4), ..RunOptions::default() }, &[&[0], &[1], &[2], &[3]]);
+    let mut queue = create_queue(
+        RunOptions {
+            concurrency: Some(4),
+            ..RunOptions::default()
+        },
+        &[&[0], &[1], &[2], &[3]],
+    );
     for expected in [&[0, 1, 2, 3][..], &[0, 1], &[0]] {
         assert_eq!(start_all(&mut queue, NOW), expected);
         queue.separate_running();
@@ -45,7 +68,13 @@ fn after_each_crash_half_as_many_calls_run_at_once() {
 
 #[test]
 fn a_batch_is_halved_and_only_single_pieces_use_their_retries() {
-    let mut queue = create_queue(RunOptions { retries: Some(1), ..RunOptions::default() }, &[&[0, 1, 2]]);
+    let mut queue = create_queue(
+        RunOptions {
+            retries: Some(1),
+            ..RunOptions::default()
+        },
+        &[&[0, 1, 2]],
+    );
     for expected in [&[0, 1, 2][..], &[0, 1], &[0]] {
         assert_eq!(start_all(&mut queue, NOW), expected);
         assert!(!fail_first(&mut queue));

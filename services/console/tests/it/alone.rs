@@ -130,6 +130,7 @@ fn the_page_accepts_only_its_own_and_the_common_settings() {
         "otlp:",
         "drain_seconds: 20",
         "connection_seconds: 60",
+        "stored_format: 0",
         "listen:",
         "server: http://api:8080",
         "secure_cookie: true",

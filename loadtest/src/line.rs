@@ -78,6 +78,7 @@ impl TaskInstallation {
                 format!("file://{}", folder.path().join("records").display()),
             ),
             ("MAREA_ACCESS", "local".to_owned()),
+            ("MAREA_SECRETS_KEY", "fedcba9876543210".repeat(2)),
             (
                 "MAREA_INTERNAL_TOKEN",
                 "0123456789abcdef0123456789abcdef".to_owned(),

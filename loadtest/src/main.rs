@@ -53,6 +53,9 @@ struct Cli {
     /// Number of tasks in measurements that count tasks.
     #[arg(long, default_value_t = 1_000)]
     tasks: usize,
+    /// Number of connections that send the burst of the scenario `replicas`.
+    #[arg(long, default_value = "200")]
+    connections: NonZero<usize>,
     /// Number of tasks whose status is read.
     #[arg(long, default_value_t = 100_000)]
     statuses: usize,
@@ -269,7 +272,11 @@ async fn measure(scenario: Scenario, cli: &Cli) -> Result<Vec<Row>> {
         Scenario::Computation => computation::measure().await,
         Scenario::Growth => growth::measure(cli.ended, cli.ballots, cli.growth_tasks).await,
         Scenario::Replicas => {
-            replicas::measure(&cli.part, cli.seconds, cli.rounds.get(), cli.tasks).await
+            let burst = replicas::Burst {
+                tasks: cli.tasks,
+                connections: cli.connections.get(),
+            };
+            replicas::measure(&cli.part, cli.seconds, cli.rounds.get(), burst).await
         }
         Scenario::Scaling => Box::pin(scaling::measure(&cli.service))
             .await

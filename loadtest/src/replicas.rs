@@ -1,6 +1,7 @@
 //! Measures throughput and cost by the number of replicas: separate services on real servers, with object storage that is
 //! as slow as a cloud's.
 
+mod burst;
 mod cloud_storage;
 mod deployment;
 mod idle;
@@ -15,6 +16,7 @@ mod work;
 use anyhow::Result;
 use clap::ValueEnum;
 
+pub use self::burst::Burst;
 use crate::report::Row;
 
 /// Part of the scenario.
@@ -22,8 +24,10 @@ use crate::report::Row;
 pub enum Part {
     /// Work of one, two and four replicas of each service. Needs root.
     Work,
-    /// Time and requests of a task, alone and after another tenant's burst.
+    /// Time and requests of a task.
     Tasks,
+    /// Time of a task after another tenant's burst.
+    Burst,
     /// Requests to storage and publishes without any work.
     Idle,
     /// CPU time and commands to MongoDB per vote, with one and with four replicas.
@@ -31,7 +35,7 @@ pub enum Part {
 }
 
 /// Measures these parts, or all if none is named.
-pub async fn measure(only: &[Part], seconds: u32, rounds: usize, burst: usize) -> Result<Vec<Row>> {
+pub async fn measure(only: &[Part], seconds: u32, rounds: usize, burst: Burst) -> Result<Vec<Row>> {
     let parts = if only.is_empty() {
         Part::value_variants()
     } else {
@@ -41,7 +45,8 @@ pub async fn measure(only: &[Part], seconds: u32, rounds: usize, burst: usize) -
     for part in parts {
         rows.extend(match part {
             Part::Work => Box::pin(work::measure(seconds)).await?,
-            Part::Tasks => Box::pin(task_times::measure(burst, rounds)).await?,
+            Part::Tasks => Box::pin(task_times::measure(rounds)).await?,
+            Part::Burst => Box::pin(burst::measure(burst, rounds)).await?,
             Part::Idle => Box::pin(idle::measure()).await?,
             Part::Votes => Box::pin(vote_cost::measure(seconds, rounds)).await?,
         });

@@ -13,7 +13,9 @@ use task_model::{SourceFile, State, Tenant, access::Scope};
 
 use super::deployment::Deployment;
 
-/// Number of concurrent requests of a burst.
+/// Number of ConfigMaps in a task whose time is measured.
+pub const TIMED_OBJECTS: usize = 5;
+/// Default number of concurrent requests.
 const CONCURRENT_REQUESTS: usize = 32;
 /// Time limit for a task behind thousands of others.
 const TASK_TIMEOUT: Duration = Duration::from_mins(5);
@@ -70,8 +72,21 @@ impl TaskSender {
         )
     }
 
+    /// Sends a task of [`TIMED_OBJECTS`] objects, waits until it is DONE, and returns its id.
+    pub async fn run_timed_task(&self) -> Result<String> {
+        let upload = self.write_next_task(TIMED_OBJECTS);
+        let id = self.client.submit_task(&upload).await?.id.to_string();
+        self.wait_until_done(&id, 1).await?;
+        Ok(id)
+    }
+
     /// Sends tasks of one object as fast as possible, and returns their ids.
     pub async fn send_burst(&self, count: usize) -> Result<Vec<String>> {
+        self.send_from(CONCURRENT_REQUESTS, count).await
+    }
+
+    /// Like [`Self::send_burst`], from this many connections.
+    pub async fn send_from(&self, connections: usize, count: usize) -> Result<Vec<String>> {
         let posts = stream::iter(0..count).map(async |_| {
             anyhow::Ok(
                 self.client
@@ -81,10 +96,7 @@ impl TaskSender {
                     .to_string(),
             )
         });
-        posts
-            .buffer_unordered(CONCURRENT_REQUESTS)
-            .try_collect()
-            .await
+        posts.buffer_unordered(connections).try_collect().await
     }
 
     /// Waits until the first revision of each task is DONE.

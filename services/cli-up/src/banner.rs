@@ -27,8 +27,6 @@ pub struct StartFacts<'a> {
     pub cluster: &'a Cluster,
     /// Problems of parts that work nevertheless, by part and item.
     pub broken: BTreeMap<&'static str, BTreeMap<String, String>>,
-    /// Warnings about unused data in the data folder.
-    pub unused: Vec<String>,
     /// Duration of the start.
     pub took: Duration,
 }
@@ -93,12 +91,7 @@ pub fn print_start(facts: &StartFacts<'_>, ui: &mut Ui) -> CommandResult {
         .values()
         .flatten()
         .map(|(what, why)| format!("{what}: {why}"));
-    let mut warnings = facts
-        .cluster
-        .warnings()
-        .into_iter()
-        .chain(broken)
-        .chain(facts.unused.iter().cloned());
+    let mut warnings = facts.cluster.warnings().into_iter().chain(broken);
     warnings.try_for_each(|warning| {
         ui.print_line(format_args!("  warning: {}", escape_controls(&warning)))
     })?;

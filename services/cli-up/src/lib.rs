@@ -59,7 +59,11 @@ pub fn run(options: UpOptions, ui: &mut Ui) -> CommandResult {
         .build()?;
     let is_new_database = options.reset || !data::has_database(&settings.own.data);
     let data = data::open(&options, &settings.own.data)?;
-    secrets_key::set_default(&options, &mut settings, is_new_database)?;
+    runtime.block_on(unused_data::refuse_unused_data(&settings, &data))?;
+    secrets_key::set_default(&options, &mut settings)?;
+    if !is_new_database && !options.ephemeral {
+        runtime.block_on(secrets_key::seal_plain_records(&settings, &data))?;
+    }
     let folder = settings.own.data.clone();
     let done = runtime.block_on(run_services(&options, settings, &data, began, ui));
     // Services that still run after the time limit are aborted.
@@ -141,7 +145,6 @@ async fn run_services(
     }
     let broken = running.details();
     let took = began.elapsed();
-    let unused = unused_data::find_unused_data(&settings, data).await?;
     ui.program = program_with_server(&ui.program, address);
     banner::print_start(
         &banner::StartFacts {
@@ -150,7 +153,6 @@ async fn run_services(
             address,
             cluster: &cluster,
             broken,
-            unused,
             took,
         },
         ui,

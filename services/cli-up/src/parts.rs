@@ -113,7 +113,8 @@ fn new_secret() -> Secret {
     secret
 }
 
-async fn open_records(platform: &Platform, data: &Database) -> Result<Records, Failure> {
+/// Opens the records in the database, or in the store that the settings name.
+pub async fn open_records(platform: &Platform, data: &Database) -> Result<Records, Failure> {
     if platform.blobs.is_empty() {
         let blobs = EmbeddedBlobs::open(data.clone())
             .await

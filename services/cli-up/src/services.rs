@@ -360,12 +360,9 @@ impl RunningServices {
         self.context.readiness.clone()
     }
 
-    /// Returns problems of parts that work nevertheless, by part and item. Leaves out the broker's note on its policy,
-    /// which may be set already.
+    /// Returns problems of parts that work nevertheless, by part and item.
     pub fn details(&self) -> BTreeMap<&'static str, Details> {
-        let mut details = self.context.readiness.details();
-        details.remove("bus");
-        details
+        self.context.readiness.details()
     }
 
     /// Waits until every service has ended, and returns the first failure. Can be dropped and called again.

@@ -1,37 +1,36 @@
-//! Finds data of earlier runs that this process does not use, because a setting now names another store.
+//! Refuses a setting that names another store while the data folder has such data, which would seem to be lost.
 
 use std::sync::Arc;
 
 use ballots::{BallotLog as _, embedded::EmbeddedBallots};
 use blobs::embedded::EmbeddedBlobs;
-use cli_base::failure::Failure;
+use cli_base::{CommandResult, failure::Failure};
 use embedded::Database;
 use task_records::Records;
 
 use crate::settings::Settings;
 
-/// Returns a warning for each kind of unused data in the data folder.
-pub async fn find_unused_data(
-    settings: &Settings,
-    data: &Database,
-) -> Result<Vec<String>, Failure> {
-    let mut warnings = Vec::new();
+/// Fails if the settings would hide data in the data folder.
+pub async fn refuse_unused_data(settings: &Settings, data: &Database) -> CommandResult {
     if !settings.platform.blobs.is_empty()
         && has_tasks_or_tokens(data).await.map_err(Failure::failed)?
     {
-        warnings.push(describe_unused("tasks and tokens", "blobs"));
+        return Err(describe_unused("tasks or tokens", "blobs"));
     }
     if !settings.tally.mongo.is_empty() && has_ballots(data).await.map_err(Failure::failed)? {
-        warnings.push(describe_unused("ballots", "mongo"));
+        return Err(describe_unused("ballots", "mongo"));
     }
-    Ok(warnings)
+    Ok(())
 }
 
-fn describe_unused(what: &str, setting: &str) -> String {
-    format!(
-        "the {what} in the data folder are not used, because the setting `{setting}` names another store. To use them, \
-         start without this setting. If you need nothing in the folder, start with --reset"
-    )
+fn describe_unused(what: &str, setting: &str) -> Failure {
+    let message = format!(
+        "the data folder has {what}, which the setting `{setting}` would hide; Marea does not move them to another store"
+    );
+    Failure::usage(message).hint(format!(
+        "start without --{setting} to use them, with --data DIR to keep them and begin in a new folder, or with --reset \
+         to delete them"
+    ))
 }
 
 async fn has_tasks_or_tokens(data: &Database) -> Result<bool, blobs::Error> {

@@ -43,6 +43,9 @@ bootstrap::settings! {
         /// IAM API (AWS or compatible) that creates a user per task, limited to the task's folder. If empty, all tasks
         /// get the key in `task_storage_options`. Required with a role.
         task_storage_iam: String = String::new(),
+        /// Whether all tenants get the key in `task_storage_options` if `task_storage_iam` is empty. They can then read
+        /// and delete each other's files. Otherwise only the first tenant that uses the storage gets it.
+        task_storage_shared: bool = false,
         /// ARN of a policy that becomes the permissions boundary of each such user.
         task_storage_boundary: String = String::new(),
         /// Index of Python packages for computations, which may contain a login: `https://user:password@host/simple`.
@@ -124,6 +127,7 @@ impl Config {
             options: options.collect(),
             iam,
             iam_boundary,
+            is_shared: self.task_storage_shared,
         })
     }
 

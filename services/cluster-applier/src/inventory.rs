@@ -4,7 +4,7 @@ use std::{collections::HashSet, pin::pin};
 
 use blobs::Error;
 use futures::TryStreamExt as _;
-use manifests::annotations::{ON_DELETE, ROLLOUT};
+use manifests::annotations::{COMPUTATION, GENERATED, ON_DELETE, ROLLOUT, UPDATE};
 use serde_json::{Value, json};
 use task_history::History;
 use task_model::{Rendered, Revision, record::RenderedObject};
@@ -65,7 +65,7 @@ fn reduce_revision(revision: Rendered) -> Rendered {
     }
 }
 
-/// Keeps the fields that identify an object, its policies for deletion and rollout, and its claim templates.
+/// Keeps the fields that identify an object, the annotations that decide about its deletion and rollout, and its claim templates.
 fn reduce_manifest(manifest: &Value) -> Value {
     let metadata = &manifest["metadata"];
     let mut reduced = json!({
@@ -74,7 +74,7 @@ fn reduce_manifest(manifest: &Value) -> Value {
         "metadata": {"namespace": metadata["namespace"], "name": metadata["name"]},
     });
 
-    for key in [ON_DELETE, ROLLOUT] {
+    for key in [ON_DELETE, ROLLOUT, COMPUTATION, GENERATED, UPDATE] {
         if let Some(value) = metadata["annotations"].get(key) {
             reduced["metadata"]["annotations"][key] = value.clone();
         }

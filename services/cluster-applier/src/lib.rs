@@ -64,16 +64,12 @@ use futures::{FutureExt as _, StreamExt as _, stream::FuturesUnordered};
 pub use internal::routes;
 use jiff::SignedDuration;
 use messaging::topology::CLUSTER_APPLIER;
-use task_records::DELETION_TIMEOUT;
 pub use task_servers::connect_task_servers;
 use task_services::TaskServers;
 use tokio::net::TcpListener;
 use tokio_util::sync::CancellationToken;
 
-use crate::{
-    lifecycle::DeletionLimits, step_handler::StepHandler, task_servers::maintain_servers,
-    watcher::Watcher,
-};
+use crate::{step_handler::StepHandler, task_servers::maintain_servers, watcher::Watcher};
 
 /// Runs the service on the configured clusters.
 ///
@@ -101,11 +97,7 @@ pub async fn run_on(
     config: Config,
     shutdown: CancellationToken,
 ) {
-    let blocked = SignedDuration::from_secs(config.rollback_seconds.into());
-    let deletion = DeletionLimits {
-        blocked,
-        give_up: DELETION_TIMEOUT,
-    };
+    let blocked_after = SignedDuration::from_secs(config.rollback_seconds.into());
     let bus = context.bus.clone();
     let measuring =
         usage_writer::record_usage(context.clone(), &clusters, shutdown.clone()).boxed();
@@ -115,7 +107,7 @@ pub async fn run_on(
         context,
         clusters.clone(),
         servers,
-        deletion,
+        blocked_after,
     ));
     let watcher = Watcher::new(handler.clone(), &clusters, config.watch_namespaces);
     let consuming = bus.consume(&CLUSTER_APPLIER, handler, shutdown.clone());

@@ -12,7 +12,7 @@ mod tests;
 mod verdict;
 
 use apply_engine::{Observation, Pruned, RemainingCopies, Trial};
-pub(crate) use deadlines::{DeletionLimits, ReadyDeadline};
+pub(crate) use deadlines::ReadyDeadline;
 use jiff::{SignedDuration, Timestamp};
 use manifests::rollouts::read_strategy;
 use task_model::{
@@ -57,6 +57,7 @@ pub(crate) enum Phase {
 
 /// Result of a phase's work, after verdicts and errors have been judged.
 #[derive(Debug)]
+#[expect(clippy::large_enum_variant, reason = "a step has one at a time")]
 pub(crate) enum Event {
     Healthy {
         observation: Observation,
@@ -126,8 +127,6 @@ pub(crate) enum Effect {
     DeleteStuckPods(Observation),
     /// Ends the step. A delayed message requests the next one.
     Wait,
-    /// Ends the step without a next one. Another DELETE resumes the deletion.
-    GiveUp,
 }
 
 /// Everything else that a transition depends on.
@@ -138,7 +137,8 @@ pub(crate) struct Situation<'a> {
     pub started: Timestamp,
     /// Time for which new containers have to stay up.
     pub stable_time: SignedDuration,
-    pub deletion: DeletionLimits,
+    /// Time after which a deletion is reported as blocked.
+    pub blocked_after: SignedDuration,
 }
 
 /// Next phase, and the effects that come before its work.
@@ -387,8 +387,6 @@ fn continue_deletion(
     let is_blocked = at.is_deletion_overdue();
     let effects = if !is_blocked {
         vec![Effect::ReportDeletion(objects), Effect::Wait]
-    } else if at.is_deletion_hopeless() {
-        vec![Effect::GiveUp]
     } else {
         vec![
             Effect::ReportBlockers {

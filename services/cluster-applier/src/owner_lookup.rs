@@ -2,9 +2,9 @@
 
 use std::sync::Arc;
 
-use apply_engine::OwnerLookup;
+use apply_engine::{OwnerLookup, Tenure};
 use task_history::History;
-use task_model::{ObjectRef, TaskKey, record::Ending};
+use task_model::{ObjectRef, Rendered, TaskKey, record::Ending};
 use task_records::Records;
 
 use crate::task_servers::records_unavailable;
@@ -15,25 +15,59 @@ pub(crate) fn create_owner_lookup(records: &Records) -> OwnerLookup {
     Arc::new(move |task, object| {
         let records = records.clone();
         Box::pin(async move {
-            has_object(&records, &task, &object)
+            find_tenure(&records, &task, &object)
                 .await
                 .map_err(records_unavailable)
         })
     })
 }
 
-/// Returns false if the task is deleted, is missing in a restored backup, or has dropped and kept the object.
-async fn has_object(
+async fn find_tenure(
     records: &Records,
     task: &TaskKey,
     object: &ObjectRef,
-) -> Result<bool, blobs::Error> {
+) -> Result<Tenure, blobs::Error> {
     let history = History::read(records, task).await?;
     let Some(command) = history.command_in_force().await? else {
-        return Ok(history.last_revision().is_some());
+        // A restored backup may lack the task.
+        return Ok(if history.last_revision().is_some() {
+            Tenure::Live
+        } else {
+            Tenure::Ended
+        });
     };
-    let outcome = history.outcome(command.revision).await?;
-    Ok(outcome.is_none_or(|outcome| {
-        outcome.ending != Ending::RolledBack && !outcome.kept.contains(object)
-    }))
+
+    let revision = command.revision;
+    let outcome = history.outcome(revision).await?;
+    let ending = outcome.as_ref().map(|outcome| outcome.ending);
+    if ending == Some(Ending::RolledBack) {
+        return Ok(Tenure::Ended);
+    }
+
+    let is_kept = outcome.is_some_and(|outcome| outcome.kept.contains(object));
+    let (files, _) = history.follow_reverts(command).await?;
+    let is_offered = !files.options.provenance.followed_path.is_empty()
+        && ending != Some(Ending::Reverted)
+        && history
+            .rendered(revision)
+            .await?
+            .is_some_and(|rendered| !has_object(&rendered, object));
+
+    Ok(if is_offered {
+        Tenure::Offered { is_kept }
+    } else if is_kept {
+        Tenure::Ended
+    } else {
+        Tenure::Live
+    })
+}
+
+fn has_object(rendered: &Rendered, object: &ObjectRef) -> bool {
+    let mut manifests = rendered.objects.iter().map(|own| &own.manifest);
+    rendered.left_out.iter().any(|hook| hook.is_same(object))
+        || manifests.any(|manifest| {
+            manifest["kind"] == object.kind
+                && manifest["metadata"]["name"] == object.name
+                && manifest["metadata"]["namespace"] == object.namespace
+        })
 }

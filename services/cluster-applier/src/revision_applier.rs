@@ -11,7 +11,8 @@ use task_model::{Problem, Rendered, Revision, TaskId, TaskKey, TaskServer};
 use task_services::{Limits, ServerAccess, TaskServers};
 
 use crate::task_servers::{
-    SERVER_UNAVAILABLE, describe_storage_error, limit_step_time, records_unavailable,
+    SERVER_UNAVAILABLE, check_storage_tenant, describe_storage_error, limit_step_time,
+    records_unavailable,
 };
 
 /// Applies revisions for a command of a task.
@@ -196,6 +197,13 @@ impl RevisionApplier<'_> {
             .map_err(records_unavailable)?;
         let tenant = tenant.ok_or_else(|| StepError::Failed(vec![missing_tenant_problem()]))?;
 
+        if needs.contains(&TaskServer::Storage) {
+            let checked = check_storage_tenant(self.context, self.servers, &tenant.name).await;
+            if let Some(problem) = checked.map_err(records_unavailable)? {
+                return Err(StepError::Failed(vec![problem]));
+            }
+        }
+
         let uploads: Vec<&str> = list_annotations(rendered, UPLOAD).collect();
         let limits = Limits {
             max_queues: tenant.max_queues,
@@ -225,17 +233,29 @@ impl RevisionApplier<'_> {
                     claimed.map_err(|error| describe_storage_error(&error))?;
                 }
             }
-            self.servers
+            Ok(self
+                .servers
                 .provide(self.key.id, needs, generation, &limits, known)
-                .await
-                .map_err(|error| error.to_string())
+                .await)
         });
 
         let provided = self
             .session
             .run_until_deadline(limit_step_time(change))
             .await?;
-        provided.map_err(|text| StepError::Later(vec![Problem::error(SERVER_UNAVAILABLE, text)]))
+        let outage = match provided {
+            Ok(Ok(access)) => return Ok(access),
+            Ok(Err(error @ task_services::Error::TooManyVhosts(_))) => {
+                let problem = Problem::error("too_many_virtual_hosts", error.to_string());
+                return Err(StepError::Failed(vec![problem]));
+            }
+            Ok(Err(error)) => error.to_string(),
+            Err(text) => text,
+        };
+        Err(StepError::Later(vec![Problem::error(
+            SERVER_UNAVAILABLE,
+            outage,
+        )]))
     }
 }
 

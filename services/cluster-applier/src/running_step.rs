@@ -10,6 +10,7 @@ use std::sync::Arc;
 
 use apply_engine::{Observation, Session, StepError, Trial, WriteRules};
 use bootstrap::{Context, state_log};
+use jiff::SignedDuration;
 use messaging::HandlerError;
 use task_history::{History, create_fact, create_outcome, create_start_body};
 use task_model::{
@@ -21,9 +22,7 @@ use task_services::TaskServers;
 
 use self::reports::Reporter;
 use crate::{
-    lifecycle::{
-        self, DeletionLimits, Effect, Event, Failure, Observed, Phase, Reaction, Situation,
-    },
+    lifecycle::{self, Effect, Event, Failure, Observed, Phase, Reaction, Situation},
     notes::note_revert,
     publish::end_command,
     revision_applier::RevisionApplier,
@@ -34,7 +33,8 @@ use crate::{
 /// Step in progress.
 pub(crate) struct RunningStep<'a> {
     pub context: &'a Context,
-    pub deletion: DeletionLimits,
+    /// Time after which a deletion is reported as blocked.
+    pub blocked_after: SignedDuration,
     pub step: TaskStep,
     pub command: &'a Command,
     /// Rendered objects of the revision. Empty if the command deletes the task.
@@ -60,8 +60,7 @@ pub(crate) enum Next {
     Ended,
     /// Another step.
     Step(TaskStep),
-    /// Nothing, because the command had ended before, another series of steps continues, or the service gave up a
-    /// deletion, which a user can resume.
+    /// Nothing, because the command had ended before, or another series of steps continues.
     Dropped,
 }
 
@@ -120,7 +119,7 @@ impl RunningStep<'_> {
                 command: self.command,
                 started: self.step.started,
                 stable_time: self.session.stable_time().duration(),
-                deletion: self.deletion,
+                blocked_after: self.blocked_after,
             };
             let effects;
             (phase, effects) =
@@ -130,10 +129,6 @@ impl RunningStep<'_> {
             for effect in effects {
                 match effect {
                     Effect::Wait => return Ok(Next::Step(self.step.repeat())),
-                    Effect::GiveUp => {
-                        tracing::warn!(task.id = %self.command.task, "gave up deleting the task; another DELETE resumes it");
-                        return Ok(Next::Dropped);
-                    }
                     effect => refusal = Box::pin(self.carry_out(effect, &phase)).await?,
                 }
                 if refusal.is_some() {
@@ -221,6 +216,10 @@ impl RunningStep<'_> {
         }
 
         self.reporter().report_outage(&error).await?;
+        if error.waits_for_jobs() {
+            let waiting = error.list_waiting_jobs(self.rendered);
+            self.reporter().report_waiting_jobs(&waiting).await?;
+        }
         Ok(Observed::Error(error))
     }
 
@@ -281,7 +280,7 @@ impl RunningStep<'_> {
                 was_blocked,
             } => {
                 // Counted from the command, because another DELETE begins steps that do not know the earlier reports.
-                let since = created.checked_add(self.deletion.blocked).ok();
+                let since = created.checked_add(self.blocked_after).ok();
                 self.reporter()
                     .report_blockers(problems, objects, since, was_blocked)
                     .await?;
@@ -289,7 +288,7 @@ impl RunningStep<'_> {
             Effect::DeleteStuckPods(observation) => {
                 return self.delete_stuck_pods(observation, phase).await;
             }
-            Effect::Wait | Effect::GiveUp => {}
+            Effect::Wait => {}
         }
         Ok(None)
     }
@@ -404,6 +403,8 @@ impl RunningStep<'_> {
             context,
             command,
             traceparent,
+            history,
+            rendered,
             ..
         } = *self;
         let is_reverting = matches!(self.step.action, StepAction::Revert(_));
@@ -416,6 +417,10 @@ impl RunningStep<'_> {
             context,
             command,
             traceparent,
+            history,
+            rendered,
+            unpruned: self.unpruned.clone(),
+            session: &self.session,
             step: &mut self.step,
             now: self.session.now(),
             trial_step,

@@ -10,7 +10,7 @@ use apply_engine::{SendDeadline, Session, Task};
 use async_trait::async_trait;
 use bootstrap::{Context, trace};
 use futures::future::BoxFuture;
-use jiff::Timestamp;
+use jiff::{SignedDuration, Timestamp};
 use messaging::{Delivery, Handler, HandlerError, Route, topology::CLUSTER_APPLIER};
 use task_history::{History, create_outcome, republish_commands};
 use task_model::{Action, Command, Outcome, Problem, Rendered, TaskKey, record::Ending};
@@ -22,7 +22,6 @@ use self::memory::Memory;
 use crate::{
     clusters::Clusters,
     lease::{Exclusivity, HeldLease},
-    lifecycle::DeletionLimits,
     notes::{Notes, note_series, read_revert},
     owner_lookup::create_owner_lookup,
     publish::end_command,
@@ -39,7 +38,8 @@ pub(crate) struct StepHandler {
     pub context: Context,
     clusters: Clusters,
     servers: TaskServers,
-    deletion: DeletionLimits,
+    /// Time after which a deletion is reported as blocked.
+    blocked_after: SignedDuration,
     /// Identifies this process in leases.
     holder: String,
     memory: Memory,
@@ -78,13 +78,13 @@ impl StepHandler {
         context: Context,
         clusters: Clusters,
         servers: TaskServers,
-        deletion: DeletionLimits,
+        blocked_after: SignedDuration,
     ) -> Self {
         Self {
             context,
             clusters,
             servers,
-            deletion,
+            blocked_after,
             holder: Uuid::now_v7().to_string(),
             memory: Memory::default(),
         }
@@ -238,7 +238,7 @@ impl StepHandler {
 
             let running = RunningStep {
                 context: &self.context,
-                deletion: self.deletion,
+                blocked_after: self.blocked_after,
                 session: session
                     .with_jobs_version(step.jobs_version)
                     .with_crashes(step.crashes.clone()),
@@ -326,6 +326,7 @@ impl StepHandler {
         };
         let session = engine
             .session(task, run_as.as_deref(), send_until, RETRY_TIME)
+            .with_options(&command.options)
             .with_owner_lookup(create_owner_lookup(&self.context.records))
             .with_stable_time_of_at_most(command.options.stable_for());
 

@@ -7,7 +7,7 @@ use std::{fmt, time::Duration};
 use apply_engine::StepError;
 use bootstrap::{Context, Periodic, Turn};
 use task_model::{
-    Health, ObjectRef, ObjectStatus, Problem, TaskId, TaskKey, credentials_secret_name,
+    Health, ObjectRef, ObjectStatus, Problem, TaskId, TaskKey, TenantName, credentials_secret_name,
 };
 use task_services::TaskServers;
 use task_states::ServiceLease;
@@ -25,6 +25,22 @@ const STEP_CHANGE_TIMEOUT: Duration = Duration::from_secs(20);
 const REPAIR_INTERVAL: Duration = Duration::from_mins(1);
 /// Time between two searches for uploads that no task uses.
 const UPLOAD_SWEEP_INTERVAL: Duration = Duration::from_hours(1);
+
+/// Returns the problem if the storage has one key for all tasks, and another tenant has that key.
+pub(crate) async fn check_storage_tenant(
+    context: &Context,
+    servers: &TaskServers,
+    tenant: &TenantName,
+) -> Result<Option<Problem>, blobs::Error> {
+    if !servers.has_storage_for_one_tenant() || context.records.claim_shared_storage(tenant).await?
+    {
+        return Ok(None);
+    }
+
+    let message = "the storage for tasks has only one key, and another tenant has it; ask an administrator to set \
+                   `task_storage_iam`, or `task_storage_shared` if all tenants may read and delete each other's files";
+    Ok(Some(Problem::error("storage_not_isolated", message)))
+}
 
 /// Deletes the virtual host, user, folder and uploads of a deleted task. The error is a text for people.
 pub(crate) async fn remove_from_servers(

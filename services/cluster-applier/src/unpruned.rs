@@ -13,7 +13,7 @@ mod tests;
 
 /// Returns revisions below `revision` whose objects may still exist, newest first. Searches back to the last command
 /// that pruned the revisions before it. A completed deletion also ends the search, although commands for a deleted task
-/// are refused. Objects that a prune kept on purpose are returned as a revision of their own. If several revisions in a
+/// are refused. Objects that a prune kept on purpose, or was told to leave, are returned as revisions of their own. If several revisions in a
 /// row have the same object with the same manifest, only the newest of them contains it.
 pub(crate) async fn read_unpruned(
     history: &History<'_>,
@@ -43,6 +43,7 @@ pub(crate) async fn read_unpruned(
                     .await?;
                 found.add_revision(apply_engine::revision_of_kept_objects(&outcome.kept));
                 if !is_held {
+                    found.revisions.extend(outcome.unpruned);
                     break;
                 }
             }

@@ -77,7 +77,7 @@ impl EntrypointService {
     async fn write_command(&self, command: &Command) -> Result<bool, HttpError> {
         let records = &self.context.records;
         let is_stored = match &command.action {
-            Action::Apply { sources } if records.encrypts_secrets() => {
+            Action::Apply { sources } => {
                 let sources = process_files(sources.clone(), redact_files).await;
                 let hidden = Command {
                     action: Action::Apply { sources },

@@ -19,8 +19,8 @@ use crate::{
 
 /// Delete a task
 ///
-/// Deletes all objects of the task, in any state. A task that has not been applied yet is cancelled. If a deletion is
-/// blocked, another request resumes it.
+/// Deletes the objects of the task, in any state, but keeps its volume claims and their generated Secrets. A task that
+/// has not been applied yet is cancelled.
 #[utoipa::path(
     delete, path = "/yaml/{id}", tag = "tasks", operation_id = "delete",
     params(
@@ -54,6 +54,7 @@ pub async fn delete_task(
         .await?;
     let options = Options {
         keep_objects: query.keep_objects,
+        prune_volumes: query.prune_volumes,
         ..Options::default()
     };
     let next = NextCommand::new(Action::Delete, options, &headers)?;

@@ -1,7 +1,7 @@
 //! Gives tasks a lifetime, and deletes them at its end.
 //!
-//! Every command names the time at which its task expires, so the last one decides. The deletion names that command as
-//! its predecessor. So it fails after a renewal, and any number of replicas may try it.
+//! Every command names the time at which its task expires, and the last accepted one decides. The deletion names the
+//! last command as its predecessor. So it fails after a renewal, and any number of replicas may try it.
 
 use std::{sync::Arc, time::Duration};
 
@@ -24,19 +24,8 @@ const REQUEST_TIME: SignedDuration = SignedDuration::from_mins(10);
 const ACTOR: &str = "expiry";
 
 impl EntrypointService {
-    /// Sets the time at which the task of a new command expires. Only new files change it.
-    pub async fn set_lifetime(
-        &self,
-        command: &mut Command,
-        last: Option<&Options>,
-    ) -> Result<(), HttpError> {
-        let has_new_files =
-            matches!(command.action, Action::Apply { .. }) && !command.options.has_earlier_files();
-        if !has_new_files {
-            command.options.delete_at = last.and_then(|last| last.delete_at);
-            return Ok(());
-        }
-
+    /// Sets the time at which the task of a new command expires, if the command asks for a lifetime.
+    pub async fn set_lifetime(&self, command: &mut Command) -> Result<(), HttpError> {
         let Some(seconds) = command.options.delete_after_seconds else {
             return Ok(());
         };
@@ -92,13 +81,19 @@ impl EntrypointService {
         let records = &self.context.records;
         let now = Timestamp::now();
 
-        match History::read(records, &expiry.task)
-            .await?
-            .last_command()
-            .await?
-        {
+        let history = History::read(records, &expiry.task).await?;
+        match history.last_command().await? {
             Some(last) if last.revision >= expiry.revision => {
-                let has_expired = last.options.delete_at.is_some_and(|time| time <= now);
+                // Whether a new revision changes the lifetime is known only after its check.
+                if last.action != Action::Delete && !history.unprocessed_above(0).is_empty() {
+                    return Ok(());
+                }
+
+                let delete_at = history
+                    .command_in_force()
+                    .await?
+                    .and_then(|command| command.options.delete_at);
+                let has_expired = delete_at.is_some_and(|time| time <= now);
                 if has_expired && !self.delete_for_server(&last, ACTOR).await? {
                     return Ok(());
                 }
@@ -128,7 +123,7 @@ impl EntrypointService {
         let deletion = NextCommand {
             action: Action::Delete,
             options: Options {
-                keep_objects: last.options.keep_objects,
+                keep_objects: last.action == Action::Delete && last.options.keep_objects,
                 ..Options::default()
             },
             if_match: Some(last.revision),

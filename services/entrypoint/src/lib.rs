@@ -20,6 +20,7 @@ mod follow;
 mod history;
 mod idempotency;
 mod images;
+mod lasting_options;
 mod lookup;
 mod names;
 mod next_command;

@@ -82,8 +82,8 @@ pub async fn read_capabilities(
 /// Look up objects for a chart
 ///
 /// Answers Helm's function `lookup`. Needs the scope `write`. Sees only accepted kinds in the tenant's namespaces. A
-/// Secret also needs the scope `secrets`, and is read only by name: if the task owns it or may take it over, or if an
-/// operator has listed it. Such a read appears in the audit log.
+/// Secret also needs the scope `secrets`, and is read only by name: if the task owns it or takes it over, or if an
+/// operator has listed it. The same holds for copies of its values in other objects. Such a read appears in the audit log.
 #[utoipa::path(
     post, path = "/yaml/{id}/lookup", tag = "tasks", operation_id = "look_up",
     params(("id" = String, Path, description = "Name of the task, which need not exist yet."), ChartQuery),
@@ -125,7 +125,8 @@ pub async fn look_up(
     let answer: LookupAnswer =
         read_answer(service.applier.post("/internal/lookup", &lookup).await?).await?;
 
-    if lookup.request.kind == "Secret" && !answer.objects.is_empty() {
+    let has_secret_values = |object| manifests::redact(object) != *object;
+    if answer.objects.iter().any(has_secret_values) {
         service.audit_read(&caller, &lookup).await?;
     }
     Ok(Json(answer))

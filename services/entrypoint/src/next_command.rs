@@ -19,6 +19,7 @@ use crate::{
     EntrypointService,
     command::Origin,
     idempotency::{explain_removed_request, hash_key, hash_request},
+    lasting_options::inherit_options,
     parameters::{read_idempotency_key, read_if_match},
     plan::PlanSubject,
     target::resolve_target,
@@ -138,16 +139,15 @@ impl EntrypointService {
                     tracing::warn!(task.id = %key.id, %error, "unprocessed command not published again");
                 }
             }
-            check_conditions(&history, &next, &last).await?;
+            let options = resolve_options(&history, &next, &last).await?;
             self.check_cost(&origin.caller, key, &history, &next)
                 .await?;
 
-            if next.action == Action::Delete && last.action == Action::Delete {
+            if last.action == Action::Delete && !deletes_more(&history, &options, &last).await? {
                 return self.repeat_deletion(&history, &last).await;
             }
 
             let action = next.action.clone();
-            let options = resolve_target(&history, &last, next.options.clone()).await?;
             let mut command = origin.new_command(
                 key.id,
                 last.name.clone(),
@@ -163,7 +163,7 @@ impl EntrypointService {
                 command.options.take_over && history.live_below(command.revision).await?.is_none();
             command.options.upgrade = last.options.upgrade
                 || (is_new && Box::pin(self.is_moving_in(&origin.caller, &command)).await?);
-            self.set_lifetime(&mut command, Some(&last.options)).await?;
+            self.set_lifetime(&mut command).await?;
             let command = Command {
                 idempotency: next.idempotency_key.as_deref().map(hash_key),
                 ..command
@@ -194,12 +194,12 @@ impl EntrypointService {
         next: NextCommand,
     ) -> Result<Response, HttpError> {
         let (history, last) = Box::pin(self.read_history_for(key, &next)).await?;
-        check_conditions(&history, &next, &last).await?;
+        let options = resolve_options(&history, &next, &last).await?;
         self.check_cost(caller, key, &history, &next).await?;
 
         let options = Options {
             upgrade: last.options.upgrade,
-            ..resolve_target(&history, &last, next.options).await?
+            ..options
         };
         let deletes = next.action == Action::Delete;
         let (files, revision) = match next.action {
@@ -343,7 +343,34 @@ impl EntrypointService {
     }
 }
 
-/// Checks that the task may get this command now.
+/// Returns the options of the next command, if the task may get it now.
+async fn resolve_options(
+    history: &History<'_>,
+    next: &NextCommand,
+    last: &Command,
+) -> Result<Options, HttpError> {
+    check_conditions(history, next, last).await?;
+    let options = inherit_options(history, last, &next.action, next.options.clone()).await?;
+    if next.action == Action::Delete {
+        check_deletion(history, &options, last).await?;
+    }
+    resolve_target(history, last, options).await
+}
+
+/// Returns true if a deletion asks for data that the `last` one keeps.
+async fn deletes_more(
+    history: &History<'_>,
+    options: &Options,
+    last: &Command,
+) -> Result<bool, HttpError> {
+    let has_kept = history
+        .outcome(last.revision)
+        .await?
+        .is_none_or(|outcome| !outcome.kept.is_empty());
+    Ok(options.prune_volumes && !last.options.prune_volumes && has_kept)
+}
+
+/// Checks that the command fits the task's last one.
 async fn check_conditions(
     history: &History<'_>,
     next: &NextCommand,
@@ -361,7 +388,7 @@ async fn check_conditions(
         ));
     }
     match (&next.action, &last.action) {
-        (Action::Delete, _) => check_deletion(history, &next.options, last).await,
+        (Action::Delete, _) => Ok(()),
         (_, Action::Delete) => {
             let detail = "the task is deleted or being deleted; submit the files as a new task";
             Err(HttpError::conflict("rolled-back", detail))
@@ -389,7 +416,14 @@ async fn check_deletion(
     options: &Options,
     last: &Command,
 ) -> Result<(), HttpError> {
-    let refusal = match (last.action == Action::Delete, options.keep_objects) {
+    let is_repeated = last.action == Action::Delete;
+    if options.prune_volumes && (options.keep_objects || (is_repeated && last.options.keep_objects))
+    {
+        let detail = "the task keeps all its objects, because of `keep_objects`, so Marea deletes none of its volumes";
+        return Err(HttpError::conflict("objects-kept", detail));
+    }
+
+    let refusal = match (is_repeated, options.keep_objects) {
         (true, keeps) if keeps == last.options.keep_objects || history.is_deleted().await? => {
             return Ok(());
         }

@@ -52,7 +52,7 @@ pub struct SubmitQuery {
     #[param(value_type = Option<String>, nullable = false, min_length = 1)]
     pub target: Option<String>,
     /// Namespace of the objects that name none; by default the tenant's first one. A task that has them in that one
-    /// without having asked for it stays there, with a warning.
+    /// without having asked for it cannot move.
     #[param(value_type = Option<String>, nullable = false, pattern = "^[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$")]
     pub namespace: String,
     /// Take fields that others have edited, and objects that no live task has.
@@ -61,6 +61,12 @@ pub struct SubmitQuery {
     /// Time after which the task is deleted, for example `48h`; at most `8784h`. Files without it end the lifetime.
     #[param(value_type = Option<String>, nullable = false, example = "48h")]
     pub delete_after: Option<String>,
+    /// Leave all objects in the cluster when the task is deleted. Lasts until the next files.
+    #[param(value_type = Option<bool>, nullable = false)]
+    pub keep_objects: bool,
+    /// Do not delete objects that have left the files. They stay the task's. Lasts until the next files.
+    #[param(value_type = Option<bool>, nullable = false)]
+    pub no_prune: Option<bool>,
     /// Full id of the Git commit of the files.
     #[param(value_type = Option<String>, nullable = false, pattern = "^([0-9a-f]{40}|[0-9a-f]{64})$")]
     pub commit: String,
@@ -106,10 +112,10 @@ pub struct ReplaceQuery {
     #[param(value_type = Option<String>, nullable = false, min_length = 1)]
     pub target: Option<String>,
     /// Namespace of the objects that name none; by default the tenant's first one. A task that has them in that one
-    /// without having asked for it stays there, with a warning.
+    /// without having asked for it cannot move.
     #[param(value_type = Option<String>, nullable = false, pattern = "^[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$")]
     pub namespace: String,
-    /// Allow PersistentVolumeClaims that are no longer in the files to be deleted.
+    /// Allow PersistentVolumeClaims and generated Secrets that are no longer in the files to be deleted.
     #[param(value_type = Option<bool>, nullable = false)]
     pub prune_volumes: bool,
     /// Allow more than half of the objects to be deleted.
@@ -130,6 +136,12 @@ pub struct ReplaceQuery {
     /// Time after which the task is deleted, for example `48h`; at most `8784h`. Files without it end the lifetime.
     #[param(value_type = Option<String>, nullable = false, example = "48h")]
     pub delete_after: Option<String>,
+    /// Leave all objects in the cluster when the task is deleted. Lasts until the next files.
+    #[param(value_type = Option<bool>, nullable = false)]
+    pub keep_objects: bool,
+    /// Do not delete objects that have left the files. They stay the task's. Lasts until the next files.
+    #[param(value_type = Option<bool>, nullable = false)]
+    pub no_prune: Option<bool>,
     /// Full id of the Git commit of the files.
     #[param(value_type = Option<String>, nullable = false, pattern = "^([0-9a-f]{40}|[0-9a-f]{64})$")]
     pub commit: String,
@@ -167,6 +179,9 @@ pub struct DeleteQuery {
     /// Only report what would happen, without writing anything.
     #[param(value_type = Option<bool>, nullable = false)]
     pub dry_run: bool,
+    /// Also delete the volume claims and generated Secrets that have no mark to keep, even if the task is already deleted.
+    #[param(value_type = Option<bool>, nullable = false)]
+    pub prune_volumes: bool,
     /// Leave all objects in the cluster.
     #[param(value_type = Option<bool>, nullable = false)]
     pub keep_objects: bool,
@@ -222,6 +237,8 @@ impl SubmitQuery {
                 .map(parse_stable_for)
                 .transpose()?,
             take_over: self.take_over,
+            keep_objects: self.keep_objects,
+            no_prune: self.no_prune,
             ..base
         })
     }
@@ -306,6 +323,8 @@ impl ReplaceQuery {
             })?,
             namespace: check_namespace(&self.namespace)?,
             undo_edits: self.undo_edits,
+            keep_objects: self.keep_objects,
+            no_prune: self.no_prune,
             stable_for_seconds,
             prune_volumes,
             confirm_prune,

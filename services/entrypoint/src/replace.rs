@@ -66,7 +66,9 @@ pub async fn replace_task(
     let action = match query.revision {
         Some(to) => read_revert(request, to).await?,
         None => Action::Apply {
-            sources: read_files(request).await?,
+            sources: service
+                .require_key_for_secrets(read_files(request).await?)
+                .await?,
         },
     };
     let next = NextCommand::new(action, options, &headers)?;

@@ -1,13 +1,46 @@
-//! Stores the secrets of a computation before its command, which contains only their names.
+//! Refuses secret values that cannot be encrypted. Stores the secrets of a computation before its command, which
+//! contains only their names.
 
 use axum::http::Method;
 use bootstrap::HttpError;
 use computation::{CommandRun, SecretValues};
-use task_model::{Problem, TaskKey};
+use task_model::{Problem, SourceFile, TaskKey};
+use task_records::KEY_MISSING;
 
-use crate::EntrypointService;
+use crate::{EntrypointService, request_files::process_files};
 
 impl EntrypointService {
+    /// Returns the files, unless they contain a Secret and the setting `secrets_key` is missing.
+    pub(crate) async fn require_key_for_secrets(
+        &self,
+        files: Vec<SourceFile>,
+    ) -> Result<Vec<SourceFile>, HttpError> {
+        if self.context.records.encrypts_secrets() {
+            return Ok(files);
+        }
+
+        process_files(files, |files| {
+            let Some(file) = files
+                .iter()
+                .find(|file| manifests::redact_source(file) != file.content)
+            else {
+                return Ok(files);
+            };
+            let problem = Problem {
+                file: file.name.clone(),
+                ..Problem::error(
+                    "secrets_key_missing",
+                    format!("the file has a Secret, but {KEY_MISSING}"),
+                )
+            };
+            Err(
+                HttpError::unprocessable("invalid-manifests", problem.to_string())
+                    .with_problems(vec![problem]),
+            )
+        })
+        .await
+    }
+
     /// Checks the values in a request. Without any, the task must have them already.
     pub(crate) async fn check_secrets(
         &self,

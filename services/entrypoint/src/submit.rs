@@ -61,7 +61,9 @@ pub async fn submit_task(
     let idempotency_key = read_idempotency_key(request.headers())?.map(str::to_owned);
 
     let origin = Origin::new(caller, request.headers());
-    let files = read_files(request).await?;
+    let files = service
+        .require_key_for_secrets(read_files(request).await?)
+        .await?;
     let task = NewTask {
         name: query.name,
         files,
@@ -158,7 +160,7 @@ impl EntrypointService {
         );
         command.options.upgrade = Box::pin(self.is_moving_in(&origin.caller, &command)).await?;
         command.name = self.claim_task_name(&tenant.name, task.name, id).await?;
-        self.set_lifetime(&mut command, None).await?;
+        self.set_lifetime(&mut command).await?;
 
         if let Some(values) = &task.secrets {
             self.replace_secrets(&command.key(), values).await?;

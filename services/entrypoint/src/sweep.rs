@@ -6,7 +6,7 @@ use bootstrap::{Context, Periodic, Turn};
 use jiff::Timestamp;
 use task_history::{read_facts, republish_lost};
 use task_model::TaskKey;
-use task_records::RewrapReport;
+use task_records::{Records, RewrapReport};
 use task_states::ServiceLease;
 use tokio_util::sync::CancellationToken;
 
@@ -17,9 +17,7 @@ const FIRST_LIMITING_SWEEP: Duration = Duration::from_secs(10);
 
 /// Sweeps at the configured interval until `shutdown`, in one replica at a time. Disabled if the interval is zero.
 pub async fn sweep_regularly(context: &Context, config: &Config, shutdown: CancellationToken) {
-    shutdown
-        .run_until_cancelled(rewrap_task_keys(context))
-        .await;
+    shutdown.run_until_cancelled(protect_secrets(context)).await;
     let interval = Duration::from_secs(config.sweep_seconds);
     if interval.is_zero() {
         return;
@@ -56,6 +54,26 @@ async fn recompute_state(context: &Context, key: &TaskKey) -> Result<(), String>
         .map_err(|error| error.to_string())
 }
 
+/// Brings all stored secret values under the first entry of the setting `secrets_key`.
+async fn protect_secrets(context: &Context) {
+    rewrap_task_keys(context).await;
+    if let Err(error) = seal_plain_records(&context.records).await {
+        tracing::warn!(%error, "stored Secrets not encrypted; the next sweep tries again");
+    }
+}
+
+async fn seal_plain_records(records: &Records) -> Result<(), blobs::Error> {
+    if !records.needs_sealing().await? {
+        return Ok(());
+    }
+
+    let sealing = records.seal_plain_records(manifests::redact_source, manifests::redact_rendered);
+    let sealed = Box::pin(sealing).await?;
+    records.mark_all_sealed().await?;
+    tracing::info!(count = sealed, "stored Secrets encrypted");
+    Ok(())
+}
+
 /// Completes a rotation of the setting `secrets_key`, or reports its loss.
 async fn rewrap_task_keys(context: &Context) {
     match context.records.rewrap_task_keys().await {
@@ -63,8 +81,8 @@ async fn rewrap_task_keys(context: &Context) {
         Ok(RewrapReport { unreadable, .. }) if !context.records.encrypts_secrets() => {
             tracing::warn!(
                 unreadable,
-                "the setting `secrets_key` is lost; stored Secrets cannot be read, and new ones are not encrypted. Restore it, \
-             or set a new one. For `marea up`, it is the file secrets.key in the data folder"
+                "the setting `secrets_key` is lost; stored Secrets cannot be read, and new ones are refused. Restore \
+                 it, or set a new one"
             )
         }
         Ok(RewrapReport {
@@ -80,7 +98,8 @@ async fn rewrap_task_keys(context: &Context) {
             tracing::warn!(
                 rewrapped,
                 unreadable,
-                "keys of tasks checked; `secrets_key` lacks an earlier entry"
+                "keys of tasks checked; `secrets_key` lacks an earlier entry. Add it after a comma; for `marea up`, \
+                 in the file secrets.key in the data folder"
             )
         }
         Err(error) => {
@@ -92,7 +111,7 @@ async fn rewrap_task_keys(context: &Context) {
 async fn sweep_records(context: &Context, config: &Config) -> anyhow::Result<()> {
     // The states of swept tasks could not be removed.
     context.states.check_ready().await?;
-    rewrap_task_keys(context).await;
+    protect_secrets(context).await;
 
     let now = Timestamp::now();
     let report = context

@@ -80,10 +80,10 @@ pub enum Command {
     /// Show what applying files would change, without changing anything.
     #[cfg(feature = "full")]
     Diff(DiffOptions),
-    /// Delete tasks and every object they created.
+    /// Delete tasks and their objects, but keep their data.
     ///
-    /// Objects with the annotation `marea.dev/on-delete: keep` stay, and so do the PersistentVolumeClaims that
-    /// StatefulSets created.
+    /// Volume claims and their generated Secrets stay for the next task of the same name, unless you add
+    /// `--prune-volumes`. Objects with the annotation `marea.dev/on-delete: keep` always stay.
     Delete(DeleteOptions),
     /// Return a task to an earlier revision.
     #[cfg(feature = "full")]
@@ -107,8 +107,8 @@ pub enum Command {
     History(HistoryOptions),
     /// Apply each new commit of a Git repository to a task, or to those of Argo CD's Application files.
     ///
-    /// A commit is applied once, and only if it changes the objects. One that has failed or was reverted is never
-    /// applied again. Needs git, and helm or kubectl for a chart or an overlay.
+    /// A commit is applied once, and only if it changes the objects. One that was reverted, or has failed because
+    /// of its objects, is never applied again. Needs git, and helm or kubectl for a chart or an overlay.
     #[cfg(feature = "full")]
     Follow(Box<FollowOptions>),
     /// Send the tenant's events to a chat or a program.

@@ -1,6 +1,6 @@
 //! `GET /status`: a tenant's tasks, newest first.
 
-use std::sync::Arc;
+use std::{borrow::Cow, sync::Arc};
 
 use axum::{Json, extract::State};
 use bootstrap::{
@@ -50,8 +50,15 @@ pub async fn list_tasks(
         }
         Some(name) => service.search_by_name(tenant, &name, &query, limit).await?,
     };
+
+    let mut tasks = page.tasks;
+    for task in &mut tasks {
+        if let Cow::Owned(short) = task.shorten() {
+            *task = Arc::new(short);
+        }
+    }
     Ok(Json(TaskPage {
-        tasks: page.tasks,
+        tasks,
         next: page.next.map(|id| id.to_string()),
     }))
 }

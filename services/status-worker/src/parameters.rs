@@ -36,6 +36,9 @@ pub struct StatusQuery {
     /// Version that the client knows. By default, the current one.
     #[param(value_type = Option<u64>, nullable = false, minimum = 0, maximum = 9_007_199_254_740_991_u64)]
     after: Option<u64>,
+    /// List all revisions, instead of the newest 20 and the live one. Not for streams.
+    #[param(value_type = Option<bool>, nullable = false)]
+    pub all_revisions: bool,
 }
 
 impl StatusQuery {

@@ -52,7 +52,7 @@ pub fn stream_changes(
             .id(status.version.to_string());
         Some((
             event
-                .json_data(&*status)
+                .json_data(status.shorten())
                 .expect("a status has string keys only"),
             position,
         ))

@@ -62,7 +62,7 @@ pub async fn get_status(
     let key = service.find_task(&caller.tenant.name, &id).await?;
     let is_stream = accepts(&headers, "text/event-stream");
 
-    if wait.is_none() && !is_stream {
+    if wait.is_none() && !is_stream && !query.all_revisions {
         let status = service
             .read_status_json(&key)
             .await?
@@ -90,7 +90,12 @@ pub async fn get_status(
     }
 
     let status = service.add_log_excerpts(status).await;
-    Ok(create_response(&headers, StatusJson::encode(&status)))
+    let json = if query.all_revisions {
+        StatusJson::encode_whole(&status)
+    } else {
+        StatusJson::encode(&status)
+    };
+    Ok(create_response(&headers, json))
 }
 
 fn create_response(request_headers: &HeaderMap, status: StatusJson) -> Response {

@@ -247,7 +247,7 @@ impl SubmissionHandler {
         })
     }
 
-    /// Renders the command. Rejects a revision that asks for a server that this installation does not offer. `earlier`
+    /// Renders the command. Rejects a revision that needs a server or a key that this installation lacks. `earlier`
     /// shows where the task's objects are.
     pub(crate) async fn render_command(
         &self,
@@ -268,21 +268,22 @@ impl SubmissionHandler {
             .await?;
 
         let platform = &self.context.platform;
-        let missing = rendered
+        let mut missing = rendered
             .as_ref()
             .map(|rendered| platform.check_needs(rendered))
             .unwrap_or_default();
+        if let Some(rendered) = &rendered
+            && !self.context.records.encrypts_secrets()
+            && manifests::redact_rendered(rendered.clone()) != *rendered
+        {
+            let message = format!(
+                "the revision has a Secret, but {}",
+                task_records::KEY_MISSING
+            );
+            missing.push(Problem::error("secrets_key_missing", message));
+        }
         let is_accepted = missing.is_empty();
         problems.extend(missing);
-
-        let has_secret = rendered
-            .iter()
-            .flat_map(|all| &all.objects)
-            .any(|object| object.manifest["kind"] == "Secret");
-        if has_secret && !self.context.records.encrypts_secrets() {
-            let message = "the values of Secrets are stored in plain text; ask an administrator to set MAREA_SECRETS_KEY";
-            problems.push(Problem::warning("secrets_not_encrypted", message));
-        }
 
         Ok(Rendering {
             problems,

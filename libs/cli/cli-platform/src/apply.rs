@@ -16,8 +16,8 @@ use manifests::Defaults;
 use schema::kinds::ALLOWED_KINDS;
 use serde_json::Value;
 use task_model::{
-    ExtraKind, Problem, Provenance, Rendered, Revision, SourceFile, State, TaskName, Tenant,
-    access::Policy,
+    ExtraKind, Problem, Provenance, Rendered, Revision, SourceFile, State, TaskName, TaskStatus,
+    Tenant, access::Policy,
 };
 
 use crate::{
@@ -41,7 +41,8 @@ const SERVER_DEPENDENT_PROBLEMS: [&str; 4] = [
 
 /// Runs the command `apply`.
 pub async fn run(client: &Client, options: ApplyOptions, ui: &mut Ui) -> CommandResult {
-    let input = ManifestInput::new(&options.files, options.recursive, &options.chart)?;
+    let input = ManifestInput::new(&options.files, options.recursive, &options.chart)?
+        .regenerating(&options.regenerate);
     let name = options
         .name
         .or_else(|| input.find_default_name().map(accept_default_name));
@@ -107,7 +108,11 @@ pub async fn run(client: &Client, options: ApplyOptions, ui: &mut Ui) -> Command
         .as_deref()
         .and_then(|text| parse_duration(text).ok());
     upload.options.provenance = provenance;
-    let accepted = send_manifests(&client, id.as_deref(), &upload).await?;
+    let accepted = if sources.counts_revisions {
+        send_numbered(&client, live.as_ref(), &mut upload, sources.revision).await?
+    } else {
+        send_manifests(&client, id.as_deref(), &upload).await?
+    };
     match lifetime {
         Some(lifetime) => report!(
             "note: the task is deleted in {}, unless it is applied again",
@@ -162,6 +167,32 @@ async fn send_manifests(
             client.replace_task(&task.id.to_string(), upload).await
         }
         (answer, _) => answer,
+    }
+}
+
+/// Sends a chart that was rendered with this `.Release.Revision`, unless another revision has taken the number.
+async fn send_numbered(
+    client: &Client,
+    task: Option<&TaskStatus>,
+    upload: &mut Upload,
+    revision: Revision,
+) -> Result<Accepted, Failure> {
+    let previous = revision - 1;
+    let overtaken = Failure::failed(format!(
+        "nothing was sent, because somebody else has sent revision {revision} while the chart was rendered with that \
+         number; run the command again"
+    ));
+    if task.map_or(0, |task| task.desired_revision) != previous {
+        return Err(overtaken);
+    }
+
+    let Some(task) = task else {
+        return Ok(client.submit_task(upload).await?);
+    };
+    let is_asked = *upload.if_match.get_or_insert(previous) != previous;
+    match client.replace_task(&task.id.to_string(), upload).await {
+        Err(error) if error.status() == Some(412) && !is_asked => Err(overtaken),
+        answer => Ok(answer?),
     }
 }
 

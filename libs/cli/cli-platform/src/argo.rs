@@ -1,6 +1,9 @@
-//! Reads the `source` of an Application of Argo CD, and the files beside the manifests that override it.
+//! Reads the `source` of an Application of Argo CD, and the files next to the manifests that override it.
 
 mod application;
+mod fields;
+mod object_rules;
+mod plain_files;
 #[cfg(test)]
 mod tests;
 
@@ -9,12 +12,21 @@ use std::path::{Path, PathBuf};
 use cli_base::failure::Failure;
 use serde_json::Value;
 
-pub use self::application::{Application, Skip, read_application};
+pub use self::{
+    application::{Application, Skip, read_application},
+    fields::Pruning,
+    object_rules::ObjectRules,
+    plain_files::read_plain_files,
+};
 use crate::sources::read_documents;
 
 /// What a source changes about the rendering of its folder.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct SourceSettings {
+    /// True if it has settings for Helm, which make the folder a chart.
+    pub has_helm: bool,
+    /// True if the chart's definitions may be missing in the cluster.
+    pub skips_crds: bool,
     /// Name of the release, if it is not that of the task.
     pub release_name: Option<String>,
     /// Files with values, relative to the folder. An absolute path begins at the top of the repository.
@@ -27,12 +39,10 @@ pub struct SourceSettings {
     pub parameters: Vec<String>,
     /// Keys whose values are the contents of files.
     pub file_parameters: Vec<(String, PathBuf)>,
-    /// True if subfolders count.
+    /// True if subfolders count, which makes the folder one of plain files.
     pub recursive: bool,
     /// Fields without which the objects would differ from those of Argo CD.
     pub unsupported: Vec<String>,
-    /// Other fields that have no effect.
-    pub ignored: Vec<String>,
 }
 
 /// Returns the files that override the source of an application, in the order in which Argo CD applies them.
@@ -97,6 +107,11 @@ fn parse_source(source: &Value) -> SourceSettings {
         }
     }
 
+    if settings.has_helm && settings.recursive {
+        settings
+            .unsupported
+            .push("directory beside helm".to_owned());
+    }
     // Even an empty one selects a plugin.
     if source["plugin"]
         .as_object()
@@ -110,6 +125,7 @@ fn parse_source(source: &Value) -> SourceSettings {
 impl SourceSettings {
     fn add_helm(&mut self, helm: &Value) {
         for (key, value) in list_fields(helm) {
+            self.has_helm = true;
             if self.add_helm_field(key, value).is_none() {
                 self.unsupported.push(format!("helm.{key}"));
             }
@@ -144,9 +160,10 @@ impl SourceSettings {
                         .push((name.to_owned(), parse_path(&parameter["path"])?));
                 }
             }
-            "skipcrds" | "skiptests" => {}
+            "skipcrds" => self.skips_crds = value.as_bool()?,
             "version" if value == "v3" => {}
-            "passcredentials" | "skipschemavalidation" => self.ignored.push(format!("helm.{key}")),
+            // Without these, a rendering may fail, but it gives no other objects.
+            "skiptests" | "passcredentials" | "skipschemavalidation" => {}
             _ => return None,
         }
         Some(())

@@ -12,9 +12,12 @@ use cli_base::{
 use cli_runs::{find, plan::is_change};
 use client::{Client, DryRunResult, FieldChange, RevisionOptions, Upload};
 use serde_json::{Value, json};
-use task_model::{Problem, State};
+use task_model::{Problem, Revision, State, TaskStatus};
 
-use crate::{check, options::DiffOptions, rendering::ManifestInput, revision_diff, text_diff};
+use crate::{
+    check, options::DiffOptions, rendering::ManifestInput, revision_diff, sources::Sources,
+    text_diff,
+};
 
 /// Length up to which an old and a new value are printed on one line, in bytes.
 const MAX_INLINE_VALUE: usize = 80;
@@ -70,7 +73,8 @@ async fn diff_revisions(
 
 /// Compares files with the objects in the cluster. Returns true if they differ.
 async fn diff_cluster(client: &Client, options: DiffOptions, ui: &mut Ui) -> Result<bool, Failure> {
-    let input = ManifestInput::new(&options.files, options.recursive, &options.chart)?;
+    let input = ManifestInput::new(&options.files, options.recursive, &options.chart)?
+        .regenerating(&options.regenerate);
     let default_name = input.find_default_name();
     let namespace = options.chart.namespace.clone();
     let revision_options = RevisionOptions {
@@ -89,8 +93,7 @@ async fn diff_cluster(client: &Client, options: DiffOptions, ui: &mut Ui) -> Res
     {
         name = Some(task.name.to_string());
     }
-    let mut sources =
-        Box::pin(input.read_for_task(client, name.as_deref(), &revision_options)).await?;
+    let sources = Box::pin(input.read_for_task(client, name.as_deref(), &revision_options)).await?;
     check::require_text(&sources, ui)?;
     let found = match (&options.name, default_name) {
         (Some(name), _) => match client.get_status(name).await {
@@ -101,22 +104,51 @@ async fn diff_cluster(client: &Client, options: DiffOptions, ui: &mut Ui) -> Res
         (None, None) => None,
     };
     let live = found.filter(|task| task.state != State::RolledBack);
-    let id = live.map(|task| task.id.to_string());
-    let files = std::mem::take(&mut sources.files);
-    let upload = Upload {
-        files,
-        options: revision_options,
-        ..Upload::default()
-    };
-    let mut plan = client.plan_changes(id.as_deref(), &upload).await?;
-    plan.problems = sources
-        .warnings
-        .iter()
-        .cloned()
-        .chain(plan.problems.into_iter().map(|p| sources.locate(p)))
-        .collect();
+    let id = live.as_ref().map(|task| task.id.to_string());
+    let counts_revisions = sources.counts_revisions;
+    let mut plan = plan_sources(client, id.as_deref(), sources, &revision_options).await?;
+
+    // The number of the next revision alone is no difference.
+    if counts_revisions && let Some(running) = live.as_ref().and_then(find_running_files) {
+        let input = input.as_revision(running);
+        let sources =
+            Box::pin(input.read_for_task(client, name.as_deref(), &revision_options)).await?;
+        let repeated = plan_sources(client, id.as_deref(), sources, &revision_options).await?;
+        if !repeated.changes.iter().any(is_change) {
+            plan = repeated;
+        }
+    }
     show_plan(&plan, ui)?;
     Ok(plan.changes.iter().any(is_change))
+}
+
+/// Returns the revision whose files were applied last.
+fn find_running_files(task: &TaskStatus) -> Option<Revision> {
+    let mut revisions = task.revisions.iter();
+    let newest =
+        revisions.find(|revision| revision.state != State::Rejected && !revision.is_reverted())?;
+    Some(task.find_files_revision(newest).revision)
+}
+
+async fn plan_sources(
+    client: &Client,
+    id: Option<&str>,
+    mut sources: Sources,
+    options: &RevisionOptions,
+) -> Result<DryRunResult, Failure> {
+    let upload = Upload {
+        files: std::mem::take(&mut sources.files),
+        options: options.clone(),
+        ..Upload::default()
+    };
+
+    let mut plan = client.plan_changes(id, &upload).await?;
+    let located = plan
+        .problems
+        .into_iter()
+        .map(|problem| sources.locate(problem));
+    plan.problems = sources.warnings.iter().cloned().chain(located).collect();
+    Ok(plan)
 }
 
 /// Prints the result of a dry run, for people below a summary. Fails if applying would fail.

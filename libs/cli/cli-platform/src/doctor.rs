@@ -19,9 +19,6 @@ const SEE_LOGS: &str = "see the server's logs";
 /// Advice for a store that refuses writes.
 const MAKE_ROOM: &str =
     "make room in it, or raise its limit; see docs/runbooks/store-refuses-writes.md";
-/// Advice for a broker whose queues may drop messages when they are full.
-const SET_POLICY: &str =
-    "unless you have, set Marea's policy; see docs/operation/deploy.md#the-brokers-policy";
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Outcome {
@@ -138,16 +135,6 @@ async fn run_checks(client: &Client) -> Vec<Finding> {
         findings.extend(refusing.map(|(store, answer)| describe_refusal(store, Some(answer))));
     }
     findings.extend(check_flow(client, &report, is_complete).await);
-    // Only a process with a broker knows the age of its queues, and none can read its policies.
-    if !is_complete || report.pointer("/details/bus/queues").is_some() {
-        let text = "not checked: queues from before 0.6.0 drop messages when they are full, unless a policy forbids it";
-        findings.push(Finding {
-            outcome: Outcome::Skipped,
-            what: "policy",
-            text: text.to_owned(),
-            advice: SET_POLICY,
-        });
-    }
     if !is_complete {
         findings.extend(services::check_services(client, &report, &contests).await);
     }

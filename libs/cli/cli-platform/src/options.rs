@@ -12,7 +12,7 @@ pub use admin::{
 };
 pub use manifests::{
     ApplyOptions, ApproveOptions, ChartOptions, CheckOptions, DiffOptions, GetOptions, PolicyName,
-    PromoteOptions, RerunOptions, RestartOptions, RevertOptions, RotateOptions,
+    PromoteOptions, RegenerateTarget, RerunOptions, RestartOptions, RevertOptions, RotateOptions,
 };
 pub use scaling::{CheckRulesOptions, ExplainOptions, PauseOptions, ReplayOptions, ScalingCommand};
 pub use team::{

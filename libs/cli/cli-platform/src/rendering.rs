@@ -1,17 +1,23 @@
 //! Reads manifests, and renders those of charts and overlays with the user's own `helm` and `kubectl`.
 
 pub mod chart;
+mod chart_copy;
+mod checksums;
 mod cluster;
+mod definitions;
 pub mod dependencies;
+mod generated;
 mod helm;
 pub mod kustomization;
 mod lookups;
+mod objects;
 mod overlay;
+mod secret_copies;
+mod source;
 #[cfg(test)]
 mod tests;
 pub mod usage;
 mod values;
-mod variation;
 
 use std::path::{Path, PathBuf};
 
@@ -19,16 +25,18 @@ use cli_base::{connect::RETRY_TIME, failure::Failure};
 use cli_runs::find::find_task_by_name;
 use client::{Client, RevisionOptions, Upload};
 use serde_json::Value;
-use task_model::{Problem, SourceFile, State, Tenant, limits::MAX_FILES};
+use task_model::{Problem, Revision, SourceFile, State, Tenant, limits::MAX_FILES};
 
 pub use self::overlay::FileAccess;
 use self::{
-    cluster::ClusterView, helm::Release, usage::ChartUsage, values::ChartValues,
-    variation::Variation,
+    cluster::ClusterView,
+    helm::Release,
+    source::{FinalOutput, Program, Source},
+    values::ChartValues,
 };
 use crate::{
-    argo::{self, SourceSettings},
-    options::ChartOptions,
+    argo,
+    options::{ChartOptions, RegenerateTarget},
     sources::{DefaultName, Sources},
 };
 
@@ -48,11 +56,27 @@ struct RenderedFile {
 #[derive(Default)]
 struct ProgramOutput {
     files: Vec<RenderedFile>,
-    /// Objects of a second rendering, if they may differ.
-    again: Option<Vec<RenderedFile>>,
-    /// Objects with another stand-in for the values of Secrets, if Helm has got one.
-    with_other_stand_in: Option<Vec<RenderedFile>>,
+    /// False if a second rendering is certain to be equal.
+    may_vary: bool,
+    /// True if the chart may call `now`.
+    reads_clock: bool,
+    /// True if the chart may use `.Release.Revision`.
+    counts_revisions: bool,
+    /// Number of the calls that [`Pass::Fixed`] has replaced.
+    random_calls: usize,
     warnings: Vec<Problem>,
+}
+
+/// Purpose of a call of Helm.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Pass {
+    /// Also checks the chart's CustomResourceDefinitions.
+    First,
+    Again,
+    /// Renders an installation in which random functions return constants. This call of one returns another constant.
+    Fixed {
+        changed_call: Option<usize>,
+    },
 }
 
 /// What a followed repository adds to the input.
@@ -64,14 +88,20 @@ pub struct CheckoutContext {
     pub source: Value,
     /// Files that kustomize may load.
     pub access: FileAccess,
+    /// True if a kustomization takes precedence over a `Chart.yaml` in the same folder, as in Argo CD.
+    pub is_overlay: bool,
 }
 
 /// Files, folders, charts and overlays that a user has named.
+#[derive(Clone)]
 pub struct ManifestInput<'a> {
     arguments: Vec<PathBuf>,
     recursive: bool,
     chart_options: &'a ChartOptions,
     checkout: CheckoutContext,
+    regenerate: &'a [RegenerateTarget],
+    /// Value of `.Release.Revision`; by default that of the task's next revision.
+    revision: Option<Revision>,
 }
 
 /// Returns the folder of `Chart.yaml` or `kustomization.yaml`, which stands for it.
@@ -100,6 +130,8 @@ impl<'a> ManifestInput<'a> {
             recursive,
             chart_options,
             checkout: CheckoutContext::default(),
+            regenerate: &[],
+            revision: None,
         };
 
         let has_values = !chart_options.values.is_empty() || !chart_options.set.is_empty();
@@ -130,6 +162,19 @@ impl<'a> ManifestInput<'a> {
     /// Reads the arguments as part of a followed repository.
     pub fn within(self, checkout: CheckoutContext) -> Self {
         Self { checkout, ..self }
+    }
+
+    /// Lets a chart generate these values again, instead of keeping the live ones.
+    pub fn regenerating(self, regenerate: &'a [RegenerateTarget]) -> Self {
+        Self { regenerate, ..self }
+    }
+
+    /// Renders a chart as an earlier revision, so that `.Release.Revision` alone makes no difference from it.
+    pub fn as_revision(&self, revision: Revision) -> Self {
+        Self {
+            revision: Some(revision),
+            ..self.clone()
+        }
     }
 
     /// Returns the name of the only folder or file. An archive has none, because its name changes with each version.
@@ -163,6 +208,7 @@ impl<'a> ManifestInput<'a> {
             name,
             namespace: tenant.default_namespace(),
             is_upgrade: false,
+            revision: 1,
             cluster: None,
         })
         .await
@@ -187,6 +233,7 @@ impl<'a> ManifestInput<'a> {
                     name,
                     namespace: "",
                     is_upgrade: false,
+                    revision: 1,
                     cluster: None,
                 })
                 .await;
@@ -205,13 +252,16 @@ impl<'a> ManifestInput<'a> {
         let cluster = ClusterView::new(
             client.clone().retry_for(RETRY_TIME),
             name,
-            options.target.as_deref(),
+            options,
             &namespace,
+            self.regenerate,
         );
+        let next = task.as_ref().map_or(1, |task| task.desired_revision + 1);
         let release = Release {
             name,
             namespace: &namespace,
             is_upgrade,
+            revision: self.revision.unwrap_or(next),
             cluster: Some(&cluster),
         };
         let sources = self.read(&release).await?;
@@ -261,87 +311,69 @@ impl<'a> ManifestInput<'a> {
         self.arguments
             .iter()
             .map(PathBuf::as_path)
-            .find(|path| chart::is_chart(path))
+            .find(|path| self.is_chart(path))
+    }
+
+    fn is_chart(&self, path: &Path) -> bool {
+        chart::is_chart(path)
+            && !(self.checkout.is_overlay && kustomization::find_main_file(path).is_some())
     }
 
     async fn read(&self, release: &Release<'_>) -> Result<Sources, Failure> {
         let mut sources = Sources::default();
-        for argument in &self.arguments {
-            let settings = argo::read_settings(argument, release.name, &self.checkout.source)?;
-            if chart::is_chart(argument) {
+        let mut unused = self.regenerate.to_vec();
+        for path in &self.arguments {
+            let settings = argo::read_settings(path, release.name, &self.checkout.source)?;
+            let main_file = kustomization::find_main_file(path);
+            let mut release = *release;
+            let program = if self.is_chart(path) {
                 sources
                     .warnings
-                    .extend(values::describe_overrides(argument, release.name));
-            } else if kustomization::find_main_file(argument).is_none() {
-                sources.read_path(argument, self.recursive || settings.recursive)?;
-                continue;
-            }
-
-            let mut output = self.render(argument, &settings, release).await;
-            if let Ok(first) = &mut output
-                && release.cluster.is_some_and(ClusterView::change_stand_in)
-            {
-                match self.render(argument, &settings, release).await {
-                    Ok(other) => first.with_other_stand_in = Some(other.files),
-                    Err(failure) => output = Err(failure),
+                    .extend(values::describe_overrides(path, release.name));
+                release.name = settings.release_name.as_deref().unwrap_or(release.name);
+                let root = self.checkout.root.as_deref();
+                Program::Helm {
+                    values: ChartValues::new(path, &settings, self.chart_options, root)?,
+                    skips_definitions: self.chart_options.skip_crds,
                 }
-            }
-            add_output(&mut sources, argument, output, release.cluster)?;
-        }
-        Ok(sources)
-    }
+            } else if let Some(main_file) = &main_file {
+                Program::Kustomize {
+                    main_file,
+                    access: self.checkout.access,
+                }
+            } else {
+                sources.read_path(path, self.recursive || settings.recursive)?;
+                continue;
+            };
 
-    async fn render(
-        &self,
-        argument: &Path,
-        settings: &SourceSettings,
-        release: &Release<'_>,
-    ) -> Result<ProgramOutput, Failure> {
-        if !chart::is_chart(argument)
-            && let Some(main_file) = kustomization::find_main_file(argument)
-        {
-            return Box::pin(overlay::render_overlay(
-                argument,
-                &main_file,
+            let source = Source {
+                path,
+                program,
                 release,
-                self.checkout.access,
-            ))
-            .await;
+                regenerate: self.regenerate,
+            };
+            let output = Box::pin(source.render()).await?;
+            unused.retain(|target| !output.regenerated.contains(target));
+            if output.counts_revisions {
+                sources.counts_revisions = true;
+                sources.revision = release.revision;
+            }
+            add_output(&mut sources, path, output)?;
         }
 
-        let values = ChartValues::new(
-            argument,
-            settings,
-            self.chart_options,
-            self.checkout.root.as_deref(),
-        )?;
-        let named = Release {
-            name: settings.release_name.as_deref().unwrap_or(release.name),
-            ..*release
-        };
-        Box::pin(chart::render_chart(argument, &named, &values)).await
+        match unused.first() {
+            Some(target) => Err(Failure::usage(format!(
+                "--regenerate {target}: no chart generates a value there; name the object that has the value, and not \
+                 one with a copy"
+            ))),
+            None => Ok(sources),
+        }
     }
 }
 
-/// Adds the objects of a chart or an overlay, unless they may be wrong because `lookup` has not seen a Secret.
-fn add_output(
-    sources: &mut Sources,
-    argument: &Path,
-    output: Result<ProgramOutput, Failure>,
-    cluster: Option<&ClusterView>,
-) -> Result<(), Failure> {
-    let lookups = cluster
-        .map(ClusterView::take_lookups)
-        .transpose()?
-        .unwrap_or_default();
-    let output = output.map_err(|failure| lookups.explain_failure(failure))?;
-    lookups.refuse_copies(argument, &output)?;
-    let ProgramOutput {
-        mut files,
-        again,
-        with_other_stand_in,
-        warnings,
-    } = output;
+/// Adds the objects of a chart or an overlay.
+fn add_output(sources: &mut Sources, argument: &Path, output: FinalOutput) -> Result<(), Failure> {
+    let mut files = output.files;
     if files.iter().all(|file| is_blank(&file.content)) {
         return Err(Failure::failed(format!(
             "{} renders no object, so nothing was sent",
@@ -349,20 +381,8 @@ fn add_output(
         ))
         .hint("to remove all objects of a task, use `{marea} delete`"));
     }
-
-    let variation = match with_other_stand_in.or(again) {
-        Some(other) => Variation::mark_generated(&mut files, &other, &lookups),
-        None => Variation::default(),
-    };
-    sources.varies |= variation.exists();
-    sources.warnings.extend(warnings);
-    sources
-        .warnings
-        .extend(lookups.judge_output(argument, &files, variation.exists())?);
-    // Without a cluster, nobody knows whether the chart finds its values again.
-    if cluster.is_some() || !ChartUsage::scan(&[argument.to_owned()], &[]).looks_up {
-        sources.warnings.extend(variation.list_warnings(&lookups));
-    }
+    sources.varies |= output.varies;
+    sources.warnings.extend(output.warnings);
 
     let room = MAX_FILES.saturating_sub(sources.files.len()).max(1);
     if files.len() > room {

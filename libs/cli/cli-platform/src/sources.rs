@@ -11,7 +11,7 @@ use std::{
 
 use cli_base::failure::Failure;
 use serde_json::Value;
-use task_model::{Problem, SourceFile, limits};
+use task_model::{Problem, Revision, SourceFile, limits};
 
 pub use self::default_name::DefaultName;
 
@@ -37,6 +37,10 @@ pub struct Sources {
     pub warnings: Vec<Problem>,
     /// True if the next rendering gives other objects.
     pub varies: bool,
+    /// True if a chart may use `.Release.Revision`.
+    pub counts_revisions: bool,
+    /// Value of `.Release.Revision`, if a chart may use it.
+    pub revision: Revision,
     /// Paths of the sources from which a program has rendered files.
     rendered: BTreeSet<String>,
 }

@@ -1,4 +1,4 @@
-//! `delete`: deletes tasks and every object they created.
+//! `delete`: deletes tasks and their objects.
 
 use std::collections::BTreeMap;
 
@@ -9,7 +9,7 @@ use cli_base::{
     report,
     ui::{Tone, Ui},
 };
-use client::{Accepted, Client};
+use client::{Accepted, Client, DeletionOptions};
 use task_model::{State, TaskStatus};
 use tokio::time::Instant;
 
@@ -99,7 +99,13 @@ async fn request_deletion(
     let (client, status) = find::find_task_to_change(client, task).await?;
     let name = &status.name;
     let id = status.id.to_string();
-    if status.state == State::RolledBack {
+    let deletion = DeletionOptions {
+        keep_objects: options.keep_objects,
+        prune_volumes: options.prune_volumes,
+        if_match: None,
+    };
+    let deletes_kept = options.prune_volumes && !status.kept.is_empty();
+    if status.state == State::RolledBack && !deletes_kept {
         let text = match options.purge {
             true => client
                 .purge_task(&id)
@@ -116,20 +122,15 @@ async fn request_deletion(
             ui.print_line(format_args!("task {name}"))?;
         }
         return show_plan(
-            &client.plan_deletion(&id, options.keep_objects).await?,
+            &client.plan_deletion(&id, deletion).await?,
             |_, _| Ok(()),
             ui,
         )
         .map(|()| None);
     }
-    let accepted = if options.keep_objects {
-        client.delete_task_without_objects(&id).await?
-    } else {
-        client.delete_task(&id).await?
-    };
+    let accepted = client.delete_task_with(&id, deletion).await?;
     if options.waiting.wait || options.purge {
-        // Only in the state DONE does the status list all objects of the task. After a failure, for example, those of
-        // earlier revisions may be missing.
+        // In other states, the status may also list objects that do not exist.
         let objects = (status.state == State::Done && !options.keep_objects)
             .then(|| KnownObjects::of_status(&status.objects));
         let blocked = wait::find_end(&status, accepted.revision).cloned();

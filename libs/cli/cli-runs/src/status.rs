@@ -18,7 +18,7 @@ use task_model::{
     Health, ObjectStatus, Problem, State, TaskName, TaskStatus,
     api::FollowStatus,
     object::group_unhealthy,
-    status::{GENERATED_VALUE_CHANGED, REVERTED, RevisionStatus, format_elapsed},
+    status::{CERTIFICATE_EXPIRES, REVERTED, RevisionStatus, format_elapsed},
 };
 
 use crate::{
@@ -102,7 +102,7 @@ async fn show_task(
     }
     match (ui.format, options.events) {
         (OutputFormat::Name, _) => Ok(ui.print_line(&status.name)?),
-        (_, true) => print_history(&status, ui),
+        (_, true) => print_history(&client.complete_status(status.clone()).await?, ui),
         _ => {
             // The task is shown even if this cannot be read.
             let follows = client
@@ -228,7 +228,7 @@ fn print_task(
     }
     match status.revisions.first() {
         Some(deletion) if status.state == State::RolledBack => {
-            kept_claims::print_explanation(&status.kept, &deletion.problems, ui)?
+            kept_claims::print_explanation(status, &deletion.problems, ui)?
         }
         Some(revision) => print_problems(revision, &status.name, wide, ui)?,
         None => {}
@@ -422,12 +422,12 @@ fn print_problems(
                 .filter(|p| p.is_error())
                 .cloned()
                 .collect::<Vec<_>>();
-            let changed = revision
+            let expiring = revision
                 .problems
                 .iter()
-                .filter(|problem| problem.code == GENERATED_VALUE_CHANGED);
+                .filter(|problem| problem.code == CERTIFICATE_EXPIRES);
             let mut lines = problems::summarize(&errors, task, ui);
-            lines.extend(changed.map(|problem| problems::format_problem(problem, ui)));
+            lines.extend(expiring.map(|problem| problems::format_problem(problem, ui)));
             lines
         }
     };
@@ -439,7 +439,7 @@ fn print_problems(
         ui.print_line(format_args!("\nadded: {}", describe_added(&revision.added)))?;
     }
     let is_shown =
-        |problem: &Problem| [REVERTED, GENERATED_VALUE_CHANGED].contains(&problem.code.as_str());
+        |problem: &Problem| [REVERTED, CERTIFICATE_EXPIRES].contains(&problem.code.as_str());
     let warnings = revision
         .problems
         .iter()

@@ -104,6 +104,7 @@ impl ResumedDeletion {
 pub async fn run_command(client: &Client, options: &WaitForOptions, ui: &mut Ui) -> CommandResult {
     let status = client.get_status(&options.task).await?;
     let revision = options.revision.unwrap_or(status.desired_revision);
+    let status = include_revision(client, status, revision).await?;
     if status
         .revisions
         .iter()
@@ -158,6 +159,7 @@ pub async fn run(client: &Client, what: &Wait<'_>, ui: &mut Ui) -> CommandResult
     let mut progress = Progress::new(accepted.revision, what.objects);
     let mut status = client.get_status(&accepted.id.to_string()).await?;
     loop {
+        status = include_revision(&client, status, accepted.revision).await?;
         print_progress(
             &mut progress,
             &status,
@@ -188,6 +190,18 @@ pub async fn run(client: &Client, what: &Wait<'_>, ui: &mut Ui) -> CommandResult
         let left = progress.until_next().map_or(left, |soon| left.min(soon));
         status = next_status(&client, &status, accepted.revision, left).await?;
     }
+}
+
+/// Reads all revisions of a task if this one is too old for its status.
+async fn include_revision(
+    client: &Client,
+    status: TaskStatus,
+    revision: Revision,
+) -> Result<TaskStatus, client::Error> {
+    if revision > status.desired_revision || status.find_revision(revision).is_some() {
+        return Ok(status);
+    }
+    client.complete_status(status).await
 }
 
 /// Returns false if a revision that is `DONE` only repeats the one before, so that a revert would undo more than it.
@@ -321,7 +335,7 @@ fn print_end(
     }
     match (end.state, end.superseded_by) {
         (State::Done, _) => Ok(()),
-        (State::RolledBack, _) => kept_claims::print_explanation(&status.kept, &end.problems, ui),
+        (State::RolledBack, _) => kept_claims::print_explanation(status, &end.problems, ui),
         (_, Some(other)) => Err(Failure::failed(format!(
             "revision {other} replaced this one before it had ended"
         ))

@@ -7,6 +7,7 @@
 //! [`csv`] reads the tables of ballots and of pieces. [`Problem`], [`text`] and [`amounts`] serve every other input too.
 
 pub mod amounts;
+mod copies;
 pub mod csv;
 mod decode;
 pub mod duration;
@@ -22,6 +23,7 @@ pub mod time_zone;
 mod tree;
 pub mod version;
 
+pub use copies::{CopyBudget, check_copies};
 pub use decode::decode;
 pub use invisible::{StrayCharacter, find_invisible_cause, find_stray_character};
 pub use problem::{Problem, Severity};

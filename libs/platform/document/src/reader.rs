@@ -8,8 +8,12 @@ use jiff::Timestamp;
 use crate::{
     duration, find_nearest, find_stray_character,
     invisible::describe_invisible,
+    text::shorten_to_bytes,
     tree::{Node, Root, narrow},
 };
+
+/// Length of a key or name that a problem repeats. Each value below a key has a copy of it in its path.
+const MAX_REPEATED_NAME_BYTES: usize = 320;
 
 /// A value with its location in the file.
 #[derive(Debug, Clone)]
@@ -55,8 +59,9 @@ impl<'n> YamlValue<'n> {
     }
 
     fn child_path(&self, key: &str) -> String {
+        let key = shorten_to_bytes(key, MAX_REPEATED_NAME_BYTES);
         if self.path.is_empty() {
-            key.to_owned()
+            key
         } else {
             format!("{}.{key}", self.path)
         }
@@ -134,8 +139,9 @@ impl Reader {
             column: value.column,
             ..Problem::error(code, message)
         };
+        let object = shorten_to_bytes(&self.object, MAX_REPEATED_NAME_BYTES);
         self.problems
-            .push(problem.on(&self.object).at(value.path.clone()));
+            .push(problem.on(&object).at(value.path.clone()));
     }
 
     /// Like [`Reader::report_problem`], for a value that is used nevertheless.

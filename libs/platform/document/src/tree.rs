@@ -12,7 +12,7 @@ use serde::{
 };
 use serde_saphyr::{DuplicateKeyPolicy, Location, Spanned, UserMessageFormatter};
 
-use crate::{StrayCharacter, find_invisible_cause};
+use crate::{StrayCharacter, check_copies, find_invisible_cause};
 
 /// A YAML document with the locations of its values.
 pub type Root = Spanned<Node>;
@@ -79,7 +79,12 @@ fn parse_with<T>(
     text: &str,
     parser: impl Fn(&str) -> Result<T, Box<Problem>>,
 ) -> Result<T, Vec<Problem>> {
-    let find_error = |corrected: &str| parser(corrected).err().map(|error| *error);
+    check_copies(text).map_err(|problem| vec![*problem])?;
+
+    let find_error = |corrected: &str| {
+        let parsed = check_copies(corrected).and_then(|()| parser(corrected));
+        parsed.err().map(|error| *error)
+    };
     parser(text).map_err(
         |error| match find_invisible_cause(text, &error, find_error) {
             Some(StrayCharacter {

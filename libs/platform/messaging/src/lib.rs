@@ -170,11 +170,6 @@ pub trait Bus: Send + Sync + 'static {
         None
     }
 
-    /// Returns true if only a policy of the broker can keep a full queue from dropping its oldest messages.
-    fn may_drop_when_full(&self) -> bool {
-        false
-    }
-
     /// Returns up to `limit` dead letters, oldest first, without removing any.
     async fn list_dead_letters(&self, limit: usize) -> Result<Vec<DeadLetter>, BrokerError>;
 

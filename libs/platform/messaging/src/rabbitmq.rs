@@ -15,6 +15,7 @@ mod dead_letters;
 mod declare;
 mod groups;
 mod keeper;
+mod probe;
 mod properties;
 mod publisher;
 mod register;
@@ -37,6 +38,7 @@ use self::connection::SupervisedConnection;
 use self::dead_letters::{DeadLetterScans, LetterAction};
 use self::groups::BallotGroups;
 use self::keeper::{KeptGroups, KeptMembers};
+pub use self::probe::MessageLoss;
 use self::publisher::{Publisher, Target};
 use crate::processor::DeliveryCounters;
 use crate::topology::{self, CONFIRM_TIMEOUT, QueueSet};
@@ -98,6 +100,12 @@ pub enum ConnectError {
          need and delete it: {0}"
     )]
     Mismatch(String),
+    /// The broker has dropped the message of a probe.
+    #[error(
+        "the broker would drop accepted messages {0}; set Marea's policy with the highest priority, see \
+         docs/operation/deploy.md#the-brokers-policy"
+    )]
+    Drops(MessageLoss),
 }
 
 /// Message bus over RabbitMQ. Clones share all connections.
@@ -324,10 +332,6 @@ impl Bus for RabbitMqBus {
     fn find_write_refusal(&self) -> Option<String> {
         (self.publisher.is_refused() || self.ballots.is_refused())
             .then(|| publisher::NACK_REASON.to_owned())
-    }
-
-    fn may_drop_when_full(&self) -> bool {
-        self.broker.has_older_queues()
     }
 
     async fn list_dead_letters(&self, limit: usize) -> Result<Vec<DeadLetter>, BrokerError> {

@@ -3,14 +3,15 @@
 //! If the broker has an exchange or task queue of the same name with other properties, the start fails. Ballot queues
 //! are declared later, and until such a queue is deleted, each attempt fails and is repeated.
 //!
-//! The delivery limit is set by an operator's policy, because queue arguments cannot be changed later. The limit should
-//! be far above the deliveries that a message needs. Without a policy, RabbitMQ 4 drops a message at its 21st delivery.
-//! The policy also makes queues of earlier versions refuse messages when they are full. `marea doctor` prints it.
+//! Queue arguments keep a broker without a policy from dropping messages. They cannot be changed later, so queues of
+//! earlier versions need Marea's policy instead. A process does not start if the broker drops the message of a probe.
 
 mod groups;
 
 use std::sync::Arc;
 use std::time::Duration;
+
+use uuid::Uuid;
 
 pub use groups::{DEFAULT_GROUPS, InvalidGroups, ballot_groups, set_ballot_groups};
 
@@ -38,8 +39,7 @@ pub struct QueueSet {
     pub name: &'static str,
     /// Types of facts that arrive from [`TASKS_EXCHANGE`].
     pub facts: &'static [&'static str],
-    /// Limit of unacknowledged deliveries per consumer, which a process handles concurrently. Applies to each queue of
-    /// a group.
+    /// Limit of deliveries that a consumer handles concurrently. Applies to each queue of a group.
     pub prefetch: u16,
     /// True for a group of queues, which are named `<name>.<index>`: see [`ballot_groups`].
     pub is_group: bool,
@@ -83,6 +83,21 @@ impl QueueSet {
     pub(crate) fn overflow_queue_name(&self) -> Option<String> {
         self.separates_tenants()
             .then(|| format!("{}.overflow", self.name))
+    }
+
+    /// Returns the prefetch of the subscription to one of the set's queues.
+    ///
+    /// Most deliveries from a queue with an overflow queue are only moved, for which each waits for two disk writes of
+    /// the broker. With many at once, a burst leaves the queue faster than it arrives, so no other tenant waits behind
+    /// it. A tenant gets half of the handlers from each of the two queues.
+    pub(crate) fn choose_prefetch(&self, queue: &str) -> u16 {
+        if !self.separates_tenants() {
+            self.prefetch
+        } else if queue == self.name {
+            4 * self.prefetch
+        } else {
+            self.prefetch / 2
+        }
     }
 
     /// Returns the delays that messages to this set can have, shortest first.
@@ -233,6 +248,11 @@ pub fn suspects_queue_name(queue: &str) -> String {
     format!("{queue}.suspects")
 }
 
+/// Returns a new name for the temporary queue with which a process tests the broker. Policies for Marea's queues match it.
+pub(crate) fn probe_queue_name() -> String {
+    format!("marea.probe.{}", Uuid::now_v7().simple())
+}
+
 /// Finds a queue or group by name.
 pub fn find_queue(name: &str) -> Option<&'static QueueSet> {
     consumed_queues().find(|queue| queue.name == name)
@@ -282,6 +302,8 @@ pub const OUTAGE_DURATION: Duration = Duration::from_secs(10);
 /// a crash interrupts no other message. A message is never given up because of its number of redeliveries: each crash
 /// increases that number for all prefetched messages, not only for the one that caused it.
 pub const MIN_SUSPECT_REDELIVERIES: u32 = 3;
+/// Deliveries after which the broker drops a message. RabbitMQ 4 defaults to 20, and version 3 has no value for "never".
+pub(crate) const DELIVERY_LIMIT: i32 = i32::MAX;
 /// Number of crashes while the process handles a message alone, after which the message is given up.
 pub const MAX_CRASHES: u32 = 5;
 /// Delay after each such crash. A restart for another reason also counts as a crash of the message that is handled

@@ -112,6 +112,8 @@ impl Layers {
             std::fs::read(path).map_err(|e| ConfigError(format!("cannot read {file}: {e}")))?;
         let text = document::decode(&bytes)
             .map_err(|e| ConfigError(format!("{file}:{}: {}", e.line, e.message)))?;
+        document::check_copies(&text)
+            .map_err(|e| ConfigError(format!("{file}:{}: {}", e.line, e.message)))?;
         let values: Option<Map<String, Value>> = serde_saphyr::from_str(&text)
             .map_err(|_| ConfigError(format!("{file}{}", describe_mistake(&text))))?;
         for (key, value) in values.unwrap_or_default() {

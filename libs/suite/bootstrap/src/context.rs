@@ -120,15 +120,6 @@ impl RecordsContext {
         self.readiness.add_write_check("bus", move || {
             std::future::ready(checked.find_write_refusal())
         });
-        let checked = bus.clone();
-        self.readiness.add_details("bus", move || {
-            let warning = "those from before 0.6.0 need the policy `overflow: reject-publish`";
-            checked
-                .may_drop_when_full()
-                .then(|| ("queues".to_owned(), warning.to_owned()))
-                .into_iter()
-                .collect()
-        });
         self.replace_bus(bus)
     }
 }

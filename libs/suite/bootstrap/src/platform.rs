@@ -42,8 +42,8 @@ crate::settings! {
         /// Stored format that the manifests expect; they set it themselves. A build with another format does not start.
         /// 0 accepts any.
         stored_format: u32 = 0,
-        /// Random text of at least 32 characters that protects the stored values of Secrets; if empty, they are stored
-        /// in plain text. For a rotation, several separated by commas: the first encrypts, and all decrypt.
+        /// Random text of at least 32 characters that protects the stored values of Secrets; if empty, Secrets and
+        /// receivers are refused. For a rotation, several separated by commas: the first encrypts, and all decrypt.
         secrets_key: Secret = Secret::default(),
         /// URL under which pods reach the RabbitMQ for tasks, for example `amqp://rabbitmq.tasks:5672`. If empty, tasks
         /// cannot ask for it.

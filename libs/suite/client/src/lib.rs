@@ -51,7 +51,7 @@ pub use lines::Lines;
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use reqwest::Url;
 pub use runs::{AttachedFile, RunOutput, SentRun};
-pub use tasks::{LogSelection, RevisionOptions, TaskFilter, Upload};
+pub use tasks::{DeletionOptions, LogSelection, RevisionOptions, TaskFilter, Upload};
 pub use types::*;
 pub use usage::UsageSelection;
 #[cfg(feature = "platform")]

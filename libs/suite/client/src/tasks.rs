@@ -46,6 +46,10 @@ pub struct RevisionOptions {
     pub namespace: Option<String>,
     /// True if prune may delete PersistentVolumeClaims.
     pub prune_volumes: bool,
+    /// True if objects that have left the files stay the task's; `None`: no for new files, and otherwise as before.
+    pub no_prune: Option<bool>,
+    /// True if deleting the task leaves all its objects in the cluster.
+    pub keep_objects: bool,
     /// True if prune may delete more than half of the objects.
     pub confirm_prune: bool,
     /// True if the revision takes edited fields, and objects that no live task has. Not for computations.
@@ -56,6 +60,32 @@ pub struct RevisionOptions {
     pub delete_after: Option<String>,
     /// Commit and message. Not for computations.
     pub provenance: Provenance,
+}
+
+/// Options of a deletion.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+pub struct DeletionOptions {
+    /// True to leave all objects in the cluster.
+    pub keep_objects: bool,
+    /// True to delete volume claims and their generated Secrets, too.
+    pub prune_volumes: bool,
+    /// Revision that must be the latest one.
+    pub if_match: Option<Revision>,
+}
+
+impl DeletionOptions {
+    fn to_query(self, is_dry_run: bool) -> Vec<(&'static str, &'static str)> {
+        let flags = [
+            ("dry_run", is_dry_run),
+            ("keep_objects", self.keep_objects),
+            ("prune_volumes", self.prune_volumes),
+        ];
+        present_parameters(
+            flags
+                .into_iter()
+                .map(|(key, is_set)| (key, is_set.then_some("true"))),
+        )
+    }
 }
 
 /// Filter of a list of tasks; the default selects all.
@@ -82,7 +112,7 @@ pub struct LogSelection<'a> {
 
 impl RevisionOptions {
     /// Returns the query parameters that new tasks and new revisions share.
-    pub(crate) fn shared_query(&self) -> [(&'static str, Option<&str>); 13] {
+    pub(crate) fn shared_query(&self) -> [(&'static str, Option<&str>); 15] {
         let on_failure = self.on_failure.map(|f| match f {
             OnFailure::Keep => "keep",
             OnFailure::Revert => "revert",
@@ -110,6 +140,12 @@ impl RevisionOptions {
             ("namespace", self.namespace.as_deref()),
             ("take_over", self.take_over.then_some("true")),
             ("delete_after", self.delete_after.as_deref()),
+            (
+                "no_prune",
+                self.no_prune
+                    .map(|is_set| if is_set { "true" } else { "false" }),
+            ),
+            ("keep_objects", self.keep_objects.then_some("true")),
             ("commit", commit),
             ("uncommitted", uncommitted.then_some("true")),
             ("author", author),
@@ -271,18 +307,26 @@ impl Client {
 
     /// Deletes a task.
     pub async fn delete_task(&self, task: &str) -> Result<Accepted, Error> {
-        let url = self.build_url(&["yaml", task], &[])?;
-        let key = new_idempotency_key();
-        self.request_json(Method::DELETE, url, |r| r.header("idempotency-key", &key))
+        self.delete_task_with(task, DeletionOptions::default())
             .await
     }
 
-    /// Deletes a task, and leaves its objects in the cluster.
-    pub async fn delete_task_without_objects(&self, task: &str) -> Result<Accepted, Error> {
-        let url = self.build_url(&["yaml", task], &[("keep_objects", "true")])?;
+    /// Deletes a task, with options.
+    pub async fn delete_task_with(
+        &self,
+        task: &str,
+        options: DeletionOptions,
+    ) -> Result<Accepted, Error> {
+        let url = self.build_url(&["yaml", task], &options.to_query(false))?;
         let key = new_idempotency_key();
-        self.request_json(Method::DELETE, url, |r| r.header("idempotency-key", &key))
-            .await
+        self.request_json(Method::DELETE, url, |request| {
+            let request = request.header("idempotency-key", &key);
+            match options.if_match {
+                Some(revision) => request.header("if-match", revision),
+                None => request,
+            }
+        })
+        .await
     }
 
     /// Removes the records, logs and state of a deleted task.
@@ -295,18 +339,10 @@ impl Client {
     pub async fn plan_deletion(
         &self,
         task: &str,
-        keep_objects: bool,
+        options: DeletionOptions,
     ) -> Result<DryRunResult, Error> {
-        let query = [
-            ("dry_run", Some("true")),
-            ("keep_objects", keep_objects.then_some("true")),
-        ];
-        self.request_json(
-            Method::DELETE,
-            self.build_url(&["yaml", task], &present_parameters(query.into_iter()))?,
-            |r| r,
-        )
-        .await
+        let url = self.build_url(&["yaml", task], &options.to_query(true))?;
+        self.request_json(Method::DELETE, url, |r| r).await
     }
 
     /// Returns the last healthy revision that differs from the latest one.
@@ -393,6 +429,21 @@ impl Client {
             }
             answer => answer,
         }
+    }
+
+    /// Returns a task's status with all its revisions.
+    pub async fn get_whole_status(&self, task: &str) -> Result<TaskStatus, Error> {
+        self.complete_status(self.get_status(task).await?).await
+    }
+
+    /// Reads a status again with all its revisions, unless it has them.
+    pub async fn complete_status(&self, status: TaskStatus) -> Result<TaskStatus, Error> {
+        if !status.may_be_shortened() {
+            return Ok(status);
+        }
+        let id = status.id.to_string();
+        self.get_json(self.build_url(&["status", &id], &[("all_revisions", "true")])?)
+            .await
     }
 
     /// Returns a task's status once its version differs from `after`, or after `wait`.

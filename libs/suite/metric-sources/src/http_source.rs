@@ -66,8 +66,12 @@ impl HttpSource {
         let headers = parse_headers(&settings)?;
         refuse_other_host(&settings, &headers)?;
         let url = settings.url("url")?;
+        let guard = settings.choose_guard(&url);
+        if guard == AddressGuard::TaskRabbitMq {
+            refuse_guest(&settings, &headers)?;
+        }
         Ok(Self {
-            guard: settings.choose_guard(&url),
+            guard,
             url,
             headers,
             settings,
@@ -247,6 +251,25 @@ fn refuse_other_host(settings: &SourceSettings, headers: &HeaderMap) -> Result<(
         return Err(SourceError::setting(
             "headers",
             "sources of tenants cannot set `Host`",
+        ));
+    }
+    Ok(())
+}
+
+/// Refuses RabbitMQ's default administrator to a tenant. The broker accepts its well-known password from its own
+/// computer, on which this service may run. A header could carry the same login.
+fn refuse_guest(settings: &SourceSettings, headers: &HeaderMap) -> Result<(), SourceError> {
+    let user = settings
+        .text("username")
+        .and_then(|name| name.split(':').next());
+    if user == Some("guest")
+        || headers.contains_key(AUTHORIZATION)
+        || settings.text("token_header").is_some()
+    {
+        return Err(SourceError::setting(
+            "username",
+            "sources of tenants cannot log in to the RabbitMQ for tasks as `guest` or with a header; \
+             use the task's own user",
         ));
     }
     Ok(())

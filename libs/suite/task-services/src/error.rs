@@ -18,6 +18,13 @@ pub enum Error {
         /// Reason, with the server's address or its own message.
         reason: String,
     },
+    /// RabbitMQ has as many virtual hosts as it allows. Contains its own message.
+    #[error(
+        "the RabbitMQ for tasks has reached its limit of virtual hosts, and each task that uses it needs one ({0}); \
+         delete tasks that have ended and try again, or ask an administrator to raise `vhost_max`, which on Amazon MQ \
+         may need a larger broker"
+    )]
+    TooManyVhosts(String),
     /// Tasks would have access to the Redis that holds Marea's own state.
     #[error("`task_redis_admin` names the Redis of Marea's own state; tasks need another one")]
     SharedRedis,

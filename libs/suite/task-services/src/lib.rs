@@ -108,7 +108,7 @@ impl TaskServers {
     ///
     /// A higher `generation` changes all passwords. `known` contains the variables of the task's Secret, or nothing if
     /// the Secret has another generation. The storage shows a secret key only once, so if `known` lacks the key, the
-    /// task gets a new one and the old one becomes invalid.
+    /// task gets a new one and the old one becomes invalid. A new key is returned only when the storage accepts it.
     pub async fn provide(
         &self,
         task: TaskId,
@@ -195,6 +195,12 @@ impl TaskServers {
         self.0.is_simulated.then_some(simulated::EXPLANATION)
     }
 
+    /// Returns true if only one tenant may use the storage, because its key opens the files of all tasks.
+    pub fn has_storage_for_one_tenant(&self) -> bool {
+        self.real_storage()
+            .is_some_and(|storage| storage.is_for_one_tenant)
+    }
+
     fn real_storage(&self) -> Option<&Storage> {
         self.0.storage.as_ref().filter(|_| !self.0.is_simulated)
     }
@@ -267,7 +273,10 @@ impl Servers {
         Ok(Self {
             rabbitmq: rabbitmq.as_ref().map(RabbitMq::new).transpose()?,
             redis: redis.as_ref().map(Redis::new).transpose()?,
-            storage: storage.as_ref().map(Storage::new).transpose()?,
+            storage: storage
+                .as_ref()
+                .map(|storage| Storage::new(storage, &secret))
+                .transpose()?,
             secret,
             python_index,
             is_simulated,

@@ -57,9 +57,7 @@ impl RabbitMq {
     /// Creates the virtual host and its user, or updates their limits and password.
     pub async fn create(&self, account: &Account, limits: &Limits) -> Result<(), Error> {
         let name = &account.name;
-        self.management
-            .put(&format!("vhosts/{name}"), &json!({}))
-            .await?;
+        self.management.put_vhost(name).await?;
         let max_queues = json!({ "value": limits.max_queues });
         self.management
             .put(&format!("vhost-limits/{name}/max-queues"), &max_queues)

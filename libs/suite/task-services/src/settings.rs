@@ -53,6 +53,8 @@ pub struct StorageSettings {
     pub iam: Option<String>,
     /// ARN of the permissions boundary for the users of tasks.
     pub iam_boundary: Option<String>,
+    /// True if several tenants may get the key in `options`, because they trust each other.
+    pub is_shared: bool,
 }
 
 /// Error in the settings. Does not contain their values, which may be secret.

@@ -4,6 +4,7 @@ mod bucket;
 mod iam;
 mod location;
 mod login;
+mod new_keys;
 mod result;
 mod signed_client;
 mod xml;
@@ -23,6 +24,7 @@ use self::{
     iam::Iam,
     location::Location,
     login::{AccessKey, StorageOptions},
+    new_keys::NewKeys,
     signed_client::SignedClient,
 };
 use crate::{Error, ServerAccess, StorageSettings, settings::SettingsError};
@@ -46,6 +48,9 @@ pub(crate) struct Storage {
     location: Location,
     bucket: Bucket,
     task_keys: TaskKeys,
+    new_keys: NewKeys,
+    /// True if all tasks get the same key, and tenants do not trust each other.
+    pub is_for_one_tenant: bool,
     /// Folder of all tasks, for the files of computations.
     pub folder: StoreFolder,
 }
@@ -63,7 +68,8 @@ pub(crate) fn failed(reason: impl std::fmt::Display) -> Error {
 }
 
 impl Storage {
-    pub fn new(settings: &StorageSettings) -> Result<Self, SettingsError> {
+    /// Creates the clients. `secret` encrypts new keys while they wait.
+    pub fn new(settings: &StorageSettings, secret: &str) -> Result<Self, SettingsError> {
         let options = StorageOptions::new(settings);
         let location = location::read_location(&settings.url, &options)?;
         let credentials = options.open_credentials(&location.region)?;
@@ -91,6 +97,8 @@ impl Storage {
         let folder = open_folder(&location, credentials)
             .map_err(|error| SettingsError::new("task_storage", error.to_string()))?;
         Ok(Self {
+            new_keys: NewKeys::new(bucket.clone(), location.folder(new_keys::FOLDER), secret),
+            is_for_one_tenant: matches!(task_keys, TaskKeys::Shared(_)) && !settings.is_shared,
             location,
             bucket,
             task_keys,
@@ -137,11 +145,51 @@ impl Storage {
         let policy = self
             .location
             .encode_policy(name, readable.iter().map(|(_, folder)| folder.as_str()));
-        let key = iam.create_user(name, &policy, known).await?;
+        iam.create_user(name, &policy).await?;
+        let key = self.provide_key(iam, name, known).await?;
         Ok(ServerAccess {
             variables: self.list_variables(name, &key),
             warnings: vec![],
         })
+    }
+
+    /// Returns the `known` key if it is still valid, or else a new one that works. Deletes all other keys of the user,
+    /// because IAM shows the secret of a key only once.
+    async fn provide_key(
+        &self,
+        iam: &Iam,
+        name: &str,
+        known: Option<AccessKey>,
+    ) -> Result<AccessKey, Error> {
+        let ids = iam.list_keys(name).await?;
+        if let Some(known) = known.filter(|key| ids.contains(&key.id)) {
+            iam.delete_keys(name, &ids, Some(&known)).await?;
+            return Ok(known);
+        }
+
+        let waiting = if ids.is_empty() {
+            None
+        } else {
+            self.new_keys.read_key(name).await?
+        };
+        let waiting = waiting.filter(|key| ids.contains(&key.id));
+        iam.delete_keys(name, &ids, waiting.as_ref()).await?;
+
+        let folder = self.location.folder(name);
+        let key = match waiting {
+            Some(key) => key,
+            None => {
+                let key = iam.create_key(name).await?;
+                if self.bucket.try_key(&key, &folder).await.is_ok() {
+                    return Ok(key);
+                }
+                self.new_keys.store_key(name, &key).await?;
+                key
+            }
+        };
+        self.new_keys.wait_until_accepted(&key, &folder).await?;
+        self.new_keys.delete_key(name).await?;
+        Ok(key)
     }
 
     /// Deletes the user and the folder.
@@ -149,6 +197,7 @@ impl Storage {
         // First, so that nothing writes to the folder any more.
         if let TaskKeys::Separate(iam) = &self.task_keys {
             iam.delete_user(name).await?;
+            self.new_keys.delete_key(name).await?;
         }
         let folder = self.location.folder(name);
         self.bucket.abort_uploads(&folder).await?;

@@ -1,6 +1,7 @@
 //! Applies a revision: reads all objects, decides, creates the parents, then writes the objects in order.
 
 mod extra_objects;
+mod inherit;
 mod send;
 mod take_over;
 mod write_object;
@@ -54,9 +55,9 @@ pub struct ApplyResult {
     pub wrote_waiting_objects: bool,
 }
 
-/// Message about a `kind: Job` that is running and may not be changed.
-pub(crate) const JOB_RUNNING: &str = "is still running with another spec: wait until it ends, give the new Job another \
-    name, or annotate it with `marea.dev/replace: \"true\"`";
+/// Message about a `kind: Job` that has to be replaced, but may never end.
+pub(crate) const JOB_RUNNING: &str = "has a run that may never end, because it is suspended or has `marea.dev/wait: \
+    started`: give the new Job another name, or annotate it with `marea.dev/replace: \"true\"`";
 
 /// Applies revisions.
 pub(crate) struct Applier {
@@ -80,6 +81,8 @@ impl Applier {
         let mut pairs = self.read_allowed_objects(rendered).await?;
         find_autoscalers(&self.cluster, &mut pairs, &[]).await?;
         add_foreign_keys(&self.cluster, &mut pairs).await?;
+        let ignored = &self.succession.ignored;
+        ignored.complete_copies(&self.cluster, &mut pairs).await?;
         pairs.extend(
             read_emptied_settings(
                 &self.cluster,
@@ -175,34 +178,17 @@ impl Applier {
         if !replaced.is_empty() {
             return Err(StepError::Failed(replaced));
         }
-        self.refuse_running_jobs(&pairs).await?;
+        let predecessors = jobs::Predecessors {
+            cluster: &self.cluster,
+            parents: &self.parents,
+            pods: &self.pods,
+            has_files: self.rules.has_files,
+        };
+        Box::pin(predecessors.require_ends(&pairs)).await?;
         self.extra_objects
             .check_extra_objects(&pairs, rendered.pod_security)
             .await?;
         Ok(pairs)
-    }
-
-    /// Fails if a `kind: Job` is running with another spec.
-    async fn refuse_running_jobs(&self, pairs: &[ObjectPair]) -> Result<(), StepError> {
-        let mut problems = vec![];
-        for (desired, live) in pairs
-            .iter()
-            .filter(|(desired, live)| desired.is_job() && live.is_some())
-        {
-            if jobs::decide(desired, live.as_ref(), None) != jobs::JobAction::Refuse {
-                continue;
-            }
-            // If the desired Job ran before, this apply is a revert, which deletes the running Job instead of failing.
-            let record = self.parents.read_job_record(desired).await?;
-            if jobs::decide(desired, live.as_ref(), record.as_ref()) == jobs::JobAction::Refuse {
-                problems.push(desired.locate_problem(Problem::error("job_running", JOB_RUNNING)));
-            }
-        }
-        if problems.is_empty() {
-            Ok(())
-        } else {
-            Err(StepError::Failed(problems))
-        }
     }
 
     /// Creates or updates the parent in each namespace, and reads its records. If that fails in a namespace, records in

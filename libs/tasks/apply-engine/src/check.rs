@@ -14,6 +14,7 @@ use crate::{
     edits::mark_edits,
     endpoints::mark_empty_services,
     fields,
+    generated_values::mark_expiring_certificates,
     job_ttl::{JobEndFinder, JobEnds},
     observation::{Observation, Pods, observe},
     parent,
@@ -99,6 +100,7 @@ impl Checker {
         mark_empty_services(&self.cluster, &pairs, &mut observation).await?;
         mark_failed_schedules(&self.cluster, &pairs, &mut observation).await?;
         if self.finds_edits {
+            mark_expiring_certificates(&pairs, &mut observation, self.cluster.now());
             mark_edits(&pairs, &mut observation.objects, &manager);
         }
         Ok(observation)

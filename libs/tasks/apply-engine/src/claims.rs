@@ -1,68 +1,38 @@
-//! Finds the volume claims of a task, to report which of them its deletion removes.
+//! Finds the volume claims that a task's StatefulSets have created from templates. They lack the task's label.
 
 use schema::kinds::Kind;
 use serde_json::Value;
-use task_model::{ObjectRef, Rendered};
 
 use crate::{
     StepError,
-    api::Accept,
-    desired::{DesiredObject, desired_objects, kinds_by_namespace},
+    data_objects::has_claim_templates,
+    desired::DesiredObject,
     ownership::{Owner, find_owner},
     step_error::object_error,
     task_api::TaskApi,
     view,
 };
 
-/// See [`Session::list_claims`](crate::Session::list_claims).
-pub(crate) async fn list_claims(
-    cluster: &TaskApi,
-    inventory: &Rendered,
-) -> Result<Vec<ObjectRef>, StepError> {
-    let all = desired_objects(inventory);
-    let kind = Kind::PersistentVolumeClaim.definition();
-    let mut claims = list_template_claims(cluster, &all).await?;
-    claims.retain(|claim| !stays(claim));
-    for (namespace, _) in kinds_by_namespace(&all)
-        .into_iter()
-        .filter(|(_, kinds)| kinds.contains(kind))
-    {
-        claims.extend(
-            cluster
-                .list(kind, namespace, Accept::MetadataList)
-                .await?
-                .items,
-        );
+/// Volume claim that a StatefulSet has created.
+pub(crate) struct TemplateClaim {
+    pub claim: Value,
+    /// The StatefulSet, if it still exists.
+    pub set: Option<Value>,
+}
+
+impl TemplateClaim {
+    /// With the retention policy `Delete`, a StatefulSet or its pod owns the claim, and Kubernetes deletes it.
+    pub(crate) fn goes_with_set(&self) -> bool {
+        let mut owners = view::list(&self.claim, "/metadata/ownerReferences").iter();
+        owners.any(|owner| matches!(view::kind(owner), Kind::StatefulSet | Kind::Pod))
     }
-    Ok(claims.iter().map(view::object_ref).collect())
 }
 
-/// Returns the claims of StatefulSets that outlive them.
-pub(crate) async fn list_kept_template_claims(
+/// Finds the claims by name. If a StatefulSet belongs to somebody else now, so do its claims.
+pub(crate) async fn list_template_claims(
     cluster: &TaskApi,
     all: &[DesiredObject],
-) -> Result<Vec<ObjectRef>, StepError> {
-    Ok(list_template_claims(cluster, all)
-        .await?
-        .iter()
-        .filter(|claim| stays(claim))
-        .map(view::object_ref)
-        .collect())
-}
-
-/// With the retention policy `Delete`, a StatefulSet or its pod owns the claim, and Kubernetes deletes it.
-fn stays(claim: &Value) -> bool {
-    let mut owners = view::list(claim, "/metadata/ownerReferences").iter();
-    !view::is_terminating(claim)
-        && !owners.any(|owner| matches!(view::kind(owner), Kind::StatefulSet | Kind::Pod))
-}
-
-/// Returns the claims that StatefulSets created from templates. They are found by name. If the StatefulSet belongs to
-/// somebody else now, so do its claims.
-async fn list_template_claims(
-    cluster: &TaskApi,
-    all: &[DesiredObject],
-) -> Result<Vec<Value>, StepError> {
+) -> Result<Vec<TemplateClaim>, StepError> {
     let mut found = vec![];
     for set in all
         .iter()
@@ -78,26 +48,23 @@ async fn list_template_claims(
         ) {
             continue;
         }
-        let claims = cluster
-            .list_selected(
-                Kind::PersistentVolumeClaim.definition(),
-                &set.object.namespace,
-                "",
-            )
-            .await?;
-        found.extend(
-            claims
-                .items
-                .into_iter()
-                .filter(|claim| is_claim_of(view::text(claim, "/metadata/name"), &set.manifest)),
-        );
+
+        let kind = Kind::PersistentVolumeClaim.definition();
+        for claim in cluster
+            .list_selected(kind, &set.object.namespace, "")
+            .await?
+            .items
+        {
+            let is_others = matches!(find_owner(Some(&claim), &cluster.task), Owner::OtherTask(_));
+            if is_claim_of(view::text(&claim, "/metadata/name"), &set.manifest) && !is_others {
+                found.push(TemplateClaim {
+                    claim,
+                    set: live.clone(),
+                });
+            }
+        }
     }
     Ok(found)
-}
-
-fn has_claim_templates(manifest: &Value) -> bool {
-    manifest["kind"] == "StatefulSet"
-        && !view::list(manifest, "/spec/volumeClaimTemplates").is_empty()
 }
 
 /// Returns true if a claim is named `<template>-<set>-<ordinal>`.

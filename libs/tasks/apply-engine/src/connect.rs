@@ -109,6 +109,7 @@ impl ClusterSettings {
 async fn load_settings(source: &Source) -> Result<ClusterSettings, Error> {
     match source {
         Source::Kubeconfig { path, context } => {
+            check_kubeconfigs(path.as_deref())?;
             let file = match path {
                 None => Kubeconfig::read(),
                 Some(path) => Kubeconfig::read_from(path),
@@ -118,26 +119,29 @@ async fn load_settings(source: &Source) -> Result<ClusterSettings, Error> {
                 .map_err(|e| Error(explain(&e, path.as_deref())))?;
             ClusterSettings::new(context.config, context.proxy_url.as_deref())
         }
-        Source::Infer => match read_context(Kubeconfig::read(), None).await {
-            Ok(context) => {
-                let mut settings =
-                    ClusterSettings::new(context.config, context.proxy_url.as_deref())?;
-                settings.config.apply_debug_overrides();
-                Ok(settings)
+        Source::Infer => {
+            check_kubeconfigs(None)?;
+            match read_context(Kubeconfig::read(), None).await {
+                Ok(context) => {
+                    let mut settings =
+                        ClusterSettings::new(context.config, context.proxy_url.as_deref())?;
+                    settings.config.apply_debug_overrides();
+                    Ok(settings)
+                }
+                Err(no_kubeconfig) => in_cluster().map_err(|Error(no_pod)| {
+                    Error(format!(
+                        "{}; and this process does not run in a pod: {no_pod}",
+                        explain(&no_kubeconfig, None)
+                    ))
+                }),
             }
-            Err(no_kubeconfig) => in_cluster().map_err(|Error(no_pod)| {
-                Error(format!(
-                    "{}; and this process does not run in a pod: {no_pod}",
-                    explain(&no_kubeconfig, None)
-                ))
-            }),
-        },
+        }
     }
 }
 
-/// Returns the text of an error, with an invisible character in the kubeconfig that may cause it.
-fn explain(error: &KubeconfigError, path: Option<&Path>) -> String {
-    let paths: Vec<PathBuf> = match (
+/// Returns the files that kube reads.
+fn list_kubeconfigs(path: Option<&Path>) -> Vec<PathBuf> {
+    match (
         path,
         env::var_os("KUBECONFIG").filter(|list| !list.is_empty()),
     ) {
@@ -147,8 +151,31 @@ fn explain(error: &KubeconfigError, path: Option<&Path>) -> String {
             .iter()
             .map(|home| Path::new(home).join(".kube/config"))
             .collect(),
-    };
-    let cause = paths.iter().find_map(|path| {
+    }
+}
+
+/// Refuses a kubeconfig whose anchors and aliases would fill the memory. kube reports all other faults.
+fn check_kubeconfigs(path: Option<&Path>) -> Result<(), Error> {
+    // A pipe can be read only once.
+    for path in list_kubeconfigs(path).iter().filter(|path| path.is_file()) {
+        if let Ok(bytes) = std::fs::read(path)
+            && let Ok(text) = document::decode(&bytes)
+            && let Err(problem) = document::check_copies(&text)
+        {
+            return Err(Error(format!(
+                "{}:{}: {}",
+                path.display(),
+                problem.line,
+                problem.message
+            )));
+        }
+    }
+    Ok(())
+}
+
+/// Returns the text of an error, with an invisible character in the kubeconfig that may cause it.
+fn explain(error: &KubeconfigError, path: Option<&Path>) -> String {
+    let cause = list_kubeconfigs(path).iter().find_map(|path| {
         let bytes = std::fs::read(path).ok()?;
         let stray = document::find_stray_character(&document::decode(&bytes).ok()?)?;
         Some(format!(

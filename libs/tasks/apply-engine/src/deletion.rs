@@ -1,23 +1,28 @@
 //! Deletes a task: every object in reverse order of tiers, and the parent last.
 
+mod selection;
+
 use std::collections::{BTreeMap, BTreeSet};
 
-use futures::future::{join_all, try_join_all};
+use futures::future::join_all;
 use schema::kinds::{AllowedKind, Kind};
 use serde_json::{Value, json};
 use task_model::{
-    Health, ObjectRef, ObjectStatus, Problem, Rendered,
+    Health, ObjectRef, ObjectStatus, Options, Problem, Rendered,
+    annotations::KEPT_BY,
     api::{Change, ChangeKind, DryRunResult},
+    object::KEPT,
     trial::COPY_LABEL,
 };
 
+use self::selection::Selection;
 use crate::{
     StepError,
     api::{Accept, Call, Error, WriteMode},
-    claims::{list_claims, list_kept_template_claims},
-    desired::{DesiredObject, KindsByNamespace, desired_objects, is_kept, kinds_by_namespace},
+    data_objects::{has_volumes, is_claim, is_generated_secret},
+    desired::{DesiredObject, KindsByNamespace, is_kept},
+    ownership::{Owner, find_owner},
     parent,
-    references::find_stranded_users,
     step_error::object_error,
     task_api::TaskApi,
     view,
@@ -40,125 +45,98 @@ pub enum Deletion {
     },
 }
 
-/// Listed objects: to delete, to keep, and parents.
-#[derive(Debug, Default)]
-struct ListedObjects {
-    remaining: Vec<Value>,
-    kept: Vec<Value>,
-    parents: Vec<Value>,
-}
-
 /// See [`Session::delete_task`](crate::Session::delete_task).
 pub(crate) async fn delete_task(
     cluster: &TaskApi,
     inventory: &[Rendered],
-    keeps_all: bool,
+    options: &Options,
 ) -> Result<Deletion, StepError> {
-    let all: Vec<_> = inventory.iter().flat_map(desired_objects).collect();
-    let kinds = list_kinds(&all);
-    let mut listed = list_objects(cluster, &kinds, keeps_all).await?;
-    if !listed.remaining.is_empty() {
-        delete_all(cluster, &kinds, &listed.remaining).await?;
-        listed = list_objects(cluster, &kinds, keeps_all).await?;
+    let mut selection = Selection::read(cluster, inventory, options).await?;
+    if !selection.remaining.is_empty() {
+        delete_all(cluster, &selection.kinds, &selection.remaining).await?;
+        selection = Selection::read(cluster, inventory, options).await?;
     }
-    if !listed.remaining.is_empty() {
-        return Ok(report_remaining(cluster, &listed.remaining).await);
+    if !selection.remaining.is_empty() {
+        return Ok(report_remaining(cluster, &selection).await);
     }
-    let mut kept: Vec<_> = listed.kept.iter().map(view::object_ref).collect();
-    kept.extend(list_kept_template_claims(cluster, &all).await?);
-    kept.sort();
-    kept.dedup();
-    release_kept_objects(cluster, &kinds, &listed.kept).await?;
-    delete_parents(cluster, &listed.parents).await?;
-    Ok(Deletion::Done { kept })
+
+    release_kept_objects(cluster, &selection, options).await?;
+    delete_parents(cluster, &selection.parents).await?;
+    Ok(Deletion::Done {
+        kept: selection.list_kept(),
+    })
 }
 
 /// See [`Session::plan_deletion`](crate::Session::plan_deletion).
 pub(crate) async fn plan_deletion(
     cluster: &TaskApi,
     inventory: &Rendered,
-    keeps_all: bool,
+    options: &Options,
 ) -> Result<DryRunResult, StepError> {
-    let all = desired_objects(inventory);
-    let listed = list_objects(cluster, &list_kinds(&all), keeps_all).await?;
+    let Selection {
+        remaining,
+        dependent,
+        kept,
+        warnings: mut problems,
+        ..
+    } = Selection::read(cluster, std::slice::from_ref(inventory), options).await?;
+    if !inventory.needs.is_empty() {
+        let servers: Vec<_> = inventory.needs.iter().map(ToString::to_string).collect();
+        let text = format!(
+            "the task's data on these servers is deleted with it: {}",
+            servers.join(", ")
+        );
+        problems.push(Problem::warning("server_data_deleted", text));
+    }
+
     let mut changes = BTreeMap::new();
-    let of_claims = if keeps_all {
-        ChangeKind::Keep
-    } else {
-        ChangeKind::Delete
-    };
-    changes.extend(
-        list_claims(cluster, inventory)
-            .await?
-            .into_iter()
-            .map(|claim| (claim, of_claims)),
-    );
-    changes.extend(
-        list_kept_template_claims(cluster, &all)
-            .await?
-            .into_iter()
-            .map(|claim| (claim, ChangeKind::Keep)),
-    );
-    changes.extend(
-        listed
-            .kept
-            .iter()
-            .map(|object| (view::object_ref(object), ChangeKind::Keep)),
-    );
-    let deleted: Vec<_> = listed.remaining.iter().map(view::object_ref).collect();
-    let problems = find_stranded_users(cluster, &deleted, false).await?;
-    changes.extend(
-        deleted
-            .into_iter()
-            .map(|object| (object, ChangeKind::Delete)),
-    );
-    let copies = listed
-        .kept
-        .iter()
-        .filter(|object| !view::label(object, COPY_LABEL).is_empty());
-    changes.extend(copies.map(|copy| (view::object_ref(copy), ChangeKind::Delete)));
-    let changes = changes
-        .into_iter()
-        .map(|(object, change)| Change {
-            object,
-            change,
-            fields: vec![],
-        })
-        .collect();
+    for object in remaining.iter().chain(&dependent) {
+        changes.insert(view::object_ref(object), ChangeKind::Delete);
+    }
+    for object in &kept {
+        let is_copy = !view::label(object, COPY_LABEL).is_empty();
+        changes.insert(
+            view::object_ref(object),
+            if is_copy {
+                ChangeKind::Delete
+            } else {
+                ChangeKind::Keep
+            },
+        );
+    }
+
+    let changes = changes.into_iter().map(|(object, change)| Change {
+        object,
+        change,
+        fields: vec![],
+    });
     Ok(DryRunResult {
-        changes,
+        changes: changes.collect(),
         problems,
         summary: None,
     })
 }
 
-fn list_kinds(all: &[DesiredObject]) -> KindsByNamespace {
-    let mut kinds = kinds_by_namespace(all);
-    for kinds in kinds.values_mut() {
-        kinds.insert(parent::kind());
-    }
-    kinds
-}
-
-async fn list_objects(
+/// See [`Session::list_claims`](crate::Session::list_claims).
+pub(crate) async fn list_claims(
     cluster: &TaskApi,
-    kinds: &KindsByNamespace,
-    keeps_all: bool,
-) -> Result<ListedObjects, StepError> {
-    let mut lists = vec![];
-    for (namespace, kinds) in kinds {
-        lists.extend(
-            kinds
-                .iter()
-                .map(|kind| cluster.list(kind, namespace.clone(), Accept::MetadataList)),
-        );
+    inventory: &Rendered,
+    options: &Options,
+) -> Result<Vec<ObjectRef>, StepError> {
+    if !has_volumes(inventory) {
+        return Ok(vec![]);
     }
-    let items = try_join_all(lists).await?.into_iter().flat_map(|l| l.items);
-    let mut listed = classify(items, &cluster.task.manager());
-    if keeps_all {
-        listed.kept.append(&mut listed.remaining);
-    }
-    Ok(listed)
+
+    let Selection {
+        remaining,
+        dependent,
+        ..
+    } = Selection::read(cluster, std::slice::from_ref(inventory), options).await?;
+    let claims = remaining
+        .iter()
+        .chain(&dependent)
+        .filter(|object| is_claim(object));
+    Ok(claims.map(view::object_ref).collect())
 }
 
 /// Requests the deletion of all objects, in reverse order of tiers.
@@ -185,16 +163,22 @@ async fn delete_all(
 }
 
 /// Removes the owner references of kept objects to the parents. Otherwise, Kubernetes would delete these objects
-/// with the parents. Objects have such references if they were annotated in the cluster, not in the manifests.
+/// with the parents. Marks the data for the next task of this name, unless the deletion hands everything to another tool.
 async fn release_kept_objects(
     cluster: &TaskApi,
-    kinds: &KindsByNamespace,
-    kept: &[Value],
+    selection: &Selection,
+    options: &Options,
 ) -> Result<(), StepError> {
-    let listed = kept
-        .iter()
-        .filter_map(|object| Some((find_listed_kind(kinds, object)?, object)));
-    let releases = listed.map(|(kind, object)| release_object(cluster, kind, object));
+    let mut releases = vec![];
+    for object in &selection.kept {
+        if let Owner::ThisTask { .. } = find_owner(Some(object), &cluster.task)
+            && let Some(kind) = find_listed_kind(&selection.kinds, object)
+        {
+            let is_data = is_claim(object) || is_generated_secret(object) || !is_kept(object);
+            let heir = (is_data && !options.keep_objects).then(|| cluster.task.name.as_str());
+            releases.push(release_object(cluster, kind, object, heir));
+        }
+    }
     join_all(releases).await.into_iter().collect()
 }
 
@@ -202,6 +186,7 @@ async fn release_object(
     cluster: &TaskApi,
     kind: &'static AllowedKind,
     object: &Value,
+    heir: Option<&str>,
 ) -> Result<(), StepError> {
     let desired = DesiredObject::from_live(kind, object);
     let manager = cluster.task.manager();
@@ -211,7 +196,7 @@ async fn release_object(
     for attempt in 0.. {
         let Some(patch) = live
             .as_ref()
-            .and_then(|live| build_release_patch(live, &manager))
+            .and_then(|live| build_release_patch(live, &manager, heir))
         else {
             break;
         };
@@ -247,8 +232,9 @@ async fn delete_parents(cluster: &TaskApi, parents: &[Value]) -> Result<(), Step
     .collect()
 }
 
-/// Reports the remaining objects, with the reasons.
-async fn report_remaining(cluster: &TaskApi, remaining: &[Value]) -> Deletion {
+/// Reports the remaining objects with the reasons, and the kept ones.
+async fn report_remaining(cluster: &TaskApi, selection: &Selection) -> Deletion {
+    let remaining = &selection.remaining;
     let namespaces: BTreeSet<_> = remaining
         .iter()
         .map(|o| view::text(o, "/metadata/namespace").to_owned())
@@ -265,7 +251,7 @@ async fn report_remaining(cluster: &TaskApi, remaining: &[Value]) -> Deletion {
     let explanations = remaining
         .iter()
         .map(|object| (view::object_ref(object), explain_remaining(object, &pods)));
-    let (problems, objects) = explanations
+    let (problems, mut objects): (_, Vec<_>) = explanations
         .map(|(object, text)| {
             let problem = Problem::error("rollback_blocked", text.clone()).on(&object);
             let status = ObjectStatus {
@@ -278,6 +264,19 @@ async fn report_remaining(cluster: &TaskApi, remaining: &[Value]) -> Deletion {
             (problem, status)
         })
         .unzip();
+
+    objects.extend(
+        selection
+            .list_kept()
+            .into_iter()
+            .map(|object| ObjectStatus {
+                object,
+                health: Health::Healthy,
+                reason: KEPT.to_owned(),
+                message: "stays in the cluster".to_owned(),
+                since: None,
+            }),
+    );
     Deletion::Pending { problems, objects }
 }
 
@@ -289,34 +288,26 @@ fn find_listed_kind(kinds: &KindsByNamespace, object: &Value) -> Option<&'static
     listed.find(|listed| listed.kind == kind && listed.api_version() == api_version)
 }
 
-/// Sorts the listed objects. Skips objects with a controller, which deletes them itself. Some controllers copy the task
-/// label, for example to EndpointSlices.
-fn classify(items: impl Iterator<Item = Value>, manager: &str) -> ListedObjects {
-    let mut listed = ListedObjects::default();
-    for object in items {
-        if object["kind"] == "ConfigMap" && parent::is_parent(&object, manager) {
-            listed.parents.push(object);
-        } else if is_kept(&object) {
-            listed.kept.push(object);
-        } else if view::controller(&object).is_none() {
-            listed.remaining.push(object);
-        }
-    }
-    listed
-}
-
-/// Returns a patch that removes the owner references to the task's parent. `None` if the object has none.
-fn build_release_patch(object: &Value, manager: &str) -> Option<Value> {
+/// Returns a patch that removes the owner references to the task's parent, and names the `heir`. `None` if the object
+/// needs neither.
+fn build_release_patch(object: &Value, manager: &str, heir: Option<&str>) -> Option<Value> {
     let owners = view::list(object, "/metadata/ownerReferences");
     let is_parent =
         |owner: &Value| owner["kind"] == "ConfigMap" && view::text(owner, "/name") == manager;
     let others: Vec<_> = owners.iter().filter(|owner| !is_parent(owner)).collect();
+    let heir = heir.filter(|name| view::annotation(object, KEPT_BY) != *name);
+    if others.len() == owners.len() && heir.is_none() {
+        return None;
+    }
+
     let metadata = &object["metadata"];
-    (others.len() < owners.len()).then(|| {
-        json!({"metadata": {
-            "uid": metadata["uid"], "resourceVersion": metadata["resourceVersion"], "ownerReferences": others,
-        }})
-    })
+    let mut patch = json!({"metadata": {
+        "uid": metadata["uid"], "resourceVersion": metadata["resourceVersion"], "ownerReferences": others,
+    }});
+    if let Some(name) = heir {
+        patch["metadata"]["annotations"][KEPT_BY] = name.into();
+    }
+    Some(patch)
 }
 
 /// Returns why an object still exists.

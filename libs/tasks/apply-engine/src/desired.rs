@@ -3,17 +3,17 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use manifests::{
-    REDACTED,
-    annotations::{DEPENDS_ON, REPLACE, TASK, parse_dependencies},
+    GeneratedKeys, REDACTED,
+    annotations::ignored::has_ignored_fields,
+    annotations::{DEPENDS_ON, REPLACE, SECRET_COPIES, TASK, parse_dependencies},
     find_keep_annotation, is_never_updated, list_never_marks,
     rollouts::is_check,
-    take_generated_keys,
 };
 use schema::kinds::{self, AllowedKind, Kind};
 use serde_json::{Value, json};
 use sha2::{Digest as _, Sha256};
-use task_model::annotations::SPEC_HASH;
 use task_model::{ExtraKind, ObjectRef, Problem, Rendered, record::RenderedObject};
+use task_model::{annotations::SPEC_HASH, trial::COPY_LABEL};
 
 use crate::{fields, scaled_workloads::list_scaled_workloads, secrets, task::Task, view};
 
@@ -36,7 +36,7 @@ pub(crate) struct DesiredObject {
     /// Uid of a live object that is not the task's, but that it may take over.
     pub takeable_uid: Option<String>,
     /// Keys of a setting whose values its chart has generated.
-    pub generated_keys: Vec<String>,
+    pub generated: GeneratedKeys,
     /// True if a mark on the live setting keeps values of the files from being applied.
     pub has_ignored_values: bool,
     file: String,
@@ -157,7 +157,7 @@ impl DesiredObject {
     fn new(kind: &'static AllowedKind, rendered: &RenderedObject) -> Self {
         let object = view::object_ref(&rendered.manifest);
         let mut manifest = rendered.manifest.clone();
-        let generated_keys = take_generated_keys(&mut manifest);
+        let generated = GeneratedKeys::take(&mut manifest);
         match kind.id {
             Kind::Secret => secrets::encode_string_data(&mut manifest),
             Kind::NetworkPolicy => complete_policy_types(&mut manifest),
@@ -174,7 +174,7 @@ impl DesiredObject {
             is_outdated: false,
             earlier: None,
             takeable_uid: None,
-            generated_keys,
+            generated,
             has_ignored_values: false,
             file: rendered.file.clone(),
             line: rendered.line,
@@ -208,8 +208,9 @@ impl DesiredObject {
         crate::api::object_path(self.kind, &self.object.namespace, &self.object.name)
     }
 
+    /// Returns true for a `kind: Job`, and for a hook Pod that runs like one.
     pub(crate) fn is_job(&self) -> bool {
-        self.kind.id == Kind::Job
+        view::is_job(&self.manifest)
     }
 
     /// Returns true if a `kind: Job` may be replaced even if it is running or may have run.
@@ -221,25 +222,38 @@ impl DesiredObject {
         self.kind.id == Kind::Secret
     }
 
+    /// Returns true for a Secret, and for an object to which a chart has copied values of one.
+    pub(crate) fn has_secret_values(&self) -> bool {
+        self.is_secret() || !view::annotation(&self.manifest, SECRET_COPIES).is_empty()
+    }
+
     pub(crate) fn is_setting(&self) -> bool {
         matches!(self.kind.id, Kind::ConfigMap | Kind::Secret)
     }
 
     /// Replaces the values of a setting that is never updated with those of the `existing` one. Leaves out the keys of
-    /// other managers, which stay theirs unless the task takes the setting over. Returns true if the values are kept.
+    /// other managers, which stay theirs unless the task takes the setting over. Returns true if all values are kept.
+    ///
+    /// Any other Secret keeps only the generated values that the command line could not read, or that it drops.
     pub(crate) fn keep_values(&mut self, existing: Option<&Value>, task: &Task) -> bool {
         let Some(existing) = existing else {
             return false;
         };
+        self.generated
+            .insert_kept_values(&mut self.manifest, existing);
+        if self.is_secret() && view::label(&self.manifest, COPY_LABEL).is_empty() {
+            self.generated
+                .insert_dropped_keys(&mut self.manifest, existing);
+        }
+
         let is_marked = is_never_updated(&self.manifest);
         if !is_marked && !has_foreign_never_mark(existing, &task.manager()) {
             return false;
         }
-        // With generated keys, the command line has only copied the mark from the cluster.
-        if !is_marked || !self.generated_keys.is_empty() {
+        if !is_marked {
             let differs = self
                 .list_other_values(existing)
-                .any(|key| !self.generated_keys.contains(key));
+                .any(|key| !self.generated.all.contains(key));
             self.has_ignored_values |= differs;
         }
 
@@ -305,6 +319,7 @@ impl DesiredObject {
     pub(crate) fn needs_full_object(&self) -> bool {
         self.is_job()
             || self.is_scalable()
+            || has_ignored_fields(&self.manifest)
             || matches!(
                 self.kind.id,
                 Kind::ConfigMap | Kind::Secret | Kind::PersistentVolumeClaim
@@ -313,7 +328,8 @@ impl DesiredObject {
 
     /// Returns true if the manifest has placeholders instead of secret values, because its record was not decrypted.
     pub(crate) fn lacks_secrets(&self) -> bool {
-        (self.is_secret() || self.kind.is_extra) && view::contains_text(&self.manifest, REDACTED)
+        (self.has_secret_values() || self.kind.is_extra)
+            && view::contains_text(&self.manifest, REDACTED)
     }
 
     /// Returns the kinds and names of the objects that must be healthy or complete before this one is applied.
@@ -374,7 +390,12 @@ impl DesiredObject {
     pub(crate) fn build_manifest(&self, owner: Option<&Value>, uid: Option<&str>) -> Value {
         let mut manifest = self.manifest.clone();
         let metadata = &mut manifest["metadata"];
-        if let Some(owner) = owner.filter(|_| !self.is_kept()) {
+        let holds_data = self.kind.id == Kind::PersistentVolumeClaim
+            || (self.is_secret() && !self.generated.all.is_empty());
+        if let Some(owner) = owner
+            && !self.is_kept()
+            && !holds_data
+        {
             metadata["ownerReferences"] = json!([owner]);
         }
         if let Some(uid) = uid {
@@ -440,9 +461,7 @@ pub(crate) enum Rerun {
     Never,
     /// No, and its last run decides, because the revision has never been healthy.
     NeverUnproven,
-    /// Only if it is known to have failed.
-    IfFailed,
-    /// Only if it has not run since this stamp.
+    /// Only if it has failed, or has not run since this stamp.
     IfBefore(u64),
     Always,
 }

@@ -1,6 +1,9 @@
 //! Compares two versions of an object field by field. Pure.
 
-use manifests::REDACTED;
+use manifests::{
+    REDACTED, SecretCopies,
+    annotations::{GENERATED, GENERATED_FROM, SECRET_COPIES},
+};
 use serde_json::{Map, Value};
 use task_model::{ObjectRef, api::FieldChange};
 
@@ -15,23 +18,57 @@ const SERVER_FIELDS: [&str; 7] = [
     "ownerReferences",
 ];
 
-/// Returns the changes between two versions of an object. Values of Secrets are redacted.
+/// Returns the changes between two versions of an object. Values of Secrets and their copies are redacted.
 pub(crate) fn diff(
     object: &ObjectRef,
     from: Option<&Value>,
     to: Option<&Value>,
 ) -> Vec<FieldChange> {
-    let mut changes = vec![];
-    compare_values(
-        "",
-        from.map(without_server_fields).as_ref(),
-        to.map(without_server_fields).as_ref(),
-        &mut changes,
-    );
+    let mut versions = [from, to].map(|version| version.map(without_server_fields));
+    let mut changes = list_changes(&versions);
+
     if object.kind == "Secret" {
         changes.iter_mut().for_each(redact);
+    } else if hide_copies(&mut versions) {
+        let shown = list_changes(&versions);
+        for change in &mut changes {
+            match shown.iter().find(|shown| shown.field == change.field) {
+                Some(shown) => change.clone_from(shown),
+                None => hide_values(change),
+            }
+        }
     }
     changes
+}
+
+/// Leaves out the annotations that only describe other fields.
+fn list_changes([from, to]: &[Option<Value>; 2]) -> Vec<FieldChange> {
+    let mut changes = vec![];
+    compare_values("", from.as_ref(), to.as_ref(), &mut changes);
+
+    let marks = [GENERATED, GENERATED_FROM, SECRET_COPIES]
+        .map(|key| join_path("metadata.annotations", key));
+    changes.retain(|change| !marks.contains(&change.field));
+    changes
+}
+
+/// Hides in both versions what either of them marks. Returns false if there are no marks.
+fn hide_copies(versions: &mut [Option<Value>; 2]) -> bool {
+    let marks: Vec<_> = versions
+        .iter()
+        .flatten()
+        .filter_map(SecretCopies::read)
+        .collect();
+    if marks.is_empty() {
+        return false;
+    }
+
+    for version in versions.iter_mut().flatten() {
+        let mut copies = SecretCopies::read(version).unwrap_or_default();
+        marks.iter().for_each(|other| copies.include(other));
+        copies.hide(version);
+    }
+    true
 }
 
 fn without_server_fields(object: &Value) -> Value {
@@ -53,9 +90,13 @@ fn redact(change: &mut FieldChange) {
         .iter()
         .any(|start| change.field.starts_with(start))
     {
-        let hide = |value: &mut Option<Value>| *value = value.as_ref().map(|_| REDACTED.into());
-        hide(&mut change.from);
-        hide(&mut change.to);
+        hide_values(change);
+    }
+}
+
+fn hide_values(change: &mut FieldChange) {
+    for value in change.from.iter_mut().chain(&mut change.to) {
+        *value = REDACTED.into();
     }
 }
 

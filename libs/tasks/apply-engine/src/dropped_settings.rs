@@ -10,6 +10,7 @@ use task_model::{ObjectRef, Rendered, annotations};
 
 use crate::{
     StepError,
+    data_objects::is_generated_secret,
     desired::{DesiredObject, ObjectPair},
     ownership::{Owner, find_owner},
     prune::dropped_objects,
@@ -91,6 +92,7 @@ fn find_reader(
 fn can_be_emptied(setting: &Value) -> bool {
     setting["immutable"] != true
         && !is_never_updated(setting)
+        && !is_generated_secret(setting)
         && ["", "Opaque"].contains(&view::text(setting, "/type"))
         && find_keep_annotation(setting).is_none()
 }

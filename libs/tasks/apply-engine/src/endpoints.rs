@@ -6,11 +6,11 @@ use jiff::SignedDuration;
 use manifests::rollouts::{selects_labels, selects_workload};
 use schema::kinds::Kind;
 use serde_json::Value;
-use task_model::Health;
+use task_model::{Health, ObjectRef};
 
 use crate::{
-    Observation, StepError, Verdict, desired::ObjectPair, problems::shorten, task_api::TaskApi,
-    view,
+    Observation, STARTING, StepError, Verdict, WAITING, desired::ObjectPair, problems::shorten,
+    task_api::TaskApi, view,
 };
 
 /// Reason shown for such a Service.
@@ -110,11 +110,42 @@ fn find_doubtful_services<'a>(
                     is_idle: !selected.is_empty(),
                 });
         } else {
-            // The workload shows the cause, which is usually that it is starting.
-            "selects no ready pod of this task".clone_into(&mut observation.objects[index].message);
+            let workloads: Vec<_> = selected
+                .iter()
+                .map(|(workload, _)| &workload.object)
+                .collect();
+            follow_workloads(index, &workloads, observation);
         }
     }
     found
+}
+
+/// Gives a Service without a ready pod the health of its worst workload, which shows the cause.
+fn follow_workloads(index: usize, workloads: &[&ObjectRef], observation: &mut Observation) {
+    let unready = observation.objects.iter().filter(|status| {
+        workloads.contains(&&status.object)
+            && status.health != Health::Healthy
+            && status.reason != WAITING
+            && !observation.due.contains(&status.object)
+    });
+    let worst = unready
+        .map(|status| {
+            let is_starting = matches!(
+                status.reason.as_str(),
+                "" | "Running" | "Terminating" | STARTING
+            );
+            (status.health, !is_starting)
+        })
+        .max();
+
+    let service = &mut observation.objects[index];
+    "selects no ready pod of this task".clone_into(&mut service.message);
+    if let Some((health, has_cause)) = worst {
+        service.health = health;
+        if has_cause {
+            NO_READY_PODS.clone_into(&mut service.reason);
+        }
+    }
 }
 
 /// Returns true for a ready pod, and for a workload that has one.

@@ -135,6 +135,7 @@ impl Engine {
             engine_stable_time: self.stable_time,
             crashes: vec![],
             rules: WriteRules::default(),
+            options: Arc::default(),
             owner_lookup: None,
             succession: Arc::default(),
             live: None,

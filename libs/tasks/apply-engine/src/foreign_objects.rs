@@ -12,7 +12,7 @@ use crate::{
     StepError,
     api::{Accept, object_path},
     desired::{DesiredObject, ObjectPair},
-    ownership::{Owner, find_owner},
+    ownership::{Owner, find_owner, is_kept_for},
     parent,
     problems::TAKE_OVER_OPTION,
     task::{NAME_ANNOTATION, read_task_key},
@@ -24,9 +24,23 @@ use crate::{
 /// commas. An entry may end with `*`.
 const PERMISSION_ANNOTATION: &str = "marea.dev/take-over";
 
-/// Returns true if another task still has an object. Only the records of tasks show that.
+/// Returns whether another task still has an object. Only the records of tasks show that.
 pub type OwnerLookup =
-    Arc<dyn Fn(TaskKey, ObjectRef) -> BoxFuture<'static, Result<bool, StepError>> + Send + Sync>;
+    Arc<dyn Fn(TaskKey, ObjectRef) -> BoxFuture<'static, Result<Tenure, StepError>> + Send + Sync>;
+
+/// Relation between an object and the task that its labels name.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Tenure {
+    /// The task has the object.
+    Live,
+    /// The object has left the files that the task follows. Another followed task takes it without asking.
+    Offered {
+        /// True if the task has pruned it, and kept it on purpose.
+        is_kept: bool,
+    },
+    /// The task is deleted or unknown, or has dropped and kept the object.
+    Ended,
+}
 
 /// Checks the owners of a revision's objects.
 pub(crate) struct OwnerCheck {
@@ -34,6 +48,8 @@ pub(crate) struct OwnerCheck {
     /// Without it, every other task counts as live.
     pub lookup: Option<OwnerLookup>,
     pub take_over: bool,
+    /// True if `marea follow` has sent the revision.
+    pub is_followed: bool,
 }
 
 impl OwnerCheck {
@@ -68,7 +84,10 @@ impl OwnerCheck {
                 } else {
                     "owned_by_task"
                 };
-                let text = obstacle.or_else(|| (!self.take_over).then(unasked));
+                let text = match obstacle {
+                    None if self.take_over || self.is_due(desired, live).await? => None,
+                    obstacle => Some(obstacle.unwrap_or_else(unasked)),
+                };
                 foreign.extend(text.map(|text| desired.locate_problem(Problem::error(code, text))));
             }
             if view::is_terminating(live) {
@@ -81,6 +100,28 @@ impl OwnerCheck {
             (false, _) => Err(StepError::Failed(foreign)),
             (true, false) => Err(StepError::Later(terminating)),
             (true, true) => Ok(()),
+        }
+    }
+
+    /// Returns true if an object that the task may take is meant for it, so that it need not ask.
+    async fn is_due(&self, desired: &DesiredObject, live: &Value) -> Result<bool, StepError> {
+        if is_kept_for(live, &self.cluster.task) {
+            return Ok(true);
+        }
+        let Some(other) = read_task_key(live) else {
+            return Ok(false);
+        };
+        Ok(self.is_followed
+            && matches!(
+                self.find_tenure(other, &desired.object).await?,
+                Tenure::Offered { .. }
+            ))
+    }
+
+    async fn find_tenure(&self, other: TaskKey, object: &ObjectRef) -> Result<Tenure, StepError> {
+        match &self.lookup {
+            Some(lookup) => lookup(other, object.clone()).await,
+            None => Ok(Tenure::Live),
         }
     }
 
@@ -120,11 +161,12 @@ impl OwnerCheck {
         object: &ObjectRef,
     ) -> Result<Option<String>, StepError> {
         let id = other.id;
-        if let Some(has_object) = &self.lookup
-            && !has_object(other, object.clone()).await?
-        {
-            return Ok(None);
+        match self.find_tenure(other, object).await? {
+            Tenure::Ended => return Ok(None),
+            Tenure::Offered { is_kept } if is_kept || self.is_followed => return Ok(None),
+            Tenure::Live | Tenure::Offered { .. } => {}
         }
+
         let path = object_path(parent::kind(), &object.namespace, &format!("marea-{id}"));
         let parent = self.cluster.get_object(&path, Accept::Metadata).await?;
         let name = parent.map_or(id.to_string(), |parent| {

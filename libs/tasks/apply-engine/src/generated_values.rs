@@ -1,35 +1,74 @@
-//! Notices when a revision changes a value only because its chart generates a new one each time. Pure.
+//! Protects the values that a chart has generated, and reports its certificates before they expire. Pure.
 
-use task_model::{Problem, status::GENERATED_VALUE_CHANGED};
+use base64::{Engine as _, engine::general_purpose::STANDARD};
+use jiff::{SignedDuration, Timestamp};
+use manifests::Certificate;
+use serde_json::Value;
+use task_model::{Health, Problem, status::CERTIFICATE_EXPIRES};
 
 use crate::{
-    desired::{DesiredObject, ObjectPair},
+    Observation,
+    desired::{DesiredObject, ObjectPair, VALUE_MAPS},
     problems::shorten,
-    trial::ORIGINAL_ANNOTATION,
-    view,
 };
 
-/// Returns an error for each setting whose take-over would replace a generated value. No revision has the old one, so
-/// a revert could not bring it back.
+/// Time before its end from which a certificate is reported. It leaves room for a monthly release.
+const NOTICE_TIME: SignedDuration = SignedDuration::from_hours(30 * 24);
+/// Reason shown for a Secret whose certificate is about to expire.
+const EXPIRES: &str = "CertificateExpires";
+
+/// Returns an error for each setting whose generated values would be replaced, although the command line has neither
+/// seen them nor was asked to.
 pub(crate) fn find_replaced_values(pairs: &[ObjectPair]) -> Vec<Problem> {
     let mut problems = vec![];
-    for pair @ (desired, _) in pairs
-        .iter()
-        .filter(|(desired, _)| desired.takeable_uid.is_some())
-    {
-        let Some(keys) = list_changed_keys(pair) else {
+    for (desired, live) in pairs {
+        let Some(live) = live else { continue };
+        problems.extend(find_renamed_key(desired, live));
+
+        let generated = &desired.generated;
+        let replaced: Vec<_> = desired
+            .list_other_values(live)
+            .filter(|key| generated.all.contains(key) && !generated.replaceable.contains(key))
+            .filter(|key| VALUE_MAPS.iter().any(|map| live[map].get(key).is_some()))
+            .map(|key| format!("`{key}`"))
+            .collect();
+        if replaced.is_empty() {
             continue;
-        };
+        }
+
         let text = format!(
-            "exists, and the chart would replace {keys} by newly generated values: {}, or set them with --values",
-            suggest_mark(desired)
+            "exists, and this revision has other generated values for {}: apply its chart again to keep the live ones, or \
+             add `--regenerate {}`",
+            shorten(&replaced.join(", ")),
+            desired.object
         );
         problems.push(desired.locate_problem(Problem::error("generated_value_exists", text)));
     }
     problems
 }
 
-/// Returns warnings about generated values that change, and about values of the files that do not.
+/// Returns an error if a generated key leaves a Secret while another one comes. Its pods would get a new password.
+fn find_renamed_key(desired: &DesiredObject, live: &Value) -> Option<Problem> {
+    let generated = &desired.generated;
+    let earlier = desired.earlier.as_ref()?;
+    let old = generated
+        .dropped
+        .iter()
+        .find(|key| earlier["data"].get(key).is_some())?;
+    let new = generated
+        .all
+        .iter()
+        .find(|key| live["data"].get(key).is_none())?;
+
+    let text = format!(
+        "the generated value of `{old}` would give way to a new one in `{new}`: keep the name of the key, set the value \
+         with --values, or give it up with `--regenerate {}/{old}`",
+        desired.object
+    );
+    Some(desired.locate_problem(Problem::error("generated_value_exists", text)))
+}
+
+/// Returns warnings about kept certificates that expire soon, and about values of the files that are not applied.
 pub(crate) fn describe_changes(pairs: &[ObjectPair]) -> Vec<Problem> {
     let mut warnings = vec![];
     for pair @ (desired, _) in pairs {
@@ -39,60 +78,68 @@ pub(crate) fn describe_changes(pairs: &[ObjectPair]) -> Vec<Problem> {
             warnings.push(desired.locate_problem(Problem::warning("values_kept", text)));
         }
 
-        // A trial's copy of a setting is new anyway.
-        if desired.takeable_uid.is_none()
-            && view::annotation(&desired.manifest, ORIGINAL_ANNOTATION).is_empty()
-            && let Some(keys) = list_changed_keys(pair)
+        let now = Timestamp::from_millisecond(desired.stamp.cast_signed()).unwrap_or_default();
+        if let Some(certificate) = find_kept_certificate(pair)
+            && certificate.expires().duration_since(now) < NOTICE_TIME
         {
-            let text = format!(
-                "the chart generates {keys} again in each revision: {}",
-                suggest_mark(desired)
-            );
-            warnings.push(desired.locate_problem(Problem::warning(GENERATED_VALUE_CHANGED, text)));
+            let text = describe_expiry(desired, &certificate, now);
+            warnings.push(desired.locate_problem(Problem::warning(CERTIFICATE_EXPIRES, text)));
         }
     }
     warnings
 }
 
-fn suggest_mark(setting: &DesiredObject) -> String {
-    let object = &setting.object;
-    format!(
-        "to keep the values, run `kubectl annotate -n {} {} {} marea.dev/update=never`",
-        object.namespace,
-        object.kind.to_lowercase(),
-        object.name
-    )
+/// Shows a Secret as degraded when its certificate is about to expire, because no revision may come in time. That
+/// changes no verdict.
+pub(crate) fn mark_expiring_certificates(
+    pairs: &[ObjectPair],
+    observation: &mut Observation,
+    now: Timestamp,
+) {
+    for (index, pair @ (desired, _)) in pairs.iter().enumerate() {
+        let Some(certificate) = find_kept_certificate(pair) else {
+            continue;
+        };
+
+        // Otherwise a short-lived certificate would never be healthy.
+        let notice = certificate.expires() - NOTICE_TIME.min(certificate.lifetime().abs() / 3);
+        if now < notice {
+            observation.check_by(Some(notice));
+        } else {
+            let status = &mut observation.objects[index];
+            status.health = Health::Degraded;
+            status.reason = EXPIRES.to_owned();
+            status.message = describe_expiry(desired, &certificate, now);
+        }
+    }
 }
 
-/// Returns the generated keys whose values this command changes, or has changed in an earlier attempt.
-fn list_changed_keys((desired, live): &ObjectPair) -> Option<String> {
-    if desired.generated_keys.is_empty() {
+/// Returns the certificate that expires first among the generated values that a Secret keeps.
+fn find_kept_certificate((desired, live): &ObjectPair) -> Option<Certificate> {
+    let live = live.as_ref()?;
+    if !desired.is_secret() {
         return None;
     }
 
-    let live = live.as_ref()?;
-    let different: Vec<_> = desired.list_other_values(live).collect();
-    let is_changed = |key: &&String| {
-        let exists = ["data", "binaryData"]
-            .iter()
-            .any(|map| live[map].get(key).is_some());
-        if different.contains(key) {
-            exists
-        } else {
-            desired.stamp > 0
-                && desired
-                    .changes
-                    .by_key
-                    .get(*key)
-                    .is_some_and(|number| *number >= desired.stamp)
+    let mut certificates = vec![];
+    for key in &desired.generated.all {
+        if let Some(value) = desired.read_value(live, "data", key)
+            && desired.read_value(&desired.manifest, "data", key).as_ref() == Some(&value)
+        {
+            certificates.extend(Certificate::parse_all(
+                &STANDARD.decode(value).unwrap_or_default(),
+            ));
         }
-    };
+    }
+    certificates.into_iter().min_by_key(Certificate::expires)
+}
 
-    let keys: Vec<_> = desired
-        .generated_keys
-        .iter()
-        .filter(is_changed)
-        .map(|key| format!("`{key}`"))
-        .collect();
-    (!keys.is_empty()).then(|| shorten(&keys.join(", ")))
+fn describe_expiry(secret: &DesiredObject, certificate: &Certificate, now: Timestamp) -> String {
+    let end = certificate.expires();
+    format!(
+        "its generated certificate {} on {}: apply the chart with `--regenerate {}`",
+        if end > now { "expires" } else { "has expired" },
+        end.strftime("%Y-%m-%d"),
+        secret.object
+    )
 }

@@ -24,8 +24,8 @@ pub(crate) use pod_events::needs_events;
 pub(crate) use pod_problem::{EndedContainer, PodProblem, Severity};
 pub(crate) use pods::{belongs_to, find_pod_problem};
 pub(crate) use rules::{
-    KindRules, PAUSED, REVISION_LABEL, TEMPLATE_LABEL, is_observed, keeps_old_pods,
-    updates_on_delete,
+    KindRules, PAUSED, REVISION_LABEL, TEMPLATE_LABEL, forget_earlier_deadline, is_observed,
+    keeps_old_pods, updates_on_delete,
 };
 use serde_json::Value;
 use status::last_change;

@@ -3,9 +3,8 @@
 //! The [`intents`] to create such Jobs are recorded first, so that no Job runs again after a crash. The [`ends`] of
 //! deleted Jobs come from the [`finished_jobs`] that the watch saw, or from the history of the API server.
 //!
-//! If neither that history nor an event shows how a Job ended, the revision counts as healthy, with the warning
-//! `job_end_unknown`. Most Jobs complete, and the doubt justifies neither a second run nor a revert. If it is unknown
-//! whether the Job ran at all, the revision fails with `job_outcome_unknown` and is not reverted.
+//! If neither that history nor an event shows how a Job ended, or if it is unknown whether the Job ran at all, the
+//! revision fails with `job_outcome_unknown`. The doubt justifies neither a second run nor a revert, so a person decides.
 
 mod ends;
 pub(crate) mod finished_jobs;

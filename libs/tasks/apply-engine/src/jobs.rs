@@ -1,13 +1,20 @@
-//! Decides whether a `kind: Job` is applied, kept, replaced or refused. Pure.
+//! Decides whether a `kind: Job` is applied, kept, replaced or refused. Only [`predecessors`] sends requests.
 
+mod hook_plans;
+mod predecessors;
+
+pub use hook_plans::hide_repeated_hooks;
+use jiff::Timestamp;
+pub(crate) use predecessors::Predecessors;
 use serde_json::Value;
-use task_model::annotations::STARTED_BY;
+use task_model::annotations::{SPEC_HASH, STARTED_BY, WAIT};
 use task_model::{Problem, record::FinishedJob, trial::STEP_ANNOTATION};
 
 use crate::{
     desired::{DesiredObject, Rerun, is_kept},
+    fair_share::is_queued_job,
     health::{Assessment, Phase},
-    records::{ApplyRecords, JobRecord, MissingEnd},
+    records::{ApplyRecords, JobRecord},
     setting_references::list_settings,
     settings::{SettingNumbers, find_last_change},
     task::Task,
@@ -25,7 +32,7 @@ pub(crate) enum JobAction {
     Apply,
     /// Do nothing, because a Job with this spec already ran.
     Keep,
-    /// Delete this Job, then apply.
+    /// Delete this Job, then apply. If it runs, the revision has first waited for its [`Predecessors`].
     Replace {
         uid: String,
     },
@@ -33,7 +40,7 @@ pub(crate) enum JobAction {
     Delete {
         uid: String,
     },
-    /// Fail, because the Job is running with another spec.
+    /// Fail, because the Job has to be replaced, but may never end.
     Refuse,
 }
 
@@ -57,6 +64,7 @@ pub(crate) fn decide(
     let replace = || JobAction::Replace { uid: uid() };
     match (desired.has_spec_of(live), view::job_result(live)) {
         (true, _) if is_repeated => replace(),
+        (true, None) if may_never_end(live) && is_due_after(desired, live) => JobAction::Refuse,
         // They read other copies of a trial, and a template cannot change.
         (true, _)
             if view::annotation(live, STEP_ANNOTATION)
@@ -72,10 +80,29 @@ pub(crate) fn decide(
         (true, None) => JobAction::Apply,
         // A revert to a revision whose Job already ran.
         (false, _) if record.is_some() => JobAction::Delete { uid: uid() },
-        (false, Some(_)) => replace(),
-        (false, None) if desired.may_be_replaced() => replace(),
-        (false, None) => JobAction::Refuse,
+        // A hook Pod that 0.7.0 has run has neither a hash nor a record.
+        (false, Some(_))
+            if desired.rerun == Rerun::Never
+                && live["kind"] == "Pod"
+                && view::annotation(live, SPEC_HASH).is_empty() =>
+        {
+            JobAction::Keep
+        }
+        (false, None) if may_never_end(live) && !desired.may_be_replaced() => JobAction::Refuse,
+        (false, _) => replace(),
     }
+}
+
+/// Returns true for an unfinished Job that somebody has suspended, or whose end no revision waits for.
+fn may_never_end(live: &Value) -> bool {
+    let is_suspended = live["spec"]["suspend"] == true && !is_queued_job(live);
+    is_suspended || view::annotation(live, WAIT) == "started"
+}
+
+/// Returns true if the command has to start a Job again after this live run with the same spec.
+fn is_due_after(desired: &DesiredObject, live: &Value) -> bool {
+    desired.rerun == Rerun::Always
+        && find_last_run(desired, Some(live), None).is_some_and(|run| run.stamp != desired.stamp)
 }
 
 /// Returns the last run of a Job with this spec. The record may be older than the live Job.
@@ -112,10 +139,16 @@ pub(crate) fn runs_again(
     let earlier = || find_last_run(desired, live, record).filter(|run| run.stamp != desired.stamp);
     match desired.rerun {
         Rerun::Never | Rerun::NeverUnproven => false,
-        Rerun::IfBefore(stamp) => earlier().is_some_and(|run| run.stamp < stamp) && !is_running(),
-        Rerun::IfFailed => earlier().is_some_and(|run| run.has_failed()),
+        Rerun::IfBefore(stamp) => {
+            earlier().is_some_and(|run| run.stamp < stamp || run.has_failed()) && !is_running()
+        }
         Rerun::Always => earlier().is_some() && (!is_running() || desired.may_be_replaced()),
     }
+}
+
+/// Returns the time of the command that writes or checks an object. The start of 1970 outside a command.
+pub(crate) fn find_command_time(desired: &DesiredObject) -> Timestamp {
+    Timestamp::from_millisecond(desired.stamp.cast_signed()).unwrap_or_default()
 }
 
 /// Marks a Job that is about to be written with the command that has started it.
@@ -155,27 +188,30 @@ pub(crate) fn describe_old_result(
     numbers: &SettingNumbers,
     task: &Task,
 ) -> Option<Problem> {
-    let keeps_result = desired.is_job() && desired.stamp > 0 && !runs_again(desired, live, record);
+    let keeps_result = desired.is_job()
+        && desired.stamp > 0
+        && desired.rerun != Rerun::Always
+        && !runs_again(desired, live, record);
     let run = keeps_result
         .then(|| find_last_run(desired, live, record))?
         .filter(|run| run.stamp != desired.stamp)?;
-    let remedy = format!(
-        "to run it again: `marea rerun {} {}`",
-        task.name, desired.object
-    );
+    let remedy = if desired.object.kind == "Job" {
+        format!(
+            "to run it again: `marea rerun {} {}`",
+            task.name, desired.object
+        )
+    } else {
+        "to run it again, apply the files".to_owned()
+    };
     let warning = match find_last_change(desired, numbers) {
         // Its error has the remedy.
-        _ if run.missing_end == Some(MissingEnd::Deleted) && !run.has_ever_succeeded() => {
+        _ if run.missing_end.is_some() && !run.has_ever_succeeded() => {
             return None;
         }
         _ if run.has_failed() => Problem::warning(
             "job_failed_earlier",
             format!("this is the failure of an earlier revision; {remedy}"),
         ),
-        _ if desired.rerun == Rerun::Always => {
-            let text = "still runs for an earlier revision; to start it again, add `marea.dev/replace: \"true\"`";
-            Problem::warning("job_still_running", text)
-        }
         Some((changed, setting)) if changed > run.stamp.max(MIN_STAMP) => Problem::warning(
             "job_settings_changed",
             format!("ran before {setting} changed, and does not run again; {remedy}"),

@@ -1,7 +1,7 @@
 //! Answers the function `lookup` of a task's chart. It sees only accepted kinds in the tenant's namespaces, and none of
 //! Marea's own objects.
 
-use manifests::{is_never_updated, names};
+use manifests::{REDACTED, SecretCopies, is_never_updated, list_places, names};
 use schema::kinds::{AllowedKind, Kind};
 use serde_json::Value;
 use task_model::{
@@ -15,7 +15,7 @@ use crate::{
     api::{Accept, Call, all_namespaces_path, collection_path, object_path},
     desired::{DesiredObject, find_accepted_kind},
     foreign_objects::{OwnerCheck, is_part_of_marea},
-    ownership::{Owner, find_owner},
+    ownership::{Owner, find_owner, is_kept_for},
     task::PARENT_LABEL,
     task_api::TaskApi,
     view,
@@ -33,6 +33,7 @@ pub(crate) async fn look_up(
         kind,
         namespace,
         name,
+        take_over,
     } = request;
     let Some(kind) = find_accepted_kind(api_version, kind, &tenant.extra_kinds) else {
         return Ok(LookupAnswer::withhold(Withheld::Kind));
@@ -66,47 +67,77 @@ pub(crate) async fn look_up(
     let Some(live) = found.filter(|live| is_visible(live, tenant)) else {
         return Ok(LookupAnswer::default());
     };
-    if kind.id != Kind::Secret {
-        return Ok(LookupAnswer {
-            objects: vec![trim_object(manifests::redact(&live))],
-            ..LookupAnswer::default()
-        });
-    }
-    read_secret(owners, live, may_read_secrets).await
+
+    let is_secret = kind.id == Kind::Secret;
+    let withheld = if !is_secret && SecretCopies::read(&live).is_none() {
+        None
+    } else if !may_read(owners, kind, &live, *take_over).await? {
+        Some(Withheld::Permission)
+    } else {
+        (!may_read_secrets).then_some(Withheld::Scope)
+    };
+
+    let shown = match withheld {
+        Some(reason) if is_secret => return Ok(withhold_secret(&live, reason)),
+        None if is_secret || SecretCopies::read(&live).is_some() => live,
+        _ => hide_secret_values(&live),
+    };
+    Ok(LookupAnswer {
+        objects: vec![trim_object(shown)],
+        ..LookupAnswer::default()
+    })
 }
 
-async fn read_secret(
+/// Returns true if the task may read the secret values of an object.
+async fn may_read(
     owners: &OwnerCheck,
-    live: Value,
-    may_read_secrets: bool,
-) -> Result<LookupAnswer, StepError> {
-    let secret = DesiredObject::from_live(Kind::Secret.definition(), &live);
-    let is_own = matches!(
-        find_owner(Some(&live), &owners.cluster.task),
-        Owner::ThisTask { .. } | Owner::Terminating
-    );
-    let is_permitted = is_own
-        || owners.is_listed(READ_PERMISSION, &secret, &live).await?
-        || owners.find_obstacle(&secret, &live).await?.is_none();
-    if is_permitted && may_read_secrets {
-        return Ok(LookupAnswer {
-            objects: vec![trim_object(live)],
-            ..LookupAnswer::default()
-        });
+    kind: &'static AllowedKind,
+    live: &Value,
+    takes_over: bool,
+) -> Result<bool, StepError> {
+    let task = &owners.cluster.task;
+    let may_take = match find_owner(Some(live), task) {
+        Owner::ThisTask { .. } | Owner::Terminating => return Ok(true),
+        Owner::OtherTask(_) => takes_over || is_kept_for(live, task),
+        Owner::Absent | Owner::Foreign => true,
+    };
+
+    let object = DesiredObject::from_live(kind, live);
+    Ok(owners.is_listed(READ_PERMISSION, &object, live).await?
+        || (may_take && owners.find_obstacle(&object, live).await?.is_none()))
+}
+
+/// Also hides what a controller may have copied from a marked template, because its pods and Jobs have no marks.
+fn hide_secret_values(live: &Value) -> Value {
+    let mut shown = manifests::redact(live);
+    let has_pods = live["spec"]["containers"].is_array() || live["spec"]["template"].is_object();
+    if !has_pods || view::controller(live).is_none() {
+        return shown;
     }
 
-    if !is_permitted {
-        return Ok(LookupAnswer::withhold(Withheld::Permission));
+    for pointer in list_places(live).into_iter().map(|place| place.pointer) {
+        let is_setting = pointer.starts_with("/spec/")
+            && (pointer.contains("ontainers/") || pointer.contains("/volumes/"))
+            && !pointer.ends_with("/name")
+            && !pointer.ends_with("/image");
+        if let Some(text @ Value::String(_)) = shown.pointer_mut(&pointer)
+            && (is_setting || pointer.contains("/annotations/"))
+        {
+            *text = REDACTED.into();
+        }
     }
-    let keys = live["data"]
-        .as_object()
-        .into_iter()
-        .flat_map(|data| data.keys().cloned());
-    let kept_keys = is_never_updated(&live).then(|| keys.collect());
-    Ok(LookupAnswer {
-        kept_keys,
-        ..LookupAnswer::withhold(Withheld::Scope)
-    })
+    shown
+}
+
+fn withhold_secret(live: &Value, reason: Withheld) -> LookupAnswer {
+    let data = live["data"].as_object().into_iter();
+    let keys: Vec<_> = data.flat_map(|data| data.keys().cloned()).collect();
+
+    LookupAnswer {
+        kept_keys: is_never_updated(live).then(|| keys.clone()),
+        keys: Some(keys),
+        ..LookupAnswer::withhold(reason)
+    }
 }
 
 /// Lists the objects of a namespace, or of all namespaces of the tenant.
@@ -140,7 +171,7 @@ async fn list_objects(
             .iter()
             .filter(|item| is_visible(item, tenant))
         {
-            let mut object = trim_object(manifests::redact(item));
+            let mut object = trim_object(hide_secret_values(item));
             object["apiVersion"] = kind.api_version().into();
             object["kind"] = kind.kind.into();
             answer.objects.push(object);

@@ -17,7 +17,7 @@ use crate::{
         self, Assessment, EndedContainer, MISSING, Phase, PodData, PodProblem, Severity,
         StableTime, WAITING,
     },
-    job_ttl::{DELETED, END_UNKNOWN, assess_deleted_job},
+    job_ttl::{DELETED, END_UNKNOWN, JOB_OUTCOME_UNKNOWN, assess_deleted_job},
     jobs, manual_fields,
     outdated::{assess_outdated, mark_outdated},
     records::{JobRecord, TaskNamespace, find_job_record},
@@ -178,7 +178,10 @@ pub(crate) fn assess_object(
         return success;
     }
     match (live, job) {
-        (Some(live), _) => health::assess(live, pods),
+        (Some(live), _) => {
+            let live = health::forget_earlier_deadline(live, jobs::find_command_time(desired));
+            health::assess(&live, pods)
+        }
         (None, Some(job)) => assess_deleted_job(job),
         (None, None) => Assessment::new(
             Phase::InProgress,
@@ -208,8 +211,10 @@ fn assess_with_pods(
     };
     let job = find_job_record(desired, task_namespaces);
     let assessment = match live {
-        Some(live) => jobs::assess_earlier_success(desired, Some(live), job)
-            .unwrap_or_else(|| health::assess_with(live, &data)),
+        Some(live) => jobs::assess_earlier_success(desired, Some(live), job).unwrap_or_else(|| {
+            let live = health::forget_earlier_deadline(live, jobs::find_command_time(desired));
+            health::assess_with(&live, &data)
+        }),
         None => assess_object(desired, None, job, &[]),
     };
     let is_explained = assessment.phase == Phase::Current
@@ -335,9 +340,6 @@ impl Findings {
             self.with_old_pods.push(desired.object.clone());
         }
         match phase {
-            Phase::Current if reason == END_UNKNOWN => {
-                self.warnings.push(warning("job_end_unknown"))
-            }
             Phase::Current if reason == health::PAUSED => {
                 self.warnings.push(warning("deployment_paused"))
             }
@@ -345,6 +347,10 @@ impl Findings {
             Phase::Failed if live.is_none() && reason == DELETED => {
                 self.failed
                     .push(desired.locate_problem(Problem::error("job_deleted", message)));
+            }
+            Phase::Failed if live.is_none() && reason == END_UNKNOWN => {
+                self.failed
+                    .push(desired.locate_problem(Problem::error(JOB_OUTCOME_UNKNOWN, message)));
             }
             Phase::Failed => self.failed.push(problem("not_healthy")),
             Phase::InProgress => self

@@ -35,6 +35,17 @@ pub(crate) fn find_owner(live: Option<&Value>, task: &Task) -> Owner {
     }
 }
 
+/// Returns true if a deleted task of the same tenant and name has kept the object, so that this one gets it back.
+pub(crate) fn is_kept_for(live: &Value, task: &Task) -> bool {
+    view::label(live, annotations::TENANT) == task.key.tenant.as_str()
+        && view::annotation(live, annotations::KEPT_BY) == task.name.as_str()
+}
+
+/// Returns true if the object's task has it from another task.
+pub(crate) fn is_taken(live: &Value) -> bool {
+    !view::annotation(live, annotations::TAKEN_FROM).is_empty()
+}
+
 /// Returns another writer of an object that this task meant to create. Ignores controllers, which write into every new
 /// object.
 pub(crate) fn other_writer<'a>(live: &'a Value, manager: &str) -> Option<&'a str> {

@@ -28,7 +28,7 @@ use crate::{
     ownership::{Owner, find_owner},
     parent::Parents,
     problems,
-    prune::{PRUNE_HELD, dropped_objects, find_prune_problem, reason_to_keep},
+    prune::{KeepRules, PRUNE_HELD, dropped_objects, find_prune_problem},
     records::JobRecord,
     references::{find_missing_references, find_needed_objects},
     replicas, secrets, settings,
@@ -141,13 +141,13 @@ impl Planner {
         plan.problems
             .extend(find_prune_problem(&self.cluster, rendered, earlier, options).await?);
         let mut pairs = self.read_full_objects(desired_objects(rendered)).await?;
-        let succession = Succession::new(rendered, earlier, self.live.as_deref());
+        let succession = Succession::new(rendered, earlier, self.live.as_deref(), options);
         succession.complete_objects(&mut pairs, &self.writer.rules, &self.cluster.task);
         let dropped = dropped_objects(rendered, earlier);
         // These objects are pruned after the apply.
         let pruned: Vec<_> = dropped
             .iter()
-            .filter(|desired| !desired.is_kept())
+            .filter(|desired| options.prunes() && !desired.is_kept())
             .map(|desired| desired.object.clone())
             .collect();
         find_autoscalers(&self.cluster, &mut pairs, &pruned).await?;
@@ -204,7 +204,7 @@ impl Planner {
                 )
             }));
         let deleted = self
-            .plan_prune(rendered, dropped, options, &mut plan)
+            .plan_prune(rendered, earlier, options, &mut plan)
             .await?;
         plan.problems
             .extend(find_missing_references(&self.cluster, rendered, earlier, &deleted).await?);
@@ -408,20 +408,26 @@ impl Planner {
     async fn plan_prune(
         &self,
         rendered: &Rendered,
-        dropped: Vec<DesiredObject>,
+        earlier: &[Rendered],
         options: &Options,
         plan: &mut DryRunResult,
     ) -> Result<Vec<ObjectRef>, StepError> {
-        let mut ours = self.cluster.read_live_objects(dropped).await?;
+        let mut ours = self
+            .cluster
+            .read_live_objects(dropped_objects(rendered, earlier))
+            .await?;
         ours.retain(|(_, live)| {
             matches!(
                 find_owner(live.as_ref(), &self.cluster.task),
                 Owner::ThisTask { .. }
             )
         });
+        let rules = KeepRules::new(rendered, earlier, options);
         let is_kept = |(desired, live): &&ObjectPair| {
-            live.iter()
-                .any(|live| reason_to_keep(desired, live, options).is_some())
+            !options.prunes()
+                || live
+                    .iter()
+                    .any(|live| rules.find_reason(desired, live).is_some())
         };
         let mut deleted: Vec<_> = ours
             .iter()

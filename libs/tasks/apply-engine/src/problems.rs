@@ -1,6 +1,6 @@
 //! Converts refusals of the API server to problems for a person. Pure.
 //!
-//! The API server's messages repeat submitted values, so messages about Secrets are withheld.
+//! The API server's messages repeat submitted values, so messages about Secrets and their copies are withheld.
 
 use serde_json::Value;
 use task_model::{Problem, limits};
@@ -12,9 +12,10 @@ use crate::{
 };
 
 pub(crate) const TAKE_OVER_OPTION: &str = "`--take-over` (over HTTP `?take_over=true`)";
-const SECRET_REFUSED: &str = "refused by the API server; its message is withheld because it may contain a value of the Secret";
+const SECRET_REFUSED: &str =
+    "refused by the API server; its message is withheld because it may contain a value of a Secret";
 
-const SECRET_NOT_ACCEPTED: &str = "the API server did not accept the Secret in time; its message is withheld because it may contain a value";
+const SECRET_NOT_ACCEPTED: &str = "the API server did not accept it in time; its message is withheld because it may contain a value of a Secret";
 
 /// Returns the problems of an object that could not be applied. `live` is the whole object in the cluster, if known.
 pub(crate) fn from_error(
@@ -24,7 +25,7 @@ pub(crate) fn from_error(
 ) -> Vec<Problem> {
     let refusal = match error {
         Error::Refused(refusal) => refusal,
-        Error::Later(_) if desired.is_secret() => {
+        Error::Later(_) if desired.has_secret_values() => {
             return vec![
                 desired.locate_problem(Problem::error("not_applied", SECRET_NOT_ACCEPTED)),
             ];
@@ -78,7 +79,7 @@ fn describe_invalid_field(
         ),
         false => ("refused_by_cluster", ""),
     };
-    let text = match (desired.is_secret(), immutable) {
+    let text = match (desired.has_secret_values(), immutable) {
         (true, true) => "field is immutable",
         (true, false) => SECRET_REFUSED,
         _ => without_value(&cause.message),
@@ -115,7 +116,7 @@ fn describe_refusal(refusal: &Refusal, desired: &DesiredObject) -> Problem {
         413 => "too_large",
         _ => "refused_by_cluster",
     };
-    let text = if desired.is_secret() && !names_rights_only(refusal) {
+    let text = if desired.has_secret_values() && !names_rights_only(refusal) {
         SECRET_REFUSED
     } else {
         &refusal.message

@@ -6,7 +6,6 @@ use std::collections::BTreeSet;
 
 use document::amounts::format_phrase;
 use futures::future::join_all;
-use manifests::find_keep_annotation;
 use schema::kinds::Kind;
 use serde_json::{Value, json};
 use task_model::{ObjectRef, Options, Problem, Rendered, annotations, record::RenderedObject};
@@ -14,10 +13,11 @@ use task_model::{ObjectRef, Options, Problem, Rendered, annotations, record::Ren
 use crate::{
     StepError,
     api::Call,
+    data_objects::{find_keep_mark, has_claim_templates, has_volumes, is_generated_secret},
     desired::{DesiredObject, desired_objects, desired_objects_and_checks},
     observation::Observation,
     owned_pods::find_pods,
-    ownership::{Owner, find_owner},
+    ownership::{Owner, find_owner, is_taken},
     references::find_needed_objects,
     step_error::object_error,
     task_api::{TaskApi, propagation_policy},
@@ -27,6 +27,9 @@ use crate::{
 /// Warning code: objects were not pruned, because pods or other objects may need them. A later revision prunes them.
 pub const PRUNE_HELD: &str = "prune_held";
 
+/// Annotation of the manifests in [`revision_of_kept_objects`]. It never reaches a cluster.
+const KEPT_EARLIER: &str = "marea.dev/kept-earlier";
+
 /// Result of a prune.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Pruned {
@@ -34,6 +37,8 @@ pub struct Pruned {
     pub deleted: Vec<ObjectRef>,
     /// Objects that were kept on purpose.
     pub kept: Vec<ObjectRef>,
+    /// Names and labels of the objects that stay until a later prune, if there are any.
+    pub unpruned: Option<Rendered>,
     /// Reasons why objects were kept.
     pub warnings: Vec<Problem>,
 }
@@ -60,14 +65,7 @@ pub(crate) fn dropped_objects(current: &Rendered, earlier: &[Rendered]) -> Vec<D
         .iter()
         .map(identity)
         .collect();
-    let is_left_out = |object: &ObjectRef| {
-        let mut hooks = current.left_out.iter();
-        hooks.any(|hook| {
-            hook.name == object.name
-                && hook.kind == object.kind
-                && hook.namespace == object.namespace
-        })
-    };
+    let is_left_out = |object: &ObjectRef| current.left_out.iter().any(|hook| hook.is_same(object));
     let dropped = earlier
         .iter()
         .flat_map(desired_objects)
@@ -78,28 +76,81 @@ pub(crate) fn dropped_objects(current: &Rendered, earlier: &[Rendered]) -> Vec<D
 }
 
 /// Returns the objects that an earlier prune kept, in the form of a revision. The next prune keeps the objects again,
-/// except for volumes if these may be deleted. Objects of extra kinds are kept, but no longer reported, because an
+/// except for data that may be deleted. Objects of extra kinds are kept, but no longer reported, because an
 /// `ObjectRef` lacks the plural of the kind, which requests need.
 pub fn revision_of_kept_objects(kept: &[ObjectRef]) -> Rendered {
     let render = |object: &ObjectRef| {
         let mut manifest = json!({
             "apiVersion": object.api_version,
             "kind": object.kind,
-            "metadata": {"name": object.name, "namespace": object.namespace},
+            "metadata": {"name": object.name, "namespace": object.namespace, "annotations": {KEPT_EARLIER: "true"}},
         });
         if Kind::named(&object.kind) != Kind::PersistentVolumeClaim {
-            manifest["metadata"]["annotations"] = json!({annotations::ON_DELETE: "keep"});
+            manifest["metadata"]["annotations"][annotations::ON_DELETE] = "keep".into();
         }
-        RenderedObject {
-            manifest,
-            file: String::new(),
-            document: 0,
-            line: 0,
-        }
+        to_rendered(manifest)
     };
     Rendered {
         objects: kept.iter().map(render).collect(),
         ..Rendered::default()
+    }
+}
+
+/// Returns true for an object of [`revision_of_kept_objects`].
+pub(crate) fn is_kept_earlier(desired: &DesiredObject) -> bool {
+    !view::annotation(&desired.manifest, KEPT_EARLIER).is_empty()
+}
+
+/// Returns objects of `earlier` revisions as one revision. It has no values, because outcomes are not encrypted.
+fn list_unpruned(objects: &[Deletable], earlier: &[Rendered]) -> Option<Rendered> {
+    if objects.is_empty() {
+        return None;
+    }
+
+    let mut unpruned = Rendered::default();
+    for (
+        DesiredObject {
+            object, manifest, ..
+        },
+        _,
+    ) in objects
+    {
+        let metadata = &manifest["metadata"];
+        let mut reduced = json!({
+            "apiVersion": object.api_version,
+            "kind": object.kind,
+            "metadata": {"name": object.name, "namespace": object.namespace, "labels": metadata["labels"]},
+        });
+        for key in [annotations::ON_DELETE, annotations::GENERATED] {
+            if let Some(value) = metadata["annotations"].get(key) {
+                reduced["metadata"]["annotations"][key] = value.clone();
+            }
+        }
+        if has_claim_templates(manifest) {
+            let templates = view::list(manifest, "/spec/volumeClaimTemplates").iter();
+            let names = templates
+                .map(|template| json!({"metadata": {"name": template["metadata"]["name"]}}));
+            reduced["spec"]["volumeClaimTemplates"] = names.collect();
+        }
+        unpruned.objects.push(to_rendered(reduced));
+    }
+    for revision in earlier {
+        unpruned.needs.extend(&revision.needs);
+        for kind in &revision.extra_kinds {
+            if !unpruned.extra_kinds.contains(kind) {
+                unpruned.extra_kinds.push(kind.clone());
+            }
+        }
+    }
+    Some(unpruned)
+}
+
+fn to_rendered(manifest: Value) -> RenderedObject {
+    RenderedObject {
+        manifest,
+        file: String::new(),
+        document: 0,
+        line: 0,
     }
 }
 
@@ -194,6 +245,7 @@ pub(crate) async fn find_prune_problem(
 ) -> Result<Option<Problem>, StepError> {
     let dropped = dropped_objects(current, earlier);
     if options.confirm_prune
+        || !options.prunes()
         || dropped
             .iter()
             .all(|desired| is_kept_by_manifest(desired, options))
@@ -228,6 +280,26 @@ pub(crate) async fn find_prune_problem(
     Ok(find_expected_prune_problem(current, &earlier, options))
 }
 
+/// See [`Session::drops_taken_objects`](crate::Session::drops_taken_objects).
+pub(crate) async fn drops_taken_objects(
+    cluster: &TaskApi,
+    current: &Rendered,
+    earlier: &[Rendered],
+) -> Result<bool, StepError> {
+    let mut dropped = dropped_objects(current, earlier);
+    dropped.retain(|desired| !is_kept_by_manifest(desired, &Options::default()));
+
+    let pairs = cluster.read_live_objects(dropped).await?;
+    let mut existing = pairs.iter().filter_map(|(_, live)| live.as_ref());
+    Ok(existing.any(|live| {
+        is_taken(live)
+            && matches!(
+                find_owner(Some(live), &cluster.task),
+                Owner::ThisTask { .. }
+            )
+    }))
+}
+
 /// See [`Session::prune`](crate::Session::prune).
 pub(crate) async fn prune(
     cluster: &TaskApi,
@@ -238,6 +310,7 @@ pub(crate) async fn prune(
 ) -> Result<Pruned, StepError> {
     let mut pruned = Pruned::default();
     let mut deletable = vec![];
+    let rules = KeepRules::new(current, earlier, options);
     for (desired, live) in cluster
         .read_live_objects(dropped_objects(current, earlier))
         .await?
@@ -245,8 +318,12 @@ pub(crate) async fn prune(
         let Owner::ThisTask { uid } = find_owner(live.as_ref(), &cluster.task) else {
             continue;
         };
-        match live.and_then(|live| reason_to_keep(&desired, &live, options)) {
+        match live.and_then(|live| rules.find_reason(&desired, &live)) {
             None => deletable.push((desired, uid)),
+            // The prune that follows decides, because another task may take the object first.
+            Some(_) if !options.prunes() && !is_kept_earlier(&desired) => {
+                deletable.push((desired, uid))
+            }
             Some(text) => {
                 pruned
                     .warnings
@@ -255,6 +332,16 @@ pub(crate) async fn prune(
             }
         }
     }
+
+    let mut unpruned = deletable.clone();
+    if !earlier.is_empty() {
+        unpruned.extend(find_left_out_hooks(cluster, current).await?);
+    }
+    if !options.prunes() {
+        pruned.unpruned = list_unpruned(&unpruned, earlier);
+        return Ok(pruned);
+    }
+
     let dropped: Vec<_> = deletable
         .iter()
         .map(|(desired, _)| desired.object.clone())
@@ -271,6 +358,9 @@ pub(crate) async fn prune(
         // First in the list, because the next prune depends on it and records hold a limited number of problems.
         pruned.warnings.insert(0, warning);
     }
+    unpruned.retain(|(_, uid)| deletable.iter().all(|(_, other)| other != uid));
+    pruned.unpruned = list_unpruned(&unpruned, earlier);
+
     deletable.sort_by_key(|(desired, _)| std::cmp::Reverse(desired.kind.tier));
     for tier in deletable.chunk_by(|(a, _), (b, _)| a.kind.tier == b.kind.tier) {
         for deleted in join_all(
@@ -283,6 +373,28 @@ pub(crate) async fn prune(
         }
     }
     Ok(pruned)
+}
+
+/// Returns the task's objects that are hooks for another occasion. They stay until they leave the files.
+async fn find_left_out_hooks(
+    cluster: &TaskApi,
+    current: &Rendered,
+) -> Result<Vec<Deletable>, StepError> {
+    let hooks = Rendered {
+        extra_kinds: current.extra_kinds.clone(),
+        ..revision_of_kept_objects(&current.left_out)
+    };
+
+    let mut found = vec![];
+    for (mut hook, live) in cluster.read_live_objects(desired_objects(&hooks)).await? {
+        if let (Owner::ThisTask { uid }, Some(live)) =
+            (find_owner(live.as_ref(), &cluster.task), live)
+        {
+            hook.manifest = live;
+            found.push((hook, uid));
+        }
+    }
+    Ok(found)
 }
 
 /// Takes out the objects that pods of an earlier template may need. Such pods read ConfigMaps and Secrets again at
@@ -363,7 +475,8 @@ fn refers_to(pod: &Value, desired: &DesiredObject) -> bool {
 
 /// Returns true if a prune keeps the object, whatever the live object says.
 fn is_kept_by_manifest(desired: &DesiredObject, options: &Options) -> bool {
-    desired.is_kept() || is_volume(desired) && !options.prune_volumes
+    find_keep_mark(&desired.manifest, annotations::KEEP_WHEN_PRUNED).is_some()
+        || is_volume(desired) && !options.prune_volumes
 }
 
 /// Returns true for the kind that is kept because of its data.
@@ -371,18 +484,49 @@ fn is_volume(desired: &DesiredObject) -> bool {
     desired.kind.id == Kind::PersistentVolumeClaim
 }
 
-/// Returns the reason why a prune keeps an object; `None` if it deletes the object.
-pub(crate) fn reason_to_keep(
-    desired: &DesiredObject,
-    live: &Value,
-    options: &Options,
-) -> Option<String> {
-    if let Some((key, value)) =
-        find_keep_annotation(live).or_else(|| find_keep_annotation(&desired.manifest))
-    {
-        return Some(format!("was kept because of `{key}: {value}`"));
+/// Decides which of the dropped objects a prune keeps on purpose.
+pub(crate) struct KeepRules {
+    prune_volumes: bool,
+    /// True if the task has or had volumes, whose data may need its generated passwords.
+    has_volumes: bool,
+}
+
+impl KeepRules {
+    pub(crate) fn new(current: &Rendered, earlier: &[Rendered], options: &Options) -> Self {
+        Self {
+            prune_volumes: options.prune_volumes,
+            has_volumes: has_volumes(current) || earlier.iter().any(has_volumes),
+        }
     }
-    let text = "was kept with its data; to delete it, send the revision with `--prune-volumes` (over HTTP \
-        `?prune_volumes=true`)";
-    (is_volume(desired) && !options.prune_volumes).then(|| text.to_owned())
+
+    /// Returns the reason why an object stays; `None` if it is deleted.
+    pub(crate) fn find_reason(&self, desired: &DesiredObject, live: &Value) -> Option<String> {
+        // An earlier prune keeps a generated Secret without any mark.
+        let was_kept_as_data = is_kept_earlier(desired) && is_generated_secret(live);
+        let in_files = if was_kept_as_data {
+            None
+        } else {
+            find_keep_mark(&desired.manifest, annotations::KEEP_WHEN_PRUNED)
+        };
+        if let Some((key, value)) = find_keep_mark(live, annotations::KEEP_WHEN_PRUNED).or(in_files)
+        {
+            return Some(format!("was kept because of `{key}: {value}`"));
+        }
+
+        // Objects from before 0.8.0 have the mark only in their stored manifests.
+        let is_generated = is_generated_secret(live) || is_generated_secret(&desired.manifest);
+        let content = if self.prune_volumes {
+            return None;
+        } else if is_volume(desired) {
+            "its data"
+        } else if was_kept_as_data || (self.has_volumes && is_generated) {
+            "its generated values, which the task's volumes may need"
+        } else {
+            return None;
+        };
+        Some(format!(
+            "was kept with {content}; to delete it, send the revision with `--prune-volumes` (over HTTP \
+             `?prune_volumes=true`)"
+        ))
+    }
 }

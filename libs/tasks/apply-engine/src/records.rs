@@ -139,14 +139,14 @@ impl JobRecord {
         }
     }
 
-    /// Returns true if this run fails a revision.
+    /// Returns true if this run fails a revision, which a run without a known result does, too.
     pub(crate) fn has_failed(&self) -> bool {
-        self.complete == Some(false) || self.missing_end == Some(MissingEnd::Deleted)
+        self.complete == Some(false) || self.missing_end.is_some()
     }
 
-    /// Returns true if this run or an earlier one has ended without failing its revision.
+    /// Returns true if this run or an earlier one has completed.
     pub(crate) fn has_ever_succeeded(&self) -> bool {
-        self.has_succeeded_before || !(self.lacks_end() || self.has_failed())
+        self.has_succeeded_before || self.complete == Some(true)
     }
 
     /// Returns true if the end is not known yet.

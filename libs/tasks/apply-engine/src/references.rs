@@ -22,6 +22,8 @@ use crate::{
 
 /// Code of the warning about an object that names something which does not exist.
 const MISSING_REFERENCE: &str = "missing_reference";
+/// Code of the warning that a deletion keeps an object for another one.
+const STILL_NEEDED: &str = "still_needed";
 /// Kinds that need the objects they refer to for as long as they exist.
 const USER_KINDS: [Kind; 4] = [
     Kind::Deployment,
@@ -346,32 +348,25 @@ async fn find_dropped_keys(
     Ok(warnings)
 }
 
-/// Warns about other objects that need one of those that go with a task. If the deletion `is_over`, objects that still
-/// exist do not count: they were kept, or belong to somebody else.
-pub(crate) async fn find_stranded_users(
+/// Returns those `objects` of a task that are needed by a live object outside them, each with a warning that names it.
+pub(crate) async fn find_outside_users(
     cluster: &TaskApi,
-    deleted: &[ObjectRef],
-    is_over: bool,
-) -> Result<Vec<Problem>, StepError> {
-    let mut warnings = vec![];
-    for user in list_users(cluster, deleted)
-        .await?
-        .iter()
-        .filter(|user| is_over || !deleted.contains(&view::object_ref(user)))
-    {
-        let targets: BTreeSet<_> = list_needs(user)
-            .into_iter()
-            .map(|need| need.target)
-            .collect();
-        for target in targets.iter().filter(|target| deleted.contains(target)) {
-            if !is_over || read_target(cluster, target).await? == Some(None) {
-                let text = format!(
-                    "goes with the task, although {} needs it",
-                    describe_user(cluster, user)
-                );
-                warnings.push(Problem::warning(MISSING_REFERENCE, text).on(target));
+    objects: &[ObjectRef],
+) -> Result<BTreeMap<ObjectRef, Problem>, StepError> {
+    let credentials = credentials_secret_name(cluster.task.key.id);
+    let mut users = list_users(cluster, objects).await?;
+    users.retain(|user| !objects.contains(&view::object_ref(user)));
+
+    let mut needed = BTreeMap::new();
+    for user in &users {
+        for Need { target, .. } in list_needs(user) {
+            // The credentials end with the task.
+            if objects.contains(&target) && target.name != credentials {
+                let text = format!("stays, because {} needs it", describe_user(cluster, user));
+                let warning = Problem::warning(STILL_NEEDED, text).on(&target);
+                needed.entry(target).or_insert(warning);
             }
         }
     }
-    Ok(warnings)
+    Ok(needed)
 }

@@ -13,15 +13,15 @@ use futures::stream::BoxStream;
 use jiff::{SignedDuration, Timestamp};
 use serde_json::Value;
 use task_model::{
-    LogExcerpt, ObjectRef, Options, Problem, Rendered, Revision, Tenant,
+    LogExcerpt, ObjectRef, ObjectStatus, Options, Problem, Rendered, Revision, Tenant,
     api::{DryRunResult, Explanation, LookupAnswer, LookupRequest},
 };
 
 use crate::{
     ApplyResult, Crash, Credentials, Deletion, HealthyObjects, LogOptions, Observation,
     OwnerLookup, PodReadiness, Pruned, RemainingCopies, StableTime, StepError, Trial, WriteRules,
-    claims, computations, deletion, job_ttl::finished_jobs::FinishedJobs, logs, lookup, prune,
-    references, stuck_pods, succession::Succession, task_api::TaskApi, trial, view,
+    computations, deletion, job_ttl::finished_jobs::FinishedJobs, logs, lookup, other_objects,
+    prune, references, stuck_pods, succession::Succession, task_api::TaskApi, trial,
 };
 
 /// Work on one task.
@@ -45,6 +45,7 @@ pub struct Session {
     /// Name of the LocalQueue of Kueue in each namespace, if pods go through one.
     pub(crate) queue: Option<Arc<str>>,
     pub(crate) rules: WriteRules,
+    pub(crate) options: Arc<Options>,
     pub(crate) owner_lookup: Option<OwnerLookup>,
     pub(crate) succession: Arc<Succession>,
     pub(crate) live: Option<Arc<Rendered>>,
@@ -116,6 +117,15 @@ impl Session {
         Self { rules, ..self }
     }
 
+    /// Sets the options of the command, which say what becomes of objects that enter or leave the task.
+    #[must_use]
+    pub fn with_options(self, options: &Options) -> Self {
+        Self {
+            options: Arc::new(options.clone()),
+            ..self
+        }
+    }
+
     /// Lets the session find out which objects of other tasks it may take over.
     #[must_use]
     pub fn with_owner_lookup(self, lookup: OwnerLookup) -> Self {
@@ -139,7 +149,12 @@ impl Session {
     #[must_use]
     pub fn replacing(self, rendered: &Rendered, earlier: &[Rendered]) -> Self {
         Self {
-            succession: Arc::new(Succession::new(rendered, earlier, self.live.as_deref())),
+            succession: Arc::new(Succession::new(
+                rendered,
+                earlier,
+                self.live.as_deref(),
+                &self.options,
+            )),
             ..self
         }
     }
@@ -229,25 +244,18 @@ impl Session {
     /// # Errors
     /// [`StepError::Later`] if the API server does not answer.
     pub async fn delete_task(&self, inventory: &[Rendered]) -> Result<Deletion, StepError> {
-        deletion::delete_task(&self.cluster, inventory, self.rules.keep_objects).await
+        deletion::delete_task(&self.cluster, inventory, &self.options).await
     }
 
-    /// Returns the objects that a deletion would remove or keep, and warnings about other objects that need them.
+    /// Returns the objects that a deletion would remove or keep, with warnings.
     pub async fn plan_deletion(&self, inventory: &Rendered) -> Result<DryRunResult, StepError> {
-        deletion::plan_deletion(&self.cluster, inventory, self.rules.keep_objects).await
+        deletion::plan_deletion(&self.cluster, inventory, &self.options).await
     }
 
-    /// Returns a warning for each live object that needs one that was deleted with the task.
-    pub async fn find_stranded_users(
-        &self,
-        inventory: &Rendered,
-    ) -> Result<Vec<Problem>, StepError> {
-        let objects: Vec<_> = inventory
-            .objects
-            .iter()
-            .map(|object| view::object_ref(&object.manifest))
-            .collect();
-        references::find_stranded_users(&self.cluster, &objects, true).await
+    /// Returns a warning for each object that a deletion has kept, and that an object outside the task needs.
+    pub async fn find_outside_users(&self, kept: &[ObjectRef]) -> Result<Vec<Problem>, StepError> {
+        let needed = references::find_outside_users(&self.cluster, kept).await?;
+        Ok(needed.into_values().collect())
     }
 
     /// Returns warnings about missing Services, settings and keys that the revision names, and about keys of `earlier`
@@ -258,6 +266,23 @@ impl Session {
         earlier: &[Rendered],
     ) -> Result<Vec<Problem>, StepError> {
         references::find_missing_references(&self.cluster, current, earlier, &[]).await
+    }
+
+    /// Returns the task's objects that are not `shown` yet, of the `current` and `earlier` revisions. Sends no request if
+    /// there can be none. If the cluster does not answer, those of the earlier revisions count as existing.
+    pub async fn find_other_objects(
+        &self,
+        shown: &[ObjectStatus],
+        current: &Rendered,
+        earlier: &[Rendered],
+    ) -> Vec<ObjectStatus> {
+        Box::pin(other_objects::find_other_objects(
+            &self.cluster,
+            shown,
+            current,
+            earlier,
+        ))
+        .await
     }
 
     /// Returns the objects that a chart of the task may see with `lookup`.
@@ -290,6 +315,15 @@ impl Session {
         options: &Options,
     ) -> Result<Option<Problem>, StepError> {
         prune::find_prune_problem(&self.cluster, current, earlier, options).await
+    }
+
+    /// Returns true if a prune would delete an object that the task has from another task.
+    pub async fn drops_taken_objects(
+        &self,
+        current: &Rendered,
+        earlier: &[Rendered],
+    ) -> Result<bool, StepError> {
+        prune::drops_taken_objects(&self.cluster, current, earlier).await
     }
 
     /// Deletes objects that earlier revisions (newest first, not pruned yet) have and `current` does not, in reverse
@@ -359,7 +393,7 @@ impl Session {
     /// not ready; a later apply writes them.
     ///
     /// # Errors
-    /// [`StepError::Failed`] before any write if an object has another owner, if a running `kind: Job` would have to
+    /// [`StepError::Failed`] before any write if an object has another owner, if a Job that may never end would have to
     /// change, if it is unknown whether a `kind: Job` has run, if the task has run too many Jobs, or if the cluster
     /// refuses an object of an extra kind. If a write fails, the error contains the problems of all objects of the same
     /// [tier](schema::kinds::AllowedKind::tier).
@@ -416,9 +450,9 @@ impl Session {
         logs::read_log_excerpts(&self.cluster, observation).await
     }
 
-    /// Returns the existing volume claims that a deletion of the task may remove.
+    /// Returns the existing volume claims that a deletion of the task removes.
     pub async fn list_claims(&self, inventory: &Rendered) -> Result<Vec<ObjectRef>, StepError> {
-        claims::list_claims(&self.cluster, inventory).await
+        deletion::list_claims(&self.cluster, inventory, &self.options).await
     }
 
     /// Returns the trial of a revision; `None` if its `plan` replaces no pods of a Deployment with a rollout.

@@ -1,9 +1,12 @@
 //! The error of a step.
 
 use serde_json::Value;
-use task_model::Problem;
+use task_model::{Health, ObjectStatus, Problem, Rendered};
 
-use crate::{api::Error, desired::DesiredObject, problems};
+use crate::{WAITING, api::Error, desired::DesiredObject, problems, view};
+
+/// Code of the reason why a Job cannot start yet: one of an earlier revision still runs.
+pub(crate) const JOB_AWAITED: &str = "job_awaited";
 
 /// Reason why a step did not succeed.
 #[derive(Debug, Clone, thiserror::Error)]
@@ -17,6 +20,40 @@ pub enum StepError {
     /// The lease is about to end. The next holder continues.
     #[error("the task's lease is about to end")]
     LeaseEnds,
+}
+
+impl StepError {
+    /// Returns true if the revision only waits for Jobs of earlier ones, which has no deadline.
+    pub fn waits_for_jobs(&self) -> bool {
+        matches!(self, Self::Later(problems) if problems.iter().any(|problem| problem.code == JOB_AWAITED))
+    }
+
+    /// Returns the status of each Job of `rendered` that waits for one of an earlier revision.
+    pub fn list_waiting_jobs(&self, rendered: &Rendered) -> Vec<ObjectStatus> {
+        let Self::Later(problems) = self else {
+            return vec![];
+        };
+
+        let objects = rendered
+            .objects
+            .iter()
+            .map(|object| view::object_ref(&object.manifest));
+        objects
+            .filter_map(|object| {
+                let name = object.to_string();
+                let wait = problems
+                    .iter()
+                    .find(|problem| problem.code == JOB_AWAITED && problem.object == name)?;
+                Some(ObjectStatus {
+                    object,
+                    health: Health::Progressing,
+                    reason: WAITING.to_owned(),
+                    message: wait.message.clone(),
+                    since: None,
+                })
+            })
+            .collect()
+    }
 }
 
 impl From<Error> for StepError {

@@ -4,12 +4,13 @@ use std::collections::BTreeMap;
 
 use manifests::is_never_updated;
 use serde_json::Value;
-use task_model::{ObjectRef, Rendered};
+use task_model::{ObjectRef, Options, Rendered};
 
 use crate::{
     Task, WriteRules,
     desired::{DesiredObject, ObjectPair, desired_objects},
     dropped_settings::list_emptied_settings,
+    ignored_fields::IgnoredHistory,
     setting_references::list_references,
 };
 
@@ -21,10 +22,16 @@ pub(crate) struct Succession {
     /// Manifests of the live revision for the objects that change. A failed revision may never have written its own, so
     /// a field that only it has may be somebody else's.
     manifests: BTreeMap<ObjectRef, Value>,
+    pub ignored: IgnoredHistory,
 }
 
 impl Succession {
-    pub(crate) fn new(current: &Rendered, earlier: &[Rendered], live: Option<&Rendered>) -> Self {
+    pub(crate) fn new(
+        current: &Rendered,
+        earlier: &[Rendered],
+        live: Option<&Rendered>,
+        options: &Options,
+    ) -> Self {
         if earlier.is_empty() {
             return Self::default();
         }
@@ -44,8 +51,13 @@ impl Succession {
             .filter(is_changed)
             .collect();
         Self {
-            emptied_settings: list_emptied_settings(current, earlier),
+            emptied_settings: if options.prunes() {
+                list_emptied_settings(current, earlier)
+            } else {
+                vec![]
+            },
             manifests,
+            ignored: IgnoredHistory::new(current, earlier, live),
         }
     }
 
@@ -61,6 +73,7 @@ impl Succession {
             if !desired.keep_values(live.as_ref(), task) {
                 desired.earlier = self.manifests.get(&desired.object).cloned();
             }
+            self.ignored.keep_live_fields(desired, live.as_ref());
         }
     }
 

@@ -92,6 +92,8 @@ fn a_job_that_ran_is_never_applied_again() {
     let replace = JobAction::Replace {
         uid: "u".to_owned(),
     };
+    let mut suspended = live_job(&first, "");
+    suspended["spec"]["suspend"] = true.into();
     let cases = [
         (&first, None, None, JobAction::Apply),
         (&first, None, ran, JobAction::Keep),
@@ -115,7 +117,7 @@ fn a_job_that_ran_is_never_applied_again() {
             replace.clone(),
         ),
         (&second, Some(live_job(&first, "Failed")), None, replace),
-        (&second, Some(live_job(&first, "")), None, JobAction::Refuse),
+        (&second, Some(suspended), None, JobAction::Refuse),
         (
             &first,
             Some(live_job(&second, "")),

@@ -79,8 +79,26 @@ pub(crate) fn is_true(condition: Option<&Value>) -> bool {
     condition.is_some_and(|c| c["status"] == "True")
 }
 
-/// Returns true if a Job completed, false if it failed, and `None` while it is running.
+/// Returns true for a `kind: Job`, and for a Pod that is a hook and can end. Marea runs both in the same way.
+pub(crate) fn is_job(object: &Value) -> bool {
+    match kind(object) {
+        Kind::Job => true,
+        Kind::Pod => {
+            manifests::is_hook(object)
+                && matches!(text(object, "/spec/restartPolicy"), "Never" | "OnFailure")
+        }
+        _ => false,
+    }
+}
+
+/// Returns true if a Job or Pod completed, false if it failed, and `None` while it is running.
 pub(crate) fn job_result(live: &Value) -> Option<bool> {
+    match text(live, "/status/phase") {
+        "Succeeded" => return Some(true),
+        "Failed" => return Some(false),
+        _ => {}
+    }
+
     let has = |kind| is_true(condition(live, kind));
     has("Complete")
         .then_some(true)

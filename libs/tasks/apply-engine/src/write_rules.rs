@@ -29,7 +29,7 @@ pub struct WriteRules {
     pub keep_claim_sizes: bool,
     /// Time of the command.
     pub created: Option<Timestamp>,
-    /// True if the command has files. Only then do failed hooks and Jobs for each revision run again.
+    /// True if the command has files. Only then do hooks and Jobs for each revision run again.
     pub has_files: bool,
     /// Job that runs again, as `Job/name`.
     pub rerun: Option<String>,
@@ -37,8 +37,6 @@ pub struct WriteRules {
     pub continues: bool,
     /// For a return to a revision that has never been healthy, the time at which its files were sent.
     pub unproven_since: Option<Timestamp>,
-    /// A deletion leaves all objects in the cluster.
-    pub keep_objects: bool,
 }
 
 impl WriteRules {
@@ -54,7 +52,6 @@ impl WriteRules {
             rerun: options.rerun.clone(),
             continues: options.continues_revision(),
             unproven_since: None,
-            keep_objects: options.keep_objects,
         }
     }
 
@@ -76,10 +73,15 @@ impl WriteRules {
     pub(crate) fn mark_object(&self, desired: &mut DesiredObject) {
         let to_stamp = |time: Timestamp| time.as_millisecond().max(0).cast_unsigned();
         desired.stamp = self.created.map_or(0, to_stamp);
+        // A revision that has kept its generated values differs from the live ones only after `--regenerate`.
+        if !self.has_files && desired.generated.is_compared && self.unproven_since.is_none() {
+            desired.generated.replaceable = desired.generated.all.clone();
+        }
         if !desired.is_job() {
             return;
         }
-        let runs_each_time = view::annotation(&desired.manifest, RUN) == "each-revision";
+        let runs_each_time = is_hook(&desired.manifest)
+            || view::annotation(&desired.manifest, RUN) == "each-revision";
         // A failed revision may not have got to all of its Jobs.
         let continued = if self.continues {
             self.unproven_since
@@ -96,9 +98,6 @@ impl WriteRules {
             }
             _ if self.has_files && runs_each_time => Rerun::Always,
             Some(since) if runs_each_time => Rerun::IfBefore(to_stamp(since)),
-            _ if (self.has_files || continued.is_some()) && is_hook(&desired.manifest) => {
-                Rerun::IfFailed
-            }
             _ if self.unproven_since.is_some() => Rerun::NeverUnproven,
             _ => Rerun::Never,
         };

@@ -8,6 +8,9 @@ use crate::yaml::is_plain_text;
 
 /// Keys written first because readers look for them.
 const LEADING_KEYS: [&str; 4] = ["apiVersion", "kind", "name", "metadata"];
+/// Indentation from which lists and maps are written in one line. Otherwise the spaces could fill a hundred times as
+/// much memory as the values.
+const MAX_INDENT: usize = 40;
 
 /// Returns the value as a YAML document, without `---`.
 pub fn to_yaml(value: &Value) -> String {
@@ -49,7 +52,7 @@ fn write_map(text: &mut String, map: &Map<String, Value>, indent: usize, first_k
         write_string(text, key, None);
         text.push(':');
         match value {
-            Value::Object(inner) if !inner.is_empty() => {
+            Value::Object(inner) if !inner.is_empty() && indent < MAX_INDENT => {
                 text.push('\n');
                 write_map(text, inner, indent + 2, FirstKey::OwnLine);
             }
@@ -72,10 +75,10 @@ fn write_list(text: &mut String, items: &[Value], indent: usize) {
         write_indent(text, indent);
         text.push_str("- ");
         match item {
-            Value::Object(inner) if !inner.is_empty() => {
+            Value::Object(inner) if !inner.is_empty() && indent < MAX_INDENT => {
                 write_map(text, inner, indent + 2, FirstKey::AfterDash)
             }
-            Value::Array(inner) if !inner.is_empty() => {
+            Value::Array(inner) if !inner.is_empty() && indent < MAX_INDENT => {
                 text.push('\n');
                 write_list(text, inner, indent + 2);
             }
@@ -94,8 +97,35 @@ fn write_indent(text: &mut String, indent: usize) {
 fn write_scalar(text: &mut String, value: &Value, indent: usize) {
     match value {
         Value::String(s) => write_string(text, s, Some(indent)),
-        Value::Array(_) => text.push_str("[]"),
-        Value::Object(_) => text.push_str("{}"),
+        other => write_in_one_line(text, other),
+    }
+}
+
+fn write_in_one_line(text: &mut String, value: &Value) {
+    match value {
+        Value::String(s) => write_quoted(text, s, None),
+        Value::Array(items) => {
+            text.push('[');
+            for (i, item) in items.iter().enumerate() {
+                if i > 0 {
+                    text.push_str(", ");
+                }
+                write_in_one_line(text, item);
+            }
+            text.push(']');
+        }
+        Value::Object(map) => {
+            text.push('{');
+            for (i, (key, inner)) in order_entries(map).enumerate() {
+                if i > 0 {
+                    text.push_str(", ");
+                }
+                write_quoted(text, key, None);
+                text.push_str(": ");
+                write_in_one_line(text, inner);
+            }
+            text.push('}');
+        }
         other => text.push_str(&other.to_string()),
     }
 }

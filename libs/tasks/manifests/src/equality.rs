@@ -6,8 +6,11 @@ use serde_json::Value;
 use task_model::{Rendered, SourceFile};
 
 use crate::{
-    annotations::DEPENDS_ON, is_never_updated, parse_objects, rollouts::name_object,
-    take_generated_keys,
+    GeneratedKeys,
+    annotations::{DEPENDS_ON, GENERATED, GENERATED_FROM, SECRET_COPIES},
+    generated_keys::remove_annotations,
+    is_never_updated, parse_objects,
+    rollouts::name_object,
 };
 
 /// Returns true if a revert from one revision to the other would change nothing. An installation and an upgrade of the
@@ -24,7 +27,7 @@ pub fn have_same_objects(one: &Rendered, other: &Rendered) -> bool {
                     .unwrap_or_default();
                 (
                     (namespace.to_owned(), name_object(&object.manifest)),
-                    reduce_manifest(object.manifest.clone()),
+                    object.manifest.clone(),
                 )
             })
             .collect();
@@ -32,7 +35,14 @@ pub fn have_same_objects(one: &Rendered, other: &Rendered) -> bool {
             .for_each(|hook| drop(objects.remove(&(hook.namespace.clone(), hook.to_string()))));
         objects
     };
-    index(one) == index(other)
+
+    let (one, other) = (index(one), index(other));
+    one.keys().eq(other.keys())
+        && one
+            .into_values()
+            .map(remove_order)
+            .zip(other.into_values().map(remove_order))
+            .all(is_same_object)
 }
 
 /// Returns true if two sets of files have the same objects, whatever their order, files and comments.
@@ -42,7 +52,6 @@ pub fn contain_same_objects(one: &[SourceFile], other: &[SourceFile]) -> bool {
             .iter()
             .flat_map(|file| parse_objects(file).objects)
             .collect();
-        objects.iter_mut().for_each(remove_kept_values);
         objects.sort_by_cached_key(|object| {
             (
                 name_object(object),
@@ -51,22 +60,35 @@ pub fn contain_same_objects(one: &[SourceFile], other: &[SourceFile]) -> bool {
         });
         objects
     };
-    list(one) == list(other)
+
+    let (one, other) = (list(one), list(other));
+    one.len() == other.len() && one.into_iter().zip(other).all(is_same_object)
 }
 
-/// Removes values that are never applied again, and the mark of generated ones.
-fn remove_kept_values(manifest: &mut Value) {
-    take_generated_keys(manifest);
-    if is_never_updated(manifest) {
-        ["data", "stringData", "binaryData"]
-            .into_iter()
-            .for_each(|map| manifest[map] = Value::Null);
+/// Ignores values that are never applied again, and the marks of the command line.
+fn is_same_object(pair: (Value, Value)) -> bool {
+    let mut manifests = <[Value; 2]>::from(pair);
+    let kept: Vec<_> = manifests
+        .iter_mut()
+        .flat_map(|manifest| GeneratedKeys::take(manifest).kept)
+        .collect();
+
+    for manifest in &mut manifests {
+        remove_annotations(manifest, &[GENERATED, GENERATED_FROM, SECRET_COPIES]);
+        let keeps_all = is_never_updated(manifest);
+        for map in ["data", "stringData", "binaryData"] {
+            if keeps_all {
+                manifest[map] = Value::Null;
+            } else if let Some(Value::Object(values)) = manifest.get_mut(map) {
+                values.retain(|key, _| !kept.contains(key));
+            }
+        }
     }
+    manifests[0] == manifests[1]
 }
 
-/// Also removes the order, which follows from the hooks.
-fn reduce_manifest(mut manifest: Value) -> Value {
-    remove_kept_values(&mut manifest);
+/// Removes the order, which follows from the hooks.
+fn remove_order(mut manifest: Value) -> Value {
     manifest["metadata"]["annotations"][DEPENDS_ON] = Value::Null;
     manifest
 }

@@ -2,7 +2,11 @@
 
 use std::rc::Rc;
 
-use crate::node::{Data, MapEntry, Position, YamlNode};
+use crate::{
+    node::{Data, MapEntry, Position, YamlNode},
+    redact::redact_key,
+    report::REDACTED,
+};
 
 /// A node within an object. Cheap to clone; the path is formatted only when a problem needs it.
 #[derive(Clone)]
@@ -11,6 +15,8 @@ pub struct Field<'n> {
     pub node: &'n YamlNode,
     at: Position,
     path: Option<Rc<Step<'n>>>,
+    /// True within a Secret, where a typo can turn a value into a key.
+    is_in_secret: bool,
 }
 
 struct Step<'n> {
@@ -31,6 +37,7 @@ impl<'n> Field<'n> {
             node,
             at: node.at,
             path: None,
+            is_in_secret: node.entry("kind").and_then(|kind| kind.value.text()) == Some("Secret"),
         }
     }
 
@@ -59,6 +66,7 @@ impl<'n> Field<'n> {
     /// Returns the items of a list.
     pub fn items(&self) -> impl Iterator<Item = Field<'n>> + use<'n> {
         let parent = self.path.clone();
+        let is_in_secret = self.is_in_secret;
         self.node
             .items()
             .iter()
@@ -70,6 +78,7 @@ impl<'n> Field<'n> {
                     parent: parent.clone(),
                     part: Part::Index(i),
                 })),
+                is_in_secret,
             })
     }
 
@@ -98,14 +107,23 @@ impl<'n> Field<'n> {
 
     /// Returns the field of a map entry.
     pub fn child(&self, entry: &'n MapEntry) -> Field<'n> {
+        let key = if !self.is_in_secret {
+            &entry.key
+        } else if entry.value.is_null() {
+            REDACTED
+        } else {
+            redact_key(&entry.key)
+        };
+
         let path = Some(Rc::new(Step {
             parent: self.path.clone(),
-            part: Part::Key(&entry.key),
+            part: Part::Key(key),
         }));
         Self {
             node: &entry.value,
             at: entry.at,
             path,
+            is_in_secret: self.is_in_secret,
         }
     }
 
@@ -120,6 +138,7 @@ impl<'n> Field<'n> {
             node: self.node,
             at: self.at,
             path,
+            is_in_secret: self.is_in_secret,
         }
     }
 
@@ -175,6 +194,7 @@ impl<'n> Field<'n> {
 fn write_part(text: &mut String, part: Part<'_>) {
     match part {
         Part::Index(i) => text.push_str(&format!("[{i}]")),
+        Part::Key(REDACTED) => text.push_str(REDACTED),
         // Like kubectl and the API server, put keys with special characters in brackets.
         Part::Key(key) if key.contains(['.', '/', '[', ']']) => text.push_str(&format!("[{key}]")),
         Part::Key(key) => {

@@ -93,15 +93,20 @@ fn is_extra(rendered: &Rendered, object: &Value) -> bool {
         .any(|extra| object["kind"] == extra.kind)
 }
 
+/// Returns true if the name of an extra kind says that its objects run once.
+pub(crate) fn is_name_of_run(kind: &str) -> bool {
+    ["Job", "JobSet", "Run", "Workflow"]
+        .iter()
+        .any(|end| kind.ends_with(end))
+}
+
 fn explain_growth(old: Option<&Value>, new: &Value, is_extra: bool) -> Option<&'static str> {
     let kind = identify(new).0;
     let spec = &new["spec"];
     let runs_once = match kind {
         "Job" => true,
         "Pod" => !is_server(new),
-        _ => {
-            is_extra && (kind.ends_with("Job") || kind.ends_with("JobSet") || kind.ends_with("Run"))
-        }
+        _ => is_extra && is_name_of_run(kind),
     };
     let is_cron = kind == "CronJob" && spec["suspend"] != true;
     if !(runs_once || is_cron || is_extra && has_pod_field(spec)) {

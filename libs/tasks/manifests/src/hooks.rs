@@ -5,12 +5,14 @@ mod generated_names;
 mod hook;
 mod keep;
 mod order;
+mod phases;
 mod warnings;
 
 pub use generated_names::name_generated_hooks;
 pub use hook::Occasion;
 use hook::{Hook, Phase};
-pub use keep::{find_keep_annotation, is_never_updated, list_never_marks, take_generated_keys};
+pub use keep::{find_keep_annotation, is_never_updated, list_never_marks};
+pub use phases::repeat_in_later_phases;
 use schema::kinds::Kind;
 use serde_json::Value;
 use task_model::{ObjectRef, SourceFile, Tenant};
@@ -19,9 +21,10 @@ pub use warnings::warn_unused_annotations;
 use crate::{
     complete::Additions,
     field::Field,
+    growth::is_name_of_run,
     node::YamlNode,
     object::Object,
-    policy::annotations::{ON_DELETE, WAIT},
+    policy::annotations::{ON_DELETE, RUN, WAIT},
     report::Report,
 };
 
@@ -103,7 +106,7 @@ pub fn take_other_hooks(
         };
         object.enter(files, report);
         report.warn(&hook.field, LEFT_OUT, message);
-        warnings::warn_unused_events(&hook, occasion, report);
+        warnings::warn_unused_events(&hook, report);
         left_out.push(identify_object(&root, tenant));
         false
     });
@@ -122,11 +125,17 @@ pub fn add_annotations(
     report: &mut Report,
 ) {
     for (object, value) in objects.iter().zip(values.iter_mut()) {
+        refuse_unrepeatable_hook(files, object, report);
+
         let is_kept = find_keep_annotation(value).is_some();
         // A Pod counts as healthy once it is ready, but a hook has to end.
         let has_to_end = object.kind.id == Kind::Pod && Hook::of(&object.root()).is_some();
-        for (key, text, is_wanted) in [(ON_DELETE, "keep", is_kept), (WAIT, "complete", has_to_end)]
-        {
+        let is_recreated = hook::is_recreated_job(object);
+        for (key, text, is_wanted) in [
+            (ON_DELETE, "keep", is_kept),
+            (WAIT, "complete", has_to_end),
+            (RUN, "each-revision", is_recreated),
+        ] {
             if is_wanted && object.annotation(key).is_none() {
                 value["metadata"]["annotations"][key] = text.into();
                 added.add_shared(&format!("{key}: {text}"), &object.kind_and_name());
@@ -135,6 +144,21 @@ pub fn add_annotations(
     }
     let steps = order::find_steps(objects, values, occasion, tenant);
     order::add_dependencies(files, objects, values, &steps, tenant, added, report);
+}
+
+/// Refuses a hook of an extra kind that would have to run again in each upgrade. Marea can replace only Jobs and Pods.
+fn refuse_unrepeatable_hook(files: &[SourceFile], object: &Object, report: &mut Report) {
+    let root = object.root();
+    if object.kind.is_extra
+        && is_name_of_run(object.kind.kind)
+        && let Some(hook) = Hook::of(&root)
+        && hook.phase(Occasion::Upgrade).is_some()
+    {
+        object.enter(files, report);
+        let message = "Marea runs only Jobs and Pods again as hooks: remove this annotation, put `.Release.Revision` \
+                       into the name, and order the object with marea.dev/depends-on";
+        report.error(&hook.field, "hook_not_repeatable", message);
+    }
 }
 
 /// Returns the phase in which an object is applied; `None` if it is a hook for another occasion.

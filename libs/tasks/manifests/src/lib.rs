@@ -15,6 +15,7 @@ use task_model::{
 mod autoscale;
 mod autoscaling_v1;
 mod byte_order_marks;
+mod certificate;
 mod complete;
 mod defaults;
 mod dependencies;
@@ -22,6 +23,7 @@ mod emit;
 mod equality;
 mod field;
 mod files;
+mod generated_keys;
 mod growth;
 mod hooks;
 mod images;
@@ -43,6 +45,7 @@ pub mod rollouts;
 mod rules;
 mod scaling_rules;
 mod schema_check;
+mod secret_copies;
 mod service_selectors;
 mod stand_ins;
 #[cfg(test)]
@@ -50,15 +53,14 @@ mod tests;
 mod warnings;
 mod yaml;
 
+pub use certificate::Certificate;
 pub use defaults::Defaults;
 pub use emit::to_yaml;
 pub use equality::{contain_same_objects, have_same_objects};
 pub use files::decode_source;
+pub use generated_keys::GeneratedKeys;
 pub use growth::list_growth;
-pub use hooks::{
-    Occasion, find_keep_annotation, is_hook, is_never_updated, list_never_marks,
-    take_generated_keys,
-};
+pub use hooks::{Occasion, find_keep_annotation, is_hook, is_never_updated, list_never_marks};
 pub use images::{choose_image, list_images, replace_images, strip_version};
 pub use placement::{Placement, render_placed};
 pub use policy::annotations;
@@ -68,6 +70,7 @@ pub use report::REDACTED;
 pub use reservation::read_reserved;
 pub use rollout_rules::{ROLLOUT_NOT_POSSIBLE, describe_obstacle, find_claim_obstacle};
 pub use scaling_rules::TASK_ID_PLACEHOLDER;
+pub use secret_copies::{Place, SecretCopies, list_places};
 pub use stand_ins::StandIn;
 
 use complete::{Additions, RenderContext};
@@ -144,8 +147,9 @@ pub fn render_revision(
     ));
     for object in &objects {
         object.enter(files, &mut report);
-        hooks::warn_unused_annotations(object, occasion, &mut report);
+        hooks::warn_unused_annotations(object, &mut report);
     }
+    hooks::repeat_in_later_phases(&mut objects, occasion);
     report_duplicates(files, &objects, tenant, &mut report);
     node_ports::check_node_ports(files, &objects, &mut report);
     if is_complete {

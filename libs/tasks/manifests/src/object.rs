@@ -4,6 +4,7 @@ use schema::kinds::AllowedKind;
 use task_model::{Problem, SourceFile, Tenant};
 
 use crate::{
+    annotations::SECRET_COPIES,
     autoscaling_v1,
     field::Field,
     files,
@@ -31,7 +32,15 @@ impl Object {
     /// Lets the next problems belong to this object and its file.
     pub fn enter(&self, files: &[SourceFile], report: &mut Report) {
         report.enter_file(&files::displayed_name(&files[self.file].name));
+        self.enter_without_file(report);
+    }
+
+    /// Lets the next problems belong to this object.
+    pub fn enter_without_file(&self, report: &mut Report) {
         report.enter_object(self.kind.kind, self.name());
+        if self.annotation(SECRET_COPIES).is_some() {
+            report.hide_values();
+        }
     }
 
     /// Returns the whole object as a field.

@@ -1,7 +1,7 @@
 //! Places the objects that name no namespace in the one that a revision asks for.
 
 use serde_json::Value;
-use task_model::{Problem, Rendered, SourceFile, TaskId, Tenant, annotations::GENERATED};
+use task_model::{Problem, Rendered, SourceFile, TaskId, Tenant};
 
 use crate::{
     Defaults, Occasion, Rendering, impersonated_user, namespaces::describe_foreign_namespace,
@@ -18,7 +18,7 @@ pub struct Placement {
 }
 
 /// Renders a revision with defaults. A task whose objects went to the tenant's first namespace without being asked
-/// stays there, because its volumes and Secrets could not follow.
+/// may not move, because its volumes and Secrets could not follow.
 pub fn render_placed(
     files: &[SourceFile],
     tenant: &Tenant,
@@ -37,28 +37,14 @@ pub fn render_placed(
             .as_ref()
             .is_some_and(|earlier| has_unplaced_objects(earlier, files, first))
     {
-        // The chart has looked for its values in the other namespace.
-        if let Some(secret) = list_unplaced(files).find(has_generated_values) {
-            let message = format!(
-                "stays in `{first}`, where the task has it, so its generated values would be replaced; set them with \
-                 --values, or leave out --namespace"
-            );
-            let problem = Problem::error("namespace_kept", message).on(name_object(&secret));
-            return Rendering {
-                problems: vec![problem],
-                rendered: None,
-            };
-        }
-
-        let mut rendering = render_revision(files, tenant, task, Defaults::Add, occasion);
         let message = format!(
-            "the objects that name no namespace stay in `{first}`, where the task has them; for `{namespace}`, delete \
-             the task and apply it again, or use another name"
+            "the task has its objects in `{first}`, and their volumes and Secrets cannot move to `{namespace}`: leave \
+             out --namespace, or delete the task and apply it again"
         );
-        rendering
-            .problems
-            .insert(0, Problem::warning("namespace_kept", message));
-        return rendering;
+        return Rendering {
+            problems: vec![Problem::error("namespace_kept", message)],
+            rendered: None,
+        };
     }
 
     if !tenant.owns_namespace(namespace) {
@@ -101,8 +87,4 @@ fn list_unplaced(files: &[SourceFile]) -> impl Iterator<Item = Value> {
             .as_str()
             .is_none_or(str::is_empty)
     })
-}
-
-fn has_generated_values(object: &Value) -> bool {
-    object["kind"] == "Secret" && object["metadata"]["annotations"][GENERATED].is_string()
 }

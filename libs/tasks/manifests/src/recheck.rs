@@ -27,7 +27,7 @@ pub fn check_rendered(rendered: &Rendered, tenant: &Tenant) -> Vec<Problem> {
         .collect::<Vec<_>>();
     for (object, original) in &objects {
         report.enter_file(&original.file);
-        report.enter_object(object.kind.kind, object.name());
+        object.enter_without_file(&mut report);
         policy::check(object, tenant, Defaults::Omit, &mut report);
         check_added_autoscaler(object, original, tenant, &mut report);
     }

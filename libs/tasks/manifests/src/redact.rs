@@ -1,9 +1,12 @@
-//! Decides which parts of a Secret may be displayed, and hides the rest.
+//! Decides which parts of a Secret may be displayed, and hides the rest, and the marked copies of its values.
 
 use serde_json::{Map, Value};
 use task_model::{Rendered, SourceFile};
 
-use crate::report::{REDACTED, Report};
+use crate::{
+    SecretCopies,
+    report::{REDACTED, Report},
+};
 
 #[cfg(test)]
 mod tests;
@@ -12,14 +15,21 @@ mod tests;
 const HIDDEN_SOURCE: &str = "# hidden: the file may contain a Secret and is not valid YAML\n";
 
 /// Hides the values in every Secret, at any depth, except `apiVersion`, `kind`, `type`, `metadata.name` and
-/// `metadata.namespace`. Unknown fields are hidden as well because they may be a misspelled `stringData`.
+/// `metadata.namespace`. Unknown fields are hidden as well because they may be a misspelled `stringData`. Also hides
+/// the [`SecretCopies`] of other objects.
 pub fn redact(value: &Value) -> Value {
     match value {
         Value::Object(map) if is_secret(map) => redact_secret(map),
-        Value::Object(map) => map
-            .iter()
-            .map(|(key, value)| (key.clone(), redact(value)))
-            .collect(),
+        Value::Object(map) => {
+            let mut shown = map
+                .iter()
+                .map(|(key, value)| (key.clone(), redact(value)))
+                .collect();
+            if let Some(copies) = SecretCopies::read(value) {
+                copies.hide(&mut shown);
+            }
+            shown
+        }
         Value::Array(items) => items.iter().map(redact).collect(),
         scalar => scalar.clone(),
     }
@@ -44,12 +54,18 @@ pub fn redact_source(file: &SourceFile) -> String {
     if report.error_count() > 0 {
         return HIDDEN_SOURCE.to_owned();
     }
-    let sent = documents
-        .iter()
-        .map(|(_, document)| document.root.to_json())
-        .collect::<Vec<_>>();
-    let shown = sent.iter().map(redact).collect::<Vec<_>>();
-    if shown == sent {
+
+    // One document at a time, because each form of a large one takes much memory.
+    let mut shown = vec![];
+    let mut has_secrets = false;
+    for (_, document) in documents {
+        let sent = document.root.to_json();
+        drop(document);
+        let hidden = redact(&sent);
+        has_secrets |= hidden != sent;
+        shown.push(hidden);
+    }
+    if !has_secrets {
         return file.content.clone();
     }
     let documents = shown.iter().map(crate::to_yaml).collect::<Vec<_>>();
@@ -59,8 +75,8 @@ pub fn redact_source(file: &SourceFile) -> String {
     )
 }
 
-/// Returns true if the file must be parsed to find Secrets: it contains the word `secret`, or escapes or tags such as
-/// `!!binary`, which can hide this word.
+/// Returns true if the file must be parsed to find Secrets and their copies: it contains the word `secret`, or escapes
+/// or tags such as `!!binary`, which can hide this word.
 fn may_contain_secret(text: &str) -> bool {
     text.contains(['\\', '!']) || text.to_ascii_lowercase().contains("secret")
 }
@@ -89,7 +105,7 @@ fn redact_secret(map: &Map<String, Value>) -> Value {
             ("items", Value::Array(items)) => items.iter().map(redact_item).collect(),
             _ => hide_values(value),
         };
-        (redact_key(key), shown)
+        (redact_key(key).to_owned(), shown)
     });
     shown.collect()
 }
@@ -105,7 +121,7 @@ fn redact_metadata(metadata: &Map<String, Value>) -> Value {
         .iter()
         .map(|(key, value)| match (key.as_str(), value) {
             ("name" | "namespace", Value::String(_)) => (key.clone(), value.clone()),
-            _ => (redact_key(key), hide_values(value)),
+            _ => (redact_key(key).to_owned(), hide_values(value)),
         });
     shown.collect()
 }
@@ -120,9 +136,9 @@ fn hide_values(value: &Value) -> Value {
             .map(|(k, v)| {
                 (
                     if v.is_null() {
-                        REDACTED.into()
+                        REDACTED.to_owned()
                     } else {
-                        redact_key(k)
+                        redact_key(k).to_owned()
                     },
                     hide_values(v),
                 )
@@ -134,9 +150,9 @@ fn hide_values(value: &Value) -> Value {
 
 /// Returns a key, or [`REDACTED`] if the key may contain a secret value. In `{password:VALUE}`, which lacks a space,
 /// the value is part of the key.
-fn redact_key(key: &str) -> String {
+pub(crate) fn redact_key(key: &str) -> &str {
     let valid = key
         .bytes()
         .all(|b| b.is_ascii_alphanumeric() || b"-._/".contains(&b));
-    (if valid { key } else { REDACTED }).to_owned()
+    if valid { key } else { REDACTED }
 }

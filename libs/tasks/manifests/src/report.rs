@@ -36,6 +36,12 @@ impl Report {
         } else {
             format!("{kind}/{name}")
         };
+        truncate(&mut self.object);
+    }
+
+    /// Keeps the values of the current object out of messages, as those of a Secret.
+    pub fn hide_values(&mut self) {
+        self.secret = true;
     }
 
     /// Clears the object, so that the next problems belong to the file only.
@@ -47,7 +53,7 @@ impl Report {
     /// Quotes a value for a message, shortened if necessary. Values of a Secret are replaced.
     pub fn quote(&self, text: &str) -> String {
         if self.secret {
-            return "the value".to_owned();
+            return REDACTED.to_owned();
         }
         let short = text
             .chars()
@@ -119,13 +125,9 @@ impl Report {
     }
 }
 
+/// Also frees the rest, because a thousand problems may each repeat a long key.
 fn truncate(text: &mut String) {
     if text.len() > limits::MAX_PROBLEM_MESSAGE_BYTES {
-        let end = (0..=limits::MAX_PROBLEM_MESSAGE_BYTES - 4)
-            .rev()
-            .find(|i| text.is_char_boundary(*i))
-            .unwrap_or(0);
-        text.truncate(end);
-        text.push('…');
+        *text = document::text::shorten_to_bytes(text, limits::MAX_PROBLEM_MESSAGE_BYTES);
     }
 }

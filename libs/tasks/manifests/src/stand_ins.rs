@@ -3,7 +3,12 @@
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use schema::kinds::Kind;
 
-use crate::{field::Field, object::Object, policy::annotations::ENCRYPTED, report::Report};
+use crate::{
+    field::Field,
+    object::Object,
+    policy::annotations::{ENCRYPTED, SECRET_COPIES},
+    report::{REDACTED, Report},
+};
 
 const SOPS_VALUE: &[u8] = b"ENC[AES256_GCM,data:";
 const GIT_CRYPT_HEADER: &[u8] = b"\0GITCRYPT\0";
@@ -53,8 +58,30 @@ impl StandIn {
     }
 }
 
-/// Reports the first stand-in of an object.
+/// Reports a value that was hidden before it was sent.
+pub fn report_redacted_value(field: &Field<'_>, report: &mut Report) {
+    let message = format!(
+        "{REDACTED} stands for a value that `marea get` has hidden, or that the server cannot decrypt; send the real \
+         value"
+    );
+    report.error(field, "redacted_value", message);
+}
+
+fn refuse_redacted_copies(field: &Field<'_>, report: &mut Report) {
+    if field.text().is_some_and(|text| text.contains(REDACTED)) {
+        report_redacted_value(field, report);
+    }
+    for child in field.entries().map(|(_, child)| child).chain(field.items()) {
+        refuse_redacted_copies(&child, report);
+    }
+}
+
+/// Reports the first stand-in of an object, and its hidden copies of a Secret's values.
 pub fn check(object: &Object, report: &mut Report) {
+    if object.annotation(SECRET_COPIES).is_some() {
+        refuse_redacted_copies(&object.root(), report);
+    }
+
     // The controllers of extra kinds may decrypt, as that of a SopsSecret does.
     let may_be_encrypted = object.kind.is_extra
         || object

@@ -3,6 +3,7 @@
 //! Limits are enforced before values are built, and parsing continues after a broken document so that one run reports
 //! all problems.
 
+use document::CopyBudget;
 use granit_parser::{ErrorKind, Event, Parser, ScalarStyle, ScanError, Span, StrInput};
 use task_model::{Problem, SourceFile, limits};
 
@@ -22,6 +23,9 @@ mod tests;
 
 use build::DocumentBuilder;
 
+/// Number of syntax errors per file whose cause is looked for. Each search reads the file again.
+const MAX_EXPLAINED_ERRORS: usize = 20;
+
 /// A document without errors.
 #[derive(Debug)]
 pub struct Document {
@@ -40,6 +44,8 @@ pub struct ParseBudget {
     pub nodes: usize,
     /// Bytes of text, after aliases are expanded.
     pub bytes: usize,
+    /// Copies for anchors and aliases.
+    pub copies: CopyBudget,
 }
 
 impl Default for ParseBudget {
@@ -48,6 +54,7 @@ impl Default for ParseBudget {
             documents: limits::MAX_DOCUMENTS,
             nodes: limits::MAX_YAML_NODES,
             bytes: limits::MAX_BODY_BYTES,
+            copies: CopyBudget::default(),
         }
     }
 }
@@ -96,6 +103,7 @@ pub fn parse_documents(
     report: &mut Report,
 ) -> Vec<Document> {
     let text = byte_order_marks::remove_byte_order_marks(&file.content);
+    budget.copies.allow_for(&text);
     let mut reader = Reader {
         text: &text,
         parser: Parser::new_from_str_with_options(&text, parser_options()),
@@ -103,6 +111,7 @@ pub fn parse_documents(
         builder: DocumentBuilder::new(budget),
         documents: Vec::new(),
         index: 0,
+        syntax_errors: 0,
     };
     reader.read_events(report);
     reader.documents
@@ -116,6 +125,7 @@ struct Reader<'i, 'b> {
     builder: DocumentBuilder<'b>,
     documents: Vec<Document>,
     index: u32,
+    syntax_errors: usize,
 }
 
 impl Reader<'_, '_> {
@@ -166,11 +176,18 @@ impl Reader<'_, '_> {
         }
     }
 
-    fn explain_error(&self, error: &ScanError) -> Stop {
+    fn explain_error(&mut self, error: &ScanError) -> Stop {
         let at = new_position(error.marker().line(), error.marker().col());
         if matches!(error.kind(), ErrorKind::RecursionLimitExceeded) {
             return Stop::File(at, depth_problem().into());
         }
+
+        self.syntax_errors += 1;
+        if self.syntax_errors > MAX_EXPLAINED_ERRORS {
+            let message = format!("not valid YAML: {}", error.info());
+            return Stop::Document(at, Problem::error("yaml_syntax", message).into());
+        }
+
         // A byte-order mark has better advice below.
         if !matches!(error.kind(), ErrorKind::BomInsideDocument)
             && let Some(cause) = invisible::find_cause(self.text, at.line)

@@ -105,6 +105,7 @@ pub fn create_outcome_bodies(outcome: &Outcome) -> Vec<FactBody> {
             let reverted = live.map(|to| FactBody::Reverted {
                 to,
                 observed_version,
+                kept,
             });
             [Some(FactBody::Failed { problems, objects }), reverted]
                 .into_iter()

@@ -4,7 +4,9 @@ use std::collections::BTreeSet;
 
 use blobs::Error;
 use serde_json::Value;
-use task_model::{Action, ObjectRef, Outcome, Rendered, Revision, record::Ending};
+use task_model::{
+    Action, ObjectRef, Outcome, Rendered, Revision, object::NOT_PRUNED, record::Ending,
+};
 
 use crate::{History, RecordReader, history::PRUNE_HELD};
 
@@ -39,7 +41,7 @@ impl History<'_> {
             Some(self.credentials_generation(last).await?).filter(|rotation| *rotation > 1),
         );
         kept.extend(self.find_followed(&all).await?);
-        self.add_lasting(&mut kept, &pruned.kept).await?;
+        self.add_lasting(&mut kept, &pruned).await?;
         for revision in kept.clone() {
             if let Some(command) = self.command(revision).await? {
                 kept.extend(self.follow_reverts(command).await?.1);
@@ -116,8 +118,18 @@ impl History<'_> {
     async fn add_lasting(
         &self,
         kept: &mut BTreeSet<Revision>,
-        unpruned: &[ObjectRef],
+        pruned: &Outcome,
     ) -> Result<(), Error> {
+        let left = pruned
+            .objects
+            .iter()
+            .filter(|status| status.reason == NOT_PRUNED);
+        let unpruned = &left
+            .map(|status| &status.object)
+            .chain(&pruned.kept)
+            .cloned()
+            .collect::<Vec<_>>();
+
         let mut accepted = self.accepted_below(Revision::MAX);
         accepted.sort_by_key(|revision| !kept.contains(revision));
         let mut known = BTreeSet::new();

@@ -25,6 +25,7 @@ pub fn create_outcome_at(ending: Ending, time: Timestamp) -> Outcome {
         kept: vec![],
         live: None,
         finished_jobs: BTreeMap::new(),
+        unpruned: None,
     }
 }
 

@@ -20,13 +20,25 @@ pub const REPLACE: &str = "marea.dev/replace";
 pub const RUN: &str = "marea.dev/run";
 /// `never`: a ConfigMap or Secret keeps the values with which it was created.
 pub const UPDATE: &str = "marea.dev/update";
-/// Keys of a ConfigMap or Secret whose values differ between two renderings of its chart, separated by commas. The
-/// command line adds it, and it does not reach the cluster.
+/// Keys of a ConfigMap or Secret whose values its chart has generated, separated by commas. The command line adds it.
 pub const GENERATED: &str = "marea.dev/generated";
+/// Those of the [`GENERATED`] keys whose live values the command line could not read, and that keep them. Does not
+/// reach the cluster.
+pub const KEEP_VALUES: &str = "marea.dev/keep-values";
+/// Those of the [`GENERATED`] keys whose live values the revision may replace. Does not reach the cluster.
+pub const REPLACE_VALUES: &str = "marea.dev/replace-values";
+/// Hashes of what the generated hashes of an object were computed from, in JSON. The command line adds it.
+pub const GENERATED_FROM: &str = "marea.dev/generated-from";
+/// Places of an object to which its chart has copied values of Secrets, in JSON. The command line adds it.
+pub const SECRET_COPIES: &str = "marea.dev/secret-copies";
 /// `"true"`: the object is meant to contain text that SOPS or git-crypt has encrypted.
 pub const ENCRYPTED: &str = "marea.dev/encrypted";
 /// `keep`: the object stays in the cluster when it is pruned or the task is deleted.
 pub const ON_DELETE: &str = "marea.dev/on-delete";
+/// Value of [`ON_DELETE`]: the object stays when it leaves the files, but goes with the task.
+pub const KEEP_WHEN_PRUNED: &str = "keep-when-pruned";
+/// Value of [`ON_DELETE`]: the object outlives the task, but goes when it leaves the files.
+pub const KEEP_WHEN_DELETED: &str = "keep-when-deleted";
 /// Servers that the task asks for, separated by commas. The object's pods get the credentials.
 pub const NEEDS: &str = "marea.dev/needs";
 /// Objects of the task in the same namespace, as `Kind/name` and separated by commas. The object is applied when they
@@ -59,6 +71,11 @@ pub const SCALING_RULES: &str = "marea.dev/scaling-rules";
 
 /// Label with the task's id, set by Marea.
 pub const TASK: &str = "marea.dev/task";
+/// Name of the deleted task that has kept the object, set by Marea. The tenant's next task of that name gets it back.
+pub const KEPT_BY: &str = "marea.dev/kept-by";
+/// Id of the task from which the object was taken, set by Marea. Neither a revert nor the end of a lifetime deletes
+/// what another task has created.
+pub const TAKEN_FROM: &str = "marea.dev/taken-from";
 /// Label with the tenant's name, set by Marea.
 pub const TENANT: &str = "marea.dev/tenant";
 /// Prefix of the pod labels with the servers that a pod may connect to, set by Marea. NetworkPolicies select pods by

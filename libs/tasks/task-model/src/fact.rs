@@ -189,6 +189,9 @@ pub enum FactBody {
         /// Highest `resourceVersion` at which the live revision was seen healthy.
         #[serde(rename = "observed")]
         observed_version: u64,
+        /// Objects that pruning left in the cluster on purpose.
+        #[serde(skip_serializing_if = "Vec::is_empty")]
+        kept: Vec<ObjectRef>,
     },
     /// entrypoint stored a command to delete the task.
     #[serde(rename = "task.rollback_requested")]

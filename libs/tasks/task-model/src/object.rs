@@ -14,6 +14,12 @@ pub use groups::group_unhealthy;
 pub const STARTING: &str = "Starting";
 /// Reason shown for an object whose pods wait for Kueue.
 pub const QUEUED: &str = "Queued";
+/// Reason shown for an object that waits for others.
+pub const WAITING: &str = "Waiting";
+/// Reason shown for an object of the task that the revision does not have. Its health does not count for the task.
+pub const NOT_PRUNED: &str = "NotPruned";
+/// Reason shown for an object that a deletion in progress leaves in the cluster.
+pub const KEPT: &str = "Kept";
 /// Reason of a Job that has reached its `activeDeadlineSeconds`.
 pub const JOB_DEADLINE_EXCEEDED: &str = "DeadlineExceeded";
 
@@ -35,6 +41,13 @@ pub struct ObjectRef {
 impl fmt::Display for ObjectRef {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{}/{}", self.kind, self.name)
+    }
+}
+
+impl ObjectRef {
+    /// Returns true for the same object, in any version of its API.
+    pub fn is_same(&self, other: &Self) -> bool {
+        self.name == other.name && self.kind == other.kind && self.namespace == other.namespace
     }
 }
 
@@ -75,4 +88,21 @@ pub struct ObjectStatus {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[cfg_attr(feature = "openapi", schema(value_type = Option<String>, format = DateTime))]
     pub since: Option<Timestamp>,
+}
+
+/// Returns the health of a revision that runs. A Service without pods does not fail it, but is degraded.
+pub fn find_worst_health(objects: &[ObjectStatus]) -> Health {
+    let own = objects.iter().filter(|status| status.reason != NOT_PRUNED);
+    own.map(|status| status.health)
+        .max()
+        .unwrap_or(Health::Healthy)
+}
+
+/// Returns true if a failed revision has written objects, and all of them are healthy.
+pub fn has_recovered(objects: &[ObjectStatus]) -> bool {
+    let mut written = objects
+        .iter()
+        .filter(|status| ![WAITING, NOT_PRUNED].contains(&status.reason.as_str()))
+        .peekable();
+    written.peek().is_some() && written.all(|status| status.health == Health::Healthy)
 }

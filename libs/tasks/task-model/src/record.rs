@@ -55,8 +55,13 @@ pub struct Options {
     /// Namespace of the objects that name none; empty for the tenant's first one.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub namespace: String,
-    /// Allows pruning to delete PersistentVolumeClaims.
+    /// Allows pruning or a deletion to delete PersistentVolumeClaims, and the generated Secrets that go with them.
     pub prune_volumes: bool,
+    /// True if objects that have left the files stay the task's. A command without new files and without a value gets
+    /// that of the command before it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(feature = "openapi", schema(nullable = false))]
+    pub no_prune: Option<bool>,
     /// Allows pruning to delete more than half of the objects.
     pub confirm_prune: bool,
     /// Gives the task new credentials for its servers and restarts the pods that use them.
@@ -106,6 +111,7 @@ impl Default for Options {
             target: String::new(),
             namespace: String::new(),
             prune_volumes: false,
+            no_prune: None,
             confirm_prune: false,
             rotate_credentials: false,
             restart: false,
@@ -126,6 +132,11 @@ impl Options {
     /// Returns the time that objects have to become healthy.
     pub fn ready_deadline(&self) -> SignedDuration {
         SignedDuration::from_secs(self.ready_deadline_seconds.into())
+    }
+
+    /// Returns true if the revision deletes the objects that have left the files.
+    pub fn prunes(&self) -> bool {
+        self.no_prune != Some(true)
     }
 
     /// Returns true for a revert that continues its revision, which may have ended early.
@@ -273,7 +284,7 @@ impl Command {
 }
 
 /// One object of a rendered revision.
-#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct RenderedObject {
     /// The object as applied: checked, defaulted and labeled. The owner reference to the parent ConfigMap is missing
@@ -288,7 +299,7 @@ pub struct RenderedObject {
 }
 
 /// Record `<n>/rendered`: the manifests that are applied, and applied again by a revert.
-#[derive(Debug, Clone, PartialEq, Default, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 #[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct Rendered {
     /// Objects, in document order.
@@ -369,6 +380,9 @@ pub struct Outcome {
     /// Objects that were left in the cluster on purpose.
     #[serde(default)]
     pub kept: Vec<ObjectRef>,
+    /// Names and labels of the objects that have left the files, and that a later revision prunes.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub unpruned: Option<Rendered>,
     /// Last revision that became healthy. `None` if unknown, or if the task is deleted. Later revisions that failed or
     /// were superseded may have changed its objects.
     #[serde(default)]

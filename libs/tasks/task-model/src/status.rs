@@ -1,6 +1,8 @@
 //! Status of a task, computed from the set of its facts. The state never depends on the times of the facts. These are
 //! compared only for `updated`, and during a deletion to find the newest of several facts of the same type.
 
+use std::borrow::Cow;
+
 use jiff::{SignedDuration, Timestamp};
 use serde::{Deserialize, Serialize};
 
@@ -8,6 +10,7 @@ use crate::{
     Health, LogExcerpt, ObjectRef, ObjectStatus, Problem, Provenance, Revision, TaskId, TaskName,
     TenantName,
     fact::{CommandKind, FactStamps},
+    object::has_recovered,
     trial::TrialStep,
 };
 
@@ -251,10 +254,10 @@ pub struct TaskStatus {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[cfg_attr(feature = "openapi", schema(value_type = Option<String>, format = DateTime, nullable = false))]
     pub delete_at: Option<Timestamp>,
-    /// Revisions, newest first.
+    /// The newest 20 revisions and the live one, newest first. With `all_revisions`, all of them.
     pub revisions: Vec<RevisionStatus>,
-    /// Objects and their health, from the newest fact about them. Some or all may be missing, for example after a
-    /// failure or during a deletion.
+    /// The task's objects and their health, except for those in `kept`. Includes objects of the newest revision that
+    /// do not exist, with the reason.
     pub objects: Vec<ObjectStatus>,
     /// Objects that were left in the cluster on purpose.
     pub kept: Vec<ObjectRef>,
@@ -263,14 +266,17 @@ pub struct TaskStatus {
     pub logs: Vec<LogExcerpt>,
 }
 
+/// Number of the newest revisions that a response contains.
+pub const SHOWN_REVISIONS: usize = 20;
+
 /// Code of the warning that a failed revision was reverted.
 pub const REVERTED: &str = "reverted";
 /// Code of the warning that a volume claim was deleted with its task.
 pub const CLAIM_DELETED: &str = "claim_deleted";
 /// Code of the error that an object has missed the deadline.
 pub const NOT_READY_IN_TIME: &str = "not_ready_in_time";
-/// Code of the warning that a value has changed because its chart generates a new one each time.
-pub const GENERATED_VALUE_CHANGED: &str = "generated_value_changed";
+/// Code of the warning that a certificate which a chart has generated expires soon.
+pub const CERTIFICATE_EXPIRES: &str = "certificate_expires";
 
 /// Returns true if these problems have failed a revision only because its time was over.
 pub fn has_missed_deadline(problems: &[Problem]) -> bool {
@@ -289,8 +295,46 @@ impl TaskStatus {
             .iter()
             .find(|revision| revision.state != State::Rejected)?;
         let has_failed = newest.state == State::Failed && !newest.is_reverted();
-        (has_failed && has_missed_deadline(&newest.problems) && self.health != Health::Degraded)
+        (has_failed && has_missed_deadline(&newest.problems) && has_recovered(&self.objects))
             .then_some(newest)
+    }
+
+    /// Returns the status for a response: with the newest [`SHOWN_REVISIONS`] and the live one. A revert gets the
+    /// commit of its files if their revision is left out.
+    pub fn shorten(&self) -> Cow<'_, Self> {
+        if self.revisions.len() <= SHOWN_REVISIONS {
+            return Cow::Borrowed(self);
+        }
+
+        let (newest, older) = self.revisions.split_at(SHOWN_REVISIONS);
+        let live = older
+            .iter()
+            .find(|old| Some(old.revision) == self.live_revision);
+        let oldest = newest[SHOWN_REVISIONS - 1].revision;
+        let mut revisions: Vec<_> = newest.iter().chain(live).cloned().collect();
+        for revision in &mut revisions {
+            if revision.to.is_some_and(|to| to < oldest) {
+                let files = &self.find_files_revision(revision).provenance;
+                (revision.provenance.commit, revision.provenance.uncommitted) =
+                    (files.commit.clone(), files.uncommitted);
+            }
+        }
+
+        Cow::Owned(Self {
+            revisions,
+            tenant: self.tenant.clone(),
+            name: self.name.clone(),
+            objects: self.objects.clone(),
+            kept: self.kept.clone(),
+            logs: self.logs.clone(),
+            ..*self
+        })
+    }
+
+    /// Returns true if [`Self::shorten`] may have left revisions out.
+    pub fn may_be_shortened(&self) -> bool {
+        let count = self.revisions.len();
+        count >= SHOWN_REVISIONS && count < self.desired_revision as usize
     }
 
     /// Returns for example `reverted to revision 1` if the desired revision has failed and was reverted automatically.

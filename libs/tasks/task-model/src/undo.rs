@@ -28,6 +28,9 @@ pub fn find_last_healthy_revision(status: &TaskStatus) -> Option<Revision> {
 pub fn suggest_command(status: &TaskStatus) -> Option<String> {
     let latest = status.revisions.first()?;
     let Some(healthy) = find_last_healthy_revision(status) else {
+        if status.may_be_shortened() {
+            return None;
+        }
         let has_taken_over = status
             .revisions
             .iter()

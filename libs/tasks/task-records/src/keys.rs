@@ -21,6 +21,10 @@ pub(crate) const AUDIT_LOG: &str = "_audit/";
 pub(crate) const USAGE: &str = "_usage/";
 pub(crate) const SECRETS: &str = "_secrets/";
 pub(crate) const TASK_KEYS: &str = "_keys/";
+/// Exists once no record has Secrets in plain text.
+pub(crate) const ALL_SEALED: &str = "_upgrades/sealed";
+/// Tenant that has the key of a storage for tasks without IAM.
+pub(crate) const STORAGE_TENANT: &str = "_storage-tenant";
 pub(crate) const EXPIRIES: &str = "_expiries/";
 pub(crate) const FOLLOWS: &str = "_follows/";
 pub(crate) const RECEIVERS: &str = "_notify/receivers/";

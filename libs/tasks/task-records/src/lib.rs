@@ -12,14 +12,15 @@
 //! _notify/receivers|secrets|attempts/<tenant>/<receiver>    _notify/contests/<round>    _announced/<tenant>/<id>
 //! _purged/<id>    _kept/<tenant>/<id>    _access/deleted/<tenant>    _access/revoked-of/<tenant>/<token id>
 //! _changes/<group>    _upgrades/format    _usage-running/<day>/<writer>
-//! _deletions/<second>-<id>
+//! _deletions/<second>-<id>    _upgrades/sealed    _storage-tenant
 //! ```
 //!
 //! A note is data that a consumer stores while it processes a command.
 //!
 //! Most records are created once and never changed: the first writer wins, and a second writer gets an error or the
 //! first record. Only notes, logs, secrets, tenants, tokens, logins, usage, expired idempotency keys, `_compared`, keys
-//! of tasks, `_scaling/rules`, marks, and the records of followers and notifications are replaced.
+//! of tasks, `_scaling/rules`, marks, and the records of followers and notifications are replaced. A record
+//! that has Secrets in plain text is replaced once, by its encrypted form.
 
 mod access;
 mod audit_log;
@@ -33,11 +34,13 @@ mod keys;
 mod log_excerpts;
 mod logins;
 mod namespaces;
+mod plain_records;
 mod purge;
 mod receivers;
 mod scaling;
 mod sealed;
 mod secrets;
+mod shared_storage;
 mod sweep;
 mod task_keys;
 mod tasks;
@@ -60,10 +63,9 @@ pub use receivers::{AnnouncedStates, ContestEnd, ReceiverSecret};
 pub use scaling::{KEPT_SCALING_STATES, RecordingBlock};
 pub use secrets::SealedSecrets;
 pub use sweep::{IDEMPOTENCY_KEY_LIFETIME, SweepLimits, SweepReport};
-pub use task_keys::{RewrapReport, WrappingKeys};
+pub use task_keys::{KEY_MISSING, RewrapReport, WrappingKeys};
 pub use tasks::{
-    ABANDONED_AFTER, DELETION_TIMEOUT, ExistingRecords, LOST_AFTER, ListedTask, find_lost,
-    find_unprocessed,
+    ABANDONED_AFTER, ExistingRecords, LOST_AFTER, ListedTask, find_lost, find_unprocessed,
 };
 pub use usage::{PodEnd, PodUsage, USAGE_BACKFILL_DAYS, find_day};
 use uuid::Uuid;

@@ -76,8 +76,7 @@ impl Records {
         let plain = serde_json::to_string(secret).expect("two texts");
         let wrapped = self
             .wrapping_keys
-            .wrap_text(&key(RECEIVER_SECRETS), &plain)
-            .unwrap_or(plain);
+            .wrap_secret(&key(RECEIVER_SECRETS), &plain)?;
         self.blobs
             .put_json(&key(RECEIVER_SECRETS), &wrapped)
             .await?;

@@ -16,11 +16,11 @@ use crate::Records;
 use crate::keys;
 
 /// Beginning of every [`SealedRecord`], and of no other record.
-const SEALED_START: &[u8] = br#"{"sealed":"#;
+pub(crate) const SEALED_START: &[u8] = br#"{"sealed":"#;
 
 /// The hidden form is nested, so that a version without encryption refuses the record instead of applying that form.
 #[derive(Serialize, Deserialize)]
-struct SealedRecord<T> {
+pub(crate) struct SealedRecord<T> {
     sealed: String,
     /// Number of the task's key.
     key: u32,
@@ -36,25 +36,30 @@ impl Records {
         record: &T,
         hidden: &T,
     ) -> Result<bool, Error> {
-        let task_key = if record == hidden {
-            None
-        } else {
-            self.provide_task_key(task).await?
-        };
-        let Some((key, secret)) = task_key else {
+        if record == hidden {
             return self.blobs.create_json(name, record).await;
-        };
-        let sealed = SealingKey::derive(&secret, name).seal(encode(record).into());
-        self.blobs
-            .create_json(
-                name,
-                &SealedRecord {
-                    sealed,
-                    key,
-                    hidden,
-                },
-            )
-            .await
+        }
+        let sealed = self
+            .seal_record(task, name, encode(record).into(), hidden)
+            .await?;
+        self.blobs.create_json(name, &sealed).await
+    }
+
+    /// Encrypts the JSON of a record with the task's key. Fails without the setting `secrets_key`.
+    pub(crate) async fn seal_record<T>(
+        &self,
+        task: &TaskKey,
+        name: &str,
+        json: Vec<u8>,
+        hidden: T,
+    ) -> Result<SealedRecord<T>, Error> {
+        let (key, secret) = self.provide_task_key(task).await?;
+        let sealed = SealingKey::derive(&secret, name).seal(json);
+        Ok(SealedRecord {
+            sealed,
+            key,
+            hidden,
+        })
     }
 
     /// Encodes a copy of a task's record for a message. Encrypts it if [`Self::encrypts_secrets`].

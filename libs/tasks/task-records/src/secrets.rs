@@ -75,7 +75,8 @@ impl Records {
         }
     }
 
-    async fn is_gone(&self, key: &TaskKey) -> Result<bool, Error> {
+    /// Returns true if a task has no records, or its last command deletes it.
+    pub(crate) async fn is_gone(&self, key: &TaskKey) -> Result<bool, Error> {
         let Some(last) = self
             .list_existing_records(key)
             .await?

@@ -16,6 +16,11 @@ use crate::{
 /// Shortest entry of `secrets_key`. Anybody with a backup could try shorter ones.
 const MIN_SECRET_LENGTH: usize = 32;
 
+/// Reason and remedy for the refusal of a secret value.
+pub const KEY_MISSING: &str = "this installation has no key to encrypt secret values, and stores none in plain text; \
+    ask an administrator to set `secrets_key` (MAREA_SECRETS_KEY) to the output of `openssl rand -hex 32`, the same \
+    for all services";
+
 /// Entries of the setting `secrets_key`. The first wraps, and all unwrap. Without `Debug`, so that no log has them.
 #[derive(Default)]
 pub struct WrappingKeys(Vec<String>);
@@ -43,6 +48,12 @@ impl WrappingKeys {
     /// Encrypts a text for one record. Returns `None` without the setting.
     pub(crate) fn wrap_text(&self, record: &str, text: &str) -> Option<String> {
         Some(SealingKey::derive(self.0.first()?, record).seal(text.into()))
+    }
+
+    /// Like [`Self::wrap_text`], for a text that must not be stored without the setting.
+    pub(crate) fn wrap_secret(&self, record: &str, text: &str) -> Result<String, Error> {
+        self.wrap_text(record, text)
+            .ok_or_else(|| Error::Refused(KEY_MISSING.to_owned()))
     }
 
     pub(crate) fn unwrap_text(&self, record: &str, wrapped: &str) -> Option<String> {
@@ -81,7 +92,7 @@ fn keys_prefix(task: &TaskKey) -> String {
 }
 
 impl Records {
-    /// Returns true if the Secrets of new revisions are encrypted.
+    /// Returns true if the setting `secrets_key` is there. Without it, Secrets and receivers are refused.
     pub fn encrypts_secrets(&self) -> bool {
         !self.wrapping_keys.0.is_empty()
     }
@@ -97,25 +108,21 @@ impl Records {
         Ok(wrapped.and_then(|wrapped| self.wrapping_keys.unwrap_text(&record, &wrapped)))
     }
 
-    /// Returns the first usable key of a task with its number, or creates it. `None` without the setting.
-    pub(crate) async fn provide_task_key(
-        &self,
-        task: &TaskKey,
-    ) -> Result<Option<(u32, String)>, Error> {
+    /// Returns the first usable key of a task with its number, or creates it. Fails without the setting.
+    pub(crate) async fn provide_task_key(&self, task: &TaskKey) -> Result<(u32, String), Error> {
         let fresh = generate_secret();
-        for number in 1.. {
+        let mut number = 1;
+        loop {
             let record = format!("{}{number}", keys_prefix(task));
-            let Some(wrapped) = self.wrapping_keys.wrap_text(&record, &fresh) else {
-                break;
-            };
+            let wrapped = self.wrapping_keys.wrap_secret(&record, &fresh)?;
             if self.blobs.create_json(&record, &wrapped).await? {
-                return Ok(Some((number, fresh)));
+                return Ok((number, fresh));
             }
             if let Some(known) = self.read_task_key(task, number).await? {
-                return Ok(Some((number, known)));
+                return Ok((number, known));
             }
+            number += 1;
         }
-        Ok(None)
     }
 
     /// Deletes the keys of a task, after which nobody can read the Secrets in its records.

@@ -19,8 +19,6 @@ pub(crate) const MAX_KEYS_PER_LIST: usize = 1_000;
 pub const LOST_AFTER: SignedDuration = SignedDuration::from_mins(10);
 /// Time without a new record after which a command is abandoned. Longer than any message waits.
 pub const ABANDONED_AFTER: SignedDuration = SignedDuration::from_hours(7 * 24);
-/// Time after which a blocked deletion is no longer repeated. Another DELETE resumes it.
-pub const DELETION_TIMEOUT: SignedDuration = SignedDuration::from_hours(24);
 
 /// Existing records of a command.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
@@ -91,12 +89,9 @@ impl ExistingRecords {
     /// to continue by itself.
     fn is_lost(&self, now: Timestamp) -> bool {
         let unchanged_for = now.duration_since(self.modified);
-        let may_continue = match (self.is_unprocessed(), self.rendered || self.report) {
-            (true, _) => true,
-            (false, true) => unchanged_for < ABANDONED_AFTER,
-            // Deletions have notes, but are not rendered.
-            (false, false) => now.duration_since(self.created) < DELETION_TIMEOUT,
-        };
+        // Deletions have notes, but are not rendered. They are never abandoned.
+        let is_deletion = !self.rendered && !self.report;
+        let may_continue = self.is_unprocessed() || is_deletion || unchanged_for < ABANDONED_AFTER;
         self.command && !self.outcome && unchanged_for > LOST_AFTER && may_continue
     }
 }
@@ -172,7 +167,7 @@ impl Records {
         self.create_command_with_secrets(command, command).await
     }
 
-    /// Like [`Self::create_command`], but stores only `hidden` in plain text if [`Self::encrypts_secrets`].
+    /// Like [`Self::create_command`], but stores only `hidden` in plain text.
     pub async fn create_command_with_secrets(
         &self,
         command: &Command,
@@ -249,7 +244,7 @@ impl Records {
             .await
     }
 
-    /// Like [`Self::put_rendered`], but stores only `hidden` in plain text if [`Self::encrypts_secrets`].
+    /// Like [`Self::put_rendered`], but stores only `hidden` in plain text.
     pub async fn put_rendered_with_secrets(
         &self,
         key: &TaskKey,

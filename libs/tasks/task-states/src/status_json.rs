@@ -20,8 +20,13 @@ pub struct StatusJson {
 }
 
 impl StatusJson {
-    /// Converts a status to JSON.
+    /// Converts a status to JSON, in its [short form](TaskStatus::shorten).
     pub fn encode(status: &TaskStatus) -> Self {
+        Self::encode_whole(&status.shorten())
+    }
+
+    /// Converts a status to JSON, with all its revisions.
+    pub fn encode_whole(status: &TaskStatus) -> Self {
         let json =
             serde_json::to_vec(status).expect("a status has string keys and finite numbers only");
         // Drops unused capacity, because the value may stay in memory for long.

@@ -54,6 +54,12 @@ impl RabbitMq {
         Self::start_nodes(nodes, Folder::for_server("rabbitmq"), "").await
     }
 
+    /// Like [`Self::start`], for a single node that is short of disk space, and so blocks publishers.
+    pub async fn start_with_alarm() -> Option<Self> {
+        let settings = "disk_free_limit.absolute = 1000000GB\n";
+        Self::start_nodes(1, Folder::for_server("rabbitmq"), settings).await
+    }
+
     /// Starts nodes with additional lines for `rabbitmq.conf`.
     async fn start_nodes(nodes: usize, folder: Folder, settings: &str) -> Option<Self> {
         let is_newer = programs::uses_newer_servers();

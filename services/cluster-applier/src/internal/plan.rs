@@ -182,6 +182,14 @@ impl InternalApi {
             upgrade: is_installed || upgrade,
             ..summary
         });
+        // After a failure, the hooks have to run although the files are those of the live revision.
+        let in_force = history.command_in_force().await?;
+        if request.revision.is_none()
+            && in_force.map(|command| command.revision) == history.live_below(next).await?
+            && let Some(live) = history.read_live_below(next).await?
+        {
+            apply_engine::hide_repeated_hooks(&mut plan, &rendered, &live);
+        }
         plan.problems.splice(0..0, problems);
         Ok(PlanResponse {
             plan,
@@ -257,6 +265,7 @@ impl InternalApi {
                 RETRY_TIME,
             )
             .with_rules(rules)
+            .with_options(&request.options)
             .with_owner_lookup(create_owner_lookup(&self.context.records)))
     }
 

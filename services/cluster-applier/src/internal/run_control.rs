@@ -53,12 +53,20 @@ pub(super) async fn store_secrets(
 ) -> Result<(), HttpError> {
     let key = TaskKey { tenant, id };
     let body = read_body(request).await?;
-    let SecretValues(values) = serde_json::from_slice(&body)
+    let SecretValues(mut values) = serde_json::from_slice(&body)
         .map_err(|_| HttpError::bad_request("invalid-json", "expected a JSON object with texts"))?;
 
+    // Simulated servers have a key that everybody knows, and no program there could read a value.
+    if api.servers.explain_simulation().is_some() {
+        values
+            .values_mut()
+            .for_each(|value| *value = "simulated".to_owned());
+    }
+
+    let json = serde_json::to_vec(&values).expect("the names are texts");
     let secrets = SealedSecrets {
         names: values.into_keys().collect(),
-        sealed: api.servers.seal(&key, body.into()),
+        sealed: api.servers.seal(&key, json),
     };
     Ok(api.context.records.put_secrets(&key, &secrets).await?)
 }

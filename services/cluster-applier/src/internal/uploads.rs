@@ -19,6 +19,7 @@ use serde::Deserialize;
 use task_model::{TaskId, TenantName};
 
 use super::{InternalApi, Shared, runs::storage_unavailable};
+use crate::task_servers::check_storage_tenant;
 
 /// Number of uploads whose parts are remembered, so that their list is not read again for each part.
 const MAX_KNOWN_UPLOADS: usize = 8;
@@ -51,6 +52,10 @@ pub(super) async fn announce_upload(
     })?;
     if let Some(fault) = upload.find_fault() {
         return Err(HttpError::bad_request("invalid-json", fault));
+    }
+
+    if let Some(problem) = check_storage_tenant(&api.context, &api.servers, &tenant).await? {
+        return Err(HttpError::unprocessable("not-possible", problem.message));
     }
 
     // Outputs are not subtracted here, so that a tenant at its limit can still run a command again.

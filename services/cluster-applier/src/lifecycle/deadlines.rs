@@ -9,22 +9,6 @@ use super::Situation;
 /// Time that ready objects get beyond their stable time, because Kubernetes rounds its times.
 const SETTLING_MARGIN: SignedDuration = SignedDuration::from_secs(2);
 
-/// Time limits of a deletion.
-#[derive(Debug, Clone, Copy)]
-pub(crate) struct DeletionLimits {
-    /// Time after which a deletion is reported as blocked.
-    pub blocked: SignedDuration,
-    /// Time after which a blocked deletion or a last check is no longer repeated. Another DELETE resumes a deletion.
-    pub give_up: SignedDuration,
-}
-
-impl DeletionLimits {
-    /// Returns true if a deletion or a last check that began at `started` is no longer repeated.
-    pub(crate) fn gives_up(&self, started: Timestamp, now: Timestamp) -> bool {
-        now.duration_since(started) >= self.give_up
-    }
-}
-
 /// Time from which `ready_deadline` is counted. It does not run while a revision waits only for objects without a
 /// deadline, for example running Jobs.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -69,10 +53,6 @@ impl ReadyDeadline {
 
 impl Situation<'_> {
     pub(super) fn is_deletion_overdue(&self) -> bool {
-        self.now.duration_since(self.started) >= self.deletion.blocked
-    }
-
-    pub(super) fn is_deletion_hopeless(&self) -> bool {
-        self.deletion.gives_up(self.started, self.now)
+        self.now.duration_since(self.started) >= self.blocked_after
     }
 }

@@ -24,6 +24,8 @@ const MIN_TIME_BEFORE_LAST_CHECK: SignedDuration = SignedDuration::from_secs(14)
 pub(crate) struct LiveRevision {
     pub command: Command,
     pub rendered: Rendered,
+    /// Objects that have left the files, and that a later revision prunes.
+    pub unpruned: Option<Rendered>,
     ended: Timestamp,
     /// True if the revision has missed its deadline instead. Its objects are only watched.
     pub is_late: bool,
@@ -110,6 +112,7 @@ impl LiveSearch {
         Self::Live(Box::new(LiveRevision {
             command,
             rendered,
+            unpruned: outcome.unpruned.clone(),
             ended: outcome.time,
             is_late,
         }))

@@ -3,7 +3,10 @@
 use apply_engine::{Observation, WAITING};
 use jiff::{SignedDuration, Timestamp};
 use task_history::limit_objects;
-use task_model::{Health, ObjectStatus, TaskStatus};
+use task_model::{
+    Health, ObjectStatus, TaskStatus,
+    object::{find_worst_health, has_recovered},
+};
 
 /// Time for which a status proves that a command is in progress. Later, `status-worker` may be behind.
 const STATUS_LIFETIME: SignedDuration = SignedDuration::from_secs(2);
@@ -42,39 +45,36 @@ pub(crate) fn judge_health(
             .map(|object| convert_status(object, shown))
             .collect(),
     );
-    let health = objects
-        .iter()
-        .map(|object| object.health)
-        .max()
-        .unwrap_or(Health::Healthy);
-    (health, objects)
+    (find_worst_health(&objects), objects)
 }
 
-/// Returns the health of a revision that has missed its deadline, unless the status shows it already. The revision is
-/// degraded until all objects that it has written are healthy.
+/// Returns the health and the objects of a revision that has missed its deadline, if it has recovered or relapsed
+/// since the status. It is degraded until all its objects are healthy.
 pub(crate) fn judge_late_health(
     observation: &Observation,
     status: Option<&TaskStatus>,
-) -> Option<Health> {
-    let has_recovered = observation.objects.iter().all(|object| {
-        object.health == Health::Healthy
-            || object.reason == WAITING
-            || observation.due.contains(&object.object)
-    });
-    let health = if has_recovered {
-        observation.health()
-    } else {
-        Health::Degraded
+) -> Option<(Health, Vec<ObjectStatus>)> {
+    let mut objects = limit_objects(observation.objects.clone());
+    for status in &mut objects {
+        if observation.due.contains(&status.object) {
+            WAITING.clone_into(&mut status.reason);
+        }
+    }
+    let health = match find_worst_health(&objects) {
+        Health::Healthy => Health::Healthy,
+        Health::Progressing | Health::Degraded => Health::Degraded,
     };
 
-    let shown = status.map_or(Health::Degraded, |status| status.health);
-    (health != shown).then_some(health)
+    let shown = status.map_or((Health::Degraded, false), |status| {
+        (status.health, has_recovered(&status.objects))
+    });
+    ((health, has_recovered(&objects)) != shown).then_some((health, objects))
 }
 
 pub(crate) fn plan_next_check(observation: &Observation, has_published: bool) -> NextCheck {
     // An object can become healthy through time alone. If nothing in the cluster has changed, the report has the
     // version of the one before, and the status ignores it.
-    if has_published && observation.health() == Health::Healthy {
+    if has_published && find_worst_health(&observation.objects) == Health::Healthy {
         return NextCheck::Soon;
     }
 

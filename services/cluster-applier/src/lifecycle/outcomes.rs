@@ -16,6 +16,7 @@ pub(super) fn build_applied(pruned: Pruned, observation: Observation, at: &Situa
         objects: observation.objects,
         observed_version: observation.resource_version,
         kept: pruned.kept,
+        unpruned: pruned.unpruned,
         live: Some(at.command.revision),
         finished_jobs: observation.finished_jobs,
         ..create_outcome_at(Ending::Applied, at.now)
@@ -52,7 +53,7 @@ pub(super) fn build_failed(
     let problems = limit_problems(failure.problems);
     Outcome {
         problems,
-        objects: failure.objects.unwrap_or(existing),
+        objects: existing,
         live,
         ..create_outcome_at(Ending::Failed, at.now)
     }

@@ -30,17 +30,13 @@ impl Machine {
     }
 
     fn advance(&mut self, second: i64, phase: Phase, observed: Observed) -> Transition {
-        let deletion = DeletionLimits {
-            blocked: SignedDuration::from_secs(120),
-            give_up: SignedDuration::from_hours(1),
-        };
         let stable_time = SignedDuration::from_secs(5);
         let at = Situation {
             now: at_second(second),
             command: &self.command,
             started: at_second(0),
             stable_time,
-            deletion,
+            blocked_after: SignedDuration::from_secs(120),
         };
         advance(phase, observed, &mut self.deadline, &at)
     }
@@ -175,7 +171,7 @@ fn an_outage_fails_an_apply_at_the_deadline_but_never_a_prune() {
 }
 
 #[test]
-fn a_deletion_is_reported_as_blocked_and_later_given_up() {
+fn a_deletion_is_reported_as_blocked_and_never_given_up() {
     let mut machine = Machine::new(OnFailure::Keep);
     let mut report_at = |second| {
         let remaining = Observed::Event(Event::Remaining(list_problems(), vec![]));
@@ -186,7 +182,10 @@ fn a_deletion_is_reported_as_blocked_and_later_given_up() {
     };
     assert!(matches!(report_at(119), Effect::ReportDeletion(_)));
     assert!(matches!(report_at(120), Effect::ReportBlockers { .. }));
-    assert!(matches!(report_at(3_600), Effect::GiveUp));
+    assert!(matches!(
+        report_at(30 * 86_400),
+        Effect::ReportBlockers { .. }
+    ));
 }
 
 #[test]

@@ -169,6 +169,10 @@ fn judge_error(
         (_, StepError::Failed(problems)) => fail(problems),
         // The revision is healthy, so its prune is repeated until it succeeds.
         (Phase::Deleting { .. } | Phase::Pruning(_), _) => Event::Later,
+        (_, error) if error.waits_for_jobs() => {
+            deadline.clear();
+            Event::Later
+        }
         (_, error) => {
             // Every error starts the time.
             let is_overdue = deadline.has_passed(at);

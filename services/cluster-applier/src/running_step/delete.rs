@@ -20,7 +20,6 @@ const CLAIMS_NOTE: &str = "claims";
 pub(super) async fn continue_deletion(
     task: &RevisionApplier<'_>,
     is_first_step: bool,
-    keeps_objects: bool,
 ) -> Result<Event, WorkError> {
     let records = &task.context.records;
     if is_first_step {
@@ -35,8 +34,7 @@ pub(super) async fn continue_deletion(
             .unwrap_or_default();
     }
 
-    let inventory =
-        read_inventory(task.history, &task.history.accepted_below(task.revision)).await?;
+    let inventory = read_own_inventory(task).await?;
     match delete_objects(task, &inventory, &mut claims).await? {
         Deletion::Pending { problems, objects } => Ok(Event::Remaining(problems, objects)),
         Deletion::Done { kept } => {
@@ -44,14 +42,26 @@ pub(super) async fn continue_deletion(
             records.delete_task_keys(task.key).await?;
             records.delete_follow(task.key).await?;
 
-            let gone = claims
-                .iter()
-                .filter(|claim| !keeps_objects && !kept.contains(claim));
+            let gone = claims.iter().filter(|claim| !kept.contains(claim));
             let mut warnings: Vec<_> = gone.map(describe_deleted_claim).collect();
-            warnings.extend(Box::pin(task.session.find_stranded_users(&inventory)).await?);
+            warnings.extend(Box::pin(task.session.find_outside_users(&kept)).await?);
             Ok(Event::Deleted { kept, warnings })
         }
     }
+}
+
+/// Returns the objects of all revisions. The claims of a StatefulSet are found by name, so they may be somebody else's
+/// if its revision was refused before the first write.
+async fn read_own_inventory(task: &RevisionApplier<'_>) -> Result<Rendered, blobs::Error> {
+    let history = task.history;
+    let mut inventory = read_inventory(history, &history.accepted_below(task.revision)).await?;
+
+    let mut manifests = inventory.objects.iter().map(|object| &object.manifest);
+    if manifests.any(|manifest| manifest["spec"]["volumeClaimTemplates"].is_array()) {
+        let written = history.written_below(task.revision).await?;
+        inventory.objects = read_inventory(history, &written).await?.objects;
+    }
+    Ok(inventory)
 }
 
 /// Deletes the objects of all revisions, then the task's parts of the servers for tasks, which running pods need. Notes
@@ -69,8 +79,7 @@ async fn delete_objects(
         key,
         revision,
     } = *task;
-    let accepted = history.accepted_below(revision);
-    if accepted.is_empty() {
+    if history.accepted_below(revision).is_empty() {
         // No revision was applied.
         return Ok(Deletion::Done { kept: vec![] });
     }
@@ -93,25 +102,16 @@ async fn delete_objects(
             "rollback_blocked",
             "the pods of a temporary copy have not ended",
         );
+        let others = session
+            .find_other_objects(&copies.objects, inventory, &[])
+            .await;
         return Ok(Deletion::Pending {
             problems: vec![problem],
-            objects: copies.objects,
+            objects: [copies.objects, others].concat(),
         });
     }
 
-    let mut deletion = session.delete_task(std::slice::from_ref(inventory)).await?;
-    if matches!(&deletion, Deletion::Done { kept } if kept.iter().any(is_claim)) {
-        // `delete_task` finds the PersistentVolumeClaims of StatefulSets by name. A revision that was refused before
-        // its first write created no StatefulSet, so claims that match only its manifests belong to somebody else. All
-        // objects are deleted by now: the second call only corrects `kept`.
-        let written = history.written_below(revision).await?;
-        if written.len() < accepted.len() {
-            deletion = session
-                .delete_task(&[read_inventory(history, &written).await?])
-                .await?;
-        }
-    }
-
+    let deletion = session.delete_task(std::slice::from_ref(inventory)).await?;
     if had_servers
         && matches!(deletion, Deletion::Done { .. })
         && let Err(outage) = session
@@ -134,8 +134,4 @@ fn describe_deleted_claim(claim: &ObjectRef) -> Problem {
         format!("was deleted from the namespace {}", claim.namespace),
     )
     .on(claim)
-}
-
-fn is_claim(object: &ObjectRef) -> bool {
-    object.kind == "PersistentVolumeClaim"
 }

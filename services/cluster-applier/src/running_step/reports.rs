@@ -1,26 +1,39 @@
 //! Publishes the progress of a command, but only changes, and at most once per second.
 
-use apply_engine::{Observation, RemainingCopies, StepError};
+use std::sync::Arc;
+
+use apply_engine::{Observation, RemainingCopies, Session, StepError};
 use bootstrap::{Context, state_log};
 use jiff::{SignedDuration, Timestamp};
 use messaging::HandlerError;
-use task_history::{create_fact, create_progress_body, limit_objects};
-use task_model::{Command, FactBody, Health, ObjectStatus, Problem, problem, trial::TrialStep};
+use task_history::{History, create_fact, create_progress_body, limit_objects};
+use task_model::{
+    Action, Command, FactBody, Health, ObjectStatus, Problem, Rendered, problem, trial::TrialStep,
+};
 
 use crate::{
     publish::publish_traced,
     task_servers::{describe_outage, find_outage},
     task_step::{LastReport, TaskStep, hash_blockers, hash_health},
+    unpruned::read_unpruned,
 };
 
 /// Time between two checks of copies that are being removed.
 const REMOVAL_INTERVAL: SignedDuration = SignedDuration::from_secs(2);
+
+/// Time between two checks of an earlier revision's Job. No watch runs a step before it has applied its objects.
+const EARLIER_JOB_INTERVAL: SignedDuration = SignedDuration::from_secs(5);
 
 /// Reports for a step, which remembers the last report.
 pub(super) struct Reporter<'a> {
     pub context: &'a Context,
     pub command: &'a Command,
     pub traceparent: Option<&'a str>,
+    pub history: &'a History<'a>,
+    pub rendered: &'a Rendered,
+    /// Earlier revisions whose objects may still exist, if the step has read them.
+    pub unpruned: Option<Arc<[Rendered]>>,
+    pub session: &'a Session,
     pub step: &'a mut TaskStep,
     pub now: Timestamp,
     pub trial_step: Option<TrialStep>,
@@ -97,6 +110,17 @@ impl Reporter<'_> {
             .map(drop)
     }
 
+    /// Shows the Jobs that wait for those of earlier revisions. Version 0, as for an outage.
+    pub(super) async fn report_waiting_jobs(
+        mut self,
+        waiting: &[ObjectStatus],
+    ) -> Result<(), HandlerError> {
+        self.step.check_at = Some(self.now + EARLIER_JOB_INTERVAL);
+        self.report_progress(0, Health::Progressing, waiting)
+            .await
+            .map(drop)
+    }
+
     /// Reports the objects that a deletion has not removed yet. The time serves as the version of the report, because
     /// these objects may have older resourceVersions than objects in earlier reports.
     pub(super) async fn report_deletion(
@@ -152,6 +176,7 @@ impl Reporter<'_> {
         let digest =
             hash_health(health, objects) ^ self.trial_step.map_or(0, |step| step as u64 + 1);
         if !self.is_needless(digest) {
+            let objects = &[objects, &self.find_other_objects(objects).await?].concat();
             self.send(
                 LastReport {
                     at: self.now,
@@ -162,6 +187,27 @@ impl Reporter<'_> {
             .await?;
         }
         Ok(digest)
+    }
+
+    /// Returns the task's objects that a report lacks. A deletion reports them all.
+    async fn find_other_objects(
+        &self,
+        shown: &[ObjectStatus],
+    ) -> Result<Vec<ObjectStatus>, blobs::Error> {
+        if self.command.action == Action::Delete {
+            return Ok(vec![]);
+        }
+
+        let earlier = match &self.unpruned {
+            Some(known) => known.clone(),
+            None => read_unpruned(self.history, self.command.revision)
+                .await?
+                .into(),
+        };
+        Ok(self
+            .session
+            .find_other_objects(shown, self.rendered, &earlier)
+            .await)
     }
 
     fn is_needless(&self, digest: u64) -> bool {

@@ -48,11 +48,16 @@ impl RunningStep<'_> {
                 Box::pin(self.prune_failed(revert.to, observation)).await?
             }
             Phase::Failing(failure) => {
-                let existing = if failure.objects.is_none() {
-                    self.find_existing(self.rendered).await
-                } else {
-                    vec![]
+                let mut existing = match &failure.objects {
+                    Some(seen) => seen.clone(),
+                    None => self.find_existing(self.rendered).await,
                 };
+                let earlier = self.read_unpruned().await?;
+                existing.extend(
+                    self.session
+                        .find_other_objects(&existing, self.rendered, &earlier)
+                        .await,
+                );
                 Event::Examined {
                     live: self.history.live_below(self.step.revision).await?,
                     existing,
@@ -64,7 +69,6 @@ impl RunningStep<'_> {
                 Box::pin(continue_deletion(
                     &self.applier(),
                     self.step.earlier_steps == 0,
-                    self.command.options.keep_objects,
                 ))
                 .await?
             }
@@ -337,27 +341,31 @@ impl RunningStep<'_> {
         to: Revision,
         observation: &Observation,
     ) -> Result<Event, WorkError> {
-        if self.command.options.take_over {
-            let text = "objects that only the failed revision has are kept, because it may have taken them over; the next \
-                        revision without them deletes them";
-            let warnings = vec![Problem::warning(apply_engine::PRUNE_HELD, text)];
-            return Ok(Event::Pruned(
-                apply_engine::Pruned {
-                    warnings,
-                    ..apply_engine::Pruned::default()
-                },
-                observation.clone(),
-            ));
-        }
-
         let (live, unpruned) = self.read_revert(to).await?;
+        let take_over = self.command.options.take_over
+            || self.session.drops_taken_objects(&live, &unpruned).await?;
         let options = Options {
             confirm_prune: true,
+            no_prune: Some(take_over || !self.command.options.prunes()),
             ..Options::default()
         };
-        Ok(self
+        let mut event = self
             .prune_to(&live, &unpruned, &options, observation)
-            .await?)
+            .await?;
+
+        // The revert may have written nothing, and its report must still replace those about the failed revision.
+        if let Event::Pruned(_, seen) = &mut event {
+            let listed = Box::pin(self.session.check(&live)).await?;
+            seen.resource_version = seen.resource_version.max(listed.resource_version);
+        }
+        if take_over && let Event::Pruned(pruned, _) = &mut event {
+            let text = "objects that only the failed revision has are kept, because it may have taken them over; the next \
+                        revision without them deletes them";
+            pruned
+                .warnings
+                .push(Problem::warning(apply_engine::PRUNE_HELD, text));
+        }
+        Ok(event)
     }
 
     /// Prunes, sets the replicas of workloads whose autoscaler has just been pruned, and deletes the workers of a
@@ -375,7 +383,7 @@ impl RunningStep<'_> {
             .await?;
         let mut observation = observation.clone();
 
-        if apply_engine::drops_autoscaler(rendered, earlier) {
+        if options.prunes() && apply_engine::drops_autoscaler(rendered, earlier) {
             let applied = self.applier().apply_with_servers(rendered, earlier).await?;
             // Replaces the warning that an autoscaler controls the replicas.
             observation = self.keep_warnings(applied).observation;
@@ -387,6 +395,13 @@ impl RunningStep<'_> {
         if let Err(error) = Box::pin(self.session.dismiss_runners(rendered)).await {
             warn_of_remaining_workers(self.command.task, &error);
         }
+
+        let others = self.session.find_other_objects(
+            &observation.objects,
+            rendered,
+            pruned.unpruned.as_slice(),
+        );
+        observation.objects.extend(others.await);
         Ok(Event::Pruned(pruned, observation))
     }
 

@@ -3,8 +3,9 @@
 
 use apply_engine::{Observation, SendDeadline, StepError, WriteRules, find_trial_namespaces};
 use futures::future::BoxFuture;
+use jiff::SignedDuration;
 use messaging::{HandlerError, Route, topology::CLUSTER_APPLIER};
-use task_history::{History, create_fact, create_progress_body, limit_objects};
+use task_history::{History, create_fact, create_progress_body};
 use task_model::{Action, Command, FactBody, Options, Rendered, Revision, TaskKey};
 
 use super::StepHandler;
@@ -22,7 +23,11 @@ use crate::{
     step_action::StepAction,
     task_servers::remove_from_servers,
     task_step::{TaskStep, hash_health},
+    unpruned::read_unpruned,
 };
+
+/// Time after which a last check that cannot run is no longer repeated.
+const LAST_CHECK_TIMEOUT: SignedDuration = SignedDuration::from_hours(24);
 
 impl StepHandler {
     /// Publishes the health of a task whose last command has ended, if the health changed.
@@ -119,7 +124,7 @@ impl StepHandler {
             }
         }
 
-        if self.deletion.gives_up(step.started, self.now()) {
+        if self.now().duration_since(step.started) >= LAST_CHECK_TIMEOUT {
             return Ok(());
         }
         self.publish_last_check(&step.repeat(), traceparent).await
@@ -177,14 +182,14 @@ impl StepHandler {
         observation: &Observation,
     ) -> Result<bool, HandlerError> {
         let status = self.context.states.read_recent_status(key).await?;
-        let Some(health) = judge_late_health(observation, status.as_deref()) else {
+        let Some((health, objects)) = judge_late_health(observation, status.as_deref()) else {
             return Ok(false);
         };
 
         let body = FactBody::Progress {
             observed_version: observation.resource_version,
             health,
-            objects: limit_objects(observation.objects.clone()),
+            objects,
             trial_step: None,
             after_failure: true,
         };
@@ -311,13 +316,30 @@ async fn run_phases(
                 LiveEvent::Copies(session.remove_copies(namespaces, revision).await?)
             }
             LivePhase::Pruning(ref observation) => {
+                let is_held = !command.options.prunes()
+                    || session.drops_taken_objects(rendered, &earlier).await?;
                 // The default options keep volumes, as any revision may have done.
+                let options = Options {
+                    no_prune: Some(is_held),
+                    ..Options::default()
+                };
                 session
-                    .prune(rendered, &earlier, &Options::default(), observation)
+                    .prune(rendered, &earlier, &options, observation)
                     .await?;
                 LiveEvent::Done
             }
-            LivePhase::Checked(observation) => return Ok(Some(observation)),
+            LivePhase::Checked(mut observation) => {
+                let unpruned = if live.is_late {
+                    read_unpruned(history, revision).await?
+                } else {
+                    Vec::from_iter(live.unpruned.clone())
+                };
+                let others = session
+                    .find_other_objects(&observation.objects, rendered, &unpruned)
+                    .await;
+                observation.objects.extend(others);
+                return Ok(Some(observation));
+            }
             LivePhase::Postponed => return Ok(None),
         };
 

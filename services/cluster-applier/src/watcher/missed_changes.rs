@@ -12,9 +12,10 @@ use tokio::{
 
 use super::schedule::MAX_PAUSE;
 
-/// Number of tasks per list call. Of the healthy tasks, only those on a tenant's first page are checked, because each
-/// check sends requests to the cluster.
+/// Number of tasks per list call.
 const PAGE_SIZE: usize = 500;
+/// Time between the checks of older healthy tasks, so that their requests to the cluster do not delay other work.
+const SLOW_CHECK_PAUSE: Duration = Duration::from_millis(50);
 /// Number of pages that are read without pauses, so that the search of a small installation ends soon.
 const PAGES_WITHOUT_PAUSE: usize = 20;
 /// Pause after each further page, as a multiple of the time that the page took. The search then uses a fifth of a core,
@@ -22,27 +23,46 @@ const PAGES_WITHOUT_PAUSE: usize = 20;
 const PAUSE_FACTOR: u32 = 4;
 /// Time for the checks of the tasks that a search found. If this replica stops earlier, another one repeats the search.
 const CHECK_TIME: Duration = Duration::from_mins(1);
+/// Longest time between two searches. A certificate expires without any change that a watch could report.
+const MAX_SEARCH_PAUSE: Duration = Duration::from_hours(24);
 
-/// Searches whenever `search_due` is set, and resets it afterwards.
+/// Part of a search.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Round {
+    /// The unhealthy tasks, and each tenant's first page, which has its newest tasks.
+    Urgent,
+    /// All other tasks, one by one.
+    Slow,
+}
+
+/// Searches daily, and whenever `search_due` is set. Resets it afterwards.
 pub(super) async fn search_when_due(
     context: &Context,
     changed: &mpsc::Sender<TaskKey>,
     search_due: &watch::Sender<bool>,
 ) {
     let mut due = search_due.subscribe();
-    // Fails only if the sender was dropped.
-    while due.wait_for(|is_due| *is_due).await.is_ok() {
-        while let Err(error) = queue_checks(context, changed).await {
-            tracing::warn!(%error, "could not list the tasks to check; trying again later");
-            tokio::time::sleep(MAX_PAUSE).await;
+    loop {
+        // The wait cannot fail, because the caller owns the sender.
+        let _ = tokio::time::timeout(MAX_SEARCH_PAUSE, due.wait_for(|is_due| *is_due)).await;
+
+        for round in [Round::Urgent, Round::Slow] {
+            while let Err(error) = queue_checks(context, changed, round).await {
+                tracing::warn!(%error, "could not list the tasks to check; trying again later");
+                tokio::time::sleep(MAX_PAUSE).await;
+            }
         }
         tokio::time::sleep(CHECK_TIME).await;
         search_due.send_replace(false);
     }
 }
 
-/// Queues a check of each unhealthy task, and of the newest healthy ones.
-async fn queue_checks(context: &Context, changed: &mpsc::Sender<TaskKey>) -> anyhow::Result<()> {
+/// Queues a check of each task that belongs to the round.
+async fn queue_checks(
+    context: &Context,
+    changed: &mpsc::Sender<TaskKey>,
+    round: Round,
+) -> anyhow::Result<()> {
     let mut page_count = 0;
     for tenant in context.records.list_tenants_with_task_records().await? {
         let mut cursor = None;
@@ -59,7 +79,14 @@ async fn queue_checks(context: &Context, changed: &mpsc::Sender<TaskKey>) -> any
                 .tasks
                 .iter()
                 .filter(|task| task.live_revision.is_some());
-            for task in live.filter(|task| cursor.is_none() || task.health != Health::Healthy) {
+            for task in live {
+                let is_urgent = cursor.is_none() || task.health != Health::Healthy;
+                match round {
+                    Round::Urgent if is_urgent => {}
+                    Round::Slow if !is_urgent => tokio::time::sleep(SLOW_CHECK_PAUSE).await,
+                    Round::Urgent | Round::Slow => continue,
+                }
+
                 // The channel closes only at shutdown.
                 let _ = changed
                     .send(TaskKey {

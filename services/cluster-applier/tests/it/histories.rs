@@ -13,6 +13,7 @@ mod reach;
 mod rules;
 mod script;
 mod services;
+mod status;
 mod trace;
 
 use std::{collections::BTreeMap, ops::Range, thread, time::Instant};

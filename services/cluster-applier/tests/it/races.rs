@@ -106,6 +106,7 @@ pub async fn store_rejected_revision(
         kept,
         live,
         finished_jobs,
+        unpruned: None,
     };
     records.put_outcome(&world.key, n, &outcome).await.unwrap();
     world.publish(n, FactBody::Rejected { problems }).await;

@@ -70,6 +70,7 @@ async fn store_live_revision(world: &World, n: Revision) {
         kept,
         live: Some(n),
         finished_jobs,
+        unpruned: None,
     };
     world
         .context

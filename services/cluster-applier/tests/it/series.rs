@@ -187,6 +187,7 @@ async fn an_outcome_that_is_published_again_has_its_time_and_the_observed_versio
         kept,
         live,
         finished_jobs: [].into(),
+        unpruned: None,
     };
     world
         .context

@@ -14,10 +14,10 @@ use serde_json::{Value, json};
 use task_model::{
     OnFailure, Options, State, Tenant, annotations, credentials_secret_name, record::Ending,
 };
-use task_services::{RabbitMqSettings, Settings, TaskServers};
+use task_services::{RabbitMqSettings, Settings, StorageSettings, TaskServers};
 use tokio::net::TcpListener;
 
-use crate::world::{NEEDS, World, config_map, deadline, deployment, job, short_deadline};
+use crate::world::{NEEDS, World, codes, config_map, deadline, deployment, job, short_deadline};
 
 const WEB: &str = "/apis/apps/v1/namespaces/default/deployments/web";
 
@@ -369,4 +369,47 @@ async fn a_revision_whose_job_may_have_run_does_not_change_the_passwords_of_runn
         (Ending::Failed, apply_engine::JOB_OUTCOME_UNKNOWN)
     );
     assert_eq!(rabbitmq.writes.lock().len(), writes);
+}
+
+#[tokio::test]
+async fn a_second_tenant_gets_the_only_key_of_the_storage_only_if_tenants_trust_each_other() {
+    for (is_shared, errors) in [(false, vec!["storage_not_isolated"]), (true, vec![])] {
+        let mut world = World::without_service().await;
+        let options = [
+            ("aws_endpoint", "http://storage.invalid"),
+            ("aws_access_key_id", "id"),
+            ("aws_secret_access_key", "key"),
+        ];
+        let storage = StorageSettings {
+            url: "s3://tasks".to_owned(),
+            options: options
+                .map(|(name, value)| (name.to_owned(), value.to_owned()))
+                .into(),
+            is_shared,
+            ..StorageSettings::default()
+        };
+        let settings = Settings {
+            storage: Some(storage),
+            ..Settings::default()
+        };
+        world.servers = TaskServers::new(settings).unwrap();
+        let first = "first".parse().unwrap();
+        assert!(
+            world
+                .context
+                .records
+                .claim_shared_storage(&first)
+                .await
+                .unwrap()
+        );
+
+        world.start_replica();
+        world
+            .submit_revision(1, deadline(30), &[with_needs(&world, "storage")])
+            .await;
+        let mut problems = world.wait_for_outcome(1).await.problems;
+        problems.retain(|problem| problem.is_error());
+        assert_eq!(codes(&problems), errors);
+        assert_eq!(read_secret(&world).await.is_some(), is_shared);
+    }
 }

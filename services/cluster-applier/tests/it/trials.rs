@@ -2,7 +2,8 @@
 
 use serde_json::{Value, json};
 use task_model::{
-    Health, Options, State,
+    FactBody, Health, Options, State, TaskId,
+    fact::CommandKind,
     record::Ending,
     trial::{APPROVAL_NOTE, TrialStep},
 };
@@ -326,7 +327,16 @@ async fn an_edit_and_a_deletion_show_after_the_end() {
 
 #[tokio::test]
 async fn a_deletion_while_no_replica_ran_shows_after_the_next_start() {
-    let world = World::without_service().await;
+    delete_unwatched(0).await;
+}
+
+#[tokio::test]
+async fn a_deletion_while_no_replica_ran_also_shows_behind_hundreds_of_newer_tasks() {
+    delete_unwatched(520).await;
+}
+
+async fn delete_unwatched(newer_tasks: usize) {
+    let mut world = World::without_service().await;
     let stop = CancellationToken::new();
     let replica = world.start_replica_until(stop.clone());
     world
@@ -335,6 +345,25 @@ async fn a_deletion_while_no_replica_ran_shows_after_the_next_start() {
     world.wait_for_state(1, State::Done).await;
     stop.cancel();
     replica.await.unwrap();
+
+    let own = world.key.id;
+    for _ in 0..newer_tasks {
+        world.key.id = TaskId::new();
+        let submitted = FactBody::Submitted {
+            command: CommandKind::Apply,
+            files: 1,
+            to: None,
+            actor: None,
+            take_over: false,
+            context: Box::default(),
+        };
+        world.publish(1, submitted).await;
+    }
+    world
+        .wait_for_status(|status| status.desired_revision == 1)
+        .await;
+    world.key.id = own;
+
     let deletion = http::Request::delete(format!("{CORE}/configmaps/a"))
         .body(vec![])
         .unwrap();

@@ -5,26 +5,57 @@ use axum::{
     extract::{Path, Query},
     response::Redirect,
 };
-use client::RevisionOptions;
+use client::{DeletionOptions, RevisionOptions};
 use maud::Markup;
 use serde::Deserialize;
 use task_model::{OnFailure, Revision};
 
 use crate::{error::PageError, page, session::PageReader};
 
+/// Query of the confirmation page for a deletion, and of its form.
+#[derive(Debug, Default, Deserialize)]
+#[serde(default)]
+pub struct DeletionForm {
+    prune_volumes: bool,
+    /// Revision on the page, so that an outdated page cannot delete objects that it has not shown.
+    revision: Option<Revision>,
+}
+
+impl From<DeletionForm> for DeletionOptions {
+    fn from(form: DeletionForm) -> Self {
+        Self {
+            prune_volumes: form.prune_volumes,
+            if_match: form.revision,
+            keep_objects: false,
+        }
+    }
+}
+
 pub async fn show_delete_form(
     reader: PageReader,
     Path(id): Path<String>,
+    Query(asked): Query<DeletionForm>,
 ) -> Result<Markup, PageError> {
+    let options = DeletionOptions::from(asked);
     let task = reader.client.get_status(&id).await?;
-    Ok(page::confirm_delete(&task, reader.signed_in()))
+    let plan = reader
+        .client
+        .plan_deletion(&task.id.to_string(), options)
+        .await?;
+    Ok(page::confirm_delete(
+        &task,
+        &plan,
+        options.prune_volumes,
+        reader.signed_in(),
+    ))
 }
 
 pub async fn delete_task(
     reader: PageReader,
     Path(id): Path<String>,
+    Query(asked): Query<DeletionForm>,
 ) -> Result<Redirect, PageError> {
-    let accepted = reader.client.delete_task(&id).await?;
+    let accepted = reader.client.delete_task_with(&id, asked.into()).await?;
     Ok(Redirect::to(&format!("/tasks/{}", accepted.id)))
 }
 

@@ -234,7 +234,7 @@ pub async fn show_history(
     Path(id): Path<String>,
     Query(asked): Query<TableQuery>,
 ) -> Result<Markup, PageError> {
-    let task = reader.client.get_status(&id).await?;
+    let task = reader.client.get_whole_status(&id).await?;
     let first = task
         .revisions
         .chunks(page::HISTORY_PAGE_SIZE)

@@ -2,9 +2,9 @@
 
 use std::collections::BTreeMap;
 
-use client::RevisionOptions;
+use client::{DryRunResult, RevisionOptions};
 use maud::{Markup, html};
-use task_model::{Revision, TaskStatus};
+use task_model::{ObjectRef, Revision, TaskStatus};
 
 use super::{
     format_count,
@@ -13,40 +13,72 @@ use super::{
     revision_options::render_options,
 };
 
-/// Renders the confirmation page for deleting a task.
-pub fn confirm_delete(task: &TaskStatus, signed_in: Option<&str>) -> Markup {
-    let has_claims = task
-        .objects
-        .iter()
-        .any(|status| status.object.kind == "PersistentVolumeClaim");
+/// Renders the confirmation page for deleting a task, from a dry run of that deletion.
+pub fn confirm_delete(
+    task: &TaskStatus,
+    plan: &DryRunResult,
+    prune_volumes: bool,
+    signed_in: Option<&str>,
+) -> Markup {
+    let deleted = select_objects(plan, "delete");
+    let kept = select_objects(plan, "keep");
+    let path = format!("/tasks/{}/delete", task.id);
+    let action = format!(
+        "{path}?revision={}&prune_volumes={prune_volumes}",
+        task.desired_revision
+    );
+
     let content = html! {
         h1 { "Delete " (task.name) "?" }
-        p { "This deletes the task and its objects in the cluster: " (format_count(task.objects.len(), "object")) "." }
-        (render_objects(task))
-        @if has_claims { p.reason.bad { "The task has volume claims. Deleting a claim can delete its data." } }
-        p.hint {
-            "Exceptions: PersistentVolumeClaims of StatefulSets, and objects with the annotation "
-            code { "marea.dev/on-delete: keep" } ", stay in the cluster. The task's page lists them after the deletion."
+        section #deleted {
+            h2 { "Will be deleted: " (format_count(deleted.len(), "object")) }
+            (render_objects(&deleted))
+            @if has_claims(&deleted) { p.reason.bad { "The data in these volume claims will be lost." } }
+            @for problem in &plan.problems { p.reason.busy { (problem.object) " " (problem.message) } }
         }
-        (render_form(&format!("/tasks/{}/delete", task.id), task, &html! {
-            button.danger type="submit" { "Delete " (task.name) }
+        @if !kept.is_empty() {
+            section #kept {
+                h2 { "Will stay in the cluster: " (format_count(kept.len(), "object")) }
+                (render_objects(&kept))
+                @if has_claims(&kept) && !prune_volumes {
+                    p.hint {
+                        "The volume claims keep their data for the next task of this name. "
+                        a href={ (path) "?prune_volumes=true" } { "Delete them, too" }
+                    }
+                }
+            }
+        }
+        (render_form(&action, task, &html! {
+            button.danger type="submit" { "Delete " (task.name) @if has_claims(&deleted) { " and its data" } }
         }))
     };
     Frame::new("Delete", NavigationItem::Tasks, signed_in).around(&content)
 }
 
-/// Lists the objects. A long list is folded under the counts per kind.
-fn render_objects(task: &TaskStatus) -> Markup {
-    let all = html! {
-        ul { @for object in &task.objects { li { (object.object) " " span.soft { (object.object.namespace) } } } }
-    };
-    if task.objects.len() <= MANY_OBJECTS {
-        return html! { @if !task.objects.is_empty() { (all) } };
-    }
-    let mut kinds = BTreeMap::<&str, usize>::new();
-    task.objects
+fn select_objects<'a>(plan: &'a DryRunResult, kind: &str) -> Vec<&'a ObjectRef> {
+    let changes = plan.changes.iter().filter(|change| change.change == kind);
+    changes.map(|change| &change.object).collect()
+}
+
+fn has_claims(objects: &[&ObjectRef]) -> bool {
+    objects
         .iter()
-        .for_each(|object| *kinds.entry(&object.object.kind).or_default() += 1);
+        .any(|object| object.kind == "PersistentVolumeClaim")
+}
+
+/// Lists the objects. A long list is folded under the counts per kind.
+fn render_objects(objects: &[&ObjectRef]) -> Markup {
+    let all = html! {
+        ul { @for object in objects { li { (object) " " span.soft { (object.namespace) } } } }
+    };
+    if objects.len() <= MANY_OBJECTS {
+        return html! { @if !objects.is_empty() { (all) } };
+    }
+
+    let mut kinds = BTreeMap::<&str, usize>::new();
+    for object in objects {
+        *kinds.entry(&object.kind).or_default() += 1;
+    }
     html! {
         ul { @for (kind, n) in kinds { li { (n) " " (kind) } } }
         details { summary { "All objects" } (all) }

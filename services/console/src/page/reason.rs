@@ -136,7 +136,9 @@ fn explain_task(task: &TaskStatus, pods: &[ObjectPods]) -> Option<Explanation> {
     };
     let severity = |object: &ObjectStatus| find_severity(object, pods);
     let worst = unhealthy().reduce(|worst, next| {
-        if severity(next) > severity(worst) {
+        // A Service without pods only follows its workload, which names the cause.
+        let rank = |object: &ObjectStatus| (severity(object), object.object.kind != "Service");
+        if rank(next) > rank(worst) {
             next
         } else {
             worst

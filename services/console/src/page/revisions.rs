@@ -18,7 +18,7 @@ use super::{
 use crate::time::{format_exact, render_age};
 
 /// Maximum number of revisions on a page of their task.
-pub const MAX_REVISIONS: usize = 20;
+pub const MAX_REVISIONS: usize = task_model::status::SHOWN_REVISIONS;
 /// Maximum number of new images that a revision lists.
 const MAX_IMAGES: usize = 10;
 /// Revisions per page of the whole history.
@@ -42,8 +42,8 @@ pub(super) fn render_newest_revisions(
 /// Renders a link to the whole history if a page of the task has only the newest revisions.
 pub(super) fn render_history_link(task: &TaskStatus) -> Markup {
     html! {
-        @if task.revisions.len() > MAX_REVISIONS {
-            a.button href={ "/tasks/" (task.id) "/history" } { "All " (format_count(task.revisions.len(), "revision")) }
+        @if task.revisions.len() > MAX_REVISIONS || task.may_be_shortened() {
+            a.button href={ "/tasks/" (task.id) "/history" } { "All revisions" }
         }
     }
 }

@@ -181,9 +181,8 @@ fn render_kept(task: &TaskStatus) -> Markup {
         ul { @for object in &task.kept { li { (object) " " span.soft { (object.namespace) } } } }
         @if has_claims && task.state == State::RolledBack {
             p.hint {
-                "Volume claims are kept, because they may hold data. Delete one with "
-                code { "kubectl delete pvc -n NAMESPACE NAME" } ". "
-                "On the simulated cluster they are empty, and can stay."
+                "The volume claims keep their data for the next task of this name. "
+                a href={ "/tasks/" (task.id) "/delete?prune_volumes=true" } { "Delete them" }
             }
         }
     }

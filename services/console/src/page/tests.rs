@@ -163,7 +163,10 @@ fn pages() -> Vec<(&'static str, String)> {
             task_history(&task, &[], 0, now, Some("")).into_string(),
         ),
         ("upload", upload(&form, Some("")).into_string()),
-        ("delete", confirm_delete(&task, Some("")).into_string()),
+        (
+            "delete",
+            confirm_delete(&task, &plan_deletion(&task), false, Some("")).into_string(),
+        ),
         ("revert", confirm_revert(&task, 1, Some("")).into_string()),
         (
             "failure",
@@ -493,5 +496,19 @@ fn create_usage() -> task_model::api::UsageReport {
         rows,
         total: row,
         monthly_budget: Some(5),
+    }
+}
+
+/// Returns a plan that deletes the objects of a task.
+fn plan_deletion(task: &TaskStatus) -> client::DryRunResult {
+    let changes = task.objects.iter().map(|status| client::Change {
+        object: status.object.clone(),
+        change: "delete".to_owned(),
+        fields: vec![],
+    });
+    client::DryRunResult {
+        changes: changes.collect(),
+        problems: vec![Problem::warning("stranded", EVIL).on(EVIL)],
+        summary: None,
     }
 }

@@ -173,12 +173,28 @@ fn interface(asked: Asked) -> Router {
         )
         .route("/yaml", post(taken))
         .route("/swj", post(taken))
-        .route("/yaml/{id}", get(form).put(taken).delete(taken))
+        .route("/yaml/{id}", get(form).put(taken).delete(delete_task))
         .layer(axum::middleware::from_fn_with_state(asked, record))
 }
 
 async fn taken() -> (StatusCode, Json<serde_json::Value>) {
     (StatusCode::ACCEPTED, Json(accepted()))
+}
+
+async fn delete_task(request: Request) -> Response {
+    if !request
+        .uri()
+        .query()
+        .is_some_and(|query| query.contains("dry_run"))
+    {
+        return taken().await.into_response();
+    }
+
+    let objects = json!([
+        {"namespace": "default", "api_version": "batch/v1", "kind": "Job", "name": "splitter", "change": "delete", "fields": []},
+        {"namespace": "default", "api_version": "v1", "kind": "PersistentVolumeClaim", "name": "data", "change": "keep", "fields": []},
+    ]);
+    Json(json!({"objects": objects, "problems": []})).into_response()
 }
 
 async fn record(

@@ -243,7 +243,9 @@ async fn other_sites_cannot_change_anything_by_links_or_forms() {
     }
     let asked = asked.lock().expect("alone");
     assert!(
-        asked.iter().all(|(method, ..)| method == "GET"),
+        asked
+            .iter()
+            .all(|(method, path, ..)| method == "GET" || path.ends_with("?dry_run=true")),
         "{asked:?}"
     );
 }

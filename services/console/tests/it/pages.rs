@@ -345,7 +345,7 @@ async fn deleting_asks_for_confirmation_and_refuses_forms_of_other_sites() {
             .lock()
             .expect("alone")
             .iter()
-            .all(|(method, ..)| method == "GET")
+            .all(|(method, path, ..)| method == "GET" || path.contains("dry_run"))
     );
     let own = browserless()
         .post(&path)

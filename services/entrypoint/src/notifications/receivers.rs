@@ -115,6 +115,13 @@ async fn add_receiver(
         &page_url.unwrap_or_else(|| format!("http://{host}")),
     )?;
 
+    if !context.records.encrypts_secrets() {
+        let detail = format!(
+            "the address of a receiver is secret, but {}",
+            task_records::KEY_MISSING
+        );
+        return Err(HttpError::unprocessable("not-possible", detail));
+    }
     if context.records.list_receivers(tenant).await?.len() >= MAX_RECEIVERS {
         let detail =
             format!("the tenant has {MAX_RECEIVERS} receivers, which is the limit; remove one");

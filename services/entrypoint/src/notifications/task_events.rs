@@ -15,7 +15,7 @@ use task_model::{
     api::FollowStatus,
     event::{Event, EventData, EventType, NotificationStep},
     provenance::shorten_text,
-    status::{GENERATED_VALUE_CHANGED, RevisionStatus},
+    status::{CERTIFICATE_EXPIRES, RevisionStatus},
     trial::{TRIAL_NOTE, TrialStep},
 };
 use task_records::AnnouncedStates;
@@ -243,15 +243,15 @@ pub(super) fn describe_ending(
     };
 
     let mut event = create_event(kind, status, revision, revision.find_fact_time(fact)?);
-    let changed = revision
+    let expiring = revision
         .problems
         .iter()
-        .filter(|problem| problem.code == GENERATED_VALUE_CHANGED);
-    let changed: Vec<_> = changed.map(|problem| problem.object.as_str()).collect();
-    if !changed.is_empty() {
+        .filter(|problem| problem.code == CERTIFICATE_EXPIRES);
+    let expiring: Vec<_> = expiring.map(|problem| problem.object.as_str()).collect();
+    if !expiring.is_empty() {
         event.data.warning = Some(shorten_text(&format!(
-            "generated values have changed in {}",
-            changed.join(", ")
+            "generated certificates expire soon in {}",
+            expiring.join(", ")
         )));
     }
 
@@ -289,7 +289,9 @@ pub(super) fn describe_health_change(
     let degraded = status
         .objects
         .iter()
-        .find(|object| object.health == Health::Degraded);
+        .filter(|object| object.health == Health::Degraded)
+        // A Service without pods only follows its workload, which names the cause.
+        .min_by_key(|object| object.object.kind == "Service");
     let data = EventData {
         name: status.name.to_string(),
         task: Some(status.id),

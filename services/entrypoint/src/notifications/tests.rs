@@ -307,6 +307,7 @@ fn an_automatic_revert_is_no_change_of_health_in_any_order_of_its_facts() {
         FactBody::Reverted {
             to: 1,
             observed_version: 9,
+            kept: vec![],
         },
     );
     for ending in [[failed.clone(), reverted.clone()], [reverted, failed]] {
@@ -355,6 +356,7 @@ fn an_event_about_a_revert_needs_the_revision_to_which_it_returns() {
             FactBody::Reverted {
                 to: 1,
                 observed_version: 5,
+                kept: vec![],
             },
         ),
     ];

@@ -27,7 +27,7 @@ use parking_lot::Mutex;
 use reqwest::{Client, RequestBuilder, Response};
 use serde_json::Value;
 use task_model::{Fact, Tenant, TenantName, access::Scope};
-use task_records::Records;
+use task_records::{Records, WrappingKeys};
 use task_states::embedded::EmbeddedStateStore;
 use testkit_base::{HANG_TIMEOUT, assert_in_time};
 use testkit_bus::RecordingBus;
@@ -177,7 +177,8 @@ impl Harness {
             task_reads,
             has_late_answers,
         });
-        let records = Records::new(blobs.clone());
+        let keys = WrappingKeys::parse(&"k".repeat(32)).expect("long enough");
+        let records = Records::new(blobs.clone()).with_wrapping_keys(keys);
         let states = Arc::new(
             EmbeddedStateStore::open(database.clone())
                 .await

@@ -34,6 +34,7 @@ async fn store_outcome(
         kept: vec![],
         live: None,
         finished_jobs: [].into(),
+        unpruned: None,
     };
     harness
         .context

@@ -96,7 +96,7 @@ Examples:
   marea up --demo                          run everything, with sample tasks and contests
   marea apply -f k8s/ --wait               apply a folder, and wait until it is healthy
   marea status my-app                      show a task
-  marea delete my-app                      delete a task and every object it created
+  marea delete my-app                      delete a task and its objects, but keep its data
   marea contest init songs                 write a contest file
   marea cast songs.csv                     cast a file of ballots
   marea run sums --each photos -- sha256sum {}

@@ -144,6 +144,11 @@ async fn the_backup_guide_restores_tasks_and_standings_into_empty_stores() {
     .expect("written");
     ok(up.run(&["cast", &ballots.display().to_string()]));
     await_standings(&up).await;
+    // A crashed program has printed the secret.
+    let crash_log = format!(
+        "echo {SECRET} >crash.log; rclone copyto --s3-no-check-bucket crash.log :s3:marea/records/_logs/demo/shop"
+    );
+    ok(stores.run_script(work, &crash_log));
     for command in [
         "rclone sync",
         "mongodump --uri \"$MONGO_BACKUP",

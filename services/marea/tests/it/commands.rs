@@ -109,10 +109,7 @@ fn a_deletion_explains_the_volume_claims_that_it_keeps() {
         "{deleted}"
     );
     for shown in [deleted, ok(up.run(&["status", "shop"]))] {
-        assert!(
-            shown.contains("kubectl delete pvc -n default data-db-0"),
-            "{shown}"
-        );
+        assert!(shown.contains(" --prune-volumes"), "{shown}");
     }
 }
 

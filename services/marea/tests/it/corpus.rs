@@ -288,7 +288,13 @@ fn check_refusal(file: &CorpusFile, problems: &[Problem]) -> Result<(), String> 
 
 async fn delete_task(client: &Client, id: &str) -> Result<(), String> {
     client
-        .delete_task(id)
+        .delete_task_with(
+            id,
+            client::DeletionOptions {
+                prune_volumes: true,
+                ..Default::default()
+            },
+        )
         .await
         .map_err(|error| error.to_string())?;
     let is_over =

@@ -39,6 +39,7 @@ mod run;
 mod scaling;
 mod start;
 mod stored_names;
+mod stored_secrets;
 mod survival;
 mod system;
 mod team;

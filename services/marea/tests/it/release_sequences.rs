@@ -213,7 +213,7 @@ fn a_take_over_is_an_upgrade_and_its_undo_keeps_the_objects() {
 }
 
 #[test]
-fn a_setting_that_another_task_needs_never_goes_without_a_word() {
+fn a_setting_that_another_task_needs_is_neither_pruned_nor_deleted() {
     let server = Server::start();
     let other = build_object("v1", "ConfigMap", "other", "data", json!({}));
     ok(server.apply("base", &[build_secret("KEY", "1"), other.clone()]));
@@ -235,12 +235,12 @@ fn a_setting_that_another_task_needs_never_goes_without_a_word() {
     expect(
         &server.run("delete base --dry-run"),
         0,
-        &["Secret/login: goes with the task", user],
+        &["Secret/login: stays, because", user],
     );
     expect(
         &server.run("delete base --wait"),
         0,
-        &["Secret/login: goes with the task", user],
+        &["Secret/login: stays, because", user],
     );
 }
 

@@ -120,13 +120,13 @@ fn a_claim_does_not_shrink_and_a_kept_one_is_used_again() {
     ));
     expect_failure(&take_over("other"), "belongs to the task `notes`");
 
-    let deleted = ok(up.run(&["delete", "notes", "--wait"]));
+    let deleted = ok(up.run(&["delete", "notes", "--wait", "--prune-volumes"]));
     assert!(
         deleted.contains("/cache was deleted") && !deleted.contains("/notes was deleted"),
         "{deleted}"
     );
-    expect_failure(&apply_files(&up, "notes", &grown), "--take-over");
-    ok(take_over("notes"));
+    expect_failure(&apply_files(&up, "other", &grown), "--take-over");
+    ok(apply_files(&up, "notes", &grown));
 }
 
 fn read_all_files(path: &Path) -> String {
@@ -146,7 +146,11 @@ async fn stored_secrets_survive_a_rotation_and_end_with_their_task() {
     let blobs = format!("file://{}", records.display());
     let start = |key: &str| {
         Up::with_variables(
-            &[("MAREA_BLOBS", &blobs), ("MAREA_SECRETS_KEY", key)],
+            &[
+                ("MAREA_BLOBS", &blobs),
+                ("MAREA_SECRETS_KEY", key),
+                ("MAREA_NOTIFY_HOSTS", "127.0.0.1"),
+            ],
             &base.path().join("data"),
         )
     };
@@ -184,10 +188,11 @@ async fn stored_secrets_survive_a_rotation_and_end_with_their_task() {
     assert_eq!(read_keys(), "");
     assert!(!read_all_files(&records).contains(PASSWORD));
 
-    assert!(
-        apply_files(&start(""), "plain", &files)
-            .err
-            .contains("stored in plain text")
+    let up = start("");
+    expect_failure(&apply_files(&up, "plain", &files), "MAREA_SECRETS_KEY");
+    expect_failure(
+        &up.run(&["notify", "add", "http://127.0.0.1:1/hook"]),
+        "MAREA_SECRETS_KEY",
     );
-    assert!(read_all_files(&records).contains(PASSWORD));
+    assert!(!read_all_files(&records).contains(PASSWORD));
 }

@@ -4,9 +4,7 @@ mod kills;
 mod servers;
 mod stored_data;
 
-use testkit::Mongo;
-
-use crate::program::{CONFIG, Up, command, folder, ok};
+use crate::program::{CONFIG, Up, command, folder, marea, ok};
 
 #[test]
 fn a_second_start_names_the_process_that_uses_the_folder() {
@@ -52,19 +50,11 @@ fn a_kill_loses_nothing_and_a_reset_keeps_nothing() {
     assert_eq!(up.run(&["list", "-o", "name"]).out, "");
 }
 
-#[tokio::test(flavor = "multi_thread")]
-#[ignore = "servers"]
-async fn a_start_with_other_stores_warns_about_unused_data_in_the_folder() {
+#[test]
+fn a_start_with_other_stores_does_not_hide_the_data_in_the_folder() {
     let dir = tempfile::tempdir().expect("a folder");
     let data = dir.path().join("data");
-    let blobs = dir.path().join("blobs");
-    std::fs::create_dir(&blobs).expect("made");
-    let count_warnings = |up: &Up| {
-        up.read_output()
-            .lines()
-            .filter(|line| line.contains("warning: "))
-            .count()
-    };
+    let blobs = format!("file://{}", dir.path().join("blobs").display());
     let (_files, path) = folder("shop", CONFIG);
     let up = Up::start(&data, &[]);
     ok(up.run(&["apply", "-f", &path, "--wait"]));
@@ -76,22 +66,26 @@ async fn a_start_with_other_stores_warns_about_unused_data_in_the_folder() {
         "year=1989",
         "rank=5",
     ]));
-    assert_eq!((count_warnings(&up), up.interrupt()), (0, 0));
-    let up = Up::start(&data, &["--blobs", &format!("file://{}", blobs.display())]);
-    let printed = up.read_output();
-    assert!(
-        printed.contains("warning: the tasks and tokens in the data folder are not used"),
-        "{printed}"
-    );
-    assert_eq!((count_warnings(&up), up.interrupt()), (1, 0));
-    let Some(mongo) = Mongo::shared().await else {
-        return;
-    };
-    let up = Up::start(&data, &["--mongo", &mongo.url("marea-unused-data")]);
-    let printed = up.read_output();
-    assert!(
-        printed.contains("warning: the ballots in the data folder are not used"),
-        "{printed}"
-    );
-    assert_eq!(count_warnings(&up), 1);
+    assert_eq!(up.interrupt(), 0);
+
+    let data = data.to_str().expect("UTF-8");
+    for (option, store) in [
+        ("--blobs", blobs.as_str()),
+        ("--mongo", "mongodb://mongo.invalid/marea"),
+    ] {
+        let ran = marea(&[
+            "up",
+            "--listen",
+            "127.0.0.1:0",
+            "--data",
+            data,
+            option,
+            store,
+        ]);
+        assert!(
+            ran.code == 2 && ran.err.contains(&format!("start without {option}")),
+            "{}",
+            ran.err
+        );
+    }
 }

@@ -1,15 +1,19 @@
 //! A team's day: commits, charts and overlays, the history, lifetimes, and events for a receiver on loopback.
 
 mod applications;
+mod argo_rules;
 mod charts;
 mod checkouts;
 mod error_rate;
 mod events;
 mod follow;
+mod hand_over;
 mod helm_parity;
+mod kept_data;
 pub mod receiver;
 mod recovery;
 mod secrets;
+mod true_status;
 
 use std::{
     fs,

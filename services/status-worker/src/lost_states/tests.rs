@@ -92,6 +92,7 @@ async fn store_ended_command(
         kept,
         live,
         finished_jobs,
+        unpruned: None,
     };
     records.put_outcome(key, n, &outcome).await.expect("stored");
 }

@@ -3,7 +3,7 @@ use super::*;
 fn parse_wait(text: &str) -> Option<Option<Duration>> {
     StatusQuery {
         wait: Some(text.to_owned()),
-        after: None,
+        ..StatusQuery::default()
     }
     .parse_wait()
     .ok()

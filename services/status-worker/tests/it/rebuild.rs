@@ -26,6 +26,7 @@ fn new_outcome(ending: Ending, live: Option<Revision>) -> Outcome {
         kept,
         live,
         finished_jobs: [].into(),
+        unpruned: None,
     }
 }
 

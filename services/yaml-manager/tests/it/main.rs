@@ -16,7 +16,7 @@ use task_model::{
     Action, Command, Fact, FactBody, Options, Outcome, Revision, SourceFile, TaskId, TaskKey,
     TaskName, Tenant, fact::CommandKind, record::Ending,
 };
-use task_records::Records;
+use task_records::{Records, WrappingKeys};
 use testkit_base::await_within;
 use tokio::sync::mpsc;
 use tokio_util::sync::CancellationToken;
@@ -65,7 +65,8 @@ impl Harness {
 
     /// Starts the service with these blobs, and with a bus in this database.
     async fn with_blobs(blobs: Arc<dyn Blobs>, database: Database, tenant: Tenant) -> Self {
-        let records = Records::new(blobs);
+        let keys = WrappingKeys::parse(&"k".repeat(32)).expect("long enough");
+        let records = Records::new(blobs).with_wrapping_keys(keys);
         let bus = Arc::new(EmbeddedBus::open(database).await.expect("tables"));
         let access = Access::allow_local(records.clone(), tenant);
         let context = CoreContext::new("yaml-manager", bus, records, access);
@@ -244,6 +245,7 @@ async fn an_invalid_revision_is_rejected_and_the_live_one_stays() {
         kept: vec![],
         live: Some(1),
         finished_jobs: [].into(),
+        unpruned: None,
     };
     harness
         .context

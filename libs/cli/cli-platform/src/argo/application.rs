@@ -3,18 +3,12 @@
 use serde_json::Value;
 use task_model::TaskName;
 
-use super::{list_fields, parse_source};
+use super::{
+    fields::{Fields, OWN_CLUSTER, Pruning},
+    object_rules::ObjectRules,
+    parse_source,
+};
 use crate::options::parse_inner_path;
-
-/// Address and name of the cluster in which Argo CD itself runs.
-const OWN_CLUSTER: [&str; 2] = ["https://kubernetes.default.svc", "in-cluster"];
-/// Options of a sync that describe what Marea does anyway.
-const NATIVE_OPTIONS: [&str; 4] = [
-    "ServerSideApply=true",
-    "PruneLast=true",
-    "ApplyOutOfSyncOnly=true",
-    "Validate=true",
-];
 
 /// An application that can be followed.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -29,16 +23,18 @@ pub struct Application {
     pub repair: bool,
     /// The fields of `source` that change the rendering.
     pub source: Value,
-    /// Fields that have no effect.
-    pub ignored: Vec<String>,
+    pub pruning: Pruning,
+    /// True if deleting the task leaves its objects.
+    pub keeps_objects: bool,
+    pub rules: ObjectRules,
 }
 
 /// Reason why an application is not followed.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Skip {
-    /// It is not meant to follow this repository.
-    Foreign(String),
-    /// It is, but Marea cannot give its objects.
+    /// Argo CD would not deploy anything for it by itself.
+    Idle(String),
+    /// It should run, but Marea cannot give its objects.
     Unsupported(String),
 }
 
@@ -53,16 +49,23 @@ pub fn read_application(
         .filter(|sources| !sources.is_empty());
     let sources = sources.map_or(std::slice::from_ref(&spec["source"]), Vec::as_slice);
     let automated = &spec["syncPolicy"]["automated"];
+    let annotations = &document["metadata"]["annotations"];
 
+    if !automated.is_object() || automated["enabled"] == false {
+        return Err(Skip::Idle("its sync is not automated".to_owned()));
+    }
+    if annotations["argocd.argoproj.io/skip-reconcile"] == "true" {
+        return Err(Skip::Idle(
+            "it has the annotation skip-reconcile".to_owned(),
+        ));
+    }
     if sources.iter().all(|source| {
         source["repoURL"]
             .as_str()
             .is_some_and(|address| !is_own(address))
     }) {
-        return Err(Skip::Foreign("its source is another repository".to_owned()));
-    }
-    if !automated.is_object() || automated["enabled"] == false {
-        return Err(Skip::Foreign("its sync is not automated".to_owned()));
+        let reason = "its source is another repository; follow that with a command of its own, and remove this Application";
+        return Err(Skip::Unsupported(reason.to_owned()));
     }
     let [source] = sources else {
         return Err(refuse_fields(&["spec.sources".to_owned()]));
@@ -73,18 +76,11 @@ pub fn read_application(
         ));
     }
 
-    let settings = parse_source(source);
-    let in_source = |fields: Vec<String>| {
-        fields
-            .into_iter()
-            .map(|field| format!("spec.source.{field}"))
-            .collect()
-    };
-    let mut fields = Fields {
-        unsupported: in_source(settings.unsupported),
-        ignored: in_source(settings.ignored),
-    };
-    fields.add_metadata(&document["metadata"]);
+    let mut fields = Fields::default();
+    for field in parse_source(source).unsupported {
+        fields.unsupported.push(format!("spec.source.{field}"));
+    }
+    fields.add_annotations(annotations);
     fields.add_spec(spec);
     if !fields.unsupported.is_empty() {
         return Err(refuse_fields(&fields.unsupported));
@@ -109,7 +105,9 @@ pub fn read_application(
             .filter(|name| !OWN_CLUSTER.contains(&name.as_str())),
         repair: automated["selfHeal"] == true,
         source,
-        ignored: fields.ignored,
+        pruning: fields.pruning,
+        keeps_objects: fields.keeps_objects,
+        rules: fields.rules,
     })
 }
 
@@ -130,92 +128,6 @@ fn read_text(parent: &Value, pointer: &str) -> Result<Option<String>, Skip> {
             Err(Skip::Unsupported(format!(
                 "`{key}` is not text; put it in quotes"
             )))
-        }
-    }
-}
-
-/// Paths of the fields that Marea cannot honor.
-struct Fields {
-    /// Those that change the objects, or their cluster.
-    unsupported: Vec<String>,
-    ignored: Vec<String>,
-}
-
-impl Fields {
-    fn add_metadata(&mut self, metadata: &Value) {
-        if list_fields(metadata).any(|(key, _)| key == "finalizers") {
-            self.ignored.push("metadata.finalizers".to_owned());
-        }
-
-        let annotations = metadata["annotations"]
-            .as_object()
-            .into_iter()
-            .flat_map(|all| all.keys());
-        for key in annotations.filter(|key| key.contains("argoproj.io/")) {
-            self.ignored.push(format!("the annotation {key}"));
-        }
-    }
-
-    fn add_spec(&mut self, spec: &Value) {
-        for (key, value) in list_fields(spec) {
-            match key {
-                "source" | "sources" => {}
-                "project" if value == "default" => {}
-                "destination" => self.add_destination(value),
-                "syncPolicy" => self.add_policy(value),
-                "project" | "ignoreDifferences" | "info" | "revisionHistoryLimit" => {
-                    self.ignored.push(format!("spec.{key}"));
-                }
-                _ => self.unsupported.push(format!("spec.{key}")),
-            }
-        }
-    }
-
-    fn add_destination(&mut self, destination: &Value) {
-        for (key, value) in list_fields(destination) {
-            let address = value
-                .as_str()
-                .unwrap_or_default()
-                .trim_end_matches('/')
-                .trim_end_matches(":443");
-            match key {
-                "namespace" | "name" => {}
-                "server" if OWN_CLUSTER.contains(&address.trim_end_matches(".cluster.local")) => {}
-                _ => self.unsupported.push(format!("spec.destination.{key}")),
-            }
-        }
-    }
-
-    fn add_policy(&mut self, policy: &Value) {
-        if policy["automated"]["prune"] != true {
-            self.ignored.push(
-                "the lack of spec.syncPolicy.automated.prune (Marea always prunes)".to_owned(),
-            );
-        }
-        for (key, _) in list_fields(&policy["automated"]) {
-            if !["enabled", "prune", "selfHeal"].contains(&key) {
-                self.ignored
-                    .push(format!("spec.syncPolicy.automated.{key}"));
-            }
-        }
-        for (key, _) in
-            list_fields(policy).filter(|(key, _)| !["automated", "syncOptions"].contains(key))
-        {
-            self.ignored.push(format!("spec.syncPolicy.{key}"));
-        }
-
-        for option in policy["syncOptions"]
-            .as_array()
-            .into_iter()
-            .flatten()
-            .filter_map(Value::as_str)
-        {
-            let field = format!("spec.syncPolicy.syncOptions {option}");
-            if option == "RespectIgnoreDifferences=true" {
-                self.unsupported.push(field);
-            } else if !NATIVE_OPTIONS.contains(&option) {
-                self.ignored.push(field);
-            }
         }
     }
 }

@@ -1,4 +1,5 @@
 use serde_json::json;
+use task_model::SourceFile;
 
 use super::*;
 
@@ -28,37 +29,147 @@ fn an_application_gives_name_path_tag_namespace_and_repairs() {
         namespace,
         target,
         repair,
-        ignored,
         ..
     } = read(json!({})).unwrap();
     assert_eq!(
         (name.as_str(), path.as_str(), namespace.as_deref()),
         ("shop", "charts/shop", Some("staging"))
     );
-    assert_eq!(
-        (branch, target, repair, ignored),
-        (None, None, true, vec![])
-    );
+    assert_eq!((branch, target, repair), (None, None, true));
 
     let tagged = read(json!({"spec": {"source": {"targetRevision": "v1.0.0"}}})).unwrap();
     assert_eq!(tagged.branch.as_deref(), Some("v1.0.0"));
 }
 
 #[test]
-fn fields_without_effect_are_named() {
-    let policy = json!({"automated": {"prune": false}, "retry": {"limit": 1}, "syncOptions": ["Replace=true", "PruneLast=true"]});
-    let change = json!({"metadata": {"finalizers": ["a"]}, "spec": {"ignoreDifferences": [{}], "syncPolicy": policy}});
+fn pruning_and_deletion_follow_the_policy_and_its_options() {
+    for (prune, options, expected) in [
+        (
+            json!(true),
+            json!(["PruneLast=true", "Prune=true"]),
+            (Pruning::Always, false),
+        ),
+        (json!(null), json!([]), (Pruning::Never, false)),
+        (
+            json!(false),
+            json!(["Prune=confirm"]),
+            (Pruning::Never, false),
+        ),
+        (json!(true), json!(["Prune=false"]), (Pruning::Never, false)),
+        (
+            json!(true),
+            json!(["Prune=confirm", "Delete=confirm"]),
+            (Pruning::Confirmed, true),
+        ),
+        (
+            json!(true),
+            json!(["Delete=false"]),
+            (Pruning::Always, true),
+        ),
+    ] {
+        let policy =
+            json!({"automated": {"prune": prune}, "retry": {"limit": 1}, "syncOptions": options});
+        let application = read(json!({"spec": {"syncPolicy": policy}})).unwrap();
+
+        assert_eq!(
+            (application.pruning, application.keeps_objects),
+            expected,
+            "{policy}"
+        );
+    }
+}
+
+fn create_file(name: &str, content: &str) -> SourceFile {
+    SourceFile {
+        name: name.to_owned(),
+        content: content.to_owned(),
+    }
+}
+
+#[test]
+fn ignored_differences_reach_the_objects_that_they_name() {
+    let differences = json!([
+        {"group": "apps", "kind": "Deployment", "jsonPointers": ["/spec/replicas"]},
+        {"kind": "Deployment", "jsonPointers": ["/wrong/group"]},
+        {"kind": "Secret", "name": "login", "namespace": "staging", "jqPathExpressions": [".data.token"]},
+        {"group": "*", "kind": "Dep*", "managedFieldsManagers": ["updater"]},
+    ]);
+    let objects = "\
+        ---\n{apiVersion: apps/v1, kind: Deployment, metadata: {name: web}}\n\
+        ---\n{apiVersion: v1, kind: Secret, metadata: {name: login}}\n\
+        ---\n{apiVersion: v1, kind: Secret, metadata: {name: login, namespace: other}}\n\
+        ---\n{apiVersion: v1, kind: Secret, metadata: {name: other}}\n";
+
+    for (option, key) in [
+        ("false", "marea.dev/ignore-edits"),
+        ("true", "marea.dev/ignore-changes"),
+    ] {
+        let policy = json!({"syncOptions": [format!("RespectIgnoreDifferences={option}")]});
+        let change = json!({"spec": {"ignoreDifferences": differences, "syncPolicy": policy}});
+        let mut files = [create_file("all.yaml", objects)];
+        read(change)
+            .unwrap()
+            .rules
+            .apply_to(&mut files, Some("staging"))
+            .unwrap();
+
+        let objects = manifests::parse_objects(&files[0]).objects;
+        let entries = objects
+            .iter()
+            .map(|object| object["metadata"]["annotations"][key].as_str());
+        assert_eq!(
+            entries.collect::<Vec<_>>(),
+            [
+                Some("/spec/replicas\nmanager=updater"),
+                Some(".data.token"),
+                None,
+                None
+            ]
+        );
+    }
+}
+
+#[test]
+fn an_object_cannot_override_an_option_that_keeps_all_objects() {
+    let object = "---\n{kind: Secret, metadata: {annotations: {argocd.argoproj.io/sync-options: Prune=true}}}";
+    let is_accepted = |option: &str| {
+        let application = read(json!({"spec": {"syncPolicy": {"syncOptions": [option]}}})).unwrap();
+        application
+            .rules
+            .apply_to(&mut [create_file("a.yaml", object)], None)
+            .is_ok()
+    };
 
     assert_eq!(
-        read(change).unwrap().ignored,
-        [
-            "metadata.finalizers",
-            "spec.ignoreDifferences",
-            "the lack of spec.syncPolicy.automated.prune (Marea always prunes)",
-            "spec.syncPolicy.retry",
-            "spec.syncPolicy.syncOptions Replace=true"
-        ]
+        ["Prune=false", "Delete=false"].map(is_accepted),
+        [false, true]
     );
+}
+
+#[test]
+fn files_that_are_marked_or_have_no_manifest_are_skipped() {
+    let manifest = "apiVersion: v1\nkind: Secret\nmetadata: {name: a}\n";
+    for (name, content, expected) in [
+        ("a.yaml", manifest, false),
+        (
+            "a.yaml",
+            &format!("{manifest}# +argocd:skip-file-rendering"),
+            true,
+        ),
+        ("a.yaml", &format!("replicas: 3\n---\n{manifest}"), false),
+        ("a.yaml", "kind: [", false),
+        ("values.yaml", "workload: {kind: Deployment}", true),
+        ("Chart.yaml", "apiVersion: v2\nname: shop", true),
+        ("notes.yaml", "- a\n- b", true),
+        ("template.yaml", "a: {{ b }", true),
+        ("package.json", "{}", false),
+    ] {
+        assert_eq!(
+            plain_files::is_skipped(&create_file(name, content)),
+            expected,
+            "{name}: {content}"
+        );
+    }
 }
 
 #[test]
@@ -94,8 +205,36 @@ fn an_application_whose_objects_would_differ_is_skipped_with_the_field() {
             "spec.destination.server",
         ),
         (
-            json!({"syncPolicy": {"syncOptions": ["RespectIgnoreDifferences=true"]}}),
-            "RespectIgnoreDifferences",
+            json!({"syncPolicy": {"syncOptions": ["Replace=true"]}}),
+            "Replace=true",
+        ),
+        (
+            json!({"syncPolicy": {"syncOptions": ["PrunePropagationPolicy=orphan"]}}),
+            "orphan",
+        ),
+        (
+            json!({"syncPolicy": {"managedNamespaceMetadata": {"labels": {"a": "b"}}}}),
+            "managedNamespaceMetadata",
+        ),
+        (
+            json!({"syncPolicy": {"automated": {"prune": "true"}}}),
+            "automated.prune",
+        ),
+        (
+            json!({"ignoreDifferences": [{"jqPathExpressions": [".a | keys"]}]}),
+            ".a | keys",
+        ),
+        (
+            json!({"ignoreDifferences": [{"jsonPointer": ["/a"]}]}),
+            "jsonPointer",
+        ),
+        (
+            json!({"ignoreDifferences": [{"kind": "{Job,Pod}"}]}),
+            "wildcard",
+        ),
+        (
+            json!({"source": {"repoURL": "https://charts.example", "chart": "redis"}}),
+            "another repository",
         ),
     ] {
         let skip = read(json!({"spec": spec}));
@@ -107,14 +246,13 @@ fn an_application_whose_objects_would_differ_is_skipped_with_the_field() {
 }
 
 #[test]
-fn an_application_of_another_repository_or_without_automated_sync_is_skipped() {
+fn an_application_without_automated_sync_is_not_meant_to_run() {
     for spec in [
-        json!({"source": {"repoURL": "https://charts.example", "chart": "redis"}}),
         json!({"syncPolicy": {"automated": null}}),
         json!({"syncPolicy": {"automated": {"enabled": false}}}),
     ] {
         assert!(
-            matches!(read(json!({"spec": spec})), Err(Skip::Foreign(_))),
+            matches!(read(json!({"spec": spec})), Err(Skip::Idle(_))),
             "{spec}"
         );
     }
@@ -142,4 +280,20 @@ fn parameters_reach_helm_as_argo_cd_passes_them() {
         ]
     );
     assert_eq!(settings.values, r#"{"a":2}"#);
+}
+
+#[test]
+fn the_image_updater_is_accepted_only_if_it_writes_to_git() {
+    let is_accepted = |method: &str| {
+        let annotations = json!({
+            "argocd-image-updater.argoproj.io/image-list": "web=shop",
+            "argocd-image-updater.argoproj.io/write-back-method": method,
+        });
+        read(json!({"metadata": {"annotations": annotations}})).is_ok()
+    };
+
+    assert_eq!(
+        ["", "argocd", "git:secret:a/b"].map(is_accepted),
+        [false, false, true]
+    );
 }

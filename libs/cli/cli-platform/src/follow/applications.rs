@@ -1,6 +1,6 @@
 //! Reads the Applications in a folder of the repository.
 
-use std::{collections::BTreeMap, path::Path};
+use std::{collections::BTreeMap, path::Path, sync::Arc};
 
 use cli_base::failure::Failure;
 use serde_json::Value;
@@ -9,14 +9,16 @@ use task_model::TaskName;
 use super::{
     address::Address,
     checkout::Checkout,
-    inputs::{require_path, watch_plain_files},
+    inputs::{provide_overlay, require_path, watch_plain_files},
+    render::prepare_input,
     snapshot::Head,
     subject::Subject,
 };
 use crate::{
-    argo::{Skip, read_application},
+    argo::{Skip, read_application, read_plain_files},
     options::FollowOptions,
-    sources::{has_known_name, read_documents},
+    rendering::{chart, find_rendered_folder, kustomization, parse_documents},
+    sources::read_documents,
 };
 
 /// Maximum number of applications of one command. Each costs three requests per check.
@@ -29,11 +31,16 @@ pub(super) struct Applications {
     pub head: String,
     /// Paths whose changes matter.
     pub pathspecs: Vec<String>,
-    pub subjects: BTreeMap<TaskName, Subject>,
+    pub subjects: Arc<BTreeMap<TaskName, Subject>>,
     /// Applications and files that are not followed, by name or path.
     pub skipped: BTreeMap<String, Skip>,
-    /// Lines about fields that have no effect.
-    pub notes: Vec<String>,
+}
+
+/// An object in the folder.
+struct Document {
+    content: Value,
+    /// Path of its file; `None` if an overlay has built it.
+    file: Option<String>,
 }
 
 impl Applications {
@@ -48,43 +55,46 @@ impl Applications {
         options: &FollowOptions,
     ) -> Result<Self, Failure> {
         let mut checkout = Checkout::new(head.read_snapshot().await?)?;
-        let folder = require_path(&mut checkout, Path::new(folder)).await?;
-        let is_recursive = options.recursive || !checkout.is_folder(&folder);
-        let entries = watch_plain_files(&mut checkout, &folder, is_recursive);
-        let (files, others): (Vec<_>, Vec<_>) =
-            entries.into_iter().partition(|path| checkout.is_file(path));
-        checkout.provide(&files).await?;
+        let mut folder = require_path(&mut checkout, Path::new(folder)).await?;
+        if let Some(parent) = find_rendered_folder(&folder) {
+            folder = parent.to_owned();
+        }
 
-        // A broken link or submodule holds up no other file.
         let mut found = Self {
             head: head.commit().to_owned(),
             ..Self::default()
         };
-        for path in others {
-            if let Err(failure) = checkout.provide(std::slice::from_ref(&path)).await {
-                found.skip(
-                    &path.to_string_lossy(),
-                    Skip::Unsupported(checkout.shorten_paths(failure.message())),
-                );
-            }
-        }
+        let documents = Box::pin(found.read_folder(&mut checkout, &folder, options.recursive))
+            .await
+            .map_err(|failure| failure.map_text(|text| checkout.shorten_paths(text)))?;
         found.pathspecs = checkout.list_pathspecs();
 
-        for (file, _) in checkout.list_entries(&folder) {
-            let place = checkout.locate(&file);
-            if !has_known_name(&file) || !place.is_file() {
+        let is_own = |address: &str| addresses.contains(&Address(address.to_owned()).identify());
+        let limited = list_limited_projects(&documents);
+        for Document { content, file } in &documents {
+            let definition = match file {
+                Some(file) => vec![format!(":(top,literal){file}")],
+                None => found.pathspecs.clone(),
+            };
+            let name = content["metadata"]["name"]
+                .as_str()
+                .or(file.as_deref())
+                .unwrap_or_default();
+            let kind = content["kind"].as_str().unwrap_or_default();
+            if let Some(skip) = judge_other_kind(content) {
+                found.skipped.insert(format!("{kind}/{name}"), skip);
                 continue;
             }
 
-            let file = file.to_string_lossy();
-            match read_documents(&place) {
-                Ok(documents) => documents
-                    .iter()
-                    .for_each(|document| found.add_document(document, &file, addresses, options)),
-                Err(failure) => found.skip(
-                    &file,
-                    Skip::Unsupported(checkout.shorten_paths(failure.message())),
-                ),
+            match read_application(content, &is_own) {
+                Ok(_) if limited.contains(&&content["spec"]["project"]) => {
+                    let reason = "Marea cannot honor the syncWindows of its project".to_owned();
+                    found.skip(name, Skip::Unsupported(reason));
+                }
+                Ok(application) => {
+                    found.add_subject(Subject::from_application(application, definition, options))
+                }
+                Err(skip) => found.skip(name, skip),
             }
         }
 
@@ -96,51 +106,111 @@ impl Applications {
         Ok(found)
     }
 
-    fn add_document(
+    async fn read_folder(
         &mut self,
-        document: &Value,
-        file: &str,
-        addresses: &[String],
-        options: &FollowOptions,
-    ) {
-        if !document["apiVersion"]
-            .as_str()
-            .is_some_and(|version| version.starts_with("argoproj.io/"))
-        {
-            return;
-        }
-        let name = document["metadata"]["name"].as_str().unwrap_or(file);
-        if document["kind"] == "ApplicationSet" {
-            let reason = "it is an ApplicationSet; write its Applications into files".to_owned();
-            return self.skip(&format!("ApplicationSet/{name}"), Skip::Unsupported(reason));
-        }
-        if document["kind"] != "Application" {
-            let kind = document["kind"].as_str().unwrap_or_default();
-            return self.skip(
-                &format!("{kind}/{name}"),
-                Skip::Foreign("its kind is not `Application`".to_owned()),
-            );
+        checkout: &mut Checkout,
+        folder: &Path,
+        recursive: bool,
+    ) -> Result<Vec<Document>, Failure> {
+        if !checkout.is_folder(folder) {
+            return self.read_files(checkout, folder, true).await;
         }
 
-        let is_own = |address: &str| addresses.contains(&Address(address.to_owned()).identify());
-        match read_application(document, &is_own) {
-            Err(skip) => self.skip(name, skip),
-            Ok(application)
-                if self.subjects.contains_key(&application.name)
-                    || self.skipped.contains_key(name) =>
+        let overlay_files = kustomization::FILE_NAMES.map(|name| folder.join(name));
+        let chart_file = folder.join(chart::FILE_NAME);
+        checkout.include(&overlay_files).await?;
+        checkout.watch(&chart_file);
+        if overlay_files.iter().any(|file| checkout.exists(file)) {
+            let inputs = provide_overlay(checkout, folder).await?;
+            let sources = prepare_input(checkout, &inputs, None)
+                .await?
+                .read_for_check()
+                .await?;
+            let objects = sources
+                .files
+                .iter()
+                .flat_map(|file| parse_documents(&file.content));
+            return Ok(objects
+                .map(|content| Document {
+                    content,
+                    file: None,
+                })
+                .collect());
+        }
+        if checkout.exists(&chart_file) {
+            return Err(Failure::failed(format!(
+                "{} is a chart; commit the Applications that it renders as files",
+                folder.display()
+            )));
+        }
+        self.read_files(checkout, folder, recursive).await
+    }
+
+    /// A broken file, link or submodule holds up no other one.
+    async fn read_files(
+        &mut self,
+        checkout: &mut Checkout,
+        path: &Path,
+        recursive: bool,
+    ) -> Result<Vec<Document>, Failure> {
+        let entries = watch_plain_files(checkout, path, recursive);
+        let (files, others): (Vec<_>, Vec<_>) =
+            entries.into_iter().partition(|path| checkout.is_file(path));
+        checkout.provide(&files).await?;
+        for other in others {
+            if let Err(failure) = checkout.provide(std::slice::from_ref(&other)).await {
+                let reason = checkout.shorten_paths(failure.message());
+                self.skip(&other.to_string_lossy(), Skip::Unsupported(reason));
+            }
+        }
+
+        let folder = if checkout.is_folder(path) {
+            path
+        } else {
+            path.parent().unwrap_or(path)
+        };
+        checkout.watch_matching(folder, "*.jsonnet", "glob");
+        for (file, _) in checkout.list_entries(path) {
+            let is_read = recursive || file.parent() == Some(folder);
+            if is_read
+                && file
+                    .extension()
+                    .is_some_and(|extension| extension == "jsonnet")
             {
-                self.skip(name, Skip::Unsupported(String::new()));
+                let reason = "Marea does not render Jsonnet".to_owned();
+                self.skip(&file.to_string_lossy(), Skip::Unsupported(reason));
             }
-            Ok(application) => {
-                if !application.ignored.is_empty() {
-                    self.notes.push(format!(
-                        "{name}: without effect: {}",
-                        application.ignored.join(", ")
-                    ));
-                }
-                let subject = Subject::from_application(application, file.to_owned(), options);
-                self.subjects.insert(subject.name.clone(), subject);
+        }
+
+        let place = checkout.locate(path);
+        let mut documents = vec![];
+        if !place.exists() {
+            return Ok(documents);
+        }
+        for source in read_plain_files(&place, recursive)? {
+            let file =
+                folder.join(source.map_or_else(|problem| problem.file, |source| source.name));
+            let name = file.to_string_lossy();
+            match read_documents(&checkout.locate(&file)) {
+                Ok(contents) => documents.extend(contents.into_iter().map(|content| Document {
+                    content,
+                    file: Some(name.to_string()),
+                })),
+                Err(failure) => self.skip(
+                    &name,
+                    Skip::Unsupported(checkout.shorten_paths(failure.message())),
+                ),
             }
+        }
+        Ok(documents)
+    }
+
+    fn add_subject(&mut self, subject: Subject) {
+        let name = subject.name.clone();
+        if self.subjects.contains_key(&name) || self.skipped.contains_key(name.as_str()) {
+            self.skip(name.as_str(), Skip::Unsupported(String::new()));
+        } else {
+            Arc::make_mut(&mut self.subjects).insert(name, subject);
         }
     }
 
@@ -149,7 +219,7 @@ impl Applications {
         let followed = name
             .parse::<TaskName>()
             .ok()
-            .and_then(|name| self.subjects.remove(&name));
+            .and_then(|name| Arc::make_mut(&mut self.subjects).remove(&name));
         if followed.is_some() || self.skipped.contains_key(name) {
             reason = Skip::Unsupported("several Applications have this name".to_owned());
         }
@@ -163,4 +233,38 @@ impl Applications {
             .filter(|skip| matches!(skip, Skip::Unsupported(_)))
             .count()
     }
+}
+
+/// Returns the names of the projects that allow syncs only at some times.
+fn list_limited_projects(documents: &[Document]) -> Vec<&Value> {
+    let contents = documents.iter().map(|document| &document.content);
+    contents
+        .filter(|content| {
+            content["kind"] == "AppProject" && !content["spec"]["syncWindows"][0].is_null()
+        })
+        .map(|project| &project["metadata"]["name"])
+        .collect()
+}
+
+/// Returns why an object of the folder is not followed; `None` for an Application.
+fn judge_other_kind(object: &Value) -> Option<Skip> {
+    let version = object["apiVersion"].as_str().unwrap_or_default();
+    let labels = &object["metadata"]["labels"];
+    let is_setting_of_argo = labels["app.kubernetes.io/part-of"] == "argocd"
+        || labels["argocd.argoproj.io/secret-type"].is_string();
+
+    let reason = match object["kind"].as_str().unwrap_or_default() {
+        "Application" if version.starts_with("argoproj.io/") => return None,
+        "ApplicationSet" => "it is an ApplicationSet; write its Applications into files",
+        "AppProject" | "Namespace" => {
+            return Some(Skip::Idle(
+                "the tenant's namespaces and permissions replace it".to_owned(),
+            ));
+        }
+        _ if is_setting_of_argo => {
+            return Some(Skip::Idle("it is a setting of Argo CD".to_owned()));
+        }
+        _ => "it is no Application; move it into the folder of one",
+    };
+    Some(Skip::Unsupported(reason.to_owned()))
 }

@@ -1,14 +1,15 @@
 //! The result of one check of a repository, for one task.
 
-use std::collections::BTreeMap;
+use std::{collections::BTreeMap, time::Duration};
 
 use cli_base::failure::Failure;
 use client::Accepted;
 use task_model::{
-    Problem, Provenance, Revision, TaskStatus, provenance::shorten_commit, text::join_lines,
+    Problem, Provenance, Revision, State, TaskName, TaskStatus, provenance::shorten_commit,
+    status::RevisionStatus, text::join_lines,
 };
 
-use super::decision::find_fate;
+use super::{conflicts::Obstacle, decision::find_fate};
 use crate::prune_guard::UNCONFIRMED;
 
 /// Relation between the newest commit and the task.
@@ -18,6 +19,8 @@ pub(super) enum HeadState {
     Current(Accepted),
     /// They do not run, but were sent earlier: as this revision, unless the task is purged.
     Held(Option<Revision>),
+    /// They wait for the end of a conflict. `--wait` does so, too, for at most this time.
+    Blocked(Duration),
     /// They cannot be sent.
     Refused,
     /// The repository does not answer.
@@ -40,6 +43,8 @@ pub(super) struct HeadCheck {
     pub summary: String,
     /// Warnings about a chart that was just sent.
     pub warnings: Vec<Problem>,
+    /// True if objects that have left the files are pruned by a later check.
+    pub may_prune_later: bool,
 }
 
 impl HeadCheck {
@@ -51,6 +56,7 @@ impl HeadCheck {
             detail: detail.to_owned(),
             summary: detail.to_owned(),
             warnings: vec![],
+            may_prune_later: false,
         }
     }
 
@@ -124,6 +130,61 @@ impl HeadCheck {
                 Self::new(HeadState::Held(Some(number)), &detail, change)
             }
         }
+    }
+
+    /// Describes files that are not sent, because they would fail. `failed` is their last revision, if they have one.
+    pub(super) fn of_obstacle(
+        obstacle: &Obstacle,
+        failed: Option<&RevisionStatus>,
+        change: Provenance,
+    ) -> Self {
+        let state = obstacle.patience.map_or(
+            HeadState::Held(failed.map(|failed| failed.revision)),
+            HeadState::Blocked,
+        );
+        let detail = match failed {
+            Some(failed) => {
+                let fate = if failed.state == State::Rejected {
+                    "was rejected"
+                } else {
+                    "has failed"
+                };
+                format!(
+                    "sent as revision {}, which {fate}; it is sent again once this is solved",
+                    failed.revision
+                )
+            }
+            None => "waiting until this is solved".to_owned(),
+        };
+        Self::new(
+            state,
+            &format!("{detail}: {}", join_lines(&obstacle.text)),
+            change,
+        )
+    }
+
+    /// Notes a further revision with the same files. `effect` follows the word "which".
+    pub(super) fn add_revision(&mut self, sent: Accepted, effect: &str) {
+        self.detail = format!(
+            "{}; sent revision {}, which {effect}",
+            self.detail, sent.revision
+        );
+        if let HeadState::Current(revision) = &mut self.state {
+            *revision = sent;
+        }
+    }
+
+    pub(super) fn postpone_prune(&mut self, taker: &TaskName) {
+        self.may_prune_later = true;
+        self.detail = format!(
+            "{}; nothing is pruned until the task {taker} has taken its objects",
+            self.detail
+        );
+    }
+
+    pub(super) fn is_in_progress(&self) -> bool {
+        self.find_revision()
+            .is_some_and(|revision| !revision.state.is_final())
     }
 
     pub(super) fn describe(&self) -> String {

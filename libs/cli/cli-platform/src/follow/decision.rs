@@ -24,6 +24,9 @@ pub(super) struct Candidate<'a> {
     /// Commits that are known to have the same files.
     pub commits: &'a BTreeSet<String>,
     pub fingerprint: &'a Fingerprint,
+    /// True if this process has already got a result with this fingerprint. It then leaves the options of another
+    /// follower alone until the branch moves, so that both do not undo each other's work for ever.
+    pub has_had_turn: bool,
 }
 
 impl Candidate<'_> {
@@ -43,18 +46,26 @@ impl Candidate<'_> {
         has_files && own.followed_path == self.path && definition == self.fingerprint.definition
     }
 
-    /// Returns true if the follower's options differ from those of a revision. They take effect with the next commit,
-    /// so that two followers with different options do not undo each other's work.
+    /// Returns true if the follower's values or options differ from those of a revision, and may take effect.
     fn has_new_options(&self, task: &TaskStatus, revision: &RevisionStatus) -> bool {
         let sent = Fingerprint::read(revision);
+        let has_moved = sent.head != self.fingerprint.head;
         // The unknown values of an earlier version are no reason to undo a deletion, or a person's revision.
         let has_other_values = match sent.values {
-            None => find_fate(task, revision).is_ok(),
+            None => has_moved && find_fate(task, revision).is_ok(),
             Some(_) => sent.values != self.fingerprint.values,
         };
 
-        (has_other_values || self.fingerprint.has_other_options(revision))
-            && sent.head != self.fingerprint.head
+        (has_other_values || self.has_other_options(task, revision))
+            && (has_moved || !(self.has_had_turn || is_overruled(task, revision)))
+    }
+
+    fn has_other_options(&self, task: &TaskStatus, revision: &RevisionStatus) -> bool {
+        let is_lost = has_failed(revision)
+            && find_fate(task, revision).is_err()
+            && find_resumable(task, revision.revision).is_none();
+        self.fingerprint
+            .has_other_options(&Fingerprint::read(revision), is_lost)
     }
 
     /// Returns true if a revision was sent from equal files, in whichever commit.
@@ -104,7 +115,7 @@ impl Candidate<'_> {
         let is_undone = task.state.is_deletion()
             || is_taken_back(task, revision)
             || self.is_reverted(task, revision);
-        if self.fingerprint.has_other_options(revision) && !is_undone {
+        if self.has_other_options(task, revision) && !is_undone {
             return Some(false);
         }
         if !has_files || is_by_hand(revision) {
@@ -112,7 +123,8 @@ impl Candidate<'_> {
         }
         match Fingerprint::read(revision).values {
             None => varies.then_some(true),
-            values => (values == self.fingerprint.values).then_some(true),
+            // The hash of the values also changes with the token.
+            values => (values == self.fingerprint.values || (varies && is_undone)).then_some(true),
         }
     }
 }
@@ -237,6 +249,17 @@ fn is_committed(revision: &RevisionStatus) -> bool {
 
 fn has_failed(revision: &RevisionStatus) -> bool {
     matches!(revision.state, State::Failed | State::Rejected)
+}
+
+/// Returns true if a person has deleted the task, or applied files, after this revision.
+fn is_overruled(task: &TaskStatus, revision: &RevisionStatus) -> bool {
+    let mut later = task
+        .revisions
+        .iter()
+        .take_while(|other| other.revision > revision.revision);
+    later.any(|other| {
+        other.command != CommandKind::Revert && is_by_hand(other) && other.state != State::Rejected
+    })
 }
 
 /// Returns true if a later revert has gone back to files from before this revision.

@@ -1,9 +1,13 @@
 //! What a revision of `follow` was made from, besides the files of its commit. Pure.
 
-use task_model::{State, status::RevisionStatus};
+use task_model::status::RevisionStatus;
 
-/// Option that changes only whether a revision succeeds.
-const UNDO_EDITS: &str = "undo_edits=true";
+/// Options that still matter after a revision has succeeded. All others decide only whether it does.
+const LASTING_OPTIONS: [&str; 4] = ["delete_after=", "keep_objects=", "no_prune=", "target="];
+/// Option that deletes something if it is added.
+const PRUNE_VOLUMES: &str = "prune_volumes=true";
+/// Stands among the options of a revision that prunes nothing, because another task may take one of its objects.
+const HANDS_OVER: &str = "hands_over=true";
 
 /// Stored with each revision, as `VALUES/DEFINITION/HEAD/FILES?OPTIONS`.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -60,13 +64,30 @@ impl Fingerprint {
         )
     }
 
-    /// Returns true if a revision was sent with other options.
-    pub(super) fn has_other_options(&self, revision: &RevisionStatus) -> bool {
-        let counts = |option: &&String| *option != UNDO_EDITS || revision.state == State::Failed;
+    pub(super) fn hands_over(&self) -> bool {
+        self.has_option(HANDS_OVER)
+    }
+
+    pub(super) fn mark_hand_over(&mut self) {
+        self.options.push(HANDS_OVER.to_owned());
+    }
+
+    /// Returns true if these options may give another result than those that were `sent`.
+    pub(super) fn has_other_options(&self, sent: &Self, has_failed: bool) -> bool {
+        let counts = |option: &&String| {
+            let is_lasting = LASTING_OPTIONS.iter().any(|key| option.starts_with(key));
+            is_lasting || (has_failed && *option != HANDS_OVER)
+        };
+
         !self
             .options
             .iter()
             .filter(counts)
-            .eq(Self::read(revision).options.iter().filter(counts))
+            .eq(sent.options.iter().filter(counts))
+            || (self.has_option(PRUNE_VOLUMES) && !sent.has_option(PRUNE_VOLUMES))
+    }
+
+    fn has_option(&self, wanted: &str) -> bool {
+        self.options.iter().any(|option| option == wanted)
     }
 }

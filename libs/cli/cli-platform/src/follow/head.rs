@@ -4,22 +4,23 @@ use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
 use cli_base::failure::{Exit, Failure};
 use client::{Accepted, Client, Upload};
-use task_model::{Provenance, Revision, State, TaskId, TaskStatus};
+use task_model::{Provenance, Revision, State, TaskId, TaskName, TaskStatus};
 use tokio::{sync::Semaphore, time::Instant};
 
 use super::{
     check::{HeadCheck, HeadState},
     checkout::Checkout,
+    conflicts::{find_obstacle, may_retry},
     decision::{Candidate, Decision, find_last_followed, find_running, judge_commit},
     fingerprint::Fingerprint,
+    hand_over::{find_taker, list_objects, may_wait_for_objects},
     inputs::{Inputs, provide_inputs},
+    render::render_upload,
+    siblings::Siblings,
     snapshot::Head,
     subject::{Subject, hash_files},
 };
-use crate::{
-    rendering::{CheckoutContext, ManifestInput, dependencies::build_dependencies},
-    sources::Sources,
-};
+use crate::sources::Sources;
 
 /// Pause before refused files are rendered for the third time. Each further refusal doubles it.
 const FIRST_PAUSE: Duration = Duration::from_secs(15);
@@ -28,6 +29,14 @@ const MAX_PAUSE: Duration = Duration::from_mins(10);
 
 /// Limits the tasks that are rendered at the same time, because each runs programs.
 static RENDERINGS: Semaphore = Semaphore::const_new(8);
+
+/// Newest commit of a task's branch, with what the round knows about the repository.
+pub(super) struct NewestCommit {
+    pub head: Arc<Head>,
+    /// Commit with the file of the Application.
+    pub definitions: Option<Arc<Head>>,
+    pub siblings: Arc<Siblings>,
+}
 
 /// The files of a task, as far as they are known without rendering them.
 struct KnownFiles {
@@ -47,6 +56,8 @@ struct KnownFiles {
     /// Running revision with which they were last compared, and whether it has their objects.
     compared: Option<(TaskId, Revision, bool)>,
     refusal: Option<Refusal>,
+    /// Failed revision, with the last dry run that has shown its cause again.
+    obstacle: Option<(Revision, Refusal)>,
 }
 
 struct Refusal {
@@ -68,6 +79,8 @@ pub(super) struct HeadFollower {
     known: Option<KnownFiles>,
     /// Newest commit at the last check that found the task. A purged task has no history that would hold it back.
     seen_with_task: Option<String>,
+    /// Fingerprint of the last check that has got a result; see [`Candidate::has_had_turn`].
+    settled: Option<Fingerprint>,
 }
 
 impl HeadFollower {
@@ -77,45 +90,56 @@ impl HeadFollower {
             subject,
             known: None,
             seen_with_task: None,
+            settled: None,
         }
     }
 
-    /// `definitions` has the file of the Application. Fails only if the server does not answer.
+    /// Fails only if the server does not answer.
     pub(super) async fn follow_head(
         &mut self,
         task: Option<&TaskStatus>,
-        head: &Arc<Head>,
-        definitions: Option<&Head>,
+        commit: &NewestCommit,
     ) -> Result<HeadCheck, Failure> {
-        let fingerprint = self
-            .subject
-            .take_fingerprint(head.commit(), self.client.token());
+        let head = commit.head.commit();
+        let fingerprint = self.subject.take_fingerprint(head, self.client.token());
         if task.is_some() {
-            self.seen_with_task = Some(head.commit().to_owned());
+            self.seen_with_task = Some(head.to_owned());
         }
 
-        let mut check = Box::pin(self.send_head(task, head, definitions, &fingerprint)).await?;
-        if let (HeadState::Held(_), Some(task)) = (&check.state, task)
-            && let Some(running) = find_running(task)
-            && matches!(
-                Box::pin(self.runs_as(task, running, head, definitions)).await,
-                Ok(true)
-            )
-        {
-            check = HeadCheck::of_revision(task, running, false, check.change);
+        let mut check = Box::pin(self.send_head(task, commit, &fingerprint)).await?;
+        if let (HeadState::Held(held), Some(task)) = (check.state.clone(), task) {
+            if let Some(running) = find_running(task)
+                && matches!(
+                    Box::pin(self.runs_as(task, running, commit, &fingerprint)).await,
+                    Ok(true)
+                )
+            {
+                check = HeadCheck::of_revision(task, running, false, check.change);
+            } else if let Some(failed) = held
+                && may_retry(task, failed)
+            {
+                check =
+                    match Box::pin(self.retry_revision(task, failed, commit, &fingerprint)).await {
+                        Ok(retried) => retried,
+                        Err(failure) => HeadCheck::of_failure(check.state, &failure, check.change),
+                    };
+            }
         }
-        check.head = head.commit().to_owned();
+
+        if matches!(check.state, HeadState::Current(_) | HeadState::Held(_)) {
+            self.settled = Some(fingerprint);
+        }
+        head.clone_into(&mut check.head);
         Ok(check)
     }
 
     async fn send_head(
         &mut self,
         task: Option<&TaskStatus>,
-        head: &Head,
-        definitions: Option<&Head>,
+        commit: &NewestCommit,
         fingerprint: &Fingerprint,
     ) -> Result<HeadCheck, Failure> {
-        if let Err(failure) = self.advance_files(head).await {
+        if let Err(failure) = self.advance_files(&commit.head).await {
             return Ok(HeadCheck::of_failure(
                 HeadState::Unreadable,
                 &failure,
@@ -130,7 +154,7 @@ impl HeadFollower {
             .acquire()
             .await
             .expect("the semaphore is never closed");
-        let files = match Box::pin(self.prepare_files(task, head, definitions, fingerprint)).await {
+        let files = match Box::pin(self.prepare_files(task, commit, fingerprint)).await {
             Ok(files) => files,
             Err(failure) => {
                 return Ok(HeadCheck::of_failure(
@@ -146,7 +170,7 @@ impl HeadFollower {
 
         let sent = match files.inputs {
             Ok(inputs) => {
-                Box::pin(self.send_files(task, &files.checkout, &inputs, fingerprint)).await
+                Box::pin(self.send_files(task, &files.checkout, &inputs, fingerprint, commit)).await
             }
             Err(failure) => Err(failure),
         };
@@ -160,14 +184,7 @@ impl HeadFollower {
                 let failure = failure.map_text(|text| files.checkout.shorten_paths(text));
                 let check =
                     HeadCheck::of_failure(HeadState::Refused, &failure, known.change.clone());
-                let pause = earlier_refusal.map_or(Duration::ZERO, |earlier| {
-                    (earlier.pause * 2).clamp(FIRST_PAUSE, MAX_PAUSE)
-                });
-                known.refusal = Some(Refusal {
-                    check: check.clone(),
-                    pause,
-                    retry_at: Instant::now() + pause,
-                });
+                known.refusal = Some(Refusal::after(earlier_refusal, check.clone()));
                 Ok(check)
             }
             sent => sent,
@@ -233,6 +250,7 @@ impl HeadFollower {
                 path: &self.subject.path,
                 commits,
                 fingerprint,
+                has_had_turn: self.settled.as_ref() == Some(fingerprint),
             },
         ) {
             Decision::Wait => Some(HeadCheck::of_contention()),
@@ -257,10 +275,10 @@ impl HeadFollower {
     async fn prepare_files(
         &mut self,
         task: Option<&TaskStatus>,
-        head: &Head,
-        definitions: Option<&Head>,
+        commit: &NewestCommit,
         fingerprint: &Fingerprint,
     ) -> Result<PreparedFiles, Failure> {
+        let head = &commit.head;
         let snapshot = head.read_snapshot().await?;
         let mut checkout = Checkout::new(snapshot.clone())?;
         let inputs = Box::pin(provide_inputs(&mut checkout, &self.subject)).await;
@@ -284,11 +302,11 @@ impl HeadFollower {
             .and_then(find_last_followed)
             .map(Fingerprint::read)
             .unwrap_or_default();
-        if let (Some(definitions), Some(file)) = (definitions, &self.subject.definition)
+        if let Some(definitions) = &commit.definitions
             && sent.definition != fingerprint.definition
         {
             let edit = definitions
-                .find_last_change(&[format!(":(top,literal){file}")])
+                .find_last_change(&self.subject.definition)
                 .await?;
             if edit.time > change.time || commits.contains(&sent.head) {
                 change = edit;
@@ -305,6 +323,7 @@ impl HeadFollower {
             same_as: None,
             compared: None,
             refusal: None,
+            obstacle: None,
         });
         Ok(PreparedFiles { checkout, inputs })
     }
@@ -316,24 +335,26 @@ impl HeadFollower {
         checkout: &Checkout,
         inputs: &Inputs,
         fingerprint: &Fingerprint,
+        commit: &NewestCommit,
     ) -> Result<HeadCheck, Failure> {
-        let (mut upload, sources) = Box::pin(self.render_files(checkout, inputs)).await?;
-        let known = self.known.as_mut().expect("the files are prepared");
+        let (mut upload, sources) = Box::pin(render_upload(
+            &self.client,
+            &self.subject,
+            checkout,
+            inputs,
+            None,
+        ))
+        .await?;
+        let known = self.known.as_ref().expect("the files are prepared");
         let change = known.change.clone();
-        let fingerprint = &Fingerprint {
-            files: known.hash.clone(),
-            ..fingerprint.clone()
-        };
-        upload.options.provenance = Provenance {
-            followed_path: self.subject.path.clone(),
-            fingerprint: fingerprint.encode(),
-            ..change.clone()
-        };
-
         let candidate = Candidate {
             path: &self.subject.path,
             commits: &known.commits,
-            fingerprint,
+            fingerprint: &Fingerprint {
+                files: known.hash.clone(),
+                ..fingerprint.clone()
+            },
+            has_had_turn: self.settled.as_ref() == Some(fingerprint),
         };
         if let Some(task) = task
             && let Decision::Apply(earlier) = judge_commit(task, &candidate)
@@ -342,28 +363,31 @@ impl HeadFollower {
                 let is_same = match candidate.compare_with(task, number, sources.varies) {
                     Some(is_same) => is_same,
                     None => {
-                        self.client
-                            .compare_files(&task.id.to_string(), number, &upload)
+                        self.compare_files(task, number, (checkout, inputs), (&upload, &sources))
                             .await?
                     }
                 };
                 if is_same {
+                    let known = self.known.as_mut().expect("the files are prepared");
                     known.same_as = Some((task.id, number, fingerprint.values.clone()));
                     return Ok(HeadCheck::of_revision(task, number, false, change));
                 }
             }
         }
 
-        let accepted = match send_upload(&self.client, task, upload).await {
-            Err(error)
-                if matches!(error.status(), Some(409 | 412)) && !error.has_code("other-target") =>
-            {
-                return Ok(HeadCheck::of_contention());
-            }
-            sent => sent?,
-        };
-        let detail = format!("sent as revision {}", accepted.revision);
-        let mut check = HeadCheck::new(HeadState::Current(accepted), &detail, change);
+        let taker = Box::pin(self.complete_upload(&mut upload, task, commit, fingerprint)).await?;
+        // A giver never waits, because two tasks that swap objects would wait for each other.
+        if let Some(task) = task
+            && taker.is_none()
+            && may_wait_for_objects(task, &upload)
+            && let Some(obstacle) =
+                find_obstacle(&self.client, task, &upload, &commit.siblings).await?
+            && obstacle.patience.is_some()
+        {
+            return Ok(HeadCheck::of_obstacle(&obstacle, None, change));
+        }
+
+        let mut check = self.send_revision(task, upload, taker).await?;
         check.warnings = sources.warnings;
         check
             .warnings
@@ -377,8 +401,8 @@ impl HeadFollower {
         &mut self,
         task: &TaskStatus,
         revision: Revision,
-        head: &Head,
-        definitions: Option<&Head>,
+        commit: &NewestCommit,
+        fingerprint: &Fingerprint,
     ) -> Result<bool, Failure> {
         if let Some((id, compared, is_same)) = self.known.as_ref().and_then(|known| known.compared)
             && (id, compared) == (task.id, revision)
@@ -390,15 +414,19 @@ impl HeadFollower {
             .acquire()
             .await
             .expect("the semaphore is never closed");
-        let fingerprint = self
-            .subject
-            .take_fingerprint(head.commit(), self.client.token());
         let PreparedFiles { checkout, inputs } =
-            Box::pin(self.prepare_files(Some(task), head, definitions, &fingerprint)).await?;
-        let (upload, _) = Box::pin(self.render_files(&checkout, &inputs?)).await?;
+            Box::pin(self.prepare_files(Some(task), commit, fingerprint)).await?;
+        let inputs = inputs?;
+        let (upload, sources) = Box::pin(render_upload(
+            &self.client,
+            &self.subject,
+            &checkout,
+            &inputs,
+            None,
+        ))
+        .await?;
         let is_same = self
-            .client
-            .compare_files(&task.id.to_string(), revision, &upload)
+            .compare_files(task, revision, (&checkout, &inputs), (&upload, &sources))
             .await?;
 
         self.known
@@ -408,49 +436,159 @@ impl HeadFollower {
         Ok(is_same)
     }
 
-    async fn render_files(
-        &self,
-        checkout: &Checkout,
-        inputs: &Inputs,
-    ) -> Result<(Upload, Sources), Failure> {
-        let Subject {
-            name,
-            recursive,
-            options,
-            source,
-            ..
-        } = &self.subject;
-        for chart in &inputs.charts {
-            build_dependencies(chart).await?;
+    /// Sends the files of a failed revision again if a dry run succeeds. Otherwise names the obstacle.
+    async fn retry_revision(
+        &mut self,
+        task: &TaskStatus,
+        failed: Revision,
+        commit: &NewestCommit,
+        fingerprint: &Fingerprint,
+    ) -> Result<HeadCheck, Failure> {
+        if let Some(known) = &self.known
+            && let Some((
+                number,
+                Refusal {
+                    check, retry_at, ..
+                },
+            )) = &known.obstacle
+            && *number == failed
+            && Instant::now() < *retry_at
+        {
+            return Ok(check.clone());
         }
 
-        let context = CheckoutContext {
-            root: Some(checkout.locate("".as_ref())),
-            source: source.clone(),
-            access: inputs.access,
-        };
-        let input = ManifestInput::new(
-            std::slice::from_ref(&inputs.path),
-            *recursive,
-            &inputs.chart,
-        )?
-        .within(context);
-        let mut sources =
-            Box::pin(input.read_for_task(&self.client, Some(name.as_str()), options)).await?;
-        if let Some(unreadable) = sources.problems.first() {
-            return Err(Failure::failed(sources.locate(unreadable.clone())));
-        }
-
-        let files = std::mem::take(&mut sources.files);
-        Ok((
-            Upload {
-                files,
-                name: Some(name.clone()),
-                options: options.clone(),
-                if_match: None,
-            },
-            sources,
+        let _turn = RENDERINGS
+            .acquire()
+            .await
+            .expect("the semaphore is never closed");
+        let PreparedFiles { checkout, inputs } =
+            Box::pin(self.prepare_files(Some(task), commit, fingerprint)).await?;
+        let (mut upload, _) = Box::pin(render_upload(
+            &self.client,
+            &self.subject,
+            &checkout,
+            &inputs?,
+            None,
         ))
+        .await?;
+        let taker =
+            Box::pin(self.complete_upload(&mut upload, Some(task), commit, fingerprint)).await?;
+        let Some(obstacle) = find_obstacle(&self.client, task, &upload, &commit.siblings).await?
+        else {
+            return self.send_revision(Some(task), upload, taker).await;
+        };
+
+        let known = self.known.as_mut().expect("the files are prepared");
+        let check =
+            HeadCheck::of_obstacle(&obstacle, task.find_revision(failed), known.change.clone());
+        let earlier = known.obstacle.take().map(|(_, refusal)| refusal);
+        if obstacle.patience.is_none() {
+            known.obstacle = Some((failed, Refusal::after(earlier, check.clone())));
+        }
+        Ok(check)
+    }
+
+    /// Adds the provenance. Turns pruning off if another task may want an object, and returns that task.
+    async fn complete_upload(
+        &self,
+        upload: &mut Upload,
+        task: Option<&TaskStatus>,
+        commit: &NewestCommit,
+        fingerprint: &Fingerprint,
+    ) -> Result<Option<TaskName>, Failure> {
+        let taker = match task {
+            Some(task) if !task.state.is_deletion() && upload.options.no_prune.is_none() => {
+                find_taker(
+                    task,
+                    &list_objects(upload),
+                    commit.head.commit(),
+                    &commit.siblings,
+                )
+                .await?
+            }
+            _ => None,
+        };
+
+        let known = self.known.as_ref().expect("the files are prepared");
+        let mut fingerprint = Fingerprint {
+            files: known.hash.clone(),
+            ..fingerprint.clone()
+        };
+        if taker.is_some() {
+            upload.options.no_prune = Some(true);
+            fingerprint.mark_hand_over();
+        }
+        upload.options.provenance = Provenance {
+            followed_path: self.subject.path.clone(),
+            fingerprint: fingerprint.encode(),
+            ..known.change.clone()
+        };
+        Ok(taker)
+    }
+
+    async fn send_revision(
+        &self,
+        task: Option<&TaskStatus>,
+        upload: Upload,
+        taker: Option<TaskName>,
+    ) -> Result<HeadCheck, Failure> {
+        let accepted = match send_upload(&self.client, task, upload).await {
+            Err(error)
+                if matches!(error.status(), Some(409 | 412)) && !error.has_code("other-target") =>
+            {
+                return Ok(HeadCheck::of_contention());
+            }
+            sent => sent?,
+        };
+
+        let known = self.known.as_ref().expect("the files are prepared");
+        let detail = format!("sent as revision {}", accepted.revision);
+        let mut check = HeadCheck::new(HeadState::Current(accepted), &detail, known.change.clone());
+        check.may_prune_later = self.subject.confirms_prune;
+        if let Some(taker) = taker {
+            check.postpone_prune(&taker);
+        }
+        Ok(check)
+    }
+
+    /// Returns true if a revision has the objects of `rendered`, apart from its own number.
+    async fn compare_files(
+        &self,
+        task: &TaskStatus,
+        number: Revision,
+        (checkout, inputs): (&Checkout, &Inputs),
+        (upload, sources): (&Upload, &Sources),
+    ) -> Result<bool, Failure> {
+        let id = task.id.to_string();
+        if !sources.counts_revisions {
+            return Ok(self.client.compare_files(&id, number, upload).await?);
+        }
+
+        let files = task
+            .find_revision(number)
+            .map(|revision| task.find_files_revision(revision).revision);
+        let (numbered, _) = Box::pin(render_upload(
+            &self.client,
+            &self.subject,
+            checkout,
+            inputs,
+            files,
+        ))
+        .await?;
+        Ok(self.client.compare_files(&id, number, &numbered).await?)
+    }
+}
+
+impl Refusal {
+    fn after(earlier: Option<Self>, check: HeadCheck) -> Self {
+        let pause = earlier.map_or(Duration::ZERO, |earlier| {
+            (earlier.pause * 2).clamp(FIRST_PAUSE, MAX_PAUSE)
+        });
+        Self {
+            check,
+            pause,
+            retry_at: Instant::now() + pause,
+        }
     }
 }
 

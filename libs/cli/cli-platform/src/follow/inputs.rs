@@ -31,9 +31,22 @@ const CHART_PARTS: [&str; 6] = [
     "crds",
 ];
 
+/// How a path is rendered. Argo CD's rules differ from those of `marea apply`.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum InputKind {
+    AsForApply,
+    /// With kustomize, even if the folder is also a chart.
+    Overlay,
+    /// Not at all. Files are skipped as in Argo CD.
+    PlainFiles {
+        recursive: bool,
+    },
+}
+
 /// Arguments for the rendering of a checkout, with paths on the disk.
 pub(super) struct Inputs {
     pub path: PathBuf,
+    pub kind: InputKind,
     pub chart: ChartOptions,
     pub access: FileAccess,
     /// Charts that may lack dependencies, each after those that it contains.
@@ -42,6 +55,7 @@ pub(super) struct Inputs {
 
 struct InputFinder<'a> {
     checkout: &'a mut Checkout,
+    kind: InputKind,
     /// Charts and overlays whose files are in the checkout.
     visited: BTreeSet<PathBuf>,
     charts: Vec<PathBuf>,
@@ -67,29 +81,24 @@ pub(super) async fn provide_inputs(
         *file = checkout.locate(&resolved);
     }
 
-    let mut finder = InputFinder {
-        checkout,
-        visited: BTreeSet::new(),
-        charts: vec![],
-        access: FileAccess::Any,
-    };
+    let mut finder = InputFinder::new(checkout);
     if finder.checkout.is_folder(&path) {
-        finder.add_folder(&path, subject, &options).await?;
+        finder.add_folder(&path, subject, &mut options).await?;
     } else {
         finder.checkout.include(std::slice::from_ref(&path)).await?;
     }
-    let InputFinder {
-        checkout,
-        charts,
-        access,
-        ..
-    } = finder;
-    Ok(Inputs {
-        path: checkout.locate(&path),
-        chart: options,
-        access,
-        charts,
-    })
+    Ok(finder.finish(&path, options))
+}
+
+/// Fills a checkout with the files of an overlay.
+pub(super) async fn provide_overlay(
+    checkout: &mut Checkout,
+    folder: &Path,
+) -> Result<Inputs, Failure> {
+    let mut finder = InputFinder::new(checkout);
+    finder.kind = InputKind::Overlay;
+    finder.add_overlay(folder).await?;
+    Ok(finder.finish(folder, ChartOptions::default()))
 }
 
 /// Returns the resolved path of a file or a folder that has to exist.
@@ -126,22 +135,36 @@ pub(super) fn watch_plain_files(
     for extension in EXTENSIONS {
         checkout.watch_matching(folder, &format!("*.{extension}"), "glob");
     }
-    let is_hidden = |path: &Path| {
-        path.file_name()
-            .unwrap_or_default()
-            .as_encoded_bytes()
-            .starts_with(b".")
-    };
-    paths.retain(|path| path.parent() == Some(folder) && has_known_name(path) && !is_hidden(path));
+    paths.retain(|path| path.parent() == Some(folder) && has_known_name(path));
     paths
 }
 
-impl InputFinder<'_> {
+impl<'a> InputFinder<'a> {
+    fn new(checkout: &'a mut Checkout) -> Self {
+        Self {
+            checkout,
+            kind: InputKind::AsForApply,
+            visited: BTreeSet::new(),
+            charts: vec![],
+            access: FileAccess::Any,
+        }
+    }
+
+    fn finish(self, path: &Path, chart: ChartOptions) -> Inputs {
+        Inputs {
+            path: self.checkout.locate(path),
+            kind: self.kind,
+            chart,
+            access: self.access,
+            charts: self.charts,
+        }
+    }
+
     async fn add_folder(
         &mut self,
         folder: &Path,
         subject: &Subject,
-        options: &ChartOptions,
+        options: &mut ChartOptions,
     ) -> CommandResult {
         let main_files = kustomization::FILE_NAMES
             .iter()
@@ -157,7 +180,32 @@ impl InputFinder<'_> {
             &subject.source,
         )?;
 
-        if self.has_file(folder, chart::FILE_NAME) {
+        let has_overlay = kustomization::FILE_NAMES
+            .iter()
+            .any(|name| self.has_file(folder, name));
+        let has_chart = self.has_file(folder, chart::FILE_NAME);
+        if subject.has_application() {
+            if settings.has_helm && !has_chart {
+                return Err(Failure::failed(format!(
+                    "the Application has `helm`, but {} has no Chart.yaml",
+                    subject.path
+                )));
+            }
+            if settings.recursive || !(has_overlay || has_chart) {
+                self.kind = InputKind::PlainFiles {
+                    recursive: settings.recursive,
+                };
+                self.refuse_jsonnet(folder, settings.recursive)?;
+                return self.add_plain_folder(folder, settings.recursive).await;
+            }
+            if has_overlay && !settings.has_helm {
+                self.kind = InputKind::Overlay;
+                return self.add_overlay(folder).await;
+            }
+        }
+
+        if has_chart {
+            options.skip_crds |= settings.skips_crds;
             let files = settings
                 .value_files
                 .iter()
@@ -184,26 +232,14 @@ impl InputFinder<'_> {
             return self.add_chart(folder).await;
         }
 
-        if subject.source["helm"]
-            .as_object()
-            .is_some_and(|helm| !helm.is_empty())
-        {
-            return Err(Failure::failed(format!(
-                "the Application has `helm`, but {} has no Chart.yaml",
-                subject.path
-            )));
-        }
-        if kustomization::FILE_NAMES
-            .iter()
-            .any(|name| self.has_file(folder, name))
-        {
+        if has_overlay {
             return self.add_overlay(folder).await;
         }
+        self.add_plain_folder(folder, subject.recursive || settings.recursive)
+            .await
+    }
 
-        let recursive = subject.recursive || settings.recursive;
-        if subject.definition.is_some() {
-            self.refuse_jsonnet(folder, recursive)?;
-        }
+    async fn add_plain_folder(&mut self, folder: &Path, recursive: bool) -> CommandResult {
         let files = watch_plain_files(self.checkout, folder, recursive);
         self.checkout.provide(&files).await?;
 

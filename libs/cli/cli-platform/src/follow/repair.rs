@@ -54,7 +54,7 @@ pub(super) async fn resume_revision(
     client: &Client,
     task: &TaskStatus,
     revision: Revision,
-    options: &RevisionOptions,
+    options: RevisionOptions,
 ) -> Result<Option<Accepted>, Failure> {
     let provenance = Provenance {
         resume: true,
@@ -62,15 +62,13 @@ pub(super) async fn resume_revision(
     };
     let options = RevisionOptions {
         provenance,
-        namespace: None,
-        delete_after: None,
-        ..options.clone()
+        ..options
     };
     repeat_revision(client, task, revision, &options).await
 }
 
 /// Returns `None` if somebody has changed the task meanwhile.
-async fn repeat_revision(
+pub(super) async fn repeat_revision(
     client: &Client,
     task: &TaskStatus,
     revision: Revision,

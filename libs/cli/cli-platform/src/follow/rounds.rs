@@ -6,7 +6,6 @@ use std::{
 };
 
 use cli_base::{CommandResult, failure::Failure};
-use cli_runs::find::find_task_by_name;
 use client::Client;
 use futures::{StreamExt as _, stream};
 use task_model::{Provenance, TaskName, TaskStatus, api::FollowReport, provenance::shorten_text};
@@ -14,9 +13,12 @@ use task_model::{Provenance, TaskName, TaskStatus, api::FollowReport, provenance
 use super::{
     address::Address,
     applications::Applications,
+    branches::Branches,
     check::{HeadCheck, HeadState},
+    head::NewestCommit,
     output::Printer,
-    repository::{References, Repository},
+    repository::Repository,
+    siblings::Siblings,
     snapshot::Head,
     subject::Subject,
     task::{Round, TaskFollower},
@@ -60,11 +62,10 @@ impl<'a> Rounds<'a> {
         let mut applications = Applications::default();
         let mut addresses = vec![repository.address.identify()];
         match &options.name {
-            Some(name) => drop(
-                applications
-                    .subjects
-                    .insert(name.clone(), Subject::from_options(name, options)),
-            ),
+            Some(name) => {
+                let subject = Subject::from_options(name, options);
+                applications.subjects = Arc::new([(name.clone(), subject)].into());
+            }
             None => addresses.extend(
                 repository
                     .find_origin()
@@ -109,13 +110,13 @@ impl<'a> Rounds<'a> {
         printer: &mut Printer,
     ) -> Vec<DueCheck> {
         let mut tasks = BTreeMap::new();
-        let (references, definitions) = loop {
+        let (branches, definitions) = loop {
             let names = self
                 .list_due(done)
                 .into_iter()
                 .filter(|name| !tasks.contains_key(name));
             let reads = names.map(async |name| {
-                let task = find_task_by_name(self.client, name.as_str()).await;
+                let task = read_task(self.client, &name).await;
                 (name, task)
             });
             let read: Vec<_> = stream::iter(reads)
@@ -124,31 +125,35 @@ impl<'a> Rounds<'a> {
                 .await;
             tasks.extend(read);
 
-            let references = self.repository.list_references().await;
+            let branches = Branches::read(&self.repository).await;
             let definitions =
-                Box::pin(self.update_applications(references.as_ref(), printer)).await;
+                Box::pin(self.update_applications(branches.as_deref(), printer)).await;
             // The task of a new Application has to be read before the repository, too.
             if self
                 .list_due(done)
                 .iter()
                 .all(|name| tasks.contains_key(name))
             {
-                break (references, definitions);
+                break (branches, definitions);
             }
         };
 
-        let mut heads: Vec<Arc<Head>> = definitions.iter().cloned().collect();
+        let repository = branches.map(|branches| {
+            let subjects = &self.applications.subjects;
+            (
+                Siblings::new(self.client, &self.source, subjects, &branches),
+                branches,
+            )
+        });
+        let repository = repository
+            .as_ref()
+            .map(|(siblings, branches)| (&**branches, siblings));
         let mut checks = vec![];
         for name in self.list_due(done) {
             let subject = &self.applications.subjects[&name];
-            let head = self.find_head(subject, references.as_ref(), &mut heads);
-            let task: Result<Option<TaskStatus>, _> =
-                tasks.remove(&name).expect("each task was read");
-            let round = task.map(|task| Round {
-                task,
-                head,
-                definitions: definitions.clone(),
-            });
+            let commit = self.find_commit(subject, repository, definitions.as_ref());
+            let task = tasks.remove(&name).expect("each task was read");
+            let round = task.map(|task| Round { task, commit });
 
             let known = self
                 .idle
@@ -186,13 +191,13 @@ impl<'a> Rounds<'a> {
             .collect()
     }
 
-    /// Returns the head of a task. Tasks with the same commit share one of `heads`.
-    fn find_head(
+    /// Returns the head of a task, or the check of a repository that does not answer.
+    fn find_commit(
         &self,
         subject: &Subject,
-        references: Result<&References, &Failure>,
-        heads: &mut Vec<Arc<Head>>,
-    ) -> Result<Arc<Head>, Box<HeadCheck>> {
+        repository: Result<(&Branches, &Arc<Siblings>), &Failure>,
+        definitions: Option<&Arc<Head>>,
+    ) -> Result<NewestCommit, Box<HeadCheck>> {
         let unreadable = |failure: &Failure| {
             Box::new(HeadCheck::of_failure(
                 HeadState::Unreadable,
@@ -200,31 +205,29 @@ impl<'a> Rounds<'a> {
                 Provenance::default(),
             ))
         };
-        let references = references.map_err(unreadable)?;
+        let (branches, siblings) = repository.map_err(unreadable)?;
         // The Applications of an earlier commit may be outdated.
         if let Some(failure) = &self.failure {
             return Err(unreadable(failure));
         }
 
-        let reference = references
-            .find(subject.branch.as_deref(), &self.repository)
-            .map_err(|failure| unreadable(&failure))?;
-        if let Some(shared) = heads.iter().find(|head| head.commit() == reference.commit) {
-            return Ok(shared.clone());
-        }
-        heads.push(Head::new(&self.repository, reference));
-        Ok(heads[heads.len() - 1].clone())
+        let head = branches.find_head(subject.branch.as_deref());
+        Ok(NewestCommit {
+            head: head.map_err(|failure| unreadable(&failure))?,
+            definitions: definitions.cloned(),
+            siblings: siblings.clone(),
+        })
     }
 
     /// Reads the Applications again if they have changed, and returns their commit. Does nothing without --apps.
     async fn update_applications(
         &mut self,
-        references: Result<&References, &Failure>,
+        branches: Result<&Branches, &Failure>,
         printer: &mut Printer,
     ) -> Option<Arc<Head>> {
         let folder = self.options.apps.as_deref()?;
-        let read = match references {
-            Ok(references) => self.read_applications(references, folder, printer).await,
+        let read = match branches {
+            Ok(branches) => self.read_applications(branches, folder, printer).await,
             Err(failure) => Err(Failure::failed(failure.message()).with_summary(failure.summary())),
         };
         let head = match read {
@@ -252,14 +255,11 @@ impl<'a> Rounds<'a> {
 
     async fn read_applications(
         &mut self,
-        references: &References,
+        branches: &Branches,
         folder: &str,
         printer: &mut Printer,
     ) -> Result<Arc<Head>, Failure> {
-        let head = Head::new(
-            &self.repository,
-            references.find(self.options.find_branch(), &self.repository)?,
-        );
+        let head = branches.find_head(self.options.find_branch())?;
         let known = &mut self.applications;
         if self.failure.is_none()
             && !known.head.is_empty()
@@ -283,18 +283,14 @@ impl<'a> Rounds<'a> {
         self.idle
             .retain(|name, _| found.subjects.contains_key(name));
         for (name, skip) in &found.skipped {
-            let (Skip::Foreign(reason) | Skip::Unsupported(reason)) = skip;
-            let label = if matches!(skip, Skip::Foreign(_)) {
+            let (Skip::Idle(reason) | Skip::Unsupported(reason)) = skip;
+            let label = if matches!(skip, Skip::Idle(_)) {
                 "note"
             } else {
                 "error"
             };
             printer.report(name, &format!("{label}: {name}: skipped: {reason}"));
         }
-        found
-            .notes
-            .iter()
-            .for_each(|note| printer.report(note, &format!("note: {note}")));
         if found.subjects.is_empty() && !self.options.once {
             printer.report(
                 FOLDER_TOPIC,
@@ -336,7 +332,7 @@ impl<'a> Rounds<'a> {
             }
 
             let (problem, refused) = match skipped.get(name.as_str()) {
-                Some(Skip::Foreign(reason)) => {
+                Some(Skip::Idle(reason)) => {
                     (format!("the Application is skipped: {reason}"), false)
                 }
                 Some(Skip::Unsupported(reason)) => {
@@ -382,5 +378,25 @@ impl<'a> Rounds<'a> {
             }
         }
         Ok(())
+    }
+}
+
+pub(super) async fn run_check(
+    (mut follower, round): DueCheck,
+) -> (TaskFollower, Result<HeadCheck, Failure>) {
+    let result = match round {
+        Ok(round) => Box::pin(follower.check(round)).await,
+        Err(failure) => Err(failure),
+    };
+    (follower, result)
+}
+
+/// Returns a task with all its revisions, because the follower decides from the whole history.
+async fn read_task(client: &Client, name: &TaskName) -> Result<Option<TaskStatus>, Failure> {
+    match client.get_whole_status(name.as_str()).await {
+        // The server also accepts the end of an id, which may look like a name.
+        Ok(task) => Ok((task.name == *name).then_some(task)),
+        Err(error) if error.status() == Some(404) => Ok(None),
+        Err(error) => Err(error.into()),
     }
 }

@@ -5,11 +5,11 @@ use std::fs;
 use client::RevisionOptions;
 use serde_json::{Value, json};
 use sha2::{Digest as _, Sha256};
-use task_model::TaskName;
+use task_model::{TaskName, api::FollowReport};
 
 use super::fingerprint::Fingerprint;
 use crate::{
-    argo::Application,
+    argo::{Application, ObjectRules, Pruning},
     options::{ChartOptions, FollowOptions},
 };
 
@@ -28,8 +28,11 @@ pub(super) struct Subject {
     pub options: RevisionOptions,
     /// `source` of the Application; null without one.
     pub source: Value,
-    /// Path of the file with the Application.
-    pub definition: Option<String>,
+    /// Pathspecs of the files that define the Application; empty without one.
+    pub definition: Vec<String>,
+    pub rules: ObjectRules,
+    /// True if the command confirms the prune that the Application lets wait for a confirmation.
+    pub confirms_prune: bool,
 }
 
 impl Subject {
@@ -50,13 +53,33 @@ impl Subject {
             chart: command.chart.clone(),
             options,
             source: Value::Null,
-            definition: None,
+            definition: vec![],
+            rules: ObjectRules::default(),
+            confirms_prune: false,
+        }
+    }
+
+    /// Returns the task of another follower, as far as its report shows.
+    pub(super) fn from_report(name: &TaskName, report: &FollowReport) -> Self {
+        Self {
+            name: name.clone(),
+            branch: (!report.branch.is_empty()).then(|| report.branch.clone()),
+            path: report.path.clone(),
+            recursive: true,
+            repair: false,
+            adopts: false,
+            chart: ChartOptions::default(),
+            options: RevisionOptions::default(),
+            source: Value::Null,
+            definition: vec![],
+            rules: ObjectRules::default(),
+            confirms_prune: false,
         }
     }
 
     pub(super) fn from_application(
         application: Application,
-        file: String,
+        definition: Vec<String>,
         command: &FollowOptions,
     ) -> Self {
         let Application {
@@ -67,7 +90,9 @@ impl Subject {
             target,
             repair,
             source,
-            ignored: _,
+            pruning,
+            keeps_objects,
+            rules,
         } = application;
         let mut subject = Self::from_options(&name, command);
 
@@ -75,14 +100,32 @@ impl Subject {
         subject.options.undo_edits = subject.repair;
         subject.options.target = target.or(subject.options.target);
         subject.options.namespace.clone_from(&namespace);
+        subject.options.no_prune = (pruning != Pruning::Always).then_some(true);
+        subject.options.keep_objects = keeps_objects;
         subject.chart.namespace = namespace;
         Self {
             branch,
             path,
             recursive: false,
             source,
-            definition: Some(file),
+            definition,
+            rules,
+            confirms_prune: pruning == Pruning::Confirmed && subject.options.confirm_prune,
             ..subject
+        }
+    }
+
+    pub(super) fn has_application(&self) -> bool {
+        !self.definition.is_empty()
+    }
+
+    /// Returns the options without those that only new files can have.
+    pub(super) fn derive_revert_options(&self) -> RevisionOptions {
+        RevisionOptions {
+            namespace: None,
+            delete_after: None,
+            keep_objects: false,
+            ..self.options.clone()
         }
     }
 
@@ -92,6 +135,7 @@ impl Subject {
             values,
             set,
             namespace,
+            ..
         } = &self.chart;
         let names: Vec<_> = values.iter().map(|file| file.to_string_lossy()).collect();
         let mut parts = vec![
@@ -111,15 +155,18 @@ impl Subject {
             parts.push(token.unwrap_or_default().as_bytes().to_vec());
         }
 
-        let definition = json!([self.source, namespace]).to_string().into_bytes();
+        let mut definition = vec![json!([self.source, namespace]).to_string().into_bytes()];
+        if self.rules.changes_objects() {
+            definition.push(json!(self.rules).to_string().into_bytes());
+        }
         let options = RevisionOptions {
             namespace: None,
             ..self.options.clone()
         };
         Fingerprint {
             values: Some(hash_parts(&parts)),
-            definition: if self.definition.is_some() {
-                hash_parts(&[definition])
+            definition: if self.has_application() {
+                hash_parts(&definition)
             } else {
                 String::new()
             },

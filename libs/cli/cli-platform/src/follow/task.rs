@@ -1,7 +1,5 @@
 //! Follows a repository for one task: checks the newest commit, repairs the task, and reports to the server.
 
-use std::sync::Arc;
-
 use cli_base::{CommandResult, connect::RETRY_TIME, failure::Failure, ui::escape_controls};
 use client::Client;
 use jiff::Timestamp;
@@ -16,8 +14,10 @@ use super::{
     check::{HeadCheck, HeadState},
     decision::{find_last_followed, find_resumable},
     fingerprint::Fingerprint,
-    head::HeadFollower,
+    hand_over::prune_leftovers,
+    head::{HeadFollower, NewestCommit},
     repair::{repair_task, resume_revision},
+    siblings::Siblings,
     snapshot::Head,
     subject::Subject,
 };
@@ -27,9 +27,7 @@ pub(super) struct Round {
     /// The task as it was before the repository was read.
     pub task: Option<TaskStatus>,
     /// Newest commit of the task's branch, or the check of a repository that does not answer.
-    pub head: Result<Arc<Head>, Box<HeadCheck>>,
-    /// Commit with the file of the Application.
-    pub definitions: Option<Arc<Head>>,
+    pub commit: Result<NewestCommit, Box<HeadCheck>>,
 }
 
 /// Follower of one task.
@@ -61,29 +59,21 @@ impl TaskFollower {
     }
 
     pub(super) async fn check(&mut self, round: Round) -> Result<HeadCheck, Failure> {
-        let Round {
-            task,
-            head,
-            definitions,
-        } = round;
+        let Round { task, commit } = round;
         let live = task.as_ref().filter(|task| !task.state.is_deletion());
+        let head = commit.as_ref().ok().map(|commit| &*commit.head);
+        let siblings = commit.as_ref().ok().map(|commit| &*commit.siblings);
         let is_recorded_source = match live {
-            Some(task) => self.check_source(task, head.as_deref().ok()).await?,
+            Some(task) => self.check_source(task, head).await?,
             None => false,
         };
 
-        let mut check = match &head {
-            Ok(head) => {
-                Box::pin(
-                    self.head
-                        .follow_head(task.as_ref(), head, definitions.as_deref()),
-                )
-                .await?
-            }
+        let mut check = match &commit {
+            Ok(commit) => Box::pin(self.head.follow_head(task.as_ref(), commit)).await?,
             Err(unreadable) => (**unreadable).clone(),
         };
         let repeated = match live {
-            Some(task) => Box::pin(self.repeat_revision(task, &mut check)).await,
+            Some(task) => Box::pin(self.repeat_revision(task, siblings, &mut check)).await,
             None => Ok(()),
         };
 
@@ -91,12 +81,14 @@ impl TaskFollower {
         if let Err(failure) = &repeated
             && report.problem.is_empty()
         {
-            report.problem =
-                shorten_text(&format!("edits cannot be repaired: {}", failure.summary()));
+            report.problem = shorten_text(failure.summary());
         }
         // A mistyped source must not replace the one on the task's page.
-        let is_reported =
-            is_recorded_source || matches!(check.state, HeadState::Current(_) | HeadState::Held(_));
+        let is_reported = is_recorded_source
+            || matches!(
+                check.state,
+                HeadState::Current(_) | HeadState::Held(_) | HeadState::Blocked(_)
+            );
         if is_reported
             && let Some(id) = check
                 .find_revision()
@@ -170,8 +162,13 @@ impl TaskFollower {
         }
     }
 
-    /// Continues a revision that has become healthy after its deadline, or else repairs edits.
-    async fn repeat_revision(&self, task: &TaskStatus, check: &mut HeadCheck) -> CommandResult {
+    /// Continues a revision that has become healthy after its deadline, or repairs edits, or prunes after a hand-over.
+    async fn repeat_revision(
+        &self,
+        task: &TaskStatus,
+        siblings: Option<&Siblings>,
+        check: &mut HeadCheck,
+    ) -> CommandResult {
         let Subject {
             repair, options, ..
         } = self.subject();
@@ -179,6 +176,7 @@ impl TaskFollower {
             && let Some(late) = find_resumable(task, held)
         {
             let head = std::mem::take(&mut check.head);
+            let options = self.subject().derive_revert_options();
             *check = match resume_revision(&self.client, task, late, options).await? {
                 Some(sent) => {
                     let detail = format!(
@@ -196,17 +194,29 @@ impl TaskFollower {
         let has_changed = check
             .find_revision()
             .is_some_and(|own| own.revision > task.desired_revision);
-        if *repair
-            && !has_changed
-            && let Some(sent) = repair_task(&self.client, task, options).await?
-        {
-            check.detail = format!(
-                "{}; sent revision {}, which undoes edits by hand",
-                check.detail, sent.revision
-            );
-            if let HeadState::Current(revision) = &mut check.state {
-                *revision = sent;
+        if has_changed {
+            return Ok(());
+        }
+        if *repair {
+            let sent = repair_task(&self.client, task, options)
+                .await
+                .map_err(|failure| {
+                    failure.map_text(|text| format!("edits cannot be repaired: {text}"))
+                })?;
+            if let Some(sent) = sent {
+                check.add_revision(sent, "undoes edits by hand");
+                return Ok(());
             }
+        }
+        if let (HeadState::Current(_), Some(siblings)) = (&check.state, siblings) {
+            Box::pin(prune_leftovers(
+                &self.client,
+                task,
+                self.subject(),
+                siblings,
+                check,
+            ))
+            .await?;
         }
         Ok(())
     }
@@ -214,7 +224,10 @@ impl TaskFollower {
     fn create_report(&self, check: &HeadCheck) -> FollowReport {
         let problem = match check.state {
             HeadState::Current(_) | HeadState::Contended => "",
-            HeadState::Held(_) | HeadState::Refused | HeadState::Unreadable => &check.summary,
+            HeadState::Held(_)
+            | HeadState::Blocked(_)
+            | HeadState::Refused
+            | HeadState::Unreadable => &check.summary,
         };
         let Provenance {
             commit: changed_by,

@@ -1,6 +1,7 @@
 use std::collections::BTreeSet;
 
 use jiff::{SignedDuration, Timestamp};
+use serde_json::json;
 use task_model::{
     Fact, FactBody, Health, Problem, Provenance, Revision, TaskId, TaskStatus,
     fact::{CommandContext, CommandKind, RevertDetails},
@@ -9,6 +10,7 @@ use task_model::{
 
 use super::{
     address::Address,
+    conflicts::may_retry,
     decision::{Candidate, Decision, find_resumable, judge_commit},
     fingerprint::Fingerprint,
     repair::find_due_repair,
@@ -87,6 +89,7 @@ impl Recorded {
 struct Sight {
     commits: BTreeSet<String>,
     fingerprint: Fingerprint,
+    has_had_turn: bool,
 }
 
 impl Sight {
@@ -102,6 +105,7 @@ impl Sight {
         Self {
             commits: commits.iter().map(|commit| (*commit).to_owned()).collect(),
             fingerprint,
+            has_had_turn: false,
         }
     }
 
@@ -110,6 +114,7 @@ impl Sight {
             path: ".",
             commits: &self.commits,
             fingerprint: &self.fingerprint,
+            has_had_turn: self.has_had_turn,
         }
     }
 
@@ -232,7 +237,7 @@ fn a_lost_command_below_a_later_one_holds_nothing_up() {
 }
 
 #[test]
-fn other_options_send_failed_files_again_with_the_next_commit_but_undo_no_revert() {
+fn other_options_send_failed_files_again_but_undo_no_revert() {
     let mut task = Recorded::default();
     task.add_revision(Sight::new(&["a"], &[]).create_provenance(), None, true);
     task.add_revision(Sight::new(&["b"], &[]).create_provenance(), None, false);
@@ -244,7 +249,7 @@ fn other_options_send_failed_files_again_with_the_next_commit_but_undo_no_revert
     );
     assert_eq!(
         Sight::new(&["b"], &["confirm_prune=true"]).judge(&task),
-        Decision::Known(2)
+        Decision::Apply(vec![2])
     );
     assert_eq!(confirming.judge(&task), Decision::Apply(vec![2]));
     assert_eq!(
@@ -261,6 +266,73 @@ fn other_options_send_failed_files_again_with_the_next_commit_but_undo_no_revert
         Sight::new(&["b", "empty", "later"], &["take_over=true"]).judge(&task),
         Decision::Known(3)
     );
+}
+
+#[test]
+fn other_values_take_effect_at_once_but_start_no_fight_and_overrule_no_person() {
+    let mut task = Recorded::default();
+    let mut first = Sight::new(&["a"], &[]);
+    task.add_revision(first.create_provenance(), None, true);
+    first.has_had_turn = true;
+
+    let mut second = Sight::new(&["a"], &[]);
+    second.fingerprint.values = Some("2".to_owned());
+    assert_eq!(second.judge(&task), Decision::Apply(vec![1]));
+    task.add_revision(second.create_provenance(), None, true);
+    assert_eq!(first.judge(&task), Decision::Known(2));
+
+    first.has_had_turn = false;
+    assert_eq!(first.judge(&task), Decision::Apply(vec![2]));
+    task.add_revision(Provenance::default(), None, true);
+    assert_eq!(first.judge(&task), Decision::Known(2));
+}
+
+#[test]
+fn only_lasting_options_send_healthy_files_again() {
+    let mut task = Recorded::default();
+    task.add_revision(
+        Sight::new(&["a"], &["take_over=true", "hands_over=true"]).create_provenance(),
+        None,
+        true,
+    );
+
+    for (options, expected) in [
+        (&[][..], Decision::Known(1)),
+        (&["ready_deadline=1m"], Decision::Known(1)),
+        (&["delete_after=1h"], Decision::Apply(vec![1])),
+        (&["no_prune=true"], Decision::Apply(vec![1])),
+        (&["prune_volumes=true"], Decision::Apply(vec![1])),
+    ] {
+        assert_eq!(
+            Sight::new(&["a"], options).judge(&task),
+            expected,
+            "{options:?}"
+        );
+    }
+}
+
+#[test]
+fn a_commit_is_tried_five_times_unless_the_fault_is_its_own_or_a_person_has_acted() {
+    let fail = |task: &mut Recorded, code: &str| {
+        task.add_revision(Sight::new(&["a"], &[]).create_provenance(), None, false);
+        if let FactBody::Failed { problems, .. } = &mut task.facts.last_mut().unwrap().body {
+            *problems = vec![Problem::error(code, "")];
+        }
+        may_retry(&task.status().unwrap(), task.latest)
+    };
+    assert!(!fail(&mut Recorded::default(), "not_healthy"));
+
+    let mut task = Recorded::default();
+    assert_eq!(
+        [(); 5].map(|()| fail(&mut task, "owned_by_task")),
+        [true, true, true, true, false]
+    );
+
+    let mut task = Recorded::default();
+    task.add_revision(Provenance::default(), None, true);
+    assert!(fail(&mut task, "namespace_missing"));
+    task.add_revision(Provenance::default(), Some(1), true);
+    assert!(!may_retry(&task.status().unwrap(), 2));
 }
 
 #[test]
@@ -318,7 +390,9 @@ fn a_revision_that_is_healthy_after_its_deadline_is_sent_once_more() {
     let mut task = Recorded::default();
     let add_check = |task: &mut Recorded, after_failure| {
         let observed_version = task.facts.len() as u64;
-        let (health, objects) = (Health::Healthy, vec![]);
+        let health = Health::Healthy;
+        let object = json!({"namespace": "shop", "api_version": "v1", "kind": "Pod", "name": "web", "health": health});
+        let objects = vec![serde_json::from_value(object).unwrap()];
         task.add_fact(FactBody::Progress {
             observed_version,
             health,

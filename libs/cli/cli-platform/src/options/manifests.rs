@@ -1,6 +1,6 @@
 //! Options of the commands that check, apply and compare manifests.
 
-use std::path::PathBuf;
+use std::{fmt, path::PathBuf, str::FromStr};
 
 use clap::{Args, ValueEnum};
 use cli_base::options::parse_number;
@@ -22,6 +22,9 @@ pub struct ChartOptions {
     /// Namespace of the objects that name none, and value of .Release.Namespace [default: the tenant's first one].
     #[arg(long, value_name = "NAME", value_parser = parse_namespace)]
     pub namespace: Option<String>,
+    /// Apply a chart although the cluster lacks the CustomResourceDefinitions in its folders `crds`.
+    #[arg(long)]
+    pub skip_crds: bool,
 }
 
 impl ChartOptions {
@@ -30,6 +33,55 @@ impl ChartOptions {
         match &self.namespace {
             Some(namespace) => tenant.with_default_namespace(namespace),
             None => tenant,
+        }
+    }
+}
+
+/// Object or key whose generated values are replaced.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct RegenerateTarget {
+    /// `Kind/name`.
+    object: String,
+    key: Option<String>,
+}
+
+impl RegenerateTarget {
+    /// Returns the key, if it names one of this object.
+    pub fn find_key(&self, object: &str) -> Option<&str> {
+        if self.object.eq_ignore_ascii_case(object) {
+            self.key.as_deref()
+        } else {
+            None
+        }
+    }
+
+    /// Returns true if it names this object as a whole, or this key of it.
+    pub fn covers(&self, object: &str, key: Option<&str>) -> bool {
+        self.object.eq_ignore_ascii_case(object)
+            && (self.key.is_none() || self.key.as_deref() == key)
+    }
+}
+
+impl FromStr for RegenerateTarget {
+    type Err = &'static str;
+
+    fn from_str(text: &str) -> Result<Self, Self::Err> {
+        let parts: Vec<_> = text.split('/').collect();
+        match parts[..] {
+            [kind, name, ref key @ ..] if key.len() <= 1 && !parts.contains(&"") => Ok(Self {
+                object: format!("{kind}/{name}"),
+                key: key.first().map(|key| (*key).to_owned()),
+            }),
+            _ => Err("expected Secret/NAME or Secret/NAME/KEY"),
+        }
+    }
+}
+
+impl fmt::Display for RegenerateTarget {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match &self.key {
+            Some(key) => write!(formatter, "{}/{key}", self.object),
+            None => formatter.write_str(&self.object),
         }
     }
 }
@@ -73,6 +125,9 @@ pub struct ApplyOptions {
     /// Delete the task after this time, for example 48h. An apply without this option ends the lifetime.
     #[arg(long, value_name = "TIME", value_parser = parse_lifetime)]
     pub delete_after: Option<String>,
+    /// Replace the values that the chart has generated for this object, or for one of its keys; may be repeated.
+    #[arg(long, value_name = "Secret/NAME[/KEY]")]
+    pub regenerate: Vec<RegenerateTarget>,
     /// Skip the check on this computer; the server checks in any case.
     #[arg(long)]
     pub no_check: bool,
@@ -127,6 +182,9 @@ pub struct DiffOptions {
     /// Compare this revision with the latest one, instead of files.
     #[arg(long, value_name = "N", requires = "name", conflicts_with_all = ["RevisionOptions", "ChartOptions"], value_parser = parse_number::<Revision>)]
     pub revision: Option<Revision>,
+    /// Replace the values that the chart has generated for this object, or for one of its keys; may be repeated.
+    #[arg(long, value_name = "Secret/NAME[/KEY]", conflicts_with = "revision")]
+    pub regenerate: Vec<RegenerateTarget>,
     /// Exit with code 1 if there is a difference.
     #[arg(long)]
     pub exit_code: bool,

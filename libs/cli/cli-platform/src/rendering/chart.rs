@@ -4,16 +4,18 @@ use std::path::Path;
 
 use cli_base::failure::Failure;
 use manifests::StandIn;
+use serde_json::Value;
 use task_model::Problem;
 
 use super::{
-    ProgramOutput, RenderedFile, add_document,
+    Pass, ProgramOutput, RenderedFile, add_document,
+    chart_copy::{ChartCopy, is_archive},
+    definitions::{is_definition_file, require_definitions},
     helm::{Release, list_cluster_options, prepare_without_cluster},
-    read_main_file,
-    usage::ChartUsage,
+    parse_documents, read_main_file,
     values::ChartValues,
 };
-use crate::program::run_program;
+use crate::program::{create_private_folder, run_program};
 
 /// File that makes a folder a chart.
 pub const FILE_NAME: &str = "Chart.yaml";
@@ -24,70 +26,85 @@ pub(super) fn is_chart(path: &Path) -> bool {
     path.join(FILE_NAME).is_file() || (path.is_file() && is_archive(path))
 }
 
-pub(super) fn is_archive(path: &Path) -> bool {
-    path.extension().is_some_and(|extension| extension == "tgz")
-}
-
 /// Returns the objects of a chart by template.
 pub(super) async fn render_chart(
     chart: &Path,
     release: &Release<'_>,
     values: &ChartValues,
+    pass: Pass,
 ) -> Result<ProgramOutput, Failure> {
-    let usage = ChartUsage::scan(
-        &[&[chart.to_owned()], &values.files[..]].concat(),
-        &values.arguments,
-    );
-    let release = Release {
-        cluster: if usage.may_read_cluster() {
-            release.cluster
-        } else {
-            None
-        },
-        ..*release
+    let usage = values.scan_chart(chart);
+    let mut output = ProgramOutput {
+        may_vary: usage.may_vary(),
+        reads_clock: usage.reads_clock,
+        counts_revisions: usage.reads_revision,
+        ..ProgramOutput::default()
     };
+    let mut own = *release;
+    if !usage.may_read_cluster() {
+        own.cluster = None;
+    }
 
-    let files = match (run_helm(chart, &release, values).await, &usage.pointer) {
+    let cannot_copy = |error| {
+        Failure::failed(format!(
+            "cannot copy the chart in {}: {error}",
+            chart.display()
+        ))
+    };
+    let mut copy = None;
+    if let Pass::Fixed { changed_call } = pass {
+        let copy =
+            copy.insert(ChartCopy::new(chart, create_private_folder()?).map_err(cannot_copy)?);
+        output.random_calls = copy
+            .fix_random_functions(changed_call)
+            .map_err(cannot_copy)?;
+        own.is_upgrade = false;
+    } else if usage.reads_revision && release.revision > 1 {
+        let copy =
+            copy.insert(ChartCopy::new(chart, create_private_folder()?).map_err(cannot_copy)?);
+        copy.set_revision(release.revision).map_err(cannot_copy)?;
+    }
+
+    let folder = copy.as_ref().map_or(chart, ChartCopy::path);
+    output.files = match (
+        run_helm(chart, folder, &own, values, pass).await,
+        &usage.pointer,
+    ) {
         (Err(failure), Some(pointer)) => {
             let cause = format!("{} {}", pointer.display(), StandIn::LfsPointer.describe());
             return Err(failure.map_text(|text| format!("{text}; {cause}")));
         }
         (rendered, _) => rendered?,
     };
-    let again = if usage.may_vary() {
-        Some(run_helm(chart, &release, values).await?)
-    } else {
-        None
-    };
 
-    let mut warnings = vec![];
-    let mut warn = |file: &Path, code, text| {
-        warnings.push(Problem {
-            file: file.display().to_string(),
-            ..Problem::warning(code, text)
-        });
-    };
-    if chart.join("crds").is_dir() {
-        let text = "CustomResourceDefinitions are left out, because no task may contain them; ask an operator to apply them";
-        warn(&chart.join("crds"), "crds_left_out", text);
+    let definitions: Vec<_> = output
+        .files
+        .extract_if(.., |file| is_definition_file(&file.name))
+        .collect();
+    match (definitions.first(), release.cluster) {
+        (None, _) => {}
+        (Some(_), Some(cluster)) => {
+            require_definitions(chart, &definitions, cluster.read_capabilities().await?)?
+        }
+        (Some(first), None) => {
+            let text = "no task may contain CustomResourceDefinitions, so `apply` refuses the chart until an operator \
+                        has installed them";
+            output.warnings.push(Problem {
+                file: first.path.display().to_string(),
+                ..Problem::warning("crds_left_out", text)
+            });
+        }
     }
-    if usage.reads_revision && release.is_upgrade {
-        let text = "`.Release.Revision` is always 1; for a Job that runs in each revision, add the annotation \
-                    `marea.dev/run: each-revision`";
-        warn(chart, "revision_is_fixed", text);
-    }
-    Ok(ProgramOutput {
-        files,
-        again,
-        warnings,
-        with_other_stand_in: None,
-    })
+    Ok(output)
 }
 
+/// Renders `folder`, which is the chart or a copy of it.
 async fn run_helm(
     chart: &Path,
+    folder: &Path,
     release: &Release<'_>,
     values: &ChartValues,
+    pass: Pass,
 ) -> Result<Vec<RenderedFile>, Failure> {
     let mut helm = prepare_without_cluster("helm");
     let namespace = if release.namespace.is_empty() {
@@ -95,11 +112,8 @@ async fn run_helm(
     } else {
         release.namespace
     };
-    helm.args([
-        "template",
-        "--skip-tests",
-        &format!("--namespace={namespace}"),
-    ]);
+    helm.args(["template", &format!("--namespace={namespace}")]);
+    helm.args((pass == Pass::First).then_some("--include-crds"));
     helm.args(release.is_upgrade.then_some("--is-upgrade"));
     if let Some(cluster) = release.cluster {
         helm.args(list_cluster_options().await?);
@@ -107,7 +121,7 @@ async fn run_helm(
     }
     helm.args(&values.arguments)
         .args(["--", release.name])
-        .arg(chart);
+        .arg(folder);
 
     match run_program(
         &mut helm,
@@ -116,7 +130,12 @@ async fn run_helm(
     .await
     {
         Ok(output) => Ok(split_output(chart, &output)),
-        Err(failure) => Err(locate_failure(chart, values, failure)),
+        Err(failure) => {
+            let failure = failure.map_text(|text| {
+                text.replace(&*folder.to_string_lossy(), &chart.to_string_lossy())
+            });
+            Err(locate_failure(chart, values, failure))
+        }
     }
 }
 
@@ -185,6 +204,19 @@ fn find_place(output: &str, chart: &Path, values: &ChartValues) -> Option<String
         })
 }
 
+/// Returns true for a hook that is only a test. `--skip-tests` would also drop one that has further events.
+fn is_test(document: &str) -> bool {
+    let has_only_tests = |object: &Value| {
+        let events = object["metadata"]["annotations"]["helm.sh/hook"].as_str();
+        events.is_some_and(|events| {
+            events
+                .split(',')
+                .all(|event| event.trim().starts_with("test"))
+        })
+    };
+    document.contains("helm.sh/hook") && parse_documents(document).iter().any(has_only_tests)
+}
+
 fn split_output(chart: &Path, output: &str) -> Vec<RenderedFile> {
     let mut files = Vec::new();
     for part in format!("\n{output}").split(SOURCE_MARK).skip(1) {
@@ -194,6 +226,9 @@ fn split_output(chart: &Path, output: &str) -> Vec<RenderedFile> {
             .split_once('/')
             .map_or(source, |(_, name)| name)
             .trim();
+        if is_test(document) {
+            continue;
+        }
         // The mark has taken the line break of the last line, which belongs to a block scalar at the end.
         add_document(&mut files, name, chart.join(name), &format!("{document}\n"));
     }

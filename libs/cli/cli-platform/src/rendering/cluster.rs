@@ -3,6 +3,7 @@
 //! Helm sends no token over plain HTTP, so the key is the beginning of each path. It is only in a kubeconfig that other
 //! users cannot read.
 
+mod answers;
 mod paths;
 
 use std::{
@@ -17,17 +18,25 @@ use axum::{
     http::{Method, StatusCode, Uri},
 };
 use cli_base::failure::Failure;
-use client::Client;
+use client::{Client, RevisionOptions};
+use jiff::Timestamp;
 use parking_lot::Mutex;
 use serde_json::{Value, json};
 use subtle::ConstantTimeEq as _;
-use task_model::api::{Capabilities, LookupAnswer, LookupRequest};
+use task_model::api::{ApiResource, Capabilities, LookupAnswer, LookupRequest};
 use tempfile::TempDir;
 use tokio::{net::TcpListener, process::Command, sync::OnceCell, task::JoinSet};
 
-use self::paths::{Route, describe_status, find_route, write_answer};
+pub(super) use self::answers::Disguise;
+use self::{
+    answers::{remove_regenerated, write_answer},
+    paths::{Route, describe_status, find_route},
+};
 use super::lookups::Lookups;
-use crate::program::{create_private_folder, write_temporary_file};
+use crate::{
+    options::RegenerateTarget,
+    program::{create_private_folder, write_temporary_file},
+};
 
 /// Cluster of a task. Opens no port until a program is connected.
 pub(super) struct ClusterView {
@@ -46,6 +55,8 @@ struct Shared {
     client: Client,
     task: String,
     target: Option<String>,
+    takes_over: bool,
+    regenerate: Vec<RegenerateTarget>,
     namespace: String,
     key: String,
     /// Beginning of each stand-in. Its length is a multiple of three, so that the end does not change its base64.
@@ -65,18 +76,25 @@ struct Requests {
     discovered: BTreeSet<String>,
     /// True if the last request has read these again, as each `lookup` does first.
     announces_lookup: bool,
-    /// End of the stand-in.
-    stand_in_number: u32,
+    disguise: Disguise,
     /// First error of the server.
     failure: Option<Failure>,
 }
 
 impl ClusterView {
-    pub(super) fn new(client: Client, task: &str, target: Option<&str>, namespace: &str) -> Self {
+    pub(super) fn new(
+        client: Client,
+        task: &str,
+        options: &RevisionOptions,
+        namespace: &str,
+        regenerate: &[RegenerateTarget],
+    ) -> Self {
         let shared = Shared {
             client,
             task: task.to_owned(),
-            target: target.map(str::to_owned),
+            target: options.target.clone(),
+            takes_over: options.take_over,
+            regenerate: regenerate.to_vec(),
             namespace: namespace.to_owned(),
             key: hex::encode(rand::random::<[u8; 32]>()),
             stand_in: hex::encode(rand::random::<[u8; 15]>()),
@@ -143,16 +161,39 @@ impl ClusterView {
         })
     }
 
-    /// Gives the next rendering another stand-in for the values of Secrets. Returns false if the last one has got none.
-    pub(super) fn change_stand_in(&self) -> bool {
-        let mut requests = self.shared.requests.lock();
-        requests.stand_in_number += 1;
+    /// Changes the answers for the next renderings.
+    pub(super) fn set_disguise(&self, disguise: Disguise) {
+        self.shared.requests.lock().disguise = disguise;
+    }
 
-        let mut answers = requests
-            .looked_up
-            .iter()
-            .filter_map(|request| requests.answers.get(request));
-        answers.any(|answer| answer.kept_keys.is_some())
+    pub(super) async fn read_capabilities(&self) -> Result<&Capabilities, Failure> {
+        self.shared.read_capabilities().await
+    }
+
+    /// Returns the live version of a rendered object, as far as the token may see it.
+    pub(super) async fn read_live(&self, object: &Value) -> Result<LookupAnswer, Failure> {
+        let read = |pointer| {
+            object
+                .pointer(pointer)
+                .and_then(Value::as_str)
+                .unwrap_or_default()
+                .to_owned()
+        };
+        let mut request = LookupRequest {
+            api_version: read("/apiVersion"),
+            kind: read("/kind"),
+            namespace: read("/metadata/namespace"),
+            name: read("/metadata/name"),
+            ..LookupRequest::default()
+        };
+        if request.name.is_empty() {
+            return Ok(LookupAnswer::default());
+        }
+
+        if request.namespace.is_empty() {
+            request.namespace.clone_from(&self.shared.namespace);
+        }
+        self.shared.look_up(&request).await
     }
 
     /// Returns the calls of `lookup` since the last call of this function.
@@ -165,6 +206,7 @@ impl ClusterView {
             key,
             stand_in,
             requests,
+            regenerate,
             ..
         } = &*self.shared;
         let mut requests = requests.lock();
@@ -175,11 +217,15 @@ impl ClusterView {
         let looked_up = std::mem::take(&mut requests.looked_up);
         let mut answers = requests.answers.clone();
         answers.retain(|request, _| looked_up.contains(request));
+        for (request, answer) in &mut answers {
+            remove_regenerated(request, answer, regenerate);
+        }
         Ok(Lookups {
             answers,
             namespace: namespace.clone(),
             stand_in: stand_in.clone(),
             key: key.clone(),
+            now: Timestamp::now(),
         })
     }
 }
@@ -215,16 +261,29 @@ async fn answer(
 }
 
 impl Shared {
-    async fn read_document(&self, path: &str) -> Result<Option<Value>, Failure> {
-        let capabilities = self
-            .capabilities
-            .get_or_try_init(|| {
-                self.client
-                    .get_capabilities(&self.task, self.target.as_deref())
-            })
-            .await?;
+    async fn read_capabilities(&self) -> Result<&Capabilities, Failure> {
+        let read = async || {
+            let mut capabilities = self
+                .client
+                .get_capabilities(&self.task, self.target.as_deref())
+                .await?;
+            // Helm lists a chart's definitions only if the cluster has their kind, which the simulated one lacks.
+            let definitions = ApiResource {
+                name: "customresourcedefinitions".to_owned(),
+                kind: "CustomResourceDefinition".to_owned(),
+                namespaced: false,
+            };
+            let version = capabilities
+                .resources
+                .entry("apiextensions.k8s.io/v1".to_owned());
+            version.or_insert(vec![definitions]);
+            Ok(capabilities)
+        };
+        self.capabilities.get_or_try_init(read).await
+    }
 
-        match find_route(path, capabilities) {
+    async fn read_document(&self, path: &str) -> Result<Option<Value>, Failure> {
+        match find_route(path, self.read_capabilities().await?) {
             None => Ok(None),
             Some(Route::Discovery(document)) => {
                 let mut requests = self.requests.lock();
@@ -238,27 +297,39 @@ impl Shared {
                 Ok(Some(document))
             }
             Some(Route::Objects(request)) => {
-                let answer = self.look_up(&request).await?;
-                let stand_in = format!("{}{}", self.stand_in, self.requests.lock().stand_in_number);
-                Ok(write_answer(&request, answer, &stand_in))
+                let is_lookup = std::mem::take(&mut self.requests.lock().announces_lookup);
+                let mut answer = self.look_up(&request).await?;
+                remove_regenerated(&request, &mut answer, &self.regenerate);
+
+                let mut requests = self.requests.lock();
+                let mut disguise = &Disguise::None;
+                if is_lookup {
+                    requests.looked_up.insert(request.clone());
+                    disguise = &requests.disguise;
+                }
+                Ok(write_answer(
+                    &request,
+                    answer,
+                    disguise,
+                    &self.stand_in,
+                    &self.namespace,
+                ))
             }
         }
     }
 
     async fn look_up(&self, request: &LookupRequest) -> Result<LookupAnswer, Failure> {
-        {
-            let mut requests = self.requests.lock();
-            if std::mem::take(&mut requests.announces_lookup) {
-                requests.looked_up.insert(request.clone());
-            }
-            if let Some(known) = requests.answers.get(request) {
-                return Ok(known.clone());
-            }
+        if let Some(known) = self.requests.lock().answers.get(request) {
+            return Ok(known.clone());
         }
 
+        let sent = LookupRequest {
+            take_over: self.takes_over,
+            ..request.clone()
+        };
         let answer = self
             .client
-            .look_up(&self.task, self.target.as_deref(), request)
+            .look_up(&self.task, self.target.as_deref(), &sent)
             .await?;
         self.requests
             .lock()

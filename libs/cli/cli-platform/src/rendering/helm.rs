@@ -1,6 +1,7 @@
 //! Calls `helm` so that it sees the task's cluster, and never the one of the user's kubeconfig.
 
 use cli_base::failure::Failure;
+use task_model::Revision;
 use tokio::{process::Command, sync::OnceCell};
 
 use super::cluster::ClusterView;
@@ -20,6 +21,7 @@ pub(super) struct Release<'a> {
     pub name: &'a str,
     pub namespace: &'a str,
     pub is_upgrade: bool,
+    pub revision: Revision,
     /// `None` without a server.
     pub cluster: Option<&'a ClusterView>,
 }

@@ -2,18 +2,30 @@
 
 use std::{cmp::Reverse, collections::BTreeMap, path::Path};
 
-use base64::{Engine as _, engine::general_purpose::STANDARD};
+use bstr::ByteSlice as _;
 use cli_base::failure::Failure;
+use jiff::Timestamp;
+use manifests::{
+    REDACTED, SecretCopies,
+    annotations::{KEEP_VALUES, REPLACE_VALUES},
+    is_never_updated, list_places,
+};
 use serde_json::Value;
-use task_model::{
-    Problem,
-    api::{LookupAnswer, LookupRequest, READ_PERMISSION, Withheld},
+use sha2::{Digest as _, Sha256};
+use task_model::api::{LookupAnswer, LookupRequest, READ_PERMISSION, Withheld};
+
+use super::objects::{
+    add_to_annotation, align_objects, find_key, is_checksum, is_time, list_forms, mark_generated,
+    read_text, read_text_by_path,
 };
 
-use super::{ProgramOutput, RenderedFile, parse_documents};
-
 /// Shorter values, such as `true` or `5`, would be masked in the wrong places.
-const MIN_MASKED_LENGTH: usize = 4;
+pub(super) const MIN_MASKED_LENGTH: usize = 4;
+
+/// Remedies for a Secret that the task may not read.
+pub(super) const FOREIGN_SECRET: &str = "it is not the task's. If a live task has it, change it there, or give yours \
+    another name. If a deleted task has kept it, add --take-over. Otherwise ask an operator to list it in the annotation \
+    marea.dev/take-over of its Namespace";
 
 /// Calls of `lookup` during a rendering.
 #[derive(Default)]
@@ -21,30 +33,53 @@ pub(super) struct Lookups {
     pub answers: BTreeMap<LookupRequest, LookupAnswer>,
     /// Namespace of the objects that name none.
     pub namespace: String,
-    /// Beginning of the value that Helm has got for each key of a Secret that it may not read, but that is never updated.
+    /// Beginning of each value that Helm has got instead of that of a Secret.
     pub stand_in: String,
     /// Key of the endpoint, which Helm's errors may quote.
     pub key: String,
+    /// Time of the rendering.
+    pub now: Timestamp,
+}
+
+/// Returns the value that Helm gets instead of that of a Secret's key.
+pub(super) fn write_stand_in(beginning: &str, secret: &LookupRequest, key: &str) -> String {
+    let hash = Sha256::digest(format!("{}/{}/{key}", secret.namespace, secret.name));
+    format!("{beginning}{}", hex::encode(&hash[..6]))
+}
+
+/// Returns true if the answer may lack an object that Helm would find with an administrator's rights. The tenant's
+/// namespaces count as the whole cluster, and the server decides about the task's own Namespace.
+pub(super) fn is_incomplete(
+    request: &LookupRequest,
+    answer: &LookupAnswer,
+    namespace: &str,
+) -> bool {
+    match answer.withheld {
+        Some(Withheld::Namespace) => !request.namespace.is_empty(),
+        Some(Withheld::Kind) => {
+            (request.kind.as_str(), request.name.as_str()) != ("Namespace", namespace)
+        }
+        withheld => withheld.is_some(),
+    }
 }
 
 impl Lookups {
     /// Hides the key and the values of Secrets in Helm's output, and adds the remedy if a Secret was withheld.
     pub(super) fn explain_failure(&self, failure: Failure) -> Failure {
+        let read = self.list_read_values();
         let mut hidden = vec![self.key.clone()];
-        let secrets = self
-            .answers
+        for value in read
             .iter()
-            .filter(|(request, _)| request.kind == "Secret");
-        for value in secrets
-            .flat_map(|(_, answer)| &answer.objects)
-            .flat_map(list_encoded_values)
+            .map(|(_, value)| &value[..])
+            .chain(self.list_copied_values())
         {
-            hidden.extend(
-                decode_value(value)
-                    .lines()
-                    .map(|line| line.trim().to_owned()),
-            );
-            hidden.push(value.to_owned());
+            for form in list_forms(value) {
+                hidden.extend(
+                    form.to_str_lossy()
+                        .lines()
+                        .map(|line| line.trim().to_owned()),
+                );
+            }
         }
         hidden.retain(|text| text.len() >= MIN_MASKED_LENGTH);
         hidden.sort_by_key(|text| Reverse(text.len()));
@@ -69,112 +104,237 @@ impl Lookups {
             .find(|(request, _)| request.kind == "Secret")
         {
             Some((request, reason)) => {
-                let obstacle = self.describe_obstacle(request, reason);
+                let obstacle = describe_obstacle(request, reason);
                 masked.map_text(|text| {
-                    format!(
-                        "{text}{}the chart {obstacle}",
-                        if text.contains('\n') { "\n" } else { "; " }
-                    )
+                    let separator = if text.contains('\n') { "\n" } else { "; " };
+                    format!("{text}{separator}the chart {obstacle}")
                 })
             }
             None => masked,
         }
     }
 
-    /// Fails if an object has the stand-in, or a value that is computed from it, such as a hash. Only the Secrets that
-    /// keep their values may have one.
-    pub(super) fn refuse_copies(
+    /// Returns true if a `lookup` has seen less than an administrator would.
+    pub(super) fn is_incomplete(&self) -> bool {
+        self.list_withheld().next().is_some()
+    }
+
+    /// Returns true if Helm has got stand-ins for the values of a Secret.
+    pub(super) fn has_stand_ins(&self) -> bool {
+        self.answers.values().any(|answer| answer.keys.is_some())
+    }
+
+    /// Fails if the objects depend on something that `lookup` has not seen. `guessed` comes from a rendering with other
+    /// guesses about that; `None` if it has failed. Only a Secret that passes its own values on may differ.
+    pub(super) fn refuse_guesses(
         &self,
         chart: &Path,
-        output: &ProgramOutput,
+        objects: &[Value],
+        again: &[Value],
+        guessed: Option<&[Value]>,
     ) -> Result<(), Failure> {
-        let Some(other) = &output.with_other_stand_in else {
+        let is_independent = guessed.is_some_and(|guessed| {
+            let aligned = align_objects(objects, guessed);
+            guessed.len() == objects.len()
+                && (0..objects.len()).all(|index| {
+                    self.is_independent(&objects[index], &again[index], &aligned[index])
+                })
+        });
+        if is_independent {
             return Ok(());
-        };
-        let Some((request, _)) = self
-            .answers
-            .iter()
-            .find(|(_, answer)| answer.kept_keys.is_some())
-        else {
-            return Ok(());
-        };
-        let [first, again, other] = [
-            &output.files,
-            output.again.as_ref().unwrap_or(&output.files),
-            other,
-        ]
-        .map(|files| list_compared(files));
+        }
 
-        let is_copy = |object: &Value| {
-            self.quotes_stand_in(object) || (again.contains(object) && !other.contains(object))
-        };
-        if first
-            .iter()
-            .any(|object| !self.has_stand_in(object) && is_copy(object))
-        {
-            return Err(self.refuse_output(chart, request, Withheld::Scope));
+        let obstacles: Vec<_> = self
+            .list_withheld()
+            .map(|(request, reason)| describe_obstacle(request, reason))
+            .collect();
+        Err(Failure::failed(format!(
+            "nothing was sent, because values would be wrong: {} {}",
+            chart.display(),
+            obstacles.join(". It also ")
+        )))
+    }
+
+    fn is_independent(&self, object: &Value, again: &Value, guessed: &Value) -> bool {
+        let own = self.find_own_secret(object);
+        if own.is_some_and(|(_, answer)| answer.kept_keys.is_some() || is_never_updated(object)) {
+            return true;
+        }
+
+        let places = list_places(object);
+        places.len() == list_places(guessed).len()
+            && places.iter().all(|place| {
+                let text = read_text(object, &place.pointer).unwrap_or_default();
+                let is_passed_on =
+                    own.zip(find_key(object, place))
+                        .is_some_and(|((request, _), key)| {
+                            text == write_stand_in(&self.stand_in, request, key).as_bytes()
+                        });
+                let [first, again, guessed] =
+                    [object, again, guessed].map(|version| version.pointer(&place.pointer));
+
+                is_passed_on
+                    || is_checksum(object, place)
+                    || self.differs_by_time(first, guessed)
+                    || (!self.quotes_stand_in(&text) && (first == guessed || first != again))
+            })
+    }
+
+    /// Fails if the chart has copied a value that the server has hidden from it.
+    pub(super) fn refuse_hidden_copies(
+        &self,
+        chart: &Path,
+        objects: &[Value],
+    ) -> Result<(), Failure> {
+        let is_hidden = |object: &Value| object.to_string().contains(REDACTED);
+        if self.list_objects().any(is_hidden) && objects.iter().any(is_hidden) {
+            return Err(Failure::failed(format!(
+                "nothing was sent, because {} copies the value of a Secret from another object, where it is hidden; look \
+                 that object up by name, and use a token with the scope `secrets`",
+                chart.display()
+            )));
         }
         Ok(())
     }
 
-    /// Returns a warning for each `lookup` that has seen less than an administrator would.
-    ///
-    /// # Errors
-    /// If the objects would replace a value of a Secret that the chart may not read.
-    pub(super) fn judge_output(
-        &self,
-        chart: &Path,
-        files: &[RenderedFile],
-        varies: bool,
-    ) -> Result<Vec<Problem>, Failure> {
-        let mut warnings = vec![];
-        for (request, reason) in self.list_withheld() {
-            let mut objects = files.iter().flat_map(|file| parse_documents(&file.content));
-            if self.answers[request].kept_keys.is_some()
-                || objects.any(|object| {
-                    self.is_named(&object, request) && manifests::is_never_updated(&object)
-                })
-            {
+    /// Marks the keys that a Secret passes on from its live version as generated, and returns true if there are any. `disguised`
+    /// has the objects with stand-ins for the values that were read.
+    pub(super) fn mark_passed_keys(&self, objects: &mut [Value], disguised: &[Value]) -> bool {
+        let mut has_marked = false;
+        for (object, disguised) in objects.iter_mut().zip(disguised) {
+            let Some((request, answer)) = self.find_own_secret(object) else {
+                continue;
+            };
+            for place in list_places(object) {
+                let Some((key, text)) =
+                    find_key(object, &place).zip(read_text(object, &place.pointer))
+                else {
+                    continue;
+                };
+                let stand_in = write_stand_in(&self.stand_in, request, key).into_bytes();
+                let is_passed_on =
+                    match (answer.objects.first(), read_text(disguised, &place.pointer)) {
+                        (None, _) => text == stand_in,
+                        (Some(_), Some(disguised)) => disguised == stand_in,
+                        (Some(live), None) => {
+                            read_text_by_path(live, &place).as_ref() == Some(&text)
+                        }
+                    };
+                if is_passed_on {
+                    let treatment = if answer.keys.is_some() {
+                        KEEP_VALUES
+                    } else {
+                        REPLACE_VALUES
+                    };
+                    mark_generated(object, key);
+                    add_to_annotation(object, treatment, key);
+                    has_marked = true;
+                } else if self.quotes_stand_in(&text) {
+                    // No revert may apply a stand-in, even if the Secret is no longer marked as never updated.
+                    add_to_annotation(object, KEEP_VALUES, key);
+                }
+            }
+        }
+        has_marked
+    }
+
+    /// Returns the values of the Secrets that the chart has read, each after its stand-in.
+    pub(super) fn list_read_values(&self) -> Vec<(String, Vec<u8>)> {
+        let mut values = vec![];
+        for (request, answer) in self
+            .answers
+            .iter()
+            .filter(|(request, _)| request.kind == "Secret")
+        {
+            for secret in &answer.objects {
+                for key in secret["data"]
+                    .as_object()
+                    .into_iter()
+                    .flat_map(|data| data.keys())
+                {
+                    let value = read_text(secret, &format!("/data/{key}")).unwrap_or_default();
+                    values.push((write_stand_in(&self.stand_in, request, key), value));
+                }
+            }
+        }
+        values
+    }
+
+    /// Returns the values of Secrets that the chart has read from copies in other objects.
+    pub(super) fn list_copied_values(&self) -> Vec<&[u8]> {
+        let mut values = vec![];
+        for object in self.list_objects() {
+            values.extend(
+                SecretCopies::read(object)
+                    .unwrap_or_default()
+                    .list_values(object),
+            );
+        }
+        values.into_iter().map(str::as_bytes).collect()
+    }
+
+    /// Returns the values of the Secrets that the chart reads and does not define; `None` if one is withheld.
+    pub(super) fn join_foreign_values(&self, objects: &[Value]) -> Option<Vec<u8>> {
+        let mut values = vec![];
+        for (request, answer) in self
+            .answers
+            .iter()
+            .filter(|(request, _)| request.kind == "Secret")
+        {
+            if objects.iter().any(|object| self.is_named(object, request)) {
                 continue;
             }
-            if request.kind == "Secret" && varies {
-                return Err(self.refuse_output(chart, request, reason));
+            if answer.keys.is_some() {
+                return None;
             }
-
-            let text = format!("the chart {}", self.describe_obstacle(request, reason));
-            warnings.push(Problem {
-                file: chart.display().to_string(),
-                ..Problem::warning("lookup_withheld", text)
-            });
+            values.extend(
+                answer
+                    .objects
+                    .iter()
+                    .flat_map(|secret| secret["data"].to_string().into_bytes()),
+            );
         }
-        Ok(warnings)
+        Some(values)
     }
 
-    fn refuse_output(&self, chart: &Path, request: &LookupRequest, reason: Withheld) -> Failure {
-        let obstacle = self.describe_obstacle(request, reason);
-        Failure::failed(format!(
-            "nothing was sent, because values would be wrong: {} {obstacle}",
-            chart.display()
-        ))
+    /// Returns the lookups of the Secrets that the chart defines itself.
+    pub(super) fn list_own_secrets(&self, objects: &[Value]) -> Vec<LookupRequest> {
+        let own = objects
+            .iter()
+            .filter_map(|object| self.find_own_secret(object));
+        own.map(|(request, _)| request.clone()).collect()
     }
 
-    /// Returns true for a Secret for whose values Helm has got the stand-in.
-    pub(super) fn has_stand_in(&self, object: &Value) -> bool {
+    /// Returns true if two values differ only because a second has passed between the renderings.
+    pub(super) fn differs_by_time(&self, one: Option<&Value>, other: Option<&Value>) -> bool {
+        let [one, other] =
+            [one, other].map(|value| value.map(Value::to_string).unwrap_or_default());
+        one != other
+            && !self.quotes_stand_in(one.as_bytes())
+            && is_time(one.as_bytes(), other.as_bytes(), self.now)
+    }
+
+    pub(super) fn quotes_stand_in(&self, text: &[u8]) -> bool {
+        !self.stand_in.is_empty()
+            && list_forms(self.stand_in.as_bytes())
+                .iter()
+                .any(|form| text.contains_str(form))
+    }
+
+    fn find_own_secret(&self, object: &Value) -> Option<(&LookupRequest, &LookupAnswer)> {
         self.answers
             .iter()
-            .any(|(request, answer)| answer.kept_keys.is_some() && self.is_named(object, request))
+            .find(|(request, _)| request.kind == "Secret" && self.is_named(object, request))
     }
 
-    /// Returns true if the chart has looked for this object, which does not exist yet or is never updated.
-    pub(super) fn will_keep(&self, object: &Value) -> bool {
-        self.answers
-            .iter()
-            .any(|(request, answer)| self.is_named(object, request) && answer.objects.is_empty())
+    fn list_objects(&self) -> impl Iterator<Item = &Value> {
+        self.answers.values().flat_map(|answer| &answer.objects)
     }
 
     fn list_withheld(&self) -> impl Iterator<Item = (&LookupRequest, Withheld)> {
         self.answers
             .iter()
+            .filter(|(request, answer)| is_incomplete(request, answer, &self.namespace))
             .filter_map(|(request, answer)| Some((request, answer.withheld?)))
     }
 
@@ -188,77 +348,34 @@ impl Lookups {
             && metadata["name"] == *request.name
             && namespace == request.namespace
     }
+}
 
-    fn quotes_stand_in(&self, object: &Value) -> bool {
-        let is_quote = |text: &str| {
-            text.contains(&self.stand_in) || text.contains(&STANDARD.encode(&self.stand_in))
-        };
-        is_quote(&object.to_string())
-            || list_encoded_values(object).any(|value| is_quote(&decode_value(value)))
-    }
-
-    /// Returns what a `lookup` could not see, and the remedy. The words "the chart" come before it.
-    fn describe_obstacle(&self, request: &LookupRequest, reason: Withheld) -> String {
-        let LookupRequest {
-            kind,
-            namespace,
-            name,
-            ..
-        } = request;
-        match reason {
-            Withheld::Scope if self.answers[request].kept_keys.is_some() => {
-                format!("needs the values of Secret/{name}; use a token with the scope `secrets`")
-            }
-            Withheld::Scope => format!(
-                "may not read Secret/{name}; use a token with the scope `secrets`, or keep its values with `kubectl \
-                 annotate -n {namespace} secret {name} marea.dev/update=never`"
-            ),
-            Withheld::Permission => format!(
-                "may not read Secret/{name}, which is not the task's; ask an operator to add it to the annotation \
-                 {READ_PERMISSION} or marea.dev/take-over of the Namespace {namespace}, and use a token with the scope \
-                 `secrets`"
-            ),
-            Withheld::SecretList => {
-                "lists Secrets, but can read them only by name; set its values with --values"
-                    .to_owned()
-            }
-            Withheld::Kind => {
-                format!("looks up the kind {kind}, and finds none, because no task may contain it")
-            }
-            Withheld::Namespace => format!(
-                "looks up the kind {kind} beyond the tenant's namespaces, and finds none there; set its values with --values"
-            ),
+/// Returns what a `lookup` could not see, and the remedy. The words "the chart" come before it.
+fn describe_obstacle(request: &LookupRequest, reason: Withheld) -> String {
+    let LookupRequest {
+        kind,
+        namespace,
+        name,
+        ..
+    } = request;
+    let other_way = "set the result with --values, or apply the output of `helm template`";
+    match reason {
+        Withheld::Scope => {
+            format!("needs the values of Secret/{name}; use a token with the scope `secrets`")
+        }
+        Withheld::Permission => format!(
+            "may not read Secret/{name}: {FOREIGN_SECRET}, or in {READ_PERMISSION} to let the chart only read it"
+        ),
+        Withheld::SecretList => {
+            format!("lists Secrets, but can read them only by name; {other_way}")
+        }
+        Withheld::Kind => {
+            format!("looks up the kind {kind}, which no task may contain; {other_way}")
+        }
+        Withheld::Namespace => {
+            format!(
+                "looks up the kind {kind} in `{namespace}`, which is not a namespace of the tenant; {other_way}"
+            )
         }
     }
-}
-
-/// Returns the objects without the annotations of their pods. A checksum there only replaces the pods.
-fn list_compared(files: &[RenderedFile]) -> Vec<Value> {
-    let mut objects: Vec<_> = files
-        .iter()
-        .flat_map(|file| parse_documents(&file.content))
-        .collect();
-    for object in &mut objects {
-        if let Some(annotations) = object.pointer_mut("/spec/template/metadata/annotations") {
-            annotations.take();
-        }
-    }
-    objects
-}
-
-fn list_encoded_values(secret: &Value) -> impl Iterator<Item = &str> {
-    secret["data"]
-        .as_object()
-        .into_iter()
-        .flatten()
-        .filter_map(|(_, value)| value.as_str())
-}
-
-fn decode_value(value: &str) -> String {
-    String::from_utf8_lossy(
-        &STANDARD
-            .decode(value.replace(['\n', '\r'], ""))
-            .unwrap_or_default(),
-    )
-    .into_owned()
 }

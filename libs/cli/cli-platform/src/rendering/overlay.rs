@@ -78,12 +78,9 @@ pub(super) async fn render_overlay(
     let files = kustomize
         .split_output(kustomize.run(kustomize.wrapper.path()).await, main_file)
         .await?;
-    let again = kustomize
-        .split_output(kustomize.run(kustomize.wrapper.path()).await, main_file)
-        .await?;
     Ok(ProgramOutput {
         files,
-        again: Some(again),
+        may_vary: true,
         ..ProgramOutput::default()
     })
 }

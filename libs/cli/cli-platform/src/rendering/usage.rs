@@ -1,12 +1,16 @@
 //! Finds out from the words of a chart which features it may use. That saves most charts a second rendering, or the
 //! requests to the cluster.
 
-use std::{fs, path::PathBuf};
+use std::{fs, io::Read as _, path::PathBuf};
 
 use manifests::StandIn;
+use sha2::{Digest as _, Sha256};
 use walkdir::WalkDir;
 
-use super::chart;
+use super::{
+    chart,
+    chart_copy::{is_archive, open_archive},
+};
 
 /// Beginnings of the names of all template functions whose results vary.
 const VARYING_FUNCTIONS: [&str; 12] = [
@@ -33,22 +37,32 @@ pub struct ChartUsage {
     reads_capabilities: bool,
     reads_files: bool,
     /// True for the function `lookup`.
-    pub looks_up: bool,
+    looks_up: bool,
+    /// True for the function `now`.
+    pub reads_clock: bool,
     /// True for `.Release.Revision`.
     pub reads_revision: bool,
     /// A file that is only a pointer of Git LFS.
     pub pointer: Option<PathBuf>,
+    /// Hash of the contents, without the paths, which differ between checkouts.
+    inputs: Sha256,
 }
 
 impl ChartUsage {
     /// Reads files and folders, and options with values.
     pub fn scan(paths: &[PathBuf], options: &[String]) -> Self {
         let mut usage = Self::default();
-        options.iter().for_each(|option| usage.add_text(option));
+        for option in options {
+            usage.add_text(option);
+            if !option.starts_with("--values=") && !option.starts_with("--set-file=") {
+                usage.inputs.update(option);
+            }
+        }
 
         for path in paths {
             for entry in WalkDir::new(path)
                 .follow_links(true)
+                .sort_by_file_name()
                 .into_iter()
                 .filter_entry(|entry| entry.file_name() != ".git")
             {
@@ -64,14 +78,23 @@ impl ChartUsage {
     }
 
     fn add_file(&mut self, path: PathBuf) {
-        let Ok(bytes) = fs::read(&path) else {
+        let content = if is_archive(&path) {
+            let mut bytes = vec![];
+            open_archive(&path)
+                .and_then(|mut archive| archive.read_to_end(&mut bytes))
+                .map(|_| bytes)
+        } else {
+            fs::read(&path)
+        };
+        let Ok(bytes) = content else {
             self.is_unknown = true;
             return;
         };
 
         let text = String::from_utf8_lossy(&bytes);
         self.add_text(&text);
-        self.is_unknown |= chart::is_archive(&path);
+        self.inputs.update(&bytes);
+        self.is_unknown |= is_archive(&path);
         self.reads_capabilities |= path.ends_with(chart::FILE_NAME) && text.contains("kubeVersion");
         if text.starts_with("version ") && StandIn::find(&bytes) == Some(StandIn::LfsPointer) {
             self.pointer = Some(path);
@@ -91,8 +114,16 @@ impl ChartUsage {
                 .any(|start| word.starts_with(start))
         });
         self.reads_capabilities |= text.contains("Capabilities");
+        self.reads_clock |= ["now |", "now|", "now)", "now }", "now}", "now.Unix"]
+            .iter()
+            .any(|call| text.contains(call));
         self.reads_files |= text.contains("Files");
-        self.reads_revision |= text.contains("Release.Revision");
+        self.reads_revision |= text.contains(".Revision") || text.contains("\"Revision\"");
+    }
+
+    /// Returns a hash of all that was read.
+    pub fn hash_inputs(self) -> Vec<u8> {
+        self.inputs.finalize().to_vec()
     }
 
     /// Returns false if two renderings are certain to be equal.

@@ -10,6 +10,7 @@ use manifests::StandIn;
 use task_model::Problem;
 use tempfile::TempDir;
 
+use super::usage::ChartUsage;
 use crate::{
     argo::{SourceSettings, list_override_files},
     commit::find_root,
@@ -99,6 +100,14 @@ impl ChartValues {
             values.files.push(file);
         }
         Ok(values)
+    }
+
+    /// Reads the chart and these values.
+    pub(super) fn scan_chart(&self, chart: &Path) -> ChartUsage {
+        ChartUsage::scan(
+            &[&[chart.to_owned()], &self.files[..]].concat(),
+            &self.arguments,
+        )
     }
 
     fn add_file(&mut self, file: PathBuf) {

@@ -25,7 +25,7 @@ pub struct RevisionOptions {
     /// Cluster to apply to, one that the server knows [default: the task's cluster, or the server's default].
     #[arg(long, value_name = "NAME")]
     pub target: Option<String>,
-    /// Allow pruning to delete PersistentVolumeClaims and their data.
+    /// Allow pruning to delete PersistentVolumeClaims with their data, and generated Secrets.
     #[arg(long)]
     pub prune_volumes: bool,
     /// Allow pruning to delete more than half of the task's objects.
@@ -196,6 +196,9 @@ pub struct DeleteOptions {
     /// Leave all objects in the cluster, for example to undo a take-over.
     #[arg(long, conflicts_with = "local")]
     pub keep_objects: bool,
+    /// Also delete the volume claims with their data, and the generated Secrets, even if the task is already deleted.
+    #[arg(long, conflicts_with_all = ["local", "keep_objects"])]
+    pub prune_volumes: bool,
     /// Wait for the deletion, then remove the task's manifests, history, logs and state for good.
     #[arg(long, conflicts_with_all = ["local", "dry_run"])]
     pub purge: bool,

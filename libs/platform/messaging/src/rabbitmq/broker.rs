@@ -1,6 +1,6 @@
 //! What all connections of a bus know about their broker.
 
-use std::sync::atomic::{AtomicBool, Ordering};
+use tokio::sync::Mutex;
 
 use super::Config;
 use crate::topology::{BrokerNames, QueueSet};
@@ -11,7 +11,8 @@ pub(crate) struct Broker {
     pub(super) names: BrokerNames,
     /// Task queues and groups to declare before their first use. `None` for all.
     needed_queues: Option<Vec<&'static QueueSet>>,
-    has_older_queues: AtomicBool,
+    /// True once the broker has kept the message of a probe. Locked during a probe.
+    pub(super) has_passed_probe: Mutex<bool>,
 }
 
 impl Broker {
@@ -20,7 +21,7 @@ impl Broker {
             names: BrokerNames::new(&config.prefix),
             config,
             needed_queues,
-            has_older_queues: AtomicBool::new(false),
+            has_passed_probe: Mutex::new(false),
         }
     }
 
@@ -29,14 +30,5 @@ impl Broker {
         self.needed_queues
             .as_ref()
             .is_none_or(|needed| needed.iter().any(|one| one.name == queue.name))
-    }
-
-    /// Returns true if the broker has queues without the argument `x-overflow`, which versions before 0.6.0 created.
-    pub(super) fn has_older_queues(&self) -> bool {
-        self.has_older_queues.load(Ordering::Relaxed)
-    }
-
-    pub(super) fn note_older_queue(&self) {
-        self.has_older_queues.store(true, Ordering::Relaxed);
     }
 }

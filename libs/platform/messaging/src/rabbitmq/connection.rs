@@ -17,8 +17,8 @@ use tokio::time::timeout;
 use tokio_util::sync::{CancellationToken, DropGuard};
 
 use super::broker::Broker;
-use super::declare::{Declarer, Purpose};
-use super::{Config, ConnectError};
+use super::declare::{Declarer, Purpose, Safeguards};
+use super::{Config, ConnectError, probe};
 
 #[cfg(test)]
 mod tests;
@@ -193,6 +193,56 @@ impl Supervisor {
     }
 
     async fn connect(&self) -> Result<Arc<Connection>, ConnectionState> {
+        let connection = self.open_connection().await?;
+        let declaring = Box::pin(async {
+            let mut declarer = Declarer::open(&connection, &self.broker, self.purpose).await?;
+            declarer.declare_topology().await?;
+            let weakest = declarer.weakest;
+            declarer.close().await?;
+            Ok(weakest)
+        });
+        let weakest = timeout(DECLARE_TIMEOUT, declaring)
+            .await
+            .map_err(|_| {
+                let why = format!("the topology was not declared within {DECLARE_TIMEOUT:?}");
+                ConnectionState::Down(why.into())
+            })?
+            .map_err(classify_error)?;
+
+        if self.purpose == Purpose::Create
+            && let Err(refused) = Box::pin(self.probe_broker(weakest)).await
+        {
+            close(&connection).await;
+            return Err(refused);
+        }
+        Ok(Arc::new(connection))
+    }
+
+    /// Fails if the broker drops messages. A probe without a result stops nothing, because a broker that blocks
+    /// publishers recovers only when its queues are consumed.
+    async fn probe_broker(&self, safeguards: Safeguards) -> Result<(), ConnectionState> {
+        let mut has_passed = self.broker.has_passed_probe.lock().await;
+        if *has_passed {
+            return Ok(());
+        }
+
+        let connection = self.open_connection().await?;
+        let loss = probe::find_loss(&connection, &self.broker.names, safeguards).await;
+        close(&connection).await;
+
+        match loss {
+            Ok(None) => *has_passed = true,
+            Ok(Some(loss)) => {
+                return Err(ConnectionState::Refused(ConnectError::Drops(loss).into()));
+            }
+            Err(error) => {
+                tracing::warn!(%error, "could not test whether the broker drops messages")
+            }
+        }
+        Ok(())
+    }
+
+    async fn open_connection(&self) -> Result<Connection, ConnectionState> {
         let urls = &self.broker.config.urls;
         let url = &urls[self.node % urls.len()];
         let lost = |why: String| ConnectionState::Down(why.into());
@@ -201,28 +251,12 @@ impl Supervisor {
         let mut uri = amqp::parse_url(url).map_err(lost)?;
         uri.query.heartbeat.get_or_insert(HEARTBEAT_SECONDS);
         let certificates = amqp::read_certificates(url).map_err(lost)?;
-        let connecting = timeout(
-            HANDSHAKE_TIMEOUT,
-            amqp::connect(uri, certificates, properties),
-        )
-        .await;
-        let connection = connecting
-            .map_err(|_| lost(format!("no handshake within {HANDSHAKE_TIMEOUT:?}")))?
-            .map_err(classify_error)?;
-        let declaring = Box::pin(async {
-            let mut declarer = Declarer::open(&connection, &self.broker, self.purpose).await?;
-            declarer.declare_topology().await?;
-            declarer.close().await
-        });
-        timeout(DECLARE_TIMEOUT, declaring)
+
+        let connecting = amqp::connect(uri, certificates, properties);
+        timeout(HANDSHAKE_TIMEOUT, connecting)
             .await
-            .map_err(|_| {
-                lost(format!(
-                    "the topology was not declared within {DECLARE_TIMEOUT:?}"
-                ))
-            })?
-            .map_err(classify_error)?;
-        Ok(Arc::new(connection))
+            .map_err(|_| lost(format!("no handshake within {HANDSHAKE_TIMEOUT:?}")))?
+            .map_err(classify_error)
     }
 
     fn connection_name(&self) -> LongString {

@@ -194,7 +194,7 @@ impl ConsumerSession<'_> {
 
     async fn subscribe(&self, channel: &Channel, name: &str) -> lapin::Result<lapin::Consumer> {
         channel
-            .basic_qos(self.queue.prefetch, BasicQosOptions::default())
+            .basic_qos(self.queue.choose_prefetch(name), BasicQosOptions::default())
             .await?;
         let name = self.bus.broker.names.add_prefix(name);
         let tag = String::new();
@@ -242,7 +242,7 @@ impl ConsumerSession<'_> {
                 () = &mut flush, if acks.waiting() > 0 => if let Err(why) = send_acks(channel, acks.take()).await {
                     return SessionEnd::ConnectionUnusable(why);
                 },
-                delivery = deliveries.next() => match delivery {
+                delivery = deliveries.next(), if !shares.as_ref().is_some_and(TenantShares::is_full) => match delivery {
                     Some(Ok(delivery)) => self.start_handler(delivery, shares.as_mut(), jobs),
                     Some(Err(error)) => return SessionEnd::ConnectionUnusable(error.to_string()),
                     None => return SessionEnd::ConnectionUnusable("the broker cancelled the subscription".to_owned()),
@@ -273,9 +273,12 @@ impl ConsumerSession<'_> {
             has_id_and_type,
         } = properties::read_message(&delivery.properties, delivery.data);
         let guard = processor.announce_delivery(&message);
-        let is_admitted = shares.is_none_or(|shares| {
-            read_tenant(&message.body).is_none_or(|tenant| shares.admit(tag, tenant))
-        });
+        let mut fallback = None;
+        if let Some(shares) = shares
+            && !shares.admit(tag, read_tenant(&message.body))
+        {
+            fallback = Some(shares.fallback.clone());
+        }
 
         jobs.spawn(async move {
             let result = if !has_id_and_type {
@@ -289,11 +292,15 @@ impl ConsumerSession<'_> {
                     .await;
                 suspect_added.notify_one();
                 published
-            } else if !is_admitted
+            } else if fallback.is_some()
                 && move_to_overflow(&publisher, queue, &message, &mut counters).await
             {
                 Ok(())
             } else {
+                let _permit = match &fallback {
+                    Some(permits) => permits.acquire().await.ok(),
+                    None => None,
+                };
                 let verdict = processor.process(message.clone(), counters).await;
                 apply_verdict(&publisher, queue, &message, verdict).await
             };

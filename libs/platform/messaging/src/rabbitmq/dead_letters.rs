@@ -1,7 +1,7 @@
 //! Dead letters on the broker.
 //!
-//! AMQP reads a queue only from its head, and counts a returned message as delivered once more: RabbitMQ 4 deletes it
-//! at the 21st delivery. So a scan does not hand letters back, unless it fails. For each letter that stays, a
+//! AMQP reads a queue only from its head, and counts a returned message as delivered once more, and a policy may limit
+//! the deliveries. So a scan does not hand letters back, unless it fails. For each letter that stays, a
 //! [`DeadLetterScan`] publishes a copy at the end of the queue, and acknowledges the original once the copy is
 //! confirmed. An interrupted scan leaves at most one duplicate per letter, which the next scan removes.
 

@@ -9,8 +9,8 @@ use super::broker::Broker;
 use super::channel::open_channel;
 use crate::QueueDepth;
 use crate::topology::{
-    BALLOTS_EXCHANGE, DEAD_LETTER_QUEUE, Delay, QueueSet, REGISTER_EXCHANGE, REGISTERED_EXCHANGE,
-    TASK_QUEUES, TASKS_EXCHANGE, delay_queue_name, suspects_queue_name,
+    BALLOTS_EXCHANGE, DEAD_LETTER_QUEUE, DELIVERY_LIMIT, Delay, QueueSet, REGISTER_EXCHANGE,
+    REGISTERED_EXCHANGE, TASK_QUEUES, TASKS_EXCHANGE, delay_queue_name, suspects_queue_name,
 };
 
 /// Reason for declaring.
@@ -22,6 +22,44 @@ pub(super) enum Purpose {
     Restore,
 }
 
+/// Arguments that keep a queue from dropping messages, weakest first. An existing queue cannot get further ones.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Safeguards {
+    /// Queues from before 0.6.0.
+    None,
+    /// A full queue refuses new messages. By default, it drops its oldest ones and still confirms. Queues from before
+    /// 0.8.0, and delay queues, which have no consumers.
+    Overflow,
+    /// In addition, a message may be delivered any number of times.
+    All,
+}
+
+impl Safeguards {
+    /// Returns the arguments of a quorum queue with these safeguards.
+    pub(super) fn to_arguments(self) -> FieldTable {
+        let mut table = FieldTable::default();
+        table.insert("x-queue-type".into(), to_text("quorum"));
+        if self >= Self::Overflow {
+            table.insert("x-overflow".into(), to_text("reject-publish"));
+        }
+        if self == Self::All {
+            table.insert(
+                "x-delivery-limit".into(),
+                AMQPValue::LongInt(DELIVERY_LIMIT),
+            );
+        }
+        table
+    }
+}
+
+/// Use of a queue.
+#[derive(Clone, Copy)]
+enum QueueKind<'a> {
+    Consumed,
+    /// Its messages expire into the queue with this full name.
+    Delay(Delay, &'a str),
+}
+
 /// Declares exchanges, queues and bindings one after the other. Takes names without the prefix.
 pub(super) struct Declarer<'a> {
     connection: &'a Connection,
@@ -29,6 +67,8 @@ pub(super) struct Declarer<'a> {
     purpose: Purpose,
     /// Replaced after each expected error, because the broker closes it then.
     pub(super) channel: Channel,
+    /// Weakest safeguards of the consumed queues that were declared so far.
+    pub(super) weakest: Safeguards,
 }
 
 impl<'a> Declarer<'a> {
@@ -42,6 +82,7 @@ impl<'a> Declarer<'a> {
             broker,
             purpose,
             channel: open_channel(connection).await?,
+            weakest: Safeguards::All,
         })
     }
 
@@ -59,7 +100,8 @@ impl<'a> Declarer<'a> {
             .await?;
         self.declare_exchange(REGISTERED_EXCHANGE, ExchangeKind::Fanout)
             .await?;
-        self.declare_queue(DEAD_LETTER_QUEUE, &[]).await?;
+        self.declare_queue(DEAD_LETTER_QUEUE, QueueKind::Consumed)
+            .await?;
         for queue in TASK_QUEUES {
             if self.broker.needs_queue(queue) {
                 self.declare_single(queue).await?;
@@ -70,25 +112,25 @@ impl<'a> Declarer<'a> {
 
     /// Declares a queue that belongs to no group, with its bindings and its queues for bursts, delays and suspects.
     pub(super) async fn declare_single(&mut self, queue: &QueueSet) -> lapin::Result<()> {
-        self.declare_queue(queue.name, &[]).await?;
+        self.declare_queue(queue.name, QueueKind::Consumed).await?;
         for fact in queue.facts {
             self.bind_queue(queue.name, TASKS_EXCHANGE, fact).await?;
         }
         if let Some(overflow) = queue.overflow_queue_name() {
-            self.declare_queue(&overflow, &[]).await?;
+            self.declare_queue(&overflow, QueueKind::Consumed).await?;
         }
         self.declare_helper_queues(queue).await
     }
 
     /// Declares the queues for delayed messages and suspects of a queue or group.
     pub(super) async fn declare_helper_queues(&mut self, queue: &QueueSet) -> lapin::Result<()> {
-        self.declare_queue(&suspects_queue_name(queue.name), &[])
+        self.declare_queue(&suspects_queue_name(queue.name), QueueKind::Consumed)
             .await?;
         let address = self.broker.names.add_prefix(&queue.first_queue_name());
         for &delay in queue.delays() {
             self.declare_queue(
                 &delay_queue_name(delay, queue.name),
-                &delay_arguments(delay, &address),
+                QueueKind::Delay(delay, &address),
             )
             .await?;
         }
@@ -101,7 +143,8 @@ impl<'a> Declarer<'a> {
         group: &QueueSet,
         index: usize,
     ) -> lapin::Result<Option<QueueDepth>> {
-        self.declare_queue(&group.member_name(index), &[]).await
+        self.declare_queue(&group.member_name(index), QueueKind::Consumed)
+            .await
     }
 
     /// Binds a queue of a group to the exchange for ballots.
@@ -156,7 +199,7 @@ impl<'a> Declarer<'a> {
     async fn declare_queue(
         &mut self,
         name: &str,
-        arguments: &[QueueArgument],
+        kind: QueueKind<'_>,
     ) -> lapin::Result<Option<QueueDepth>> {
         let queue = self.broker.names.add_prefix(name);
         if self.purpose == Purpose::Restore {
@@ -167,7 +210,13 @@ impl<'a> Declarer<'a> {
                 found => return found.map(Some),
             }
         }
-        self.create_queue(&queue, arguments).await?;
+        match kind {
+            QueueKind::Consumed => self.create_consumed_queue(&queue).await?,
+            QueueKind::Delay(delay, target) => {
+                self.create_queue(&queue, delay_arguments(delay, target))
+                    .await?;
+            }
+        }
         if self.purpose == Purpose::Restore {
             tracing::warn!(
                 queue,
@@ -177,55 +226,47 @@ impl<'a> Declarer<'a> {
         Ok(None)
     }
 
-    /// Creates a queue that refuses messages when it is full. Accepts an existing one that differs only in this.
-    async fn create_queue(&mut self, name: &str, arguments: &[QueueArgument]) -> lapin::Result<()> {
-        let declare = async |channel: &Channel, rejects: bool| {
-            let mut table = FieldTable::default();
-            table.insert(
-                "x-queue-type".into(),
-                AMQPValue::LongString("quorum".into()),
-            );
-            let overflow = rejects.then(reject_publish);
-            for (argument, value) in arguments.iter().cloned().chain(overflow) {
-                table.insert(argument.into(), value);
+    /// Creates a queue with all safeguards. Accepts an existing one that has fewer.
+    async fn create_consumed_queue(&mut self, name: &str) -> lapin::Result<()> {
+        for safeguards in [Safeguards::All, Safeguards::Overflow] {
+            self.weakest = self.weakest.min(safeguards);
+            match self.create_queue(name, safeguards.to_arguments()).await {
+                Err(error) if has_code(&error, AMQPSoftError::PRECONDITIONFAILED) => {
+                    self.channel = open_channel(self.connection).await?;
+                }
+                declared => return declared,
             }
-            channel
-                .queue_declare(name.into(), QueueDeclareOptions::durable(), table)
-                .await
-                .map(drop)
-        };
-        match declare(&self.channel, true).await {
-            Err(error) if has_code(&error, AMQPSoftError::PRECONDITIONFAILED) => {
-                self.channel = open_channel(self.connection).await?;
-                declare(&self.channel, false).await?;
-                self.broker.note_older_queue();
-                Ok(())
-            }
-            declared => declared,
         }
+
+        self.weakest = Safeguards::None;
+        self.create_queue(name, Safeguards::None.to_arguments())
+            .await
+    }
+
+    async fn create_queue(&self, name: &str, arguments: FieldTable) -> lapin::Result<()> {
+        self.channel
+            .queue_declare(name.into(), QueueDeclareOptions::durable(), arguments)
+            .await
+            .map(drop)
     }
 }
 
-type QueueArgument = (&'static str, AMQPValue);
-
-/// Makes a queue with a length limit refuse new messages. By default, it drops its oldest ones and still confirms.
-fn reject_publish() -> QueueArgument {
-    ("x-overflow", AMQPValue::LongString("reject-publish".into()))
+fn to_text(text: &str) -> AMQPValue {
+    AMQPValue::LongString(text.into())
 }
 
 /// Arguments of a delay queue, whose messages expire into their target queue. `at-least-once` needs `reject-publish`;
 /// the default strategy may lose messages.
-fn delay_arguments(delay: Delay, queue: &str) -> [QueueArgument; 5] {
-    let text = |text: &str| AMQPValue::LongString(text.into());
+fn delay_arguments(delay: Delay, queue: &str) -> FieldTable {
     let milliseconds =
         i64::try_from(delay.duration().as_millis()).expect("the longest delay is an hour");
-    [
-        ("x-message-ttl", AMQPValue::LongLongInt(milliseconds)),
-        ("x-dead-letter-exchange", text("")),
-        ("x-dead-letter-routing-key", text(queue)),
-        ("x-dead-letter-strategy", text("at-least-once")),
-        reject_publish(),
-    ]
+
+    let mut table = Safeguards::Overflow.to_arguments();
+    table.insert("x-message-ttl".into(), AMQPValue::LongLongInt(milliseconds));
+    table.insert("x-dead-letter-exchange".into(), to_text(""));
+    table.insert("x-dead-letter-routing-key".into(), to_text(queue));
+    table.insert("x-dead-letter-strategy".into(), to_text("at-least-once"));
+    table
 }
 
 /// Arguments of a classic queue, independent of the virtual host's default type.

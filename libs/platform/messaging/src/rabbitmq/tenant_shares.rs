@@ -1,39 +1,51 @@
 //! Decides which deliveries a consumer handles at once, and which it moves to the overflow queue.
 
 use std::collections::HashMap;
+use std::sync::Arc;
+
+use tokio::sync::Semaphore;
 
 #[cfg(test)]
 mod tests;
 
-/// Shares the prefetch of a subscription among tenants.
+/// Shares the handlers of a subscription among tenants.
 pub(super) struct TenantShares {
-    prefetch: usize,
+    /// Limit of admitted deliveries.
+    handlers: usize,
     /// Tenants of the deliveries that are being handled, by delivery tag.
-    running: HashMap<u64, String>,
+    running: HashMap<u64, Option<String>>,
+    /// Limits the handlers of deliveries that the overflow queue has refused.
+    pub(super) fallback: Arc<Semaphore>,
 }
 
 impl TenantShares {
-    pub(super) fn new(prefetch: u16) -> Self {
+    pub(super) fn new(handlers: u16) -> Self {
         Self {
-            prefetch: prefetch.into(),
+            handlers: handlers.into(),
             running: HashMap::new(),
+            fallback: Arc::new(Semaphore::new(usize::from(handlers / 2))),
         }
     }
 
-    /// Admits a delivery if its tenant uses less of the prefetch than is free. So one tenant gets half, two get a third
-    /// each, and the rest keeps the queue moving.
-    pub(super) fn admit(&mut self, tag: u64, tenant: &str) -> bool {
+    /// Returns true if the next delivery has to wait for a handler.
+    pub(super) fn is_full(&self) -> bool {
+        self.running.len() >= self.handlers
+    }
+
+    /// Admits a delivery if its tenant uses fewer handlers than are free. So one tenant gets half, two get a third each,
+    /// and the rest stays free for others. A delivery without a tenant is always admitted.
+    pub(super) fn admit(&mut self, tag: u64, tenant: Option<&str>) -> bool {
         let used = self
             .running
             .values()
-            .filter(|running| *running == tenant)
+            .filter(|running| running.as_deref() == tenant)
             .count();
-        let free = self.prefetch.saturating_sub(self.running.len());
-        if used >= free {
+        let free = self.handlers.saturating_sub(self.running.len());
+        if tenant.is_some() && used >= free {
             return false;
         }
 
-        self.running.insert(tag, tenant.to_owned());
+        self.running.insert(tag, tenant.map(str::to_owned));
         true
     }
 

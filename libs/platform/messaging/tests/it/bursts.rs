@@ -5,11 +5,15 @@ use std::sync::Arc;
 use async_trait::async_trait;
 use futures::future::join_all;
 use jiff::Timestamp;
+use messaging::rabbitmq::Config;
 use messaging::topology::CLUSTER_APPLIER;
 use messaging::{Bus, Delivery, Handler, HandlerError, Message, Route};
+use serde_json::json;
 use tokio::sync::Semaphore;
 
-use crate::support::{Consumer, ScriptedHandler, expect_confirms, wait_until, wait_until_empty};
+use crate::support::{
+    Consumer, ScriptedHandler, connect_bus, expect_confirms, wait_until, wait_until_empty,
+};
 
 const BURST: usize = 400;
 
@@ -67,4 +71,40 @@ pub(crate) async fn a_burst_counts_as_backlog_and_does_not_hold_up_another_tenan
         replica.stop().await;
     }
     wait_until_empty(&bus).await;
+}
+
+/// The overflow queue refuses most of the burst, and no handler ends. So the burst stays ahead of the other message.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "servers"]
+async fn another_tenant_does_not_wait_until_a_burst_is_moved() {
+    const AHEAD: usize = 250;
+    let Some(broker) = testkit::RabbitMq::shared().await else {
+        return;
+    };
+    let url = broker.create_vhost("messaging-unmoved").await;
+    broker
+        .operate("messaging-unmoved")
+        .set_policy(r"\.overflow$", 1, json!({"max-length": 1}))
+        .await
+        .unwrap();
+    let bus = connect_bus(Config::new(url)).await;
+    publish_for(&bus, "busy", AHEAD).await;
+    publish_for(&bus, "other", 1).await;
+
+    let recorder = ScriptedHandler::accepting();
+    let handler = Arc::new(GatedHandler {
+        recorder: recorder.clone(),
+        permits: Semaphore::new(0),
+    });
+    let consumer = Consumer::start(&bus, &CLUSTER_APPLIER, handler.clone());
+    recorder.wait_for_deliveries("other/0", 1).await;
+    let started = recorder.count_messages();
+    assert!(
+        started <= 2 * usize::from(CLUSTER_APPLIER.prefetch) + 1,
+        "{started}"
+    );
+
+    handler.permits.add_permits(2 * AHEAD);
+    recorder.wait_for_messages(AHEAD + 1).await;
+    consumer.stop().await;
 }

@@ -10,6 +10,7 @@ mod delivery_guard;
 mod embedded;
 mod failures;
 mod logs;
+mod policies;
 mod queue_discovery;
 mod rabbitmq;
 mod support;

@@ -6,11 +6,11 @@ use embedded::Database;
 use lapin::options::{
     BasicPublishOptions, ConfirmSelectOptions, QueueDeclareOptions, QueueDeleteOptions,
 };
-use lapin::types::{AMQPValue, FieldTable};
+use lapin::types::FieldTable;
 use lapin::{BasicProperties, Channel, Connection, ConnectionProperties};
 use messaging::embedded::{EmbeddedBus, move_messages};
 use messaging::rabbitmq::{Config, ConnectError, RabbitMqBus};
-use messaging::topology::{CLUSTER_APPLIER, DEAD_LETTER_QUEUE, Delay, VOTES, YAML_MANAGER};
+use messaging::topology::{CLUSTER_APPLIER, Delay, VOTES, YAML_MANAGER};
 use messaging::{Bus, Route};
 
 use crate::ballots::{ballot_route, batch};
@@ -34,7 +34,7 @@ async fn open(test: &str) -> Option<(Arc<dyn Bus>, ())> {
 
 crate::whole_contract!(open, has_server: true);
 
-async fn channel(url: &str) -> (Connection, Channel) {
+pub(crate) async fn channel(url: &str) -> (Connection, Channel) {
     let connection = Connection::connect(url, ConnectionProperties::default())
         .await
         .unwrap();
@@ -119,7 +119,6 @@ async fn a_full_queue_refuses_ballots_and_tasks_and_keeps_those_that_it_confirme
         .await
         .unwrap();
     let bus = connect_bus(Config::new(url)).await;
-    assert!(!bus.may_drop_when_full());
     for (route, queue) in [
         (ballot_route(&VOTES, 0), &VOTES),
         (Route::Queue(&YAML_MANAGER), &YAML_MANAGER),
@@ -140,37 +139,6 @@ async fn a_full_queue_refuses_ballots_and_tasks_and_keeps_those_that_it_confirme
         }
         consumer.stop().await;
     }
-}
-
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-#[ignore = "servers"]
-async fn stored_queues_without_an_overflow_argument_are_used() {
-    let Some(url) = vhost("older").await else {
-        return;
-    };
-    let (_connection, channel) = channel(&url).await;
-    let declare_as_before = async |queue: &str| {
-        let mut arguments = FieldTable::default();
-        arguments.insert(
-            "x-queue-type".into(),
-            AMQPValue::LongString("quorum".into()),
-        );
-        channel
-            .queue_declare(queue.into(), QueueDeclareOptions::durable(), arguments)
-            .await
-            .unwrap()
-    };
-    declare_as_before(DEAD_LETTER_QUEUE).await;
-    declare_as_before(&VOTES.member_name(0)).await;
-    let bus = connect_bus(Config::new(url)).await;
-    assert!(bus.may_drop_when_full());
-    expect_confirms([bus.publish(&ballot_route(&VOTES, 0), batch("one")).await]);
-    assert_eq!(
-        declare_as_before(&VOTES.member_name(0))
-            .await
-            .message_count(),
-        1
-    );
 }
 
 async fn prefixed(url: &str, prefix: &str) -> Arc<dyn Bus> {

@@ -5,7 +5,7 @@ use std::{io, time::Duration};
 use http::StatusCode;
 use reqwest::{Client, RequestBuilder, Response, redirect::Policy};
 use serde::{Deserialize, de::DeserializeOwned};
-use serde_json::Value;
+use serde_json::{Value, json};
 use task_model::TaskServer;
 use tls::CertificateFiles;
 use url::Url;
@@ -52,6 +52,25 @@ impl Management {
             .send(self.http.put(self.resource(path)).json(body))
             .await?;
         self.check_written(path, response).await
+    }
+
+    /// Creates a virtual host, unless it exists.
+    pub async fn put_vhost(&self, name: &str) -> Result<(), Error> {
+        let path = format!("vhosts/{name}");
+        let response = self
+            .send(self.http.put(self.resource(&path)).json(&json!({})))
+            .await?;
+        let status = response.status();
+        if status != StatusCode::BAD_REQUEST {
+            return self.check_written(&path, response).await;
+        }
+
+        // RabbitMQ has no code for its limit, only this status and a text.
+        match response.json::<Refusal>().await {
+            Ok(Refusal { reason }) if reason.contains("limit") => Err(Error::TooManyVhosts(reason)),
+            Ok(Refusal { reason }) => Err(self.fail(format_args!("status {status}: {reason}"))),
+            Err(_) => Err(self.fail(format_args!("status {status}"))),
+        }
     }
 
     /// Returns false if the server refuses the content, for example because its version does not know a setting.

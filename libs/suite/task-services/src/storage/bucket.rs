@@ -14,6 +14,7 @@ use reqwest::Response;
 
 use super::{
     failed,
+    login::AccessKey,
     signed_client::SignedClient,
     xml::{self, Answer, DeleteResult, ListedObject, ObjectList, Upload, UploadList},
 };
@@ -31,6 +32,7 @@ const MAX_DELETIONS: usize = 32;
 /// Maximum number of keys in a list and in a deletion.
 const MAX_KEYS: &str = "1000";
 
+#[derive(Clone)]
 pub(super) struct Bucket {
     /// Address without a slash at the end.
     url: String,
@@ -66,6 +68,21 @@ impl Bucket {
             .accept(&[])?
             .unwrap_or_default();
         Ok(xml::parse::<ObjectList>(&body)?.objects)
+    }
+
+    /// Lists a folder with another key than Marea's, to find out whether that key works.
+    pub async fn try_key(&self, key: &AccessKey, folder: &str) -> Result<(), Error> {
+        let as_task = Self {
+            client: Arc::new(self.client.with_key(key)),
+            ..self.clone()
+        };
+        as_task.list_objects(folder, Some("/")).await.map(drop)
+    }
+
+    /// Writes a small object.
+    pub async fn put_object(&self, key: &str, body: Bytes) -> Result<(), Error> {
+        let response = self.send(Method::PUT, key, &[], body).await?;
+        Answer::read(response).await?.accept(&[]).map(drop)
     }
 
     /// Deletes all objects whose keys begin with `prefix`.
@@ -114,7 +131,8 @@ impl Bucket {
         }
     }
 
-    async fn delete_each(&self, keys: &[String]) -> Result<(), Error> {
+    /// Deletes objects, each with a request of its own.
+    pub async fn delete_each(&self, keys: &[String]) -> Result<(), Error> {
         let delete = async |key: &String| {
             let response = self.send(Method::DELETE, key, &[], Bytes::new()).await?;
             Answer::read(response).await?.accept(&["NoSuchKey"])

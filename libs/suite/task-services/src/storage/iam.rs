@@ -83,14 +83,8 @@ impl Iam {
         })
     }
 
-    /// Creates the user, or replaces its policy. Returns the `known` key if it is still valid. Otherwise deletes all
-    /// keys and creates a new one, because IAM shows the secret of a key only once.
-    pub async fn create_user(
-        &self,
-        name: &str,
-        policy: &str,
-        known: Option<AccessKey>,
-    ) -> Result<AccessKey, Error> {
+    /// Creates the user, or replaces its policy.
+    pub async fn create_user(&self, name: &str, policy: &str) -> Result<(), Error> {
         let boundary = self
             .boundary
             .as_deref()
@@ -108,27 +102,14 @@ impl Iam {
             &[("PolicyName", POLICY), ("PolicyDocument", policy)],
             &[],
         )
-        .await?;
-
-        let keys = self.list_keys(name).await?;
-        let known = known.filter(|known| keys.contains(&known.id));
-        for key in keys
-            .iter()
-            .filter(|key| known.as_ref().is_none_or(|known| known.id != **key))
-        {
-            self.delete_key(name, key).await?;
-        }
-        match known {
-            Some(known) => Ok(known),
-            None => self.create_key(name).await,
-        }
+        .await
+        .map(drop)
     }
 
     /// Deletes the user with its keys and policy. Succeeds if there is no such user.
     pub async fn delete_user(&self, name: &str) -> Result<(), Error> {
-        for key in self.list_keys(name).await? {
-            self.delete_key(name, &key).await?;
-        }
+        let ids = self.list_keys(name).await?;
+        self.delete_keys(name, &ids, None).await?;
         self.call(
             "DeleteUserPolicy",
             name,
@@ -141,7 +122,8 @@ impl Iam {
             .map(drop)
     }
 
-    async fn create_key(&self, name: &str) -> Result<AccessKey, Error> {
+    /// Creates a key, which the storage may not know yet.
+    pub async fn create_key(&self, name: &str) -> Result<AccessKey, Error> {
         let body = self
             .call("CreateAccessKey", name, &[], &[])
             .await?
@@ -154,7 +136,7 @@ impl Iam {
     }
 
     /// Returns the ids of the user's keys; AWS allows two.
-    async fn list_keys(&self, name: &str) -> Result<Vec<String>, Error> {
+    pub async fn list_keys(&self, name: &str) -> Result<Vec<String>, Error> {
         let Some(body) = self
             .call("ListAccessKeys", name, &[], &["NoSuchEntity"])
             .await?
@@ -169,15 +151,25 @@ impl Iam {
             .collect())
     }
 
-    async fn delete_key(&self, name: &str, key: &str) -> Result<(), Error> {
-        self.call(
-            "DeleteAccessKey",
-            name,
-            &[("AccessKeyId", key)],
-            &["NoSuchEntity"],
-        )
-        .await
-        .map(drop)
+    /// Deletes the keys with these ids, except `kept`.
+    pub async fn delete_keys(
+        &self,
+        name: &str,
+        ids: &[String],
+        kept: Option<&AccessKey>,
+    ) -> Result<(), Error> {
+        for id in ids {
+            if kept.is_none_or(|key| key.id != *id) {
+                self.call(
+                    "DeleteAccessKey",
+                    name,
+                    &[("AccessKeyId", id)],
+                    &["NoSuchEntity"],
+                )
+                .await?;
+            }
+        }
+        Ok(())
     }
 
     /// Runs an action on a user. Returns `None` if it was refused with one of the `accepted` codes.

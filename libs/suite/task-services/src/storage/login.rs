@@ -39,6 +39,16 @@ pub(super) struct AccessKey {
     pub secret: String,
 }
 
+impl AccessKey {
+    pub fn to_credentials(&self) -> AwsCredentialProvider {
+        Arc::new(StaticCredentialProvider::new(AwsCredential {
+            key_id: self.id.clone(),
+            secret_key: self.secret.clone(),
+            token: None,
+        }))
+    }
+}
+
 /// Options of the storage. Without a key among them, the variables `AWS_*` count as well.
 pub(super) struct StorageOptions {
     /// Earlier layers win.
@@ -138,13 +148,8 @@ impl StorageOptions {
 
     /// Returns the source of Marea's own credentials. Those of a role are renewed before they expire.
     pub fn open_credentials(&self, region: &str) -> Result<AwsCredentialProvider, SettingsError> {
-        if let Some(AccessKey { id, secret }) = self.find_key() {
-            let credential = AwsCredential {
-                key_id: id,
-                secret_key: secret,
-                token: None,
-            };
-            return Ok(Arc::new(StaticCredentialProvider::new(credential)));
+        if let Some(key) = self.find_key() {
+            return Ok(key.to_credentials());
         }
         self.check_role()?;
 

@@ -10,7 +10,7 @@ use object_store::{
 };
 use reqwest::{Client, Response, redirect::Policy};
 
-use super::failed;
+use super::{failed, login::AccessKey};
 use crate::{Error, settings::SettingsError};
 
 /// Time limit for a connection within a region.
@@ -34,6 +34,14 @@ impl SignedClient {
         let http = client.redirect(Policy::none()).build();
         let http = http.map_err(|error| SettingsError::new("task_storage", error.to_string()))?;
         Ok(Self { http, credentials })
+    }
+
+    /// Returns a client that signs with another key, and shares the connections.
+    pub fn with_key(&self, key: &AccessKey) -> Self {
+        Self {
+            http: self.http.clone(),
+            credentials: key.to_credentials(),
+        }
     }
 
     /// Sends a request to a service (`s3` or `iam`) of a region. Returns responses with any status.

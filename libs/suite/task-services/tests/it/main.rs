@@ -2,6 +2,7 @@
 #![expect(clippy::unwrap_used, reason = "helpers of tests are tests")]
 
 mod certificates;
+mod mocked_servers;
 mod outages;
 mod rabbitmq;
 mod redis;

@@ -91,6 +91,6 @@ pub fn storage_settings(s3: &S3, iam: Option<&str>) -> StorageSettings {
         url,
         options: BTreeMap::from(options),
         iam: iam.map(str::to_owned),
-        iam_boundary: None,
+        ..StorageSettings::default()
     }
 }

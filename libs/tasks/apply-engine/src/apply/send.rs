@@ -131,7 +131,7 @@ pub(super) async fn remove_unowned_keys(
                 };
                 live = now;
             }
-            // For example an immutable Secret. The revision is applied all the same.
+            // For example an immutable Secret.
             Err(Error::Refused(_)) => return Ok((live, Some(keys.join(", ")))),
             Err(error) => return Err(error),
         }

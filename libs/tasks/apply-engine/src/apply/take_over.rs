@@ -8,6 +8,7 @@ use crate::{
     api::{Accept, Call, Error, WriteMode},
     desired::DesiredObject,
     fields,
+    ignored_fields::is_ignored_manager,
     manual_fields::is_manual,
     task_api::TaskApi,
     view,
@@ -67,7 +68,7 @@ pub(crate) fn reduce_other_managers(
     let own = fields::applied_by(live, manager);
     let mut reduced = entries.to_vec();
     reduced.retain_mut(|entry| {
-        if !is_dismissed(entry) {
+        if !is_dismissed(entry) || is_ignored_manager(live, entry) {
             return true;
         }
         let keeps_items = is_manual(entry);
@@ -93,25 +94,31 @@ fn keep_other_items(fields: &mut Value, own: &Value) -> bool {
     !members.is_empty()
 }
 
+/// Returns true for the name of another task's parent.
+fn is_other_task(name: &str, manager: &str) -> bool {
+    name != manager
+        && name
+            .strip_prefix("marea-")
+            .is_some_and(|id| id.parse::<TaskId>().is_ok())
+}
+
 fn build_patch(live: &Value, manager: &str, take_over: bool) -> Option<Value> {
     let reduced = reduce_other_managers(live, manager, take_over);
-    let is_other_parent = |owner: &Value| {
-        let name = view::text(owner, "/name");
-        name != manager
-            && name
-                .strip_prefix("marea-")
-                .is_some_and(|id| id.parse::<TaskId>().is_ok())
-    };
     let owners = view::list(live, "/metadata/ownerReferences");
     let remaining: Vec<_> = owners
         .iter()
-        .filter(|owner| !take_over || !is_other_parent(owner))
+        .filter(|owner| !is_other_task(view::text(owner, "/name"), manager))
         .collect();
-    (reduced.is_some() || remaining.len() < owners.len()).then(|| {
-        let entries = reduced.as_deref().unwrap_or(view::list(live, "/metadata/managedFields"));
-        let version = &live["metadata"]["resourceVersion"];
-        json!({"metadata": {"resourceVersion": version, "managedFields": entries, "ownerReferences": remaining}})
-    })
+    if reduced.is_none() && remaining.len() == owners.len() {
+        return None;
+    }
+
+    let entries = reduced
+        .as_deref()
+        .unwrap_or(view::list(live, "/metadata/managedFields"));
+    let version = &live["metadata"]["resourceVersion"];
+    let patch = json!({"metadata": {"resourceVersion": version, "managedFields": entries, "ownerReferences": remaining}});
+    Some(patch)
 }
 
 /// Returns true if any field remains.

@@ -2,13 +2,14 @@
 
 use std::sync::Arc;
 
-use manifests::annotations::QUEUE_LABEL;
+use manifests::annotations::{QUEUE_LABEL, ignored::has_ignored_fields};
 use schema::kinds::Kind;
 use serde_json::{Value, json};
 use task_model::{ObjectRef, Problem};
 
 use super::{
     JOB_RUNNING, Outgoing,
+    inherit::inherit_fields,
     send::{remove_unowned_keys, send_object},
     take_over::dismiss_other_managers,
 };
@@ -20,6 +21,7 @@ use crate::{
     desired::{DesiredObject, ObjectPair},
     fair_share,
     foreign_objects::describe_lost_race,
+    ignored_fields::{list_takeable_fields, refresh_live_fields},
     jobs,
     manual_fields::ManualFields,
     ownership::{Owner, find_owner, other_writer},
@@ -98,6 +100,11 @@ impl ObjectWriter {
                 .as_ref()
                 .filter(|_| desired.kind.id == Kind::StatefulSet)
                 .cloned();
+            let before = if has_ignored_fields(&desired.manifest) && !desired.is_job() {
+                live.clone()
+            } else {
+                None
+            };
             let (uid, refusal) = match self.attempt_write(desired, live, task_namespace).await? {
                 WriteAttempt::Skipped(live) => return Ok(WriteResult::unchanged(live)),
                 WriteAttempt::Sent {
@@ -132,7 +139,7 @@ impl ObjectWriter {
                 .pause_after_race(attempt, &refusal)
                 .await
                 .map_err(|e| object_error(desired, e))?;
-            let (desired_now, live_now) = self
+            let (mut desired_now, live_now) = self
                 .reread_object(desired)
                 .await
                 .map_err(|e| object_error(desired, e))?;
@@ -142,6 +149,9 @@ impl ObjectWriter {
                     deleted_job: job_before,
                     ..WriteResult::unchanged(None)
                 });
+            }
+            if let (Some(before), Some(now)) = (&before, &live_now) {
+                desired_now.manifest = refresh_live_fields(&desired_now.manifest, before, now);
             }
             (updated, live) = (Some(desired_now), live_now);
         }
@@ -192,6 +202,19 @@ impl ObjectWriter {
                 }
             }
         }
+        if let Some(found) = live.take() {
+            match inherit_fields(&self.cluster, desired, found).await {
+                Ok(inherited) => live = Some(inherited),
+                Err(error) => {
+                    return Ok(WriteAttempt::Sent {
+                        response: Err(error),
+                        uid,
+                        warnings: vec![],
+                    });
+                }
+            }
+        }
+
         let replicas = replicas::decide(desired, live.as_ref(), &self.cluster.task.manager());
         let warnings = replicas
             .warning(desired, live.as_ref())
@@ -211,6 +234,13 @@ impl ObjectWriter {
                 find_coordinator_queue(&self.cluster.api, queue, &desired.object.namespace).await?
         {
             out.manifest["metadata"]["labels"][QUEUE_LABEL] = name.into();
+        }
+        if let Some(live) = &live
+            && has_ignored_fields(&desired.manifest)
+        {
+            // The manifest has live values, which must not replace newer ones.
+            out.manifest["metadata"]["resourceVersion"] =
+                live["metadata"]["resourceVersion"].clone();
         }
         let response = match self
             .claim_dropped_fields(desired, live.as_ref(), &out.manifest)
@@ -292,13 +322,15 @@ impl ObjectWriter {
         if let Some(live) = live {
             let manager = self.cluster.task.manager();
             takeovers.extend(ManualFields::find(live, &manifest, None, &manager).list_shared());
+            takeovers.extend(list_takeable_fields(&manifest, live));
             takeovers.extend(secrets::string_data_fields(live, &manager));
         }
-        let conflicts = if self.rules.takes_fields() && uid.is_some() {
-            Conflicts::Force
-        } else {
-            Conflicts::Refuse
-        };
+        let conflicts =
+            if (self.rules.takes_fields() || desired.takeable_uid.is_some()) && uid.is_some() {
+                Conflicts::Force
+            } else {
+                Conflicts::Refuse
+            };
         Outgoing {
             manifest,
             creates: uid.is_none(),
@@ -343,7 +375,10 @@ impl ObjectWriter {
         if response.repeated {
             tracing::debug!(object = %desired.object, "applied after an attempt without a response");
         }
-        let cluster_warnings = response.warnings.iter().filter(|_| !desired.is_secret());
+        let cluster_warnings = response
+            .warnings
+            .iter()
+            .filter(|_| !desired.has_secret_values());
         warnings.extend(cluster_warnings.map(|text| {
             desired.locate_problem(Problem::warning(
                 "cluster_warning",
@@ -358,12 +393,14 @@ impl ObjectWriter {
             (live, remaining_keys) = remove_unowned_keys(&self.cluster, desired, live)
                 .await
                 .map_err(|e| object_error(desired, e))?;
-            let text = |keys| {
-                format!("the cluster refused to remove {keys}, which only an earlier revision had")
-            };
-            warnings.extend(remaining_keys.map(|keys| {
-                desired.locate_problem(Problem::warning("keys_left", text(keys)).at("data"))
-            }));
+            if let Some(keys) = remaining_keys {
+                let text = format!(
+                    "the cluster refused to remove {keys}, which only an earlier revision had: give the Secret another \
+                     name, or delete it first"
+                );
+                let problem = Problem::error("immutable_field", text).at("data");
+                return Err(StepError::Failed(vec![desired.locate_problem(problem)]));
+            }
         }
         Ok(WriteResult {
             live: Some(live),

@@ -13,7 +13,8 @@ fn label(kind: Kind, mut manifest: Value, live: Option<&Value>) -> Value {
 
 fn describe_coordinator(cpu: &str) -> Value {
     let container = json!({"name": "coordinator", "args": ["coordinate"], "resources": {"requests": {"cpu": cpu, "memory": "0"}}});
-    json!({"metadata": {"annotations": {UPLOAD: "1"}}, "spec": {"template": {"spec": {"containers": [container]}}}})
+    json!({"kind": "Job", "metadata": {"annotations": {UPLOAD: "1"}},
+        "spec": {"template": {"spec": {"containers": [container]}}}})
 }
 
 #[test]

@@ -259,7 +259,9 @@ fn find_failed_preparation(pod: &Value, data: &PodData<'_>) -> Option<PodProblem
         let message = text(event, "/message");
         let missing = describe_missing_object(message);
         // A single failure is common on a busy node.
-        let is_lasting = missing.is_some() || int(event, "/count") > 1;
+        let is_lasting = missing.is_some()
+            || message.contains("references non-existent")
+            || int(event, "/count") > 1;
         let rank = (missing.is_some(), event_time(event));
         let message = format!(
             "a pod cannot start: {}",
@@ -277,9 +279,9 @@ fn find_failed_preparation(pod: &Value, data: &PodData<'_>) -> Option<PodProblem
         .map(|(_, problem)| problem)
 }
 
-/// Rewrites a message that ends with `configmap "name" not found`.
+/// Rewrites a message that says `configmap "name" not found`.
 fn describe_missing_object(message: &str) -> Option<String> {
-    let (before, name) = message.strip_suffix("\" not found")?.rsplit_once(" \"")?;
+    let (before, name) = message.rsplit_once("\" not found")?.0.rsplit_once(" \"")?;
     let kind = ["ConfigMap", "Secret"]
         .into_iter()
         .find(|kind| before.ends_with(&kind.to_lowercase()))?;

@@ -1,5 +1,7 @@
 //! Health rules by kind.
 
+use std::borrow::Cow;
+
 use jiff::Timestamp;
 use schema::kinds::Kind;
 use serde_json::Value;
@@ -216,6 +218,24 @@ fn is_stale(condition: &Value, live: &Value) -> bool {
     last_spec_change(live)
         .zip(updated)
         .is_some_and(|(changed, updated)| updated <= changed)
+}
+
+/// Returns a Deployment without its missed deadline if that deadline began before `since`. The condition stays until a
+/// pod changes, although a revision may have removed the cause without touching the Deployment.
+pub(crate) fn forget_earlier_deadline(live: &Value, since: Timestamp) -> Cow<'_, Value> {
+    let missed = condition(live, "Progressing")
+        .filter(|c| kind(live) == Kind::Deployment && c["reason"] == DEADLINE_EXCEEDED)
+        .and_then(|c| time(c, "/lastUpdateTime"));
+    let seconds = int(live, "/spec/progressDeadlineSeconds");
+    if missed.is_none_or(|missed| missed.as_second() - seconds >= since.as_second()) {
+        return Cow::Borrowed(live);
+    }
+
+    let mut live = live.clone();
+    if let Some(conditions) = live["status"]["conditions"].as_array_mut() {
+        conditions.retain(|c| c["type"] != "Progressing");
+    }
+    Cow::Owned(live)
 }
 
 fn stateful_set(live: &Value) -> Assessment {

@@ -171,6 +171,25 @@ fn no_progress_within_a_deployments_own_deadline_is_a_failure() {
 }
 
 #[test]
+fn a_deadline_counts_only_if_it_began_after_the_command() {
+    let late = json!({"type": "Progressing", "status": "False", "reason": "ProgressDeadlineExceeded",
+        "lastUpdateTime": "2026-03-01T12:10:00Z"});
+    let live = merged(
+        "Deployment",
+        &json!({"spec": {"progressDeadlineSeconds": 600}, "status": {"observedGeneration": 2, "conditions": [late]}}),
+    );
+
+    for (command, phase) in [
+        ("2026-03-01T12:00:00.900Z", Phase::Failed),
+        ("2026-03-01T12:09:59Z", Phase::InProgress),
+        ("2026-03-01T13:00:00Z", Phase::InProgress),
+    ] {
+        let seen = super::forget_earlier_deadline(&live, command.parse().unwrap());
+        assert_eq!(assess(&seen, &[]).phase, phase, "{command}");
+    }
+}
+
+#[test]
 fn a_missed_deadline_keeps_the_reason_for_which_pods_do_not_run() {
     let late =
         json!({"type": "Progressing", "status": "False", "reason": "ProgressDeadlineExceeded"});

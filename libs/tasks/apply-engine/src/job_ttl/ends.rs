@@ -27,8 +27,9 @@ const REPLAY_TIMEOUT: Duration = Duration::from_secs(5);
 /// Reason shown for a Job whose end is unknown.
 pub(crate) const END_UNKNOWN: &str = "EndUnknown";
 
-const END_UNKNOWN_MESSAGE: &str = "was deleted before Marea saw its end, so it may or may not have completed; it is \
-    not run again. To avoid this, set a higher `ttlSecondsAfterFinished`, for example 600";
+const END_UNKNOWN_MESSAGE: &str = "was deleted before Marea saw its end, so it may not have completed. To run it \
+    again, use `marea rerun`; if it has completed, remove it from the files. To avoid this, set a higher \
+    `ttlSecondsAfterFinished`, for example 600";
 
 /// Reason shown for a Job that was deleted before it ended.
 pub(crate) const DELETED: &str = "Deleted";
@@ -68,7 +69,7 @@ impl JobEndFinder {
     ) -> Result<(), Error> {
         let jobs: BTreeMap<_, _> = live
             .iter()
-            .filter(|o| o["kind"] == "Job")
+            .filter(|o| view::is_job(o))
             .map(|o| (view::object_ref(o), o))
             .collect();
         for (namespace, task_namespace) in task_namespaces {
@@ -273,8 +274,7 @@ pub(crate) fn assess_deleted_job(job: &JobRecord) -> Assessment {
         (None, Some(MissingEnd::Deleted)) => {
             Assessment::new(Phase::Failed, DELETED, DELETED_MESSAGE)
         }
-        // The Job may have completed. So the Job is not run again, and the revision does not fail.
-        (None, _) => Assessment::new(Phase::Current, END_UNKNOWN, END_UNKNOWN_MESSAGE),
+        (None, _) => Assessment::new(Phase::Failed, END_UNKNOWN, END_UNKNOWN_MESSAGE),
     }
 }
 

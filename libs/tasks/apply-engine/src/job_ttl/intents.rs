@@ -11,8 +11,8 @@ use super::ends::{JobEndFinder, parse_event_reason};
 use crate::{
     StepError,
     api::{Accept, object_path},
-    desired::{DesiredObject, ObjectPair},
-    jobs::{find_job_limit_problem, runs_again},
+    desired::{DesiredObject, ObjectPair, Rerun},
+    jobs::{find_command_time, find_job_limit_problem, runs_again},
     parent,
     records::{ApplyRecords, Intents, JobRecord, TaskNamespace, job_record_key, read_intents},
     task_api::TaskApi,
@@ -46,7 +46,7 @@ enum EarlierRun {
     Unknown(Problem),
 }
 
-/// Problem code of a `kind: Job` that may have run before a crash and left no trace.
+/// Problem code of a `kind: Job` whose result is unknown, or that may have run before a crash and left no trace.
 pub const JOB_OUTCOME_UNKNOWN: &str = "job_outcome_unknown";
 
 /// Tolerance for event times, which come from another clock and have whole seconds.
@@ -183,7 +183,13 @@ impl JobIntents {
                 EarlierRun::Unrecorded { began, job }
             });
         }
-        if desired.may_be_replaced() || !may_have_run(began, ttl, self.cluster.now()) {
+        // This command asks for a run of its own, whatever became of that of an earlier one.
+        let is_of_earlier_command =
+            desired.rerun == Rerun::Always && began + CLOCK_TOLERANCE < find_command_time(desired);
+        if is_of_earlier_command
+            || desired.may_be_replaced()
+            || !may_have_run(began, ttl, self.cluster.now())
+        {
             return Ok(EarlierRun::None);
         }
         Ok(
@@ -284,7 +290,7 @@ fn first_seen(event: &Value) -> Option<Timestamp> {
 fn outcome_unknown_problem(desired: &DesiredObject, began: Timestamp, ttl: u64) -> Problem {
     let text = format!(
         "may have run already and is not run again: its creation began at {began:.0}, it does not exist now, and a Job \
-         is deleted {ttl} s after its end. To run it anyway, annotate it with `marea.dev/replace: \"true\"` or change \
+         is deleted {ttl} s after its end. To run it anyway, use `marea rerun`, or change \
          its spec. To avoid this, set a higher `ttlSecondsAfterFinished`"
     );
     desired.locate_problem(Problem::error(JOB_OUTCOME_UNKNOWN, text))

@@ -83,6 +83,7 @@ impl Session {
             cluster: self.cluster.clone(),
             lookup: self.owner_lookup.clone(),
             take_over: self.rules.take_over,
+            is_followed: !self.options.provenance.followed_path.is_empty(),
         }
     }
 

@@ -57,6 +57,11 @@ pub(super) fn copy_object(original: &RenderedObject) -> RenderedObject {
         &original.manifest,
         view::text(&original.manifest, "/metadata/name"),
     );
+    for key in [annotations::KEEP_VALUES, annotations::SECRET_COPIES] {
+        if let Some(mark) = original.manifest["metadata"]["annotations"].get(key) {
+            copy.manifest["metadata"]["annotations"][key] = mark.clone();
+        }
+    }
     copy
 }
 
@@ -80,7 +85,12 @@ pub(super) fn copy_settings(
     let mut used = BTreeSet::new();
     for RenderedObject { manifest, .. } in objects {
         let reader = json!({"metadata": {"namespace": manifest["metadata"]["namespace"]}});
-        let Some(pod) = manifest.pointer_mut("/spec/template/spec") else {
+        let path = if manifest["kind"] == "Pod" {
+            "/spec"
+        } else {
+            "/spec/template/spec"
+        };
+        let Some(pod) = manifest.pointer_mut(path) else {
             continue;
         };
         let mut rename = |kind, field: &mut Value, key: &str| {

@@ -348,7 +348,7 @@ fn find_jobs_with_new_settings(
     };
     let jobs = list_manifests(rendered)
         .into_iter()
-        .filter(|manifest| view::kind(manifest) == Kind::Job);
+        .filter(|manifest| view::is_job(manifest));
     jobs.filter(|job| list_references(job).into_iter().any(is_new))
         .map(view::object_ref)
         .collect()
@@ -377,7 +377,7 @@ fn choose_early_objects(
                     .any(|other| originals.contains(other))
         };
         match view::kind(manifest) {
-            Kind::Job => awaited.contains(manifest),
+            Kind::Job | Kind::Pod => view::is_job(manifest) && awaited.contains(manifest),
             Kind::ConfigMap | Kind::Secret => {
                 let has_rules = manifest["metadata"]["labels"].get(SCALING_RULES).is_some();
                 // Without the numbers of unchanged settings, their readers would restart when the original is updated.
@@ -398,7 +398,6 @@ fn choose_early_objects(
             | Kind::HorizontalPodAutoscaler
             | Kind::Ingress
             | Kind::NetworkPolicy
-            | Kind::Pod
             | Kind::PodDisruptionBudget => false,
         }
     };

@@ -1,7 +1,6 @@
 //! Derives the objects of a trial's step from the revision. Pure.
 
 use manifests::annotations::{DEPENDS_ON, OVERLAP_FOR, PRIORITY, SERVES};
-use schema::kinds::Kind;
 use serde_json::{Value, json};
 use task_model::annotations::SPEC_HASH;
 use task_model::{
@@ -174,12 +173,14 @@ impl Trial {
         rendered: &Rendered,
     ) -> RenderedObject {
         let mut object = original.clone();
-        if view::kind(&object.manifest) == Kind::Job {
+        if view::is_job(&object.manifest) {
             let annotations = &mut object.manifest["metadata"]["annotations"];
-            annotations[SPEC_HASH] =
-                DesiredObject::from_live(Kind::Job.definition(), &original.manifest)
-                    .spec_hash()
-                    .into();
+            annotations[SPEC_HASH] = DesiredObject::from_live(
+                view::kind(&original.manifest).definition(),
+                &original.manifest,
+            )
+            .spec_hash()
+            .into();
             annotations[STEP_ANNOTATION] = TrialStep::StartingCopy.as_str().into();
             if self
                 .jobs_with_new_settings

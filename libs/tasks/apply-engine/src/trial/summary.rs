@@ -2,7 +2,7 @@
 
 use serde_json::Value;
 use task_model::{
-    Rendered,
+    ObjectRef, Rendered,
     api::{ChangeKind, DryRunResult, PlanSummary, PlannedTrial},
 };
 
@@ -47,7 +47,7 @@ pub fn summarize_plan(
         upgrade: false,
         replaced_pods: replaced.map(|workload| workload.to_string()).collect(),
         jobs: started
-            .filter(|change| change.object.kind == "Job")
+            .filter(|change| is_job(rendered, &change.object))
             .map(|job| job.object.to_string())
             .collect(),
         checks: checks
@@ -56,6 +56,11 @@ pub fn summarize_plan(
             .collect(),
         trials: trials.collect(),
     }
+}
+
+fn is_job(rendered: &Rendered, object: &ObjectRef) -> bool {
+    let mut manifests = rendered.objects.iter().map(|object| &object.manifest);
+    manifests.any(|manifest| view::is_job(manifest) && view::object_ref(manifest) == *object)
 }
 
 fn keeps_old_pods(workload: &Value) -> bool {

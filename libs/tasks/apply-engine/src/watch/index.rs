@@ -65,8 +65,10 @@ impl HealthIndex {
             else {
                 continue;
             };
-            if before.remove(&uid).as_ref() != Some(&entry) && !(first && is_healthy) {
+            let known = before.remove(&uid);
+            if known.as_ref() != Some(&entry) && !(first && is_healthy) {
                 changed.insert(entry.0.clone());
+                changed.extend(known.map(|(task, _)| task));
             }
             self.digests.insert(uid, entry);
         }
@@ -74,14 +76,18 @@ impl HealthIndex {
         changed
     }
 
-    /// Adds or updates an object. Returns its task if its digest changed.
-    pub(super) fn set_object(&mut self, object: &Value) -> Option<TaskKey> {
+    /// Adds or updates an object. If its digest has changed, returns its task, and the one that has handed it over.
+    pub(super) fn set_object(&mut self, object: &Value) -> BTreeSet<TaskKey> {
         self.record_end(object);
-        let ObjectDigest { uid, entry, .. } = self.digest_object(object)?;
-        let before = self.digests.insert(uid, entry.clone());
-        before
-            .map_or(self.follows_health(), |before| before != entry)
-            .then_some(entry.0)
+        let Some(ObjectDigest { uid, entry, .. }) = self.digest_object(object) else {
+            return BTreeSet::new();
+        };
+
+        match self.digests.insert(uid, entry.clone()) {
+            Some(before) if before != entry => BTreeSet::from([before.0, entry.0]),
+            None if self.follows_health() => BTreeSet::from([entry.0]),
+            _ => BTreeSet::new(),
+        }
     }
 
     /// Removes an object. Returns its task if the object was known.

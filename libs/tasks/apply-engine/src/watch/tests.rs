@@ -33,18 +33,34 @@ fn deployment(id: TaskId, uid: &str, ready: u32) -> Value {
         "status": {"readyReplicas": ready}})
 }
 
+fn list_ids(tasks: impl IntoIterator<Item = task_model::TaskKey>) -> Vec<TaskId> {
+    tasks.into_iter().map(|key| key.id).collect()
+}
+
+#[test]
+fn an_object_that_is_handed_over_reports_both_tasks() {
+    let (mut index, giver, taker) = (index(), TaskId::new(), TaskId::new());
+    index.replace(&[deployment(giver, "a", 1)]);
+
+    assert_eq!(
+        list_ids(index.set_object(&deployment(taker, "a", 1))),
+        [giver, taker]
+    );
+    assert_eq!(
+        list_ids(index.replace(&[deployment(giver, "a", 1)])),
+        [giver, taker]
+    );
+}
+
 #[test]
 fn only_a_change_of_health_reports_the_task() {
     let (mut index, id) = (index(), TaskId::new());
     index.replace(&[deployment(id, "a", 0)]);
-    assert_eq!(
-        index.set_object(&deployment(id, "a", 1)).map(|key| key.id),
-        Some(id)
-    );
+    assert_eq!(list_ids(index.set_object(&deployment(id, "a", 1))), [id]);
     let mut unchanged = deployment(id, "a", 1);
     unchanged["metadata"]["resourceVersion"] = json!("77");
-    assert_eq!(index.set_object(&unchanged), None);
-    assert_eq!(index.set_object(&json!({})), None);
+    assert!(index.set_object(&unchanged).is_empty());
+    assert!(index.set_object(&json!({})).is_empty());
     assert_eq!(index.remove_object(&unchanged).map(|key| key.id), Some(id));
     assert_eq!(index.remove_object(&unchanged), None);
 }
@@ -98,7 +114,7 @@ fn the_first_list_reports_tasks_with_unhealthy_objects() {
 fn objects_without_a_valid_task_label_are_ignored() {
     let mut odd = deployment(TaskId::new(), "a", 1);
     odd["metadata"]["labels"][annotations::TASK] = json!("nonsense");
-    assert_eq!(index().set_object(&odd), None);
+    assert!(index().set_object(&odd).is_empty());
 }
 
 #[test]

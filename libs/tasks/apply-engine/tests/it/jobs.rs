@@ -1,6 +1,6 @@
 //! A `kind: Job` runs once.
 
-use apply_engine::{HealthyObjects, StepError, Verdict};
+use apply_engine::{ApplyResult, HealthyObjects, Observation, StepError, Verdict};
 use http::Method;
 use serde_json::{Value, json};
 use task_model::annotations;
@@ -194,7 +194,7 @@ pub async fn a_job_that_its_ttl_deleted_immediately_keeps_its_result(harness: Ha
     assert!(!job_exists(&harness).await, "the Job ran again");
 }
 
-pub async fn a_job_with_an_unknown_end_is_reported_and_not_run_again(harness: Harness) {
+pub async fn a_job_with_an_unknown_end_fails_and_is_not_run_again(harness: Harness) {
     let rendered = harness.rendered([waiting_job("once", "example/a:1"), config_map("a", "1")]);
     harness.session().apply(&rendered).await.unwrap();
     delete_job(&harness).await;
@@ -203,26 +203,14 @@ pub async fn a_job_with_an_unknown_end_is_reported_and_not_run_again(harness: Ha
         .check(&rendered)
         .await
         .unwrap();
-    assert_eq!(
-        (&seen.verdict, seen.objects[0].reason.as_str()),
-        (&Verdict::Healthy, "EndUnknown"),
-        "{seen:?}"
-    );
-    let again = harness
-        .session()
-        .apply(&rendered)
-        .await
-        .unwrap()
-        .observation;
-    for warnings in [seen.warnings, again.warnings] {
-        assert_eq!(
-            (warnings[0].code.as_str(), warnings[0].is_error()),
-            ("job_end_unknown", false)
-        );
-        assert!(
-            warnings[0].message.contains("ttlSecondsAfterFinished"),
-            "{warnings:?}"
-        );
+    assert_eq!(seen.objects[0].reason, "EndUnknown", "{seen:?}");
+    let again = harness.session().apply(&rendered).await.unwrap();
+    for verdict in [seen.verdict, again.observation.verdict] {
+        let Verdict::Failed(problems) = verdict else {
+            panic!("it counts as complete")
+        };
+        assert_eq!(problems[0].code, "job_outcome_unknown");
+        assert!(problems[0].message.contains("marea rerun"), "{problems:?}");
     }
     assert!(!job_exists(&harness).await, "the Job ran again");
 }
@@ -238,7 +226,9 @@ pub async fn a_changed_job_that_finished_is_replaced(harness: Harness) {
     harness.await_healthy(&second).await;
 }
 
-pub async fn a_changed_job_that_is_running_is_refused_unless_it_may_be_replaced(harness: Harness) {
+pub async fn a_changed_job_that_may_never_end_is_refused_unless_it_may_be_replaced(
+    harness: Harness,
+) {
     harness.apply([waiting_job("once", "example/a:1")]).await;
     let (before, written) = (job_uid(&harness).await, harness.counts().1);
     let problems = harness
@@ -279,11 +269,18 @@ async fn job_exists(harness: &Harness) -> bool {
     harness.get("/apis/batch/v1", "jobs/once").await.is_some()
 }
 
-/// Applies a revision that must not create the Job, and returns the code of its first problem or warning.
+/// Applies a revision that must not create the Job, and returns the code of its first problem.
 async fn apply_without_job(harness: &Harness, rendered: &task_model::Rendered) -> String {
     let problems = match harness.session().apply(rendered).await {
         Err(StepError::Failed(problems)) => problems,
-        Ok(applied) => applied.observation.warnings,
+        Ok(ApplyResult {
+            observation:
+                Observation {
+                    verdict: Verdict::Failed(problems),
+                    ..
+                },
+            ..
+        }) => problems,
         other => panic!("{other:?}"),
     };
     assert!(!job_exists(harness).await, "the Job ran again");
@@ -302,13 +299,12 @@ pub async fn a_job_that_may_have_run_before_a_crash_is_not_run_again(harness: Ha
         "the Job was created, but not recorded"
     );
     delete_job(&harness).await;
-    // The code depends on the cluster: only the real controller reports in an event that the Job existed.
-    let code = apply_without_job(&harness, &rendered).await;
-    assert!(
-        ["job_outcome_unknown", "job_end_unknown"].contains(&code.as_str()),
-        "{code}"
-    );
-    assert_eq!(apply_without_job(&harness, &rendered).await, code);
+    for _ in 0..2 {
+        assert_eq!(
+            apply_without_job(&harness, &rendered).await,
+            "job_outcome_unknown"
+        );
+    }
     let mut changed = with_ttl(0);
     changed["spec"]["backoffLimit"] = json!(1);
     harness.apply([changed]).await;

@@ -8,6 +8,8 @@ mod dependencies;
 mod extra_kinds;
 mod faults;
 mod harness;
+mod hooks;
+mod ignored_fields;
 mod jobs;
 mod logs;
 mod ownership;
@@ -123,6 +125,12 @@ suite! {
     stuck_pods:
         a_stateful_set_with_a_bad_template_is_corrected_and_reverted
         a_pod_that_was_replaced_in_the_meantime_stays;
+    hooks:
+        a_hook_runs_once_for_each_command_with_files
+        a_deadline_that_an_unchanged_deployment_missed_earlier_does_not_fail_a_command;
+    ignored_fields:
+        ignored_edits_are_no_drift_and_no_write_resets_them
+        the_fields_of_an_ignored_manager_outlast_a_take_over;
     jobs:
         a_finished_job_is_not_run_again
         a_finished_job_can_still_be_marked_as_kept
@@ -131,9 +139,9 @@ suite! {
         an_explanation_reports_a_deleted_job_without_a_write
         a_job_that_was_deleted_while_another_revision_was_applied_fails
         a_job_that_its_ttl_deleted_immediately_keeps_its_result
-        a_job_with_an_unknown_end_is_reported_and_not_run_again
+        a_job_with_an_unknown_end_fails_and_is_not_run_again
         a_changed_job_that_finished_is_replaced
-        a_changed_job_that_is_running_is_refused_unless_it_may_be_replaced
+        a_changed_job_that_may_never_end_is_refused_unless_it_may_be_replaced
         a_revert_does_not_run_a_finished_job_again
         a_job_that_may_have_run_before_a_crash_is_not_run_again
         a_job_whose_events_show_its_end_is_not_run_again

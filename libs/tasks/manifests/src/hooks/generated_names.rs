@@ -1,24 +1,20 @@
-//! Names the hook Jobs that have `generateName`. Helm and Argo CD create a new Job each time. Marea replaces one Job
-//! instead, which the next revision can find.
+//! Names the hook Jobs and Pods that have `generateName`. Helm and Argo CD create a new one each time. Marea replaces
+//! one instead, which the next revision can find.
 
 use std::collections::BTreeSet;
-
-use schema::kinds::Kind;
-use serde_json::json;
 
 use super::hook::Hook;
 use crate::{
     node::{Data, MapEntry, YamlNode},
     object::Object,
-    policy::annotations::RUN,
 };
 
 /// Leaves room for the end of the name within the 63 characters of a Job.
 const MAX_PREFIX_CHARACTERS: usize = 55;
 
-/// Replaces `generateName` by a name, and lets the Job run for each revision.
+/// Replaces `generateName` by a name.
 pub fn name_generated_hooks(objects: &mut [Object]) {
-    let is_job = |object: &Object| object.kind.id == Kind::Job;
+    let is_job = |object: &Object| object.kind.id.can_complete();
     let mut taken: BTreeSet<_> = objects
         .iter()
         .filter(|job| is_job(job))
@@ -63,15 +59,5 @@ pub fn name_generated_hooks(objects: &mut [Object]) {
                 at,
             },
         });
-        if let Some(annotations) = metadata.entry_mut("annotations")
-            && annotations.value.entry(RUN).is_none()
-        {
-            let value = YamlNode::from_json(&json!("each-revision"), at);
-            annotations.value.push(MapEntry {
-                key: RUN.to_owned(),
-                at,
-                value,
-            });
-        }
     }
 }

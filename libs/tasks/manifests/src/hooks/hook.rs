@@ -1,6 +1,9 @@
 //! Reads the hook of an object.
 
-use crate::{field::Field, report::Report};
+use schema::kinds::Kind;
+
+use super::keep::ARGO_OPTIONS;
+use crate::{field::Field, object::Object, report::Report};
 
 /// Helm's events at which the object is applied, separated by commas.
 pub const HELM_HOOK: &str = "helm.sh/hook";
@@ -10,6 +13,9 @@ pub const HELM_WEIGHT: &str = "helm.sh/hook-weight";
 pub const ARGO_HOOK: &str = "argocd.argoproj.io/hook";
 /// Order among the objects of one phase, lowest first.
 pub const ARGO_WAVE: &str = "argocd.argoproj.io/sync-wave";
+
+/// Options with which Argo CD deletes and creates an object in each sync.
+pub const RECREATE_OPTIONS: [&str; 2] = ["Force=true", "Replace=true"];
 
 /// Purpose of a revision, which decides the Helm hooks that it runs.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -77,21 +83,22 @@ impl<'n> Hook<'n> {
         })
     }
 
-    /// Returns the phases that the hook asks for on an occasion.
-    pub fn list_phases(&self, occasion: Occasion) -> Vec<Phase> {
-        let select = |(_, install, upgrade): Event| {
-            if occasion == Occasion::Install {
-                install
-            } else {
-                upgrade
-            }
-        };
-        self.list_events().into_iter().filter_map(select).collect()
+    /// Returns the events of an occasion that come after the first one.
+    pub fn list_later_events(&self, occasion: Occasion) -> Vec<&'static str> {
+        let first = self.phase(occasion);
+        let events = self.list_events().into_iter();
+        events
+            .filter(|event| select_phase(*event, occasion) > first)
+            .map(|event| event.0)
+            .collect()
     }
 
     /// Returns the phase in which the object is applied; `None` if it is left out.
     pub fn phase(&self, occasion: Occasion) -> Option<Phase> {
-        self.list_phases(occasion).into_iter().min()
+        let events = self.list_events().into_iter();
+        events
+            .filter_map(|event| select_phase(event, occasion))
+            .min()
     }
 
     /// Returns the hook's events at which Marea never applies anything.
@@ -132,6 +139,25 @@ impl<'n> Hook<'n> {
             .copied()
             .filter(|event| list_contains(text, event.0))
             .collect()
+    }
+}
+
+/// Returns true for a Job that Argo CD runs in each sync because of its options.
+pub fn is_recreated_job(object: &Object) -> bool {
+    let options = object
+        .annotation(ARGO_OPTIONS)
+        .and_then(|field| field.text())
+        .unwrap_or_default();
+    object.kind.id == Kind::Job
+        && RECREATE_OPTIONS
+            .iter()
+            .all(|option| list_contains(options, option))
+}
+
+fn select_phase((_, install, upgrade): Event, occasion: Occasion) -> Option<Phase> {
+    match occasion {
+        Occasion::Install => install,
+        Occasion::Upgrade => upgrade,
     }
 }
 

@@ -2,8 +2,8 @@
 
 use serde_json::Value;
 
-use super::hook::{list_contains, split_list};
-use crate::policy::annotations::{GENERATED, ON_DELETE, UPDATE};
+use super::hook::list_contains;
+use crate::policy::annotations::{ON_DELETE, UPDATE};
 
 /// `keep`: Helm deletes the object neither in an upgrade nor with its release.
 pub const HELM_POLICY: &str = "helm.sh/resource-policy";
@@ -66,22 +66,4 @@ pub fn list_never_marks(object: &Value) -> impl Iterator<Item = (&'static str, &
             let mark = object["metadata"][map][key].as_str()?;
             (is_setting && mark.eq_ignore_ascii_case(wanted)).then_some((map, key))
         })
-}
-
-/// Removes the annotation with the keys whose values a chart has generated, and returns these keys.
-pub fn take_generated_keys(manifest: &mut Value) -> Vec<String> {
-    let Some(Value::Object(metadata)) = manifest.get_mut("metadata") else {
-        return vec![];
-    };
-    let Some(Value::Object(annotations)) = metadata.get_mut("annotations") else {
-        return vec![];
-    };
-
-    let listed = annotations.remove(GENERATED);
-    if listed.is_some() && annotations.is_empty() {
-        metadata.remove("annotations");
-    }
-    split_list(listed.as_ref().and_then(Value::as_str).unwrap_or_default())
-        .map(str::to_owned)
-        .collect()
 }

@@ -10,6 +10,7 @@ use task_model::{SourceFile, Tenant};
 use super::hook::{ARGO_WAVE, HELM_WEIGHT, Hook, Occasion, Phase};
 use crate::{
     complete::Additions,
+    field::Field,
     object::Object,
     policy::annotations::{DEPENDS_ON, parse_dependencies},
     report::Report,
@@ -17,7 +18,7 @@ use crate::{
 
 /// Number of objects that one object is made to wait for. The lists of a task grow with the square of its size.
 const MAX_AWAITED_OBJECTS: usize = 100;
-/// Code of the warning about an order that has no effect, or only in part.
+/// Code of the problem about an order that has no effect, or only in part.
 const ORDER_IGNORED: &str = "order_ignored";
 
 /// Place of an object in the order. Objects of the same step are applied together.
@@ -139,7 +140,7 @@ pub fn add_dependencies(
     }
 }
 
-/// Returns those of the earlier workloads that an object can wait for, and warns about the others.
+/// Returns those of the earlier workloads that an object can wait for, and reports the others.
 fn select_awaited<'o>(
     object: &Object,
     earlier: Vec<&'o Object>,
@@ -152,21 +153,35 @@ fn select_awaited<'o>(
     let metadata = object.root().get_or_absent("metadata");
     if let Some(other) = foreign.first() {
         let message = format!(
-            "the object does not wait for {}, because hooks and waves order objects only within a namespace; send \
+            "the object cannot wait for {}, because hooks and waves order objects only within a namespace; send \
              each namespace as its own task",
             other.kind_and_name()
         );
-        report.warn(&metadata.get_or_absent("namespace"), ORDER_IGNORED, message);
+        report_ignored_order(
+            object,
+            &metadata.get_or_absent("namespace"),
+            message,
+            report,
+        );
     }
     if awaited.len() > MAX_AWAITED_OBJECTS {
         let message = format!(
-            "the object waits only for the first {MAX_AWAITED_OBJECTS} workloads that hooks and waves put before it; \
+            "the object can wait only for the first {MAX_AWAITED_OBJECTS} workloads that hooks and waves put before it; \
              split the task"
         );
-        report.warn(&metadata.get_or_absent("name"), ORDER_IGNORED, message);
+        report_ignored_order(object, &metadata.get_or_absent("name"), message, report);
         awaited.truncate(MAX_AWAITED_OBJECTS);
     }
     awaited
+}
+
+/// Refuses an object whose pods would start too early, for example before a migration.
+fn report_ignored_order(object: &Object, field: &Field<'_>, message: String, report: &mut Report) {
+    if object.kind.may_have_pods() {
+        report.error(field, ORDER_IGNORED, message);
+    } else {
+        report.warn(field, ORDER_IGNORED, message);
+    }
 }
 
 /// Returns true if a Service leads to pods with these labels.

@@ -3,10 +3,13 @@
 use schema::kinds::Kind;
 
 use super::{
-    hook::{ARGO_HOOK, ARGO_WAVE, HELM_HOOK, HELM_WEIGHT, Hook, Occasion, Phase, split_list},
+    hook::{
+        ARGO_HOOK, ARGO_WAVE, HELM_HOOK, HELM_WEIGHT, Hook, RECREATE_OPTIONS, is_recreated_job,
+        split_list,
+    },
     keep::{ARGO_OPTIONS, FLUX_APPLY, HELM_POLICY, KEEP_ANNOTATIONS},
 };
-use crate::{annotations::RUN, field::Field, object::Object, report::Report};
+use crate::{field::Field, object::Object, report::Report};
 
 const HELM_DELETE_POLICY: &str = "helm.sh/hook-delete-policy";
 const ARGO_DELETE_POLICY: &str = "argocd.argoproj.io/hook-delete-policy";
@@ -25,10 +28,12 @@ const PREFIXES: [&str; 2] = ["helm.sh/", "argocd.argoproj.io/"];
 const DESCRIPTIVE_KEYS: [&str; 2] = ["helm.sh/chart", "argocd.argoproj.io/tracking-id"];
 /// Option of Argo CD that asks for what Marea always does.
 const SERVER_SIDE_APPLY: &str = "ServerSideApply=true";
+/// Policies that delete a hook only when it runs again.
+const BEFORE_CREATION: [&str; 2] = ["before-hook-creation", "BeforeHookCreation"];
 const UNUSED: &str = "annotation_unused";
 
 /// Warns about the annotations of an object that is applied.
-pub fn warn_unused_annotations(object: &Object, occasion: Occasion, report: &mut Report) {
+pub fn warn_unused_annotations(object: &Object, report: &mut Report) {
     let hook = Hook::of(&object.root());
     for (i, metadata) in object.all_metadata().iter().enumerate() {
         let mut misplaced = metadata.map("labels");
@@ -55,48 +60,21 @@ pub fn warn_unused_annotations(object: &Object, occasion: Occasion, report: &mut
         }
     }
     if let Some(hook) = hook {
-        warn_unused_events(&hook, occasion, report);
-        warn_single_run(object, &hook, occasion, report);
+        warn_unused_events(&hook, report);
     }
 }
 
 /// Warns about those events of a hook at which nothing happens.
-pub fn warn_unused_events(hook: &Hook<'_>, occasion: Occasion, report: &mut Report) {
+pub fn warn_unused_events(hook: &Hook<'_>, report: &mut Report) {
     let unused = hook.list_unused_events();
-    let phases = hook.list_phases(occasion);
     let mut messages = Vec::new();
     if !unused.is_empty() {
         messages.push(format!("Marea never runs hooks for {}", unused.join(", ")));
-    }
-    if phases.iter().min() != phases.iter().max() {
-        let first = if phases.contains(&Phase::Before) {
-            "before"
-        } else {
-            "with"
-        };
-        messages.push(format!(
-            "the hook runs only once, {first} the other objects"
-        ));
     }
     messages.extend(hook.describe_unknown(report));
     if !messages.is_empty() {
         report.warn(&hook.field, UNUSED, messages.join("; "));
     }
-}
-
-/// Warns in an upgrade that a hook may not run. Helm and Argo CD delete it and create it again each time.
-fn warn_single_run(object: &Object, hook: &Hook<'_>, occasion: Occasion, report: &mut Report) {
-    let message = match (object.kind.id, occasion) {
-        (Kind::Job, Occasion::Upgrade) if object.annotation(RUN).is_none() => {
-            "a Job that has succeeded runs again only if its spec or its name has changed; to run it each time, add \
-             `marea.dev/run: each-revision`"
-        }
-        (Kind::Pod, Occasion::Upgrade) => {
-            "a Pod that has run runs again only if its name has changed; use a Job"
-        }
-        _ => return,
-    };
-    report.warn(&hook.field, "hook_runs_once", message);
 }
 
 /// Returns why one of the object's own annotations has no effect.
@@ -129,16 +107,18 @@ fn describe_unused(
             (text.parse::<i64>() != Ok(wave)).then(|| replaced_by(ARGO_WAVE))
         }
         ARGO_WAVE => None,
-        HELM_DELETE_POLICY | ARGO_DELETE_POLICY => Some(format!(
-            "{key} has no effect: a hook stays like any other object, and a Job is replaced when its spec changes"
-        )),
+        HELM_DELETE_POLICY | ARGO_DELETE_POLICY => {
+            let deletes_at_end = split_list(text).any(|policy| !BEFORE_CREATION.contains(&policy));
+            (deletes_at_end && !object.kind.id.can_complete())
+                .then(|| format!("{key} has no effect: a hook stays like any other object"))
+        }
         FLUX_APPLY if text.eq_ignore_ascii_case("IfNotPresent") => {
             let is_setting = matches!(object.kind.id, Kind::ConfigMap | Kind::Secret);
             (!is_setting).then(|| {
                 format!("{key} has an effect only on a ConfigMap or Secret; this object is updated")
             })
         }
-        HELM_POLICY | ARGO_OPTIONS => describe_unused_option(key, text, report),
+        HELM_POLICY | ARGO_OPTIONS => describe_unused_option(object, key, text, report),
         _ if PREFIXES.iter().any(|prefix| key.starts_with(prefix))
             && !DESCRIPTIVE_KEYS.contains(&key) =>
         {
@@ -152,7 +132,12 @@ fn describe_unused(
 }
 
 /// Describes the first policy or option that has no effect.
-fn describe_unused_option(key: &str, text: &str, report: &Report) -> Option<String> {
+fn describe_unused_option(
+    object: &Object,
+    key: &str,
+    text: &str,
+    report: &Report,
+) -> Option<String> {
     let keeping = KEEP_ANNOTATIONS
         .into_iter()
         .filter(|(own, _)| *own == key)
@@ -164,7 +149,8 @@ fn describe_unused_option(key: &str, text: &str, report: &Report) -> Option<Stri
             .chain([&SERVER_SIDE_APPLY])
             .any(|known| known.eq_ignore_ascii_case(option))
     };
-    let unused = split_list(text).find(|option| !has_effect(option))?;
+    let runs_job = |option: &str| is_recreated_job(object) && RECREATE_OPTIONS.contains(&option);
+    let unused = split_list(text).find(|option| !has_effect(option) && !runs_job(option))?;
     Some(format!(
         "{} has no effect in Marea, which follows only `{}`",
         report.quote(unused),

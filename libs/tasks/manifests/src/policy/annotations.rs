@@ -1,6 +1,8 @@
 //! Annotations and labels under `marea.dev/` that a manifest may have. Others under that domain are rejected so that a
 //! misspelled key is not silently ignored.
 
+pub mod ignored;
+
 use std::collections::BTreeSet;
 
 use document::duration;
@@ -9,6 +11,7 @@ use schema::kinds::{AllowedKind, Kind};
 use task_model::TaskServer;
 pub use task_model::annotations::*;
 
+use self::ignored::{EXPECTED_ENTRIES, IGNORE_CHANGES, IGNORE_EDITS, parse_ignored_fields};
 use crate::{field::Field, object::Object, report::Report};
 
 /// Label by which Kueue finds the queue of a Job or a pod.
@@ -24,10 +27,16 @@ pub const SPOT_LABELS: [(&str, &str); 5] = [
     ("kubernetes.azure.com/scalesetpriority", "spot"),
 ];
 
-const KNOWN_KEYS: [&str; 23] = [
+const KNOWN_KEYS: [&str; 29] = [
+    IGNORE_EDITS,
+    IGNORE_CHANGES,
     RUN,
     UPDATE,
     GENERATED,
+    GENERATED_FROM,
+    KEEP_VALUES,
+    REPLACE_VALUES,
+    SECRET_COPIES,
     ENCRYPTED,
     OVERLAP_FOR,
     RESTART,
@@ -126,7 +135,10 @@ fn check_annotation(kind: &AllowedKind, key: &str, field: &Field<'_>, report: &m
     let text = field.text().unwrap_or_default();
     let number = text.parse::<u32>().unwrap_or(0);
     let expected = match key {
-        GENERATED => None,
+        GENERATED | GENERATED_FROM | KEEP_VALUES | REPLACE_VALUES => None,
+        SECRET_COPIES => crate::SecretCopies::parse(text)
+            .is_none()
+            .then_some("the text that the command line has written"),
         AUTOSCALE | REPLACE | RESTART | ENCRYPTED if matches!(text, "true" | "false") => None,
         AUTOSCALE | REPLACE | RESTART | ENCRYPTED => Some("\"true\" or \"false\", in quotes"),
         MIN_REPLICAS | MAX_REPLICAS => (number == 0).then_some("a whole number from 1, in quotes"),
@@ -142,6 +154,9 @@ fn check_annotation(kind: &AllowedKind, key: &str, field: &Field<'_>, report: &m
             .is_none()
             .then_some("a duration of 0s to 10m, for example 30s"),
         RUN => (text != "each-revision").then_some("each-revision"),
+        IGNORE_EDITS | IGNORE_CHANGES => parse_ignored_fields(text)
+            .is_none()
+            .then_some(EXPECTED_ENTRIES),
         UPDATE => (text != "never").then_some("never"),
         WAIT if kind.is_extra || kind.id == Kind::Pod => {
             (!matches!(text, "started" | "complete")).then_some("started or complete")
@@ -163,7 +178,8 @@ fn check_annotation(kind: &AllowedKind, key: &str, field: &Field<'_>, report: &m
         PRIORITY => task_model::api::Priority::parse(text)
             .is_none()
             .then_some("low, normal or high"),
-        _ => (text != "keep").then_some("keep"),
+        _ => (!matches!(text, "keep" | KEEP_WHEN_PRUNED | KEEP_WHEN_DELETED))
+            .then_some("keep, keep-when-pruned or keep-when-deleted"),
     };
     if let Some(expected) = expected {
         return report.error(
@@ -175,7 +191,8 @@ fn check_annotation(kind: &AllowedKind, key: &str, field: &Field<'_>, report: &m
     let is_unused = match key {
         WAIT if kind.id == Kind::Pod => text == "started",
         WAIT => kind.id != Kind::Job && !kind.is_extra,
-        REPLACE | RUN => kind.id != Kind::Job,
+        REPLACE => !kind.id.can_complete(),
+        RUN => kind.id != Kind::Job,
         UPDATE | GENERATED => !matches!(kind.id, Kind::ConfigMap | Kind::Secret),
         PRIORITY => kind.template.is_none() && !kind.is_extra,
         COMPUTATION => kind.id != Kind::Deployment,

@@ -38,7 +38,7 @@ fn check_refused_fields(metadata: &Field<'_>, report: &mut Report) {
     let refused = [
         (
             "generateName",
-            "only Jobs that are hooks may lack a fixed name; use metadata.name",
+            "only Jobs and Pods that are hooks may lack a fixed name; use metadata.name",
         ),
         (
             "ownerReferences",

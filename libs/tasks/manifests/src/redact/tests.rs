@@ -1,4 +1,5 @@
 use serde_json::json;
+use task_model::{TaskId, Tenant};
 
 use super::*;
 
@@ -95,4 +96,54 @@ fn name_kind_and_type_of_a_secret_stay_visible() {
         redact(&list),
         json!({"kind": "SecretList", "items": [expected]})
     );
+}
+
+#[test]
+fn a_marked_copy_is_hidden_and_all_of_its_text_after_an_edit() {
+    let marks = r#"{"/spec/env/name=URL/value": [14, [[5, 11]]], "/spec/port": [0, []]}"#;
+    let mut object = json!({
+        "kind": "Pod", "metadata": {"annotations": {"marea.dev/secret-copies": marks}},
+        "spec": {"env": [{"name": "ADDED", "value": "plain"}, {"name": "URL", "value": "shop:hunter@db"}], "port": 5432},
+    });
+
+    let shown = redact(&object);
+    let env = json!([{"name": "ADDED", "value": "plain"}, {"name": "URL", "value": "shop:[redacted]@db"}]);
+    assert_eq!(shown["spec"], json!({"env": env, "port": REDACTED}));
+    assert_eq!(redact(&shown), shown);
+
+    object["spec"]["env"][1]["value"] = "admin:hunter@db".into();
+    assert_eq!(redact(&object)["spec"]["env"][1]["value"], REDACTED);
+}
+
+#[test]
+fn a_hidden_copy_is_not_applied_and_no_problem_quotes_a_value_that_a_typo_has_made_a_key() {
+    let marked = r#"{apiVersion: v1, kind: ConfigMap, data: {url: "shop:[redacted]"},
+        metadata: {name: a, annotations: {marea.dev/secret-copies: '{"/data/url": [0, []]}'}}}"#;
+    let secret = "{apiVersion: v1, kind: Secret, metadata: {name: a}, stringData: {p:hunter1}, data:hunter2, hunter3}";
+    let file = SourceFile {
+        name: "a.yaml".into(),
+        content: format!("{marked}\n---\n{secret}"),
+    };
+
+    let problems = crate::render(
+        &[file],
+        &Tenant::local(),
+        TaskId::new(),
+        crate::Defaults::Add,
+    )
+    .problems;
+    let codes: Vec<_> = problems
+        .iter()
+        .map(|problem| problem.code.as_str())
+        .collect();
+    assert_eq!(
+        codes,
+        [
+            "redacted_value",
+            "unknown_field",
+            "unknown_field",
+            "invalid_name"
+        ]
+    );
+    assert!(!format!("{problems:?}").contains("hunter"), "{problems:?}");
 }

@@ -7,6 +7,7 @@ use crate::{
     field::Field,
     names,
     report::{REDACTED, Report},
+    stand_ins::report_redacted_value,
 };
 
 /// Total size of the values in a ConfigMap or Secret (`MaxSecretSize`).
@@ -71,11 +72,7 @@ fn refuse_redacted_values(root: &Field<'_>, report: &mut Report) {
             .map(str::trim)
             .is_some_and(|text| text == REDACTED || text == STANDARD.encode(REDACTED))
         {
-            let message = format!(
-                "{REDACTED} stands for a value that `marea get` has hidden, or that the server cannot decrypt; send \
-                 the real value"
-            );
-            report.error(&field, "redacted_value", message);
+            report_redacted_value(&field, report);
         }
     }
 }

@@ -136,3 +136,24 @@ fn a_revert_needs_the_permission_and_the_policy_of_today() {
         ["pod_security"]
     );
 }
+
+#[test]
+fn a_hook_of_an_extra_kind_is_refused_if_it_would_have_to_run_again() {
+    let list_errors = |events: &str| {
+        let text = job_set(
+            "v1alpha2",
+            &format!("annotations: {{helm.sh/hook: '{events}'}}"),
+        );
+        let problems = rendered_by(&tenant(), &text).problems.into_iter();
+        problems
+            .filter(|problem| problem.is_error())
+            .map(|problem| problem.code)
+            .collect::<Vec<_>>()
+    };
+
+    assert_eq!(
+        list_errors("pre-install,pre-upgrade"),
+        ["hook_not_repeatable"]
+    );
+    assert_eq!(list_errors("post-install"), [""; 0]);
+}

@@ -135,12 +135,7 @@ fn installing_and_upgrading_run_their_own_hooks() {
         ]
     );
     assert_eq!(list_left_out(&later), ["default/ConfigMap/password"]);
-    let codes = [
-        "ConfigMap/password hook_left_out",
-        "Job/migrate hook_runs_once",
-        "Job/notify hook_runs_once",
-    ];
-    assert_eq!(list_codes(&later), codes);
+    assert_eq!(list_codes(&later), ["ConfigMap/password hook_left_out"]);
 }
 
 #[test]
@@ -309,10 +304,6 @@ fn annotations_without_effect_get_a_warning() {
             "never runs hooks for pre-rollback",
         ),
         (
-            "helm.sh/hook: 'post-install,pre-install'",
-            "only once, before the other objects",
-        ),
-        (
             "helm.sh/hook: pre-install, argocd.argoproj.io/hook: Sync",
             "also has argocd.argoproj.io/hook",
         ),
@@ -360,25 +351,52 @@ fn annotations_without_effect_get_a_warning() {
 }
 
 #[test]
-fn an_order_across_namespaces_or_above_the_limit_gets_a_warning() {
+fn pods_that_cannot_wait_across_namespaces_or_above_the_limit_are_refused() {
     let early = |i: usize| job(&format!("j{i}"), "argocd.argoproj.io/sync-wave: '-1'");
     let elsewhere = config("a", "").replace("name: a", "name: a, namespace: other");
     let rendering = render_on(Occasion::Install, &[early(0), elsewhere]);
     assert_eq!(list_order(&rendering), ["j0", "a"]);
     assert_eq!(list_codes(&rendering), ["ConfigMap/a order_ignored"]);
-    for (jobs, warnings) in [(100, 0), (101, 1)] {
-        let rendering = render_on(
-            Occasion::Install,
-            &[web(""), (0..jobs).map(early).collect()],
-        );
-        assert_eq!(
-            (
-                list_order(&rendering)[0].matches("Job/").count(),
-                rendering.problems.len()
-            ),
-            (100, warnings)
-        );
-    }
+
+    let elsewhere = job("b", "").replace("name: b", "name: b, namespace: other");
+    assert!(errors(&(early(0) + &elsewhere))[0].ends_with("order_ignored"));
+
+    let after_jobs = |jobs: usize| web("") + &(0..jobs).map(early).collect::<String>();
+    assert_eq!(errors(&after_jobs(100)), Vec::<String>::new());
+    assert!(errors(&after_jobs(101))[0].ends_with("order_ignored"));
+}
+
+#[test]
+fn a_job_that_argo_cd_recreates_runs_for_each_revision() {
+    let options = "argocd.argoproj.io/sync-options: 'Force=true,Replace=true'";
+    let rendering = render_on(Occasion::Upgrade, &[job("report", options)]);
+
+    assert_eq!(
+        list_annotation(&rendering, "marea.dev/run"),
+        ["report: each-revision"]
+    );
+    assert_eq!(rendering.problems, []);
+}
+
+#[test]
+fn a_hook_for_two_phases_runs_in_both() {
+    let hook = "helm.sh/hook: 'pre-upgrade,post-upgrade,post-install', helm.sh/hook-delete-policy: hook-succeeded";
+    let documents = [web(""), job("sync", hook)];
+
+    let upgrade = render_on(Occasion::Upgrade, &documents);
+    assert_eq!(
+        list_order(&upgrade),
+        [
+            "web: Job/sync",
+            "sync",
+            "sync-post-upgrade: Job/sync, Deployment/web"
+        ]
+    );
+    assert_eq!(upgrade.problems, []);
+    assert_eq!(
+        list_order(&render_on(Occasion::Install, &documents)),
+        ["web", "sync: Deployment/web"]
+    );
 }
 
 #[test]
@@ -408,7 +426,7 @@ fn a_workload_that_a_hook_depends_on_brings_its_service() {
 }
 
 #[test]
-fn hook_jobs_with_generated_names_get_fixed_ones_and_run_for_each_revision() {
+fn hook_jobs_with_generated_names_get_fixed_ones() {
     let generate = |annotations| {
         job("migrate-", annotations).replace("name: migrate-", "generateName: migrate-")
     };
@@ -416,11 +434,11 @@ fn hook_jobs_with_generated_names_get_fixed_ones_and_run_for_each_revision() {
 
     let rendering = render_on(Occasion::Upgrade, &[hook.clone(), hook, web("")]);
     assert_eq!(
-        list_annotation(&rendering, "marea.dev/run"),
+        list_order(&rendering),
         [
-            "migrate-hook: each-revision",
-            "migrate-hook2: each-revision",
-            "web"
+            "migrate-hook",
+            "migrate-hook2",
+            "web: Job/migrate-hook, Job/migrate-hook2"
         ]
     );
     assert!(errors(&generate(""))[0].ends_with("metadata.generateName refused_field"));

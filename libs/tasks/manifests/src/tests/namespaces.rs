@@ -85,38 +85,8 @@ fn objects_without_a_namespace_go_to_that_of_the_revision() {
 
 #[test]
 fn a_task_that_has_never_asked_for_a_namespace_does_not_move() {
-    let mut earlier = place("", None).rendered;
-    for _ in 0..2 {
-        let kept = place("staging", earlier);
-        assert_eq!(list_namespaces(&kept), ["first", "first"]);
-        assert_eq!(warnings(&kept)[0].code, "namespace_kept");
-        earlier = kept.rendered;
-    }
-}
+    let refused = place("staging", place("", None).rendered);
 
-#[test]
-fn a_secret_that_stays_behind_gets_no_newly_generated_values() {
-    let secret = "{apiVersion: v1, kind: Secret, metadata: {name: db, annotations: {marea.dev/generated: a}}}";
-    let render = |placement| {
-        render_placed(
-            &[file("t.yaml", secret)],
-            &Tenant::local(),
-            task(),
-            Occasion::Upgrade,
-            &placement,
-        )
-    };
-
-    let earlier = render(Placement::default()).rendered;
-    let refused = render(Placement {
-        namespace: "staging".to_owned(),
-        earlier,
-    });
-    assert_eq!(
-        (
-            refused.rendered.is_none(),
-            refused.problems[0].code.as_str()
-        ),
-        (true, "namespace_kept")
-    );
+    assert!(refused.rendered.is_none());
+    assert_eq!(refused.problems[0].code, "namespace_kept");
 }

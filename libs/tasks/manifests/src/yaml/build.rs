@@ -204,7 +204,7 @@ impl<'b> DocumentBuilder<'b> {
             Data::Null
         });
         let node = YamlNode { data, at: here };
-        self.store_anchor(anchor, &node, cost);
+        self.store_anchor(anchor, &node, cost)?;
         let scalar = self.awaits_key().then(|| (text.to_owned(), tag, style));
         self.add_parsed(Parsed { node, cost, scalar }, report)
     }
@@ -245,7 +245,7 @@ impl<'b> DocumentBuilder<'b> {
             Content::Map(map) => Data::Map(map.entries),
         };
         let node = YamlNode { data, at };
-        self.store_anchor(anchor, &node, cost);
+        self.store_anchor(anchor, &node, cost)?;
         self.add_parsed(
             Parsed {
                 node,
@@ -256,17 +256,22 @@ impl<'b> DocumentBuilder<'b> {
         )
     }
 
-    fn store_anchor(&mut self, anchor: usize, node: &YamlNode, cost: Cost) {
+    fn store_anchor(&mut self, anchor: usize, node: &YamlNode, cost: Cost) -> Result<(), Stop> {
         if anchor > 0 {
-            // This copy needs no budget: a value is copied at most once per nesting level, and the levels are limited.
-            self.anchors.insert(
-                anchor,
-                Anchor {
-                    node: node.clone(),
-                    cost,
-                },
-            );
+            self.spend_on_copy(cost, node.at)?;
+            let node = node.clone();
+            self.anchors.insert(anchor, Anchor { node, cost });
         }
+        Ok(())
+    }
+
+    fn spend_on_copy(&mut self, cost: Cost, here: Position) -> Result<(), Stop> {
+        if let Err(problem) = self.budget.copies.spend(cost.nodes, cost.bytes) {
+            // An empty budget makes the caller skip later files.
+            self.budget.nodes = 0;
+            return Err(Stop::File(here, problem));
+        }
+        Ok(())
     }
 
     fn expand_alias(
@@ -296,6 +301,7 @@ impl<'b> DocumentBuilder<'b> {
             return self.add_parsed(Parsed::null(here), report);
         };
         self.spend_budget(cost, here)?;
+        self.spend_on_copy(cost, here)?;
         let node = self.anchors[&anchor].node.clone();
         // The text of the anchor is resolved already. If the alias is a key, quotes keep it from being resolved again.
         let scalar = node

@@ -73,8 +73,17 @@ impl OpenMap {
             }
             _ => "keep one",
         };
+        // After the typo `{password:VALUE}`, a secret value is part of the key.
+        let is_name = key
+            .bytes()
+            .all(|b| b.is_ascii_alphanumeric() || b"-._/".contains(&b));
+        let quoted = if is_name {
+            format!(" `{key}`")
+        } else {
+            String::new()
+        };
         let message = format!(
-            "duplicate key `{key}`, first at {}:{}; {advice}",
+            "duplicate key{quoted}, first at {}:{}; {advice}",
             first.line, first.column
         );
         Some((at, Problem::error("duplicate_key", message)))

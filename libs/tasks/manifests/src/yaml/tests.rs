@@ -230,6 +230,61 @@ fn yaml_bombs_are_rejected_before_they_expand() {
 }
 
 #[test]
+fn anchors_and_aliases_may_repeat_only_in_proportion_to_the_text() {
+    let values = ["a"; 10_000].join(",");
+    let nest_anchors = |levels: usize| {
+        let opening: String = (0..levels).map(|level| format!("&n{level} [")).collect();
+        format!("{opening}{values}{}", "]".repeat(levels))
+    };
+    let repeat_text = |bytes: usize, times: usize| {
+        format!(
+            "[&a {}, {}]",
+            "x".repeat(bytes),
+            vec!["*a"; times].join(",")
+        )
+    };
+
+    assert_eq!(codes(&nest_anchors(3)), [""; 0]);
+    assert_eq!(codes(&nest_anchors(90)), ["too_many_values"]);
+    assert_eq!(codes(&repeat_text(1 << 20, 3)), [""; 0]);
+    assert_eq!(codes(&repeat_text(5_000, 900)), ["too_many_values"]);
+}
+
+#[test]
+fn a_file_with_many_syntax_errors_is_parsed_in_bounded_time() {
+    let began = Instant::now();
+    let found = codes(&"...\n]\n".repeat(100_000));
+    assert_eq!(found.last().unwrap(), "more_problems");
+    testkit::compare_speed(
+        "parsing 100,000 errors",
+        began.elapsed(),
+        Duration::from_secs(20),
+    );
+}
+
+#[test]
+fn deeply_nested_values_are_written_without_their_indentation() {
+    let values = ["{'a, b': \"c\\nd\"}, 1, 'no'"; 1_000].join(",");
+    let text = format!("{}{values}{}", "[{k: [".repeat(30), "]}]".repeat(30));
+    let value = read_text(&text).0[0].root.to_json();
+
+    let written = crate::to_yaml(&value);
+    assert!(written.len() < 2 * text.len(), "{}", written.len());
+    assert_eq!(read_text(&written).0[0].root.to_json(), value);
+}
+
+#[test]
+fn a_problem_repeats_only_the_beginning_of_a_long_name() {
+    let mut report = Report::default();
+    report.enter_object("ConfigMap", &"x".repeat(1 << 20));
+    let problem = Problem::error("unknown_field", "unknown").at("y".repeat(1 << 20));
+    report.push(Position::default(), problem);
+
+    let problem = &report.finish()[0];
+    assert!(problem.object.capacity() + problem.field.capacity() < 1 << 14);
+}
+
+#[test]
 fn nesting_depth_includes_expanded_aliases() {
     let deep = "[".repeat(60) + &"]".repeat(60);
     assert_eq!(
@@ -262,6 +317,7 @@ fn no_message_repeats_a_value() {
         "a: !!int hunter2",
         "? [hunter2]\n: 1",
         "a: !!binary hunter2!",
+        "{p:hunter2, p:hunter2}",
     ] {
         let (_, problems) = read_text(bad);
         assert!(!problems.is_empty(), "{bad}");

@@ -243,7 +243,13 @@ fn find_missing(view: View, key: &Key, pod: &Value) -> Option<(&'static str, Str
                     key.namespace
                 )
             }
-            Some(_) => return None,
+            Some(object) => {
+                let mut mounted = items(source, "items").iter().map(|item| text(item, "key"));
+                let missing = mounted.find(|entry| {
+                    object["data"].get(entry).is_none() && object["binaryData"].get(entry).is_none()
+                })?;
+                format!("the volume references non-existent key {missing} of {kind} {name}")
+            }
         };
         (!flag(source, "optional")).then_some(message)
     };

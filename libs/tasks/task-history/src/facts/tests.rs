@@ -56,7 +56,8 @@ fn a_revert_has_two_facts_in_order() {
         facts[1],
         FactBody::Reverted {
             to: 1,
-            observed_version: 7
+            observed_version: 7,
+            kept: outcome.kept
         }
     );
 }

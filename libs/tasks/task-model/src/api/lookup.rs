@@ -46,6 +46,9 @@ pub struct LookupRequest {
     /// Name of the object; empty for a list.
     #[serde(default)]
     pub name: String,
+    /// True if the revision takes over objects. Only then may it read a Secret that another task has left.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub take_over: bool,
 }
 
 /// Result of a `lookup`. Without `Debug`, so that no log has the value of a Secret.
@@ -58,6 +61,10 @@ pub struct LookupAnswer {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[cfg_attr(feature = "openapi", schema(nullable = false))]
     pub withheld: Option<Withheld>,
+    /// For a withheld Secret, its keys.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(feature = "openapi", schema(nullable = false))]
+    pub keys: Option<Vec<String>>,
     /// For a withheld Secret that is marked as never updated, its keys.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[cfg_attr(feature = "openapi", schema(nullable = false))]
@@ -87,6 +94,6 @@ pub enum Withheld {
     SecretList,
     /// The Secret exists, but the caller lacks the scope `secrets`.
     Scope,
-    /// The Secret exists, but the task neither owns it nor may take it over, and no operator has listed it.
+    /// The Secret exists, but the task neither owns it nor takes it over, and no operator has listed it.
     Permission,
 }

@@ -207,11 +207,12 @@ impl FlatFact {
         })
     }
 
-    fn read_reverted(&self) -> Result<FactBody, MissingField> {
+    fn read_reverted(&mut self) -> Result<FactBody, MissingField> {
         let observed_version = self.observed.unwrap_or_default();
         Ok(FactBody::Reverted {
             to: require_field("to", self.to)?,
             observed_version,
+            kept: self.kept.take().unwrap_or_default(),
         })
     }
 

@@ -94,6 +94,7 @@ fn every_body() -> Vec<FactBody> {
         FactBody::Reverted {
             to: 1,
             observed_version: 7,
+            kept: vec![],
         },
         FactBody::RollbackRequested { actor: None },
         FactBody::RollbackBlocked {
@@ -173,7 +174,8 @@ fn facts_of_earlier_versions_are_accepted() {
         reverted,
         fact(FactBody::Reverted {
             to: 2,
-            observed_version: 0
+            observed_version: 0,
+            kept: vec![]
         })
     );
     let revert = r#""type":"task.submitted","command":"revert","files":0,"to":2"#;

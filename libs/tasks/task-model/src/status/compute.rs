@@ -3,7 +3,9 @@
 use std::collections::BTreeMap;
 
 use super::{RevisionStatus, State, TaskStatus, Transition};
-use crate::{Fact, FactBody, Health, ObjectStatus, Provenance, Revision, fact::CommandKind};
+use crate::{
+    Fact, FactBody, Health, Provenance, Revision, fact::CommandKind, object::find_worst_health,
+};
 
 /// Facts by revision and rank, one of each type.
 type FactSet<'a> = BTreeMap<(Revision, u8), &'a Fact>;
@@ -17,6 +19,10 @@ pub fn compute_status<'a>(facts: impl IntoIterator<Item = &'a Fact>) -> Option<T
     mark_superseded(&mut revisions, set.values().copied());
     revisions.reverse();
     let desired = revisions.first()?;
+    let in_force = revisions
+        .iter()
+        .find(|revision| revision.state != State::Rejected)
+        .map(|revision| revision.revision);
     let mut status = TaskStatus {
         id: first.task,
         tenant: first.tenant.clone(),
@@ -24,7 +30,11 @@ pub fn compute_status<'a>(facts: impl IntoIterator<Item = &'a Fact>) -> Option<T
         state: desired.state,
         desired_revision: desired.revision,
         live_revision: None,
-        health: Health::Progressing,
+        health: if in_force.is_some() {
+            Health::Progressing
+        } else {
+            Health::Degraded
+        },
         trial_step: None,
         // Only the number of facts. Callers replace it with the store's version, which also grows when a fact is
         // replaced.
@@ -41,7 +51,7 @@ pub fn compute_status<'a>(facts: impl IntoIterator<Item = &'a Fact>) -> Option<T
             .max()
             .unwrap_or(first.time),
         delete_at: set.values().find_map(|fact| match &fact.body {
-            FactBody::Submitted { context, .. } if fact.revision == desired.revision => {
+            FactBody::Submitted { context, .. } if Some(fact.revision) == in_force => {
                 context.delete_at
             }
             _ => None,
@@ -54,6 +64,10 @@ pub fn compute_status<'a>(facts: impl IntoIterator<Item = &'a Fact>) -> Option<T
     set.values()
         .for_each(|fact| status.update_live_revision(fact));
     status.update_objects(set.values().copied());
+    status.end_progress();
+    let TaskStatus { kept, objects, .. } = &mut status;
+    kept.retain(|object| !objects.iter().any(|listed| listed.object.is_same(object)));
+
     let applying = status
         .revisions
         .iter()
@@ -220,7 +234,13 @@ impl TaskStatus {
                 self.live_revision = Some(fact.revision);
                 self.kept.clone_from(kept);
             }
-            FactBody::Reverted { to, .. } => self.live_revision = Some(*to),
+            FactBody::Reverted { to, kept, .. } => {
+                self.live_revision = Some(*to);
+                // A revert deletes no kept object, and stored facts may lack the list.
+                if !kept.is_empty() {
+                    self.kept.clone_from(kept);
+                }
+            }
             FactBody::RolledBack { kept, .. } => {
                 self.live_revision = None;
                 self.kept.clone_from(kept);
@@ -243,6 +263,16 @@ impl TaskStatus {
         let reverted: BTreeMap<_, _> = facts.clone().filter_map(reverted_at).collect();
         let mut latest = None;
         for fact in facts {
+            // A revision that could not look at the cluster has not changed it.
+            if matches!(&fact.body, FactBody::Failed { objects, .. } if objects.is_empty())
+                && !reverted.contains_key(&fact.revision)
+                && let Some(((revision, _, _), health, _)) = &mut latest
+                && *revision < fact.revision
+            {
+                *health = Health::Degraded;
+                continue;
+            }
+
             let (version, health, objects) = match &fact.body {
                 FactBody::Progress {
                     health,
@@ -289,13 +319,23 @@ impl TaskStatus {
             self.objects = objects.to_vec();
         }
     }
-}
 
-/// Returns the health of a revision that runs. A Service without pods does not fail it, but is degraded.
-fn find_worst_health(objects: &[ObjectStatus]) -> Health {
-    objects
-        .iter()
-        .map(|object| object.health)
-        .max()
-        .unwrap_or(Health::Healthy)
+    /// Nothing continues after a failure without a revert, so whatever was not healthy by then is degraded.
+    fn end_progress(&mut self) {
+        let in_force = self
+            .revisions
+            .iter()
+            .find(|revision| revision.state != State::Rejected);
+        if in_force.is_none_or(|revision| revision.state != State::Failed || revision.is_reverted())
+        {
+            return;
+        }
+
+        let of_objects = self.objects.iter_mut().map(|object| &mut object.health);
+        for health in of_objects.chain([&mut self.health]) {
+            if *health == Health::Progressing {
+                *health = Health::Degraded;
+            }
+        }
+    }
 }

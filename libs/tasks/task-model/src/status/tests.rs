@@ -76,6 +76,7 @@ fn every_body() -> Vec<FactBody> {
         FactBody::Reverted {
             to: 1,
             observed_version: 11,
+            kept: vec![],
         },
         FactBody::RollbackRequested { actor: None },
         blocked(None),
@@ -211,6 +212,7 @@ fn health_after_a_revert_is_that_of_the_live_revision() {
             FactBody::Reverted {
                 to: 1,
                 observed_version,
+                kept: vec![],
             },
         )
     };

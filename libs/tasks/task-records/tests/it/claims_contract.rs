@@ -256,3 +256,18 @@ pub async fn one_of_many_concurrent_claims_gets_the_namespace(store: Store) {
         .count();
     assert_eq!(won, 1);
 }
+
+pub async fn the_only_key_of_a_storage_stays_with_its_first_tenant(store: Store) {
+    let records = Records::new(store);
+    let mut answers = Vec::new();
+    for name in ["first", "second", "first"] {
+        let tenant = name.parse().expect("a label");
+        answers.push(
+            records
+                .claim_shared_storage(&tenant)
+                .await
+                .expect("an answer"),
+        );
+    }
+    assert_eq!(answers, [true, false, true]);
+}

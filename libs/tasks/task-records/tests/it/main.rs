@@ -1,6 +1,7 @@
 //! Contract tests, which run on every store.
 
 mod claims_contract;
+mod plain_records;
 mod readiness;
 mod records_contract;
 mod scaling_contract;
@@ -15,7 +16,11 @@ testkit_blobs::contract! {
         an_expired_idempotency_key_is_free_for_one_of_many_requests,
         a_namespace_has_one_tenant,
         a_claim_without_a_tenants_record_can_be_taken_over,
-        one_of_many_concurrent_claims_gets_the_namespace;
+        one_of_many_concurrent_claims_gets_the_namespace,
+        the_only_key_of_a_storage_stays_with_its_first_tenant;
+    plain_records:
+        plain_secrets_are_encrypted_wherever_the_first_attempt_stops,
+        nothing_secret_is_stored_without_a_key;
     records_contract:
         a_command_number_is_used_once,
         creating_the_same_command_again_succeeds,
@@ -37,7 +42,7 @@ testkit_blobs::contract! {
         a_task_that_was_never_processed_is_deleted_after_seven_days,
         a_task_that_runs_for_weeks_is_kept,
         commands_whose_messages_are_lost_are_reported,
-        a_deletion_that_stopped_is_reported_for_a_day,
+        a_deletion_that_stopped_is_reported_until_it_ends,
         a_last_command_that_was_never_processed_is_deleted,
         an_invalid_command_does_not_stop_the_sweep,
         a_waiting_deletion_is_kept,

@@ -61,6 +61,7 @@ pub fn outcome(ending: Ending) -> Outcome {
         kept: vec![],
         live: None,
         finished_jobs: Default::default(),
+        unpruned: None,
     }
 }
 

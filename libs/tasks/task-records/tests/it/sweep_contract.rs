@@ -133,7 +133,7 @@ pub async fn commands_whose_messages_are_lost_are_reported(store: Store) {
     assert_eq!(sweep_in_days(&records, 1).await.lost_commands, []);
 }
 
-pub async fn a_deletion_that_stopped_is_reported_for_a_day(store: Store) {
+pub async fn a_deletion_that_stopped_is_reported_until_it_ends(store: Store) {
     let (records, id) = (Records::new(store), TaskId::new());
     records
         .create_command(&command(id, 1))
@@ -171,8 +171,10 @@ pub async fn a_deletion_that_stopped_is_reported_for_a_day(store: Store) {
             .lost_commands,
         [(key(id), vec![2])]
     );
-    // By now, cluster-applier has given it up.
-    assert_eq!(sweep_in_days(&records, 1).await.lost_commands, []);
+    assert_eq!(
+        sweep_in_days(&records, 30).await.lost_commands,
+        [(key(id), vec![2])]
+    );
 }
 
 pub async fn a_last_command_that_was_never_processed_is_deleted(store: Store) {

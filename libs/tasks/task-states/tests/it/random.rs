@@ -43,6 +43,7 @@ fn bodies() -> Vec<FactBody> {
         FactBody::Reverted {
             to: 1,
             observed_version: 11,
+            kept: vec![],
         },
         FactBody::RollbackRequested { actor: None },
         FactBody::RollbackBlocked {

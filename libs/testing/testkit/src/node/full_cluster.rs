@@ -91,6 +91,14 @@ impl FullCluster {
         Some(cluster)
     }
 
+    /// Runs a check while the network enforces no policy for new pods, as on a cluster without a plugin for them.
+    pub async fn run_without_policies<T>(&self, check: impl Future<Output = T>) -> T {
+        self.policies.pause();
+        let result = check.await;
+        self.policies.resume();
+        result
+    }
+
     /// Loads an archive of `servers/stand-ins.sh`: `images`, `monitoring` or `mongosh`.
     ///
     /// # Panics

@@ -95,10 +95,29 @@ impl BrokerOperator {
         }
     }
 
-    /// Sets a limit such as `max-length` for all of Marea's queues, in place of the last one.
+    /// Returns the version of the broker, such as `4.1.3`.
+    pub async fn read_version(&self) -> Result<String, String> {
+        let overview = self.send(Method::GET, "overview", None).await?;
+        let version = overview["rabbitmq_version"].as_str();
+        Ok(version.ok_or("the broker names no version")?.to_owned())
+    }
+
+    /// Sets the policy with a priority, for the queues that match a pattern.
+    pub async fn set_policy(
+        &self,
+        pattern: &str,
+        priority: u32,
+        definition: Value,
+    ) -> Result<(), String> {
+        let policy = json!({"pattern": pattern, "apply-to": "queues", "priority": priority, "definition": definition});
+        let path = format!("policies/{{vhost}}/priority-{priority}");
+        self.send(Method::PUT, &path, Some(policy)).await.map(drop)
+    }
+
+    /// Sets a limit such as `max-length` for Marea's queues, in place of the last one. Spares the queues of probes, so
+    /// that a process can restart meanwhile.
     pub async fn set_limit(&self, name: &str, value: u64) -> Result<(), String> {
-        let policy =
-            json!({"pattern": "^marea", "apply-to": "queues", "definition": {name: value}});
+        let policy = json!({"pattern": r"^marea(?!\.probe)", "apply-to": "queues", "definition": {name: value}});
         self.send(Method::PUT, POLICY, Some(policy)).await.map(drop)
     }
 

@@ -152,6 +152,11 @@ async fn a_source_of_a_tenant_reaches_the_rabbitmq_for_tasks_on_loopback_and_not
             "{address}: {error}"
         );
     }
+    let as_guest = format!(
+        "sources: {{source: {{type: rabbitmq, url: 'http://localhost:{own_port}', username: guest}}}}"
+    );
+    let error = find_error(&open_with(&as_guest, &tenant, &connections), work()).await;
+    assert!(error.contains("use the task's own user"), "{error}");
     assert_eq!((broker.received().len(), other.received().len()), (1, 0));
 }
 

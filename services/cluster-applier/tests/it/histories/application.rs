@@ -42,6 +42,7 @@ pub enum Hook {
     None,
     Plain,
     WithTtl,
+    /// Also has `marea.dev/run: each-revision`, which changes nothing for a hook.
     EachRevision,
     /// The same, and the Job `warm` runs after each release.
     AroundEachRevision,

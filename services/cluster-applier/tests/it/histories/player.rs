@@ -16,6 +16,7 @@ use serde_json::{Value, json};
 use task_model::{
     Outcome, Problem, Revision, TaskId, TaskKey, annotations,
     record::Ending,
+    status::compute_status,
     trial::{APPROVAL_NOTE, TRIAL_NOTE, TrialStep},
 };
 
@@ -29,6 +30,7 @@ use super::{
     rules::{LATE_JOBS, Rule, Violation},
     script::{Edit, Script, Step},
     services::Stores,
+    status::check_listed_objects,
     trace::Trace,
 };
 
@@ -263,7 +265,7 @@ impl Player {
                         .broken(format!("revision {} writes after its end", self.latest())));
                 }
                 if self.stores.messages.lock().is_empty() {
-                    return Ok(());
+                    return self.check_status().await;
                 }
             } else if has_delivered && self.has_note("row").await && !self.has_note("revert").await
             {
@@ -278,11 +280,21 @@ impl Player {
                         .lock()
                         .reach
                         .see_interruption(self.application.rollout, step);
-                    return Ok(());
+                    return if is_manual {
+                        self.check_status().await
+                    } else {
+                        Ok(())
+                    };
                 }
             }
         }
         Err(Rule::CommandsEnd.broken(format!("revision {} does not end", self.latest())))
+    }
+
+    async fn check_status(&self) -> Result<(), Violation> {
+        self.backend.pass_time(Duration::ZERO).await;
+        let status = compute_status(self.stores.facts.lock().iter()).unwrap();
+        check_listed_objects(&status, &self.backend.model.lock().objects)
     }
 
     /// Returns false after a crash, and if there is no message.
@@ -387,9 +399,7 @@ impl Player {
             .push(format!("{revision}: {:?} {objects:?}", outcome.ending));
         let sent = self.sent.last_mut().unwrap();
         sent.ending = Some(outcome.ending);
-        let is_excused = |error: &&Problem| {
-            error.code == "job_running" || (error.code == "conflict" && !self.edits.is_empty())
-        };
+        let is_excused = |error: &&Problem| error.code == "conflict" && !self.edits.is_empty();
         if sent.is_good && !errors.is_empty() && !errors.iter().any(is_excused) {
             return Err(
                 Rule::GoodFilesSucceed.broken(format!("revision {revision} fails: {}", errors[0]))
@@ -397,6 +407,10 @@ impl Player {
         }
         let is_repeat = sent.is_repeat;
         let before = self.at_rest.take();
+        if outcome.ending == Ending::RolledBack {
+            self.backend.pass_time(Duration::ZERO).await;
+            return self.backend.model.lock().check_deletion();
+        }
         if outcome.ending != Ending::Applied {
             return Ok(());
         }

@@ -6,7 +6,7 @@ use std::{
 };
 
 use serde_json::Value;
-use task_model::{Problem, Rendered, annotations};
+use task_model::{Problem, Rendered};
 
 use super::{
     application::VARIABLE,
@@ -15,10 +15,14 @@ use super::{
         name_object, needs, of_kind, selects, text, view_pod,
     },
     reach::Reach,
+    status::is_own,
 };
 
 /// The check and the hook that wait for the new pods.
 pub const LATE_JOBS: [&str; 2] = ["Job/smoke", "Job/warm"];
+
+/// Secret with a generated value, which comes and goes with the claim `files`.
+pub const GENERATED_SECRET: &str = "Secret/files-key";
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Rule {
@@ -40,12 +44,16 @@ pub enum Rule {
     WarningsAreTrue,
     /// Nothing that a live object needs is deleted unasked.
     NeededObjectsStay,
-    /// No data is deleted unasked.
+    /// No volume claim and no generated value goes unless somebody has asked for it.
     DataStays,
+    /// `prune_volumes` leaves neither.
+    DataGoesWhenAsked,
+    /// Whenever a command has ended or waits for a person, the status lists exactly the task's objects.
+    StatusListsObjects,
     CrashChangesNothing,
     WritesStop,
     CommandsEnd,
-    /// Good files become `DONE`, unless they meet a running Job, or an edit that no revision has adopted.
+    /// Good files become `DONE`, unless they meet an edit that no revision has adopted.
     GoodFilesSucceed,
     /// A revision replaces no pods that would see the same things again.
     PodsStay,
@@ -167,6 +175,9 @@ impl Model {
     }
 
     fn see_update(&mut self, name: &str, earlier: &Value, object: &Value) {
+        if name == GENERATED_SECRET && earlier["data"] != object["data"] {
+            self.report(Rule::DataStays, format!("{name} gets another value"));
+        }
         if ["Secret/login", "ConfigMap/database"].contains(&name)
             && earlier["data"] != object["data"]
         {
@@ -269,13 +280,33 @@ impl Model {
         })
     }
 
+    /// Called when a deletion has ended.
+    pub fn check_deletion(&self) -> Result<(), Violation> {
+        let mut remaining = self
+            .objects
+            .iter()
+            .filter(|(_, object)| !is_terminating(object));
+        match remaining.find(|(name, _)| {
+            name.starts_with("PersistentVolumeClaim/data-db-") || *name == GENERATED_SECRET
+        }) {
+            Some((name, _)) if self.expected.may_delete_data => {
+                Err(Rule::DataGoesWhenAsked.broken(format!("{name} stays")))
+            }
+            _ => Ok(()),
+        }
+    }
+
     /// Called when the revision has failed. The pods of a revert wait for the Jobs of the live revision.
     pub fn await_no_job(&mut self) {
         self.expected.awaited_job = None;
     }
 
     fn check_removal(&mut self, name: &str) {
-        if name.starts_with("PersistentVolumeClaim/") && !self.expected.may_delete_data {
+        // Without a volume, a generated value protects no data.
+        let has_volume = of_kind(&self.objects, "PersistentVolumeClaim").any(is_own);
+        let is_data =
+            name.starts_with("PersistentVolumeClaim/") || (name == GENERATED_SECRET && has_volume);
+        if is_data && !self.expected.may_delete_data {
             self.report(Rule::DataStays, format!("{name} is deleted"));
         }
         let mut users = ["Deployment", "StatefulSet", "CronJob", "Ingress"]
@@ -345,18 +376,13 @@ impl Model {
             )?;
         }
         for (name, live) in &self.objects {
-            let metadata = &live["metadata"];
-            let is_own = metadata["labels"][annotations::TASK].is_string()
-                && metadata["labels"]["marea.dev/parent"].is_null()
-                && metadata["ownerReferences"][0]["controller"] != true;
             let is_known = files.contains_key(name)
                 || rendered
                     .left_out
                     .iter()
                     .any(|hook| hook.to_string() == *name);
             // The claims of a StatefulSet are in no file.
-            let is_left =
-                is_own && !is_known && !is_terminating(live) && !name.contains("/data-db-");
+            let is_left = is_own(live) && !is_known && !name.contains("/data-db-");
             check(
                 Rule::ObjectsAsInstalled,
                 name,

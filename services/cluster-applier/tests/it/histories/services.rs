@@ -86,7 +86,8 @@ impl Stores {
 
     /// Starts both services without any memory of earlier processes, or of their leases.
     pub async fn start_services(self: &Arc<Self>, backend: &Backend) -> (Context, Clusters) {
-        let records = task_records::Records::new(self.clone());
+        let keys = task_records::WrappingKeys::parse(&"k".repeat(32)).unwrap();
+        let records = task_records::Records::new(self.clone()).with_wrapping_keys(keys);
         let states = EmbeddedStateStore::open(embedded::Database::open_temporary().unwrap())
             .await
             .unwrap();

@@ -291,10 +291,10 @@ fn a_deleted_task_explains_the_volume_claims_that_it_keeps() {
         kept: vec![kept.clone()],
         ..status("")
     };
-    assert!(!page(shown.clone()).contains("kubectl delete pvc"));
+    assert!(!page(shown.clone()).contains("prune_volumes"));
     kept.kind = "PersistentVolumeClaim".into();
     shown.kept.push(kept);
-    assert!(page(shown).contains("kubectl delete pvc -n NAMESPACE NAME"));
+    assert!(page(shown).contains("/delete?prune_volumes=true"));
 }
 
 #[test]
@@ -317,7 +317,7 @@ fn a_long_history_has_pages_of_its_own() {
     )
     .into_string();
     assert_eq!(page.matches("rowheader\">#").count(), 20, "{page}");
-    assert!(page.contains("/history\">All 250 revisions</a>"), "{page}");
+    assert!(page.contains("/history\">All revisions</a>"), "{page}");
     let history = task_history(&shown, &[], 1, Timestamp::UNIX_EPOCH, None).into_string();
     assert!(
         history.contains(">#150<") && !history.contains(">#151<"),

@@ -11,10 +11,10 @@ use testkit::{Process, until};
 use super::{PATIENCE, Team, assert_says, prepend_programs, write_chart_file, write_settings};
 use crate::program::{command, ok};
 
-const FOLLOW: &str = "follow . --apps apps --once --wait";
+pub const FOLLOW: &str = "follow . --apps apps --once --wait";
 
 /// `source` has the fields besides the address.
-fn add_application(team: &Team, name: &str, source: &str) {
+pub fn add_application(team: &Team, name: &str, source: &str) {
     let application = format!(
         "apiVersion: argoproj.io/v1alpha1\nkind: Application\nmetadata: {{name: {name}}}\nspec:\n  \
          source: {{repoURL: '{}', {source}}}\n  destination: {{namespace: staging}}\n  \
@@ -24,7 +24,7 @@ fn add_application(team: &Team, name: &str, source: &str) {
     team.write(&format!("apps/{name}.yaml"), &application);
 }
 
-fn add_plain_application(team: &Team, name: &str) {
+pub fn add_plain_application(team: &Team, name: &str) {
     add_application(team, name, &format!("path: {name}"));
     team.write(
         &format!("{name}/settings.yaml"),
@@ -203,4 +203,38 @@ async fn await_reports(team: &Team, follower: &Process, commit: &str) {
     until("50 applications are checked", 2 * PATIENCE, is_checked)
         .await
         .expect("in time");
+}
+
+#[test]
+fn the_options_prune_and_delete_of_an_object_each_count_for_their_own_case() {
+    let team = Team::start(&[]);
+    add_plain_application(&team, "shop");
+    let write_marked = |name: &str, options: &str| {
+        let annotations =
+            format!("metadata: {{annotations: {{argocd.argoproj.io/sync-options: '{options}'}}, ");
+        let text = write_settings(name, "first").replace("metadata: {", &annotations);
+        team.write(&format!("shop/{name}.yaml"), &text);
+    };
+    write_marked("dropped-prune", "Prune=false");
+    write_marked("dropped-delete", "Delete=false");
+    write_marked("dropped-both", "Prune=false,Delete=false");
+    write_marked("listed-delete", "Delete=false");
+    team.commit("Add the application");
+    ok(team.run(FOLLOW));
+
+    for name in ["prune", "delete", "both"] {
+        fs::remove_file(team.locate(&format!("shop/dropped-{name}.yaml"))).unwrap();
+    }
+    team.commit("Drop three objects");
+    ok(team.run(FOLLOW));
+
+    let list_kept = |words: &str| super::kept_data::list_names(&team.read_json(words)["kept"]);
+    assert_eq!(
+        list_kept("status shop"),
+        ["ConfigMap/dropped-both", "ConfigMap/dropped-prune"]
+    );
+    assert_eq!(
+        list_kept("delete shop --wait"),
+        ["ConfigMap/dropped-both", "ConfigMap/listed-delete"]
+    );
 }

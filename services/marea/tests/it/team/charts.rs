@@ -1,5 +1,8 @@
 //! Charts and overlays, with the real `helm` and `kubectl`.
 
+mod generated_values;
+mod releases;
+
 use super::{Team, assert_says, prepend_programs, write_deployment};
 use crate::program::ok;
 
@@ -64,18 +67,15 @@ fn check_chart(team: &Team) {
             "charts/shop/templates/more.yaml: error: Deployment/web",
         ),
         (
-            PASSWORD.to_owned(),
-            "charts/shop/templates/more.yaml: warning: Secret/login: its values differ",
+            PASSWORD.replace("login", "'login-{{ randNumeric 9 }}'"),
+            "charts/shop/templates/more.yaml: warning: Secret/login-",
         ),
     ] {
         team.write("charts/shop/templates/more.yaml", &template);
         let checked = team.run("check charts/shop");
         assert_says(&(checked.out + &checked.err), &[expected]);
     }
-    team.write(
-        "charts/shop/templates/more.yaml",
-        &PASSWORD.replace("login}", "login, annotations: {marea.dev/update: never}}"),
-    );
+    team.write("charts/shop/templates/more.yaml", PASSWORD);
     assert_says(&ok(team.run("check charts/shop")), &["0 warnings"]);
     team.write("charts/shop/templates/more.yaml", "# Nothing");
     team.write("charts/shop/templates/settings.yaml", "");
@@ -93,7 +93,7 @@ fn check_varying_chart(team: &Team) {
     };
     team.write(
         "charts/shop/templates/settings.yaml",
-        &SETTINGS.replace(".Values.size", "randAlpha 9"),
+        &SETTINGS.replace("{name:", "{annotations: {roll: '{{ randAlpha 9 }}'}, name:"),
     );
     team.write(
         "charts/common/Chart.yaml",

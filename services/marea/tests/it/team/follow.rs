@@ -2,7 +2,10 @@
 
 use std::{fs, thread};
 
-use super::{PATIENCE, Team, assert_says, receiver::Receiver, write_deployment};
+use super::{
+    PATIENCE, Team, assert_says, prepend_programs, receiver::Receiver, write_chart_file,
+    write_deployment, write_settings,
+};
 use crate::program::ok;
 
 const FOLLOW: &str = "follow . --path ./shop/ --name shop --once --wait";
@@ -165,4 +168,40 @@ async fn each_commit_that_changes_objects_is_applied_once_and_no_fault_deletes_a
         &team.run(FOLLOW).err,
         &["revision 5, but the task was deleted"],
     );
+}
+
+#[test]
+#[ignore = "servers"]
+fn changed_values_need_no_commit_and_undo_no_revert() {
+    let Some(programs) = testkit::find_programs(["helm"]) else {
+        return;
+    };
+    let mut team = Team::start(&[]);
+    team.path = prepend_programs(&programs);
+    let follow = |more: &str| {
+        team.run(&format!(
+            "follow . --path shop --name shop --once --wait --set color={more}"
+        ))
+    };
+    team.write("shop/Chart.yaml", &write_chart_file("shop", ""));
+    team.write(
+        "shop/templates/a.yaml",
+        &write_settings("shop", "{{ .Values.color }}-{{ .Release.Revision }}"),
+    );
+    team.commit("First");
+
+    for color in ["red --take-over", "red", "blue", "red"] {
+        ok(follow(color));
+    }
+    team.write("shop/values.yaml", "# Changes no object.");
+    team.commit("Add a comment");
+    ok(follow("red"));
+    assert_says(&ok(team.run("get shop")), &["red-3"]);
+
+    ok(team.run("revert shop --wait"));
+    assert_says(
+        &follow("red").err,
+        &["revision 3, which somebody has reverted"],
+    );
+    assert_says(&ok(team.run("get shop")), &["blue-2"]);
 }

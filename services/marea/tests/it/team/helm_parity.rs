@@ -10,7 +10,7 @@ use serde_json::json;
 use testkit::{Kubernetes, KubernetesOptions};
 
 use self::snapshot::Snapshot;
-use super::{Team, assert_says, write_settings};
+use super::{Team, write_settings};
 use crate::program::ok;
 
 /// One chart in a namespace of the same name. Its folders `NAME-1` and `NAME-2` have two versions.
@@ -21,7 +21,7 @@ struct Comparison<'a> {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 #[ignore = "long"]
-async fn a_chart_gives_the_objects_of_helm_and_changes_a_secret_only_if_helm_does() {
+async fn a_chart_gives_the_objects_of_helm_and_keeps_its_generated_values() {
     let Some(cluster) = Kubernetes::start(KubernetesOptions::default()).await else {
         return;
     };
@@ -97,7 +97,7 @@ impl Comparison<'_> {
         let changed = helm[1].list_changed_secrets(&helm[0]);
         assert_eq!(
             marea[1].list_changed_secrets(&marea[0]),
-            changed,
+            [""; 0],
             "Secrets that the upgrade changes"
         );
         // Helm's rollback leaves the hooks as they are.
@@ -109,29 +109,12 @@ impl Comparison<'_> {
             [""; 0],
             "Secrets that the revert does not restore"
         );
-        if !changed.is_empty() {
-            assert_says(
-                &ok(team.run(&format!("status {name} -o json"))),
-                &["generated_value_changed"],
-            );
-        }
 
         let permission = format!("marea.dev/take-over={}", before.list_objects().join(","));
         ok(team.run_tool(
             "kubectl",
             &format!("annotate namespace {name} {permission}"),
         ));
-        if !changed.is_empty() {
-            assert_says(
-                &team.run(&self.write_apply(2, " --take-over")).err,
-                &["generated_value_exists"],
-            );
-            let secrets = changed.join(" ");
-            ok(team.run_tool(
-                "kubectl",
-                &format!("annotate --namespace {name} {secrets} marea.dev/update=never"),
-            ));
-        }
         let taken = self.apply(2, " --take-over");
         taken.assert_equals(&helm[1], &generated, "take-over");
         assert_eq!(

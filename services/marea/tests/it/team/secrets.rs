@@ -45,6 +45,7 @@ async fn only_the_owning_task_reads_a_secret_and_only_with_the_scope() {
             kind: kind.into(),
             namespace: "shop".into(),
             name: name.into(),
+            take_over: false,
         };
         let answer = Client::new(&up.server, Some(token.into()))
             .unwrap()
@@ -53,14 +54,18 @@ async fn only_the_owning_task_reads_a_secret_and_only_with_the_scope() {
         answer.map_or_else(|error| error.status().into(), |answer| json!(answer))
     };
     let withhold = |reason: &str| json!({"objects": [], "withheld": reason});
-    assert_eq!(ask(&plain, "shop", "Secret", "db").await, withhold("scope"));
+    let only_keys = |reason: &str| json!({"objects": [], "withheld": reason, "keys": ["password"]});
+    assert_eq!(
+        ask(&plain, "shop", "Secret", "db").await,
+        only_keys("scope")
+    );
     assert_eq!(
         ask(&stranger, "shop", "Secret", "db").await,
         withhold("namespace")
     );
     assert_eq!(
         ask(&reader, "another-task", "Secret", "db").await,
-        withhold("permission")
+        only_keys("permission")
     );
     assert_eq!(
         ask(&reader, "shop", "Secret", "").await,

@@ -3,9 +3,8 @@
 use std::collections::BTreeMap;
 
 use axum::http::StatusCode;
-use base64::{Engine as _, engine::general_purpose::STANDARD};
-use serde_json::{Map, Value, json};
-use task_model::api::{Capabilities, LookupAnswer, LookupRequest};
+use serde_json::{Value, json};
+use task_model::api::{Capabilities, LookupRequest};
 
 /// Meaning of a path.
 pub(super) enum Route {
@@ -61,6 +60,7 @@ pub(super) fn find_route(path: &str, capabilities: &Capabilities) -> Option<Rout
         kind,
         namespace: namespace.to_owned(),
         name: name.to_owned(),
+        ..LookupRequest::default()
     }))
 }
 
@@ -77,37 +77,6 @@ fn list_groups(capabilities: &Capabilities) -> Value {
 
     let describe = |(name, versions): (&str, Vec<Value>)| json!({"name": name, "preferredVersion": versions[0], "versions": versions});
     json!({"kind": "APIGroupList", "apiVersion": "v1", "groups": groups.into_iter().map(describe).collect::<Value>()})
-}
-
-/// Returns the object or the list. A withheld Secret that is never updated has `stand_in` for each value, because some
-/// charts refuse an upgrade without them.
-pub(super) fn write_answer(
-    request: &LookupRequest,
-    answer: LookupAnswer,
-    stand_in: &str,
-) -> Option<Value> {
-    let LookupRequest {
-        api_version,
-        kind,
-        namespace,
-        name,
-    } = request;
-    if name.is_empty() {
-        return Some(
-            json!({"apiVersion": api_version, "kind": format!("{kind}List"), "metadata": {}, "items": answer.objects}),
-        );
-    }
-
-    let Some(keys) = answer.kept_keys else {
-        return answer.objects.into_iter().next();
-    };
-    let data: Map<_, _> = keys
-        .into_iter()
-        .map(|key| (key, STANDARD.encode(stand_in).into()))
-        .collect();
-    Some(
-        json!({"apiVersion": api_version, "kind": kind, "metadata": {"name": name, "namespace": namespace}, "data": data}),
-    )
 }
 
 /// Returns the body of an error.

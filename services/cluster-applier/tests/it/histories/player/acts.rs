@@ -8,6 +8,7 @@ use serde_json::{Value, json};
 use task_history::History;
 use task_model::{
     Action, Command, OnFailure, Options, Revision, SourceFile, Tenant,
+    annotations::GENERATED,
     record::Ending,
     status::compute_status,
     trial::{APPROVAL_NOTE, TrialStep},
@@ -66,16 +67,14 @@ impl Player {
             }
             Act::Undo if has_ended_as(&[Ending::Applied]) => {
                 match undo::suggest_command(&status.unwrap()).as_deref() {
-                    Some("delete shop") => {
-                        self.delete(self.application.origin == Origin::New, false)
-                            .await
-                    }
+                    Some("delete shop") => self.delete(false, false).await,
                     Some("delete --keep-objects shop") => self.delete(false, true).await,
                     Some(_) => self.revert().await?,
                     None => return Ok(false),
                 }
             }
-            Act::Delete => self.delete(true, false).await,
+            // The number of earlier commands stands in for a further choice of the generator.
+            Act::Delete => self.delete(self.latest().is_multiple_of(2), false).await,
             Act::Restart | Act::Rerun | Act::Undo => return Ok(false),
         }
         Ok(true)
@@ -143,9 +142,16 @@ impl Player {
                 Edit::SetMode => HOTFIX_MODE.clone_into(&mut self.files.mode),
             }
         }
-        let manifests =
+        let mut manifests =
             self.application
                 .build_manifests(&self.files, fault, &self.backend.namespace);
+        if manifests
+            .iter()
+            .any(|manifest| name_object(manifest) == "PersistentVolumeClaim/files")
+        {
+            let metadata = json!({"name": "files-key", "namespace": self.backend.namespace, "annotations": {GENERATED: "KEY"}});
+            manifests.push(json!({"apiVersion": "v1", "kind": "Secret", "metadata": metadata, "stringData": {"KEY": "generated"}}));
+        }
         let content = manifests
             .iter()
             .map(Value::to_string)
@@ -247,7 +253,7 @@ impl Player {
             .await;
     }
 
-    async fn delete(&mut self, may_delete_data: bool, keep_objects: bool) {
+    async fn delete(&mut self, prune_volumes: bool, keep_objects: bool) {
         let sent = Sent {
             manifests: vec![],
             is_good: true,
@@ -256,13 +262,14 @@ impl Player {
         };
         let expected = Expectation {
             may_delete_all: !keep_objects,
-            may_delete_data,
+            may_delete_data: prune_volumes,
             ..Expectation::default()
         };
         self.send(
             Action::Delete,
             Options {
                 keep_objects,
+                prune_volumes,
                 ..Options::default()
             },
             sent,

@@ -1,0 +1,68 @@
+//! Reads a folder that is neither a chart nor an overlay, with Argo CD's rules for skipped files.
+
+use std::{fs, path::Path};
+
+use cli_base::failure::Failure;
+use task_model::{Problem, SourceFile};
+use walkdir::WalkDir;
+
+use crate::{program::describe_file_error, sources::EXTENSIONS};
+
+/// Text anywhere in a file that makes Argo CD skip it.
+const SKIP_MARKER: &str = "+argocd:skip-file-rendering";
+/// Argo CD takes a file with all of these texts for a manifest, even if it cannot read an object from it.
+const MANIFEST_WORDS: [&str; 3] = ["apiVersion:", "kind:", "metadata:"];
+
+/// Returns the files with manifests, named by their paths in the folder. Hidden ones count, links to folders do not.
+///
+/// # Errors
+/// If the folder cannot be read. A file that is not text is an error of its own.
+pub fn read_plain_files(
+    folder: &Path,
+    recursive: bool,
+) -> Result<Vec<Result<SourceFile, Box<Problem>>>, Failure> {
+    let depth = if recursive { usize::MAX } else { 1 };
+    let mut files = vec![];
+    for entry in WalkDir::new(folder).max_depth(depth).sort_by_file_name() {
+        let entry = entry.map_err(|error| describe_file_error(error.into()))?;
+        let path = entry.path();
+        let extension = path.extension().unwrap_or_default();
+        if !path.is_file() || !EXTENSIONS.iter().any(|known| extension == *known) {
+            continue;
+        }
+
+        let name = match path.strip_prefix(folder) {
+            Ok(inner) if entry.depth() > 0 => inner.as_os_str(),
+            _ => entry.file_name(),
+        };
+        let bytes = fs::read(path).map_err(describe_file_error)?;
+        let file = manifests::decode_source(&name.to_string_lossy(), &bytes);
+        if !file.as_ref().is_ok_and(is_skipped) {
+            files.push(file);
+        }
+    }
+    Ok(files)
+}
+
+pub(super) fn is_skipped(file: &SourceFile) -> bool {
+    let has_word = |word: &str| file.content.contains(word);
+    if has_word(SKIP_MARKER) {
+        return true;
+    }
+    if file.name.ends_with(".json") || MANIFEST_WORDS.into_iter().all(has_word) {
+        return false;
+    }
+
+    // The parser refuses the names of Helm's and kustomize's own files.
+    let parsed = manifests::parse_objects(&SourceFile {
+        name: "file.yaml".to_owned(),
+        content: file.content.clone(),
+    });
+    if parsed.is_complete {
+        let mut documents = parsed.objects.iter();
+        !documents.any(|document| document["kind"].is_string())
+    } else {
+        // Skipping a damaged manifest would delete its objects.
+        !has_word("apiVersion:") && !has_word("kind:")
+    }
+}

@@ -1,0 +1,71 @@
+//! Passes the options that last until the next files on to reverts, promotions and deletions: the lifetime, `no_prune`
+//! and `keep_objects`. A rejected revision passes nothing on.
+
+use bootstrap::HttpError;
+use task_history::History;
+use task_model::{Action, Command, Options, Revision};
+
+/// Returns true for a command that sets the lasting options itself.
+fn has_new_files(action: &Action, options: &Options) -> bool {
+    matches!(action, Action::Apply { .. }) && !options.has_earlier_files()
+}
+
+/// Adds the lasting options of the last accepted revision to those of the command after `last`.
+///
+/// # Errors
+/// Returns 409 if they depend on a revision that may still be rejected.
+pub async fn inherit_options(
+    history: &History<'_>,
+    last: &Command,
+    action: &Action,
+    options: Options,
+) -> Result<Options, HttpError> {
+    if has_new_files(action, &options) {
+        return Ok(options);
+    }
+
+    let accepted = history
+        .accepted_below(Revision::MAX)
+        .first()
+        .copied()
+        .unwrap_or_default();
+    let lasting = read_options(history, last, accepted).await?;
+
+    // A deletion supersedes every revision that is not accepted yet.
+    for (revision, existing) in history.existing_records_below(Revision::MAX) {
+        if revision <= accepted || *action == Action::Delete {
+            break;
+        }
+        if !existing.outcome
+            && !have_same_effect(&read_options(history, last, revision).await?, &lasting)
+        {
+            let detail = format!("revision {revision} is still being checked; try again");
+            return Err(HttpError::conflict("contended", detail));
+        }
+    }
+
+    Ok(Options {
+        delete_at: lasting.delete_at,
+        no_prune: options.no_prune.or(lasting.no_prune),
+        keep_objects: options.keep_objects || lasting.keep_objects,
+        ..options
+    })
+}
+
+async fn read_options(
+    history: &History<'_>,
+    last: &Command,
+    revision: Revision,
+) -> Result<Options, blobs::Error> {
+    if revision == last.revision {
+        return Ok(last.options.clone());
+    }
+    let command = history.command(revision).await?;
+    Ok(command.map(|command| command.options).unwrap_or_default())
+}
+
+fn have_same_effect(one: &Options, other: &Options) -> bool {
+    one.delete_at == other.delete_at
+        && one.prunes() == other.prunes()
+        && one.keep_objects == other.keep_objects
+}

@@ -46,7 +46,7 @@ x-platform: &platform
   MAREA_TASK_STORAGE: s3://tasks
   MAREA_ADMIN_TOKEN: ${MAREA_ADMIN_TOKEN:?run docker/init first}
   MAREA_INTERNAL_TOKEN: ${MAREA_INTERNAL_TOKEN:?run docker/init first}
-  OPTIONAL_MAREA_SECRETS_KEY: ${MAREA_SECRETS_KEY:-}
+  OPTIONAL_MAREA_SECRETS_KEY: ${MAREA_SECRETS_KEY:?run docker/init first}
 
 x-old-services: &old-services
   old-services: {condition: service_completed_successfully}
@@ -276,7 +276,7 @@ services:
     ports: ["127.0.0.1:15672:15672"]
     networks: {default: {ipv4_address: 172.31.240.21}}
 
-  # By default, RabbitMQ 4 drops a message at its 21st delivery. This policy raises the limit to 1000. It also
+  # By default, RabbitMQ 4 drops a message at its 21st delivery. This policy raises that limit. It also
   # makes a queue with a length limit refuse new messages when it is full, instead of dropping the oldest.
   rabbitmq-policy:
     image: curlimages/curl:8.16.0
@@ -288,7 +288,7 @@ services:
       - >-
         exec curl --fail --silent --show-error --retry 5 --retry-connrefused --user "marea:$$PASSWORD" --request PUT
         --header 'content-type: application/json'
-        --data '{"pattern":"marea\\.","priority":10,"definition":{"delivery-limit":1000,"overflow":"reject-publish"},"apply-to":"queues"}'
+        --data '{"pattern":"marea\\.","priority":10,"definition":{"delivery-limit":2147483647,"overflow":"reject-publish"},"apply-to":"queues"}'
         http://rabbitmq:15672/api/policies/%2f/marea
     depends_on:
       rabbitmq: {condition: service_healthy}

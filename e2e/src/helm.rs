@@ -181,7 +181,7 @@ async fn create_token(user: &User, tenant: &str) -> String {
 async fn read_keys(user: &User) -> String {
     kubectl(
         user,
-        "get secrets marea-admin marea-keys -o jsonpath={.items[*].data}",
+        "get secrets marea-admin marea-keys marea-secrets-key -o jsonpath={.items[*].data}",
     )
     .await
 }

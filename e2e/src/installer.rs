@@ -1,4 +1,4 @@
-//! Checks of `k8s/install` on a new cluster.
+//! Checks of `k8s/install` and `k8s/uninstall` on a new cluster.
 
 use serde_json::json;
 
@@ -64,6 +64,9 @@ pub async fn check_refusals(user: &User) {
     user.kubectl(&format!("{default}=false")).await;
     refuse(&tag, 1, "no default StorageClass").await;
     user.kubectl(&format!("{default}=true")).await;
+
+    let open_network = refuse(&tag, 1, "For a trial by one person, add --no-isolation");
+    user.cluster.run_without_policies(open_network).await;
 
     assert_eq!(
         user.kubectl("get namespace marea --ignore-not-found").await,
@@ -159,6 +162,41 @@ pub async fn check_repair(user: &User) {
     install(user, &format!("--tag {TAG}"))
         .await
         .expect_success();
+}
+
+/// Removes Marea, installs it again on its data, and then deletes the data.
+pub async fn check_uninstallation(user: &User) {
+    let uninstall = async |options: &str| run(user.script("k8s/uninstall", options)).await;
+    let secrets = read_secrets(user).await;
+    let counted = count_ballots(user, "bands").await;
+
+    assert_says(&uninstall("").await.expect_success(), "This data stays");
+    assert_eq!(user.kubectl("get pods -o name").await, "");
+
+    install(user, &format!("--tag {TAG}"))
+        .await
+        .expect_success();
+    assert_eq!(read_secrets(user).await, secrets);
+    await_ok("the votes are back", async || {
+        // The new Service has another address.
+        let mut command = user.command("marea", "contest standings bands --output json");
+        command.env("MAREA_SERVER", user.cluster.find_front());
+        let printed = run(command).await.into_result()?;
+
+        let standings: serde_json::Value = serde_json::from_str(&printed).expect("JSON");
+        if standings["totals"]["counted"] == counted {
+            Ok(())
+        } else {
+            Err(printed)
+        }
+    })
+    .await;
+
+    uninstall("--purge --yes").await.expect_success();
+    let left = user
+        .kubectl("get namespaces,clusterroles,apiservices,pvc --all-namespaces -o name")
+        .await;
+    assert!(!left.contains("marea") && !left.contains("demo"), "{left}");
 }
 
 /// The node lacks the image of the metrics adapter.

@@ -44,7 +44,7 @@ struct Cli {
 
 #[derive(Clone, Copy, PartialEq, Eq, ValueEnum)]
 enum Part {
-    /// A new installation: tasks, a computation, votes and killed pods.
+    /// A new installation: tasks, a computation, votes and killed pods, and its removal.
     New,
     /// An installation with Prometheus, in which a HorizontalPodAutoscaler adds pods and the page /system shows it.
     Scaling,
@@ -160,6 +160,11 @@ async fn check_new_installation(user: &User, programs: &std::path::Path, is_shor
     step(
         "killed pods lose nothing",
         load::run_under_load(user, "kills", faults::kill_each_pod(user)),
+    )
+    .await;
+    step(
+        "k8s/uninstall deletes data only on request",
+        installer::check_uninstallation(user),
     )
     .await;
 }

@@ -59,6 +59,8 @@ spec:
               valueFrom: {secretKeyRef: {name: marea-tasks, key: storage-options, optional: true}}
             - name: MAREA_TASK_STORAGE_IAM
               valueFrom: {secretKeyRef: {name: marea-tasks, key: storage-iam, optional: true}}
+            - name: MAREA_TASK_STORAGE_SHARED
+              valueFrom: {secretKeyRef: {name: marea-tasks, key: storage-shared, optional: true}}
             - name: MAREA_TASK_PYTHON_INDEX
               valueFrom: {secretKeyRef: {name: marea-tasks, key: python-index, optional: true}}
             - name: MAREA_TASK_SECRET

@@ -3,8 +3,16 @@
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 resources: [account.yaml, ../tenants/roles, ../tenants/demo, ../fair-share, ../fair-share/queues]
-components: [task-servers, ../monitoring/dashboards/tenants, ../monitoring/operator-cluster]
+components: [task-servers, ../monitoring/dashboards/tenants, ../monitoring/operator-cluster, ../argocd/keep-data]
 patches:
+  # The pods of tenants outlive the application, and must stay confined.
+  - target: {kind: NetworkPolicy|ValidatingAdmissionPolicy|ValidatingAdmissionPolicyBinding, name: tenant-default|marea-tenant-network}
+    patch: |-
+      apiVersion: v1
+      kind: Any
+      metadata:
+        name: any
+        annotations: {argocd.argoproj.io/sync-options: "Prune=false,Delete=false"}
   # The ClusterQueue in `../fair-share/queues` enforces these limits, and the annotations show them to Marea. Argo CD
   # lifts them here only after it has created the queues.
   - patch: |-

@@ -29,15 +29,19 @@ tasks:
   storage: ""
   storage-options: ""
   storage-iam: ""
+  storage-shared: false
   python-index: ""
 
 keys:
-  # Secret with `token` (the administrator's), `internal-token`, `draw-key`, `task-secret` and optionally `secrets-key`.
-  # Without it, the chart generates them once. `helm template`, and therefore Argo CD, needs it, because it
-  # would generate them each time.
+  # Secret with `token` (the administrator's), `internal-token`, `draw-key`, `task-secret` and `secrets-key`, without
+  # which Marea refuses the Secrets of tasks. By default, the chart generates them once. It needs the cluster for that,
+  # so `helm template` and Argo CD require this value.
   existingSecret: ""
 
 network:
+  # Before each installation and upgrade, the Job `network-probe` fails unless the network enforces policies. Turn that
+  # off only for a trial by one person.
+  isolation: true
   # Where the services reach `stores` and `tasks`.
   stores:
     # Peers, as in a NetworkPolicy. If empty, any address.

@@ -22,7 +22,7 @@ stop_old_services() {
   local selector deleted
   selector=$(select_old_services) || return
   deleted=$(in_marea delete replicasets --wait=false -o name --selector "$selector") || return
-  [[ -z $deleted ]] ||
+  [[ $deleted != *replicaset* ]] ||
     say "The stored format changes to $format, so the old services stop before the new ones start. Accepted work waits in the queues."
 }
 

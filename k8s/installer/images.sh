@@ -76,7 +76,6 @@ provide_image() {
 # Prints the entries of `images` for a kustomization.
 provide_images() {
   local program programs objects
-  [[ -n $tag ]] || { select_loader; select_platform; }
   programs=$(grep -Evx 'marea|swj' "$here/../docker/programs" | xargs)
   for program in $programs; do provide_image "$program" "$programs"; done
 

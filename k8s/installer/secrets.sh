@@ -1,7 +1,7 @@
 # shellcheck shell=bash disable=SC2154 # the scripts set the variables
-# Part of k8s/install and k8s/change-password: reads and writes Secrets. An installation creates those that are missing,
-# and never changes a password. Passwords do not appear in the arguments of programs, which other users of the computer
-# can read.
+# Part of k8s/install, uninstall and change-password: reads and writes Secrets. An installation creates those that are
+# missing, and never changes a password. Passwords do not appear in the arguments of programs, which other users of the
+# computer can read.
 
 # Secrets with public passwords in the overlay, where Kustomize appends a hash to their names.
 OVERLAY_SECRETS='stores marea-platform marea-tally marea-ingest rabbitmq-definitions'
@@ -9,6 +9,9 @@ OVERLAY_SECRETS='stores marea-platform marea-tally marea-ingest rabbitmq-definit
 PUBLIC_PASSWORD=single
 # Secret that exists while k8s/change-password has not finished.
 CHANGE_SECRET=marea-password-change
+# The other Secrets that the scripts create.
+# shellcheck disable=SC2034 # k8s/uninstall uses it
+INSTALLED_SECRETS="marea-keys task-servers marea-tasks marea-admin marea-demo marea-grafana marea-alerts $CHANGE_SECRET"
 # Replica set of the overlay `ha`.
 MONGODB_MEMBERS=mongodb-0.mongodb:27017,mongodb-1.mongodb:27017,mongodb-2.mongodb:27017
 
@@ -49,7 +52,28 @@ check_passwords() {
     awk '$2 == "marea" && $3 ~ /^data-mongodb-[0-9]$/ { print $1 }' | xargs)
   previous=$(find_overlay_secret stores)
   [[ -z $volume || -n $previous ]] || has_secret stores ||
-    fail "the volume $volume has data of Marea, but the Secret stores with its passwords is missing. Restore the Secret, or delete the namespace marea, its volumes and their data"
+    fail "the volume $volume has data of Marea, but the Secret stores with its passwords is missing. Restore the Secret, or delete the data: run k8s/uninstall --purge, and delete the volumes that are left"
+}
+
+has_secrets_key() {
+  local found
+  found=$(in_marea get secret marea-keys --ignore-not-found -o 'jsonpath={.data.secrets-key}') || fail 'cannot read the Secret marea-keys'
+  [[ -n $found ]]
+}
+
+# Refuses to replace a lost key, because a new one could not decrypt the Secrets of tasks.
+check_secrets_key() {
+  local had_key
+  had_key=$(in_marea get secret stores --ignore-not-found -o 'jsonpath={.metadata.annotations.marea\.dev/has-secrets-key}')
+  [[ -z $had_key ]] || has_secrets_key ||
+    fail 'the Secrets of tasks are encrypted, but their key secrets-key in the Secret marea-keys is missing. Restore it, or see docs/operation/backup.md#secrets-of-tasks'
+}
+
+# Also gives a key to an installation that has none. A setting MAREA_SECRETS_KEY in the overlay takes precedence.
+ensure_secrets_key() {
+  ensure_secret marea-keys "secrets-key=$(random 32)"
+  has_secrets_key || write_secret marea-keys secrets-key "$(random 32)"
+  in_marea annotate secret stores --overwrite marea.dev/has-secrets-key=true >/dev/null
 }
 
 # Keeps the passwords of an overlay that was applied by hand.
@@ -77,8 +101,6 @@ ensure_store_secrets() {
   fi
 
   copy_overlay_secrets
-  # Only for a new installation: an existing one may set its key elsewhere, or have backups that lack it.
-  has_secret stores || ensure_secret marea-keys "secrets-key=$(random 32)"
   # The other Secrets take their passwords from this one, so an interrupted run can be repeated.
   ensure_secret stores "${keys[@]}"
   password=$(read_secret stores password)
@@ -104,6 +126,7 @@ ensure_task_secrets() {
 
 ensure_secrets() {
   ensure_store_secrets
+  ensure_secrets_key
   ensure_task_secrets
   ensure_secret marea-admin "token=mrt_$(random 6)_$(random 32)"
 }

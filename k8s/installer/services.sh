@@ -1,5 +1,5 @@
 # shellcheck shell=bash disable=SC2154 # the scripts set the variables
-# Part of k8s/install, team and change-password: reaches the cluster, and Marea's services as their administrator.
+# Part of k8s/install, uninstall, team and change-password: reaches the cluster, and Marea's services as their administrator.
 
 # Storage for the runs of a tenant on one cluster. Below the 4 GiB of the volume in task-servers/servers.yaml.
 # shellcheck disable=SC2034 # both scripts use it
@@ -13,8 +13,14 @@ read_secret() { in_marea get secret "$1" -o "go-template={{index .data \"$2\" | 
 
 # Sets `work`, a temporary folder.
 create_work_folder() {
-  work=$(mktemp -d) forwarder=''
-  trap '[[ -z $forwarder ]] || kill "$forwarder" 2>/dev/null || true; rm -rf "$work"' EXIT
+  work=$(mktemp -d) forwarder='' probe_namespace=''
+  trap '[[ -z $forwarder ]] || kill "$forwarder" 2>/dev/null || true; delete_probe || true; rm -rf "$work"' EXIT
+}
+
+# Deletes the pods with which isolation.sh tests the network.
+delete_probe() {
+  [[ -z $probe_namespace ]] || cluster delete namespace "$probe_namespace" --wait=false >/dev/null
+  probe_namespace=''
 }
 
 # Sets `context` unless an option has.

@@ -829,6 +829,12 @@ spec:
               key: storage-iam
               name: marea-tasks
               optional: true
+        - name: MAREA_TASK_STORAGE_SHARED
+          valueFrom:
+            secretKeyRef:
+              key: storage-shared
+              name: marea-tasks
+              optional: true
         - name: MAREA_TASK_PYTHON_INDEX
           valueFrom:
             secretKeyRef:

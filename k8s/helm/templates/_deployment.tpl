@@ -39,7 +39,8 @@ console:
   {{- $_ := set $reference "key" (eq $reference.key "secret" | ternary "task-secret" $reference.key) -}}
   {{- $_ := unset $reference "optional" -}}
 {{- else if eq $reference.name "marea-keys" -}}
-  {{- $_ := set $reference "name" ($values.keys.existingSecret | default "marea-keys") -}}
+  {{- $_ := set $reference "name" ($values.keys.existingSecret | default "marea-secrets-key") -}}
+  {{- if not $values.keys.existingSecret }}{{ $_ := unset $reference "optional" }}{{ end -}}
 {{- else if has $reference.name (list "marea-platform" "marea-tally") -}}
   {{- $_ := set $reference "name" ($values.stores.existingSecret | default "marea-stores") -}}
 {{- else if eq $reference.name "marea-tasks" -}}

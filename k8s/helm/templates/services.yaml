@@ -2,7 +2,7 @@
 
 {{- $ports := list -}}
 {{- range .Values.network.stores.ports }}{{ $ports = append $ports (int .) }}{{ end -}}
-{{- $urls := concat (omit .Values.stores "blobs-options" | values) (omit .Values.tasks "storage-options" | values) -}}
+{{- $urls := concat (omit .Values.stores "blobs-options" | values) (omit .Values.tasks "storage-options" "storage-shared" | values) -}}
 {{- /* The other options are passwords, which may look like ports. */ -}}
 {{- range list (get .Values.stores "blobs-options") (get .Values.tasks "storage-options") -}}
   {{- range regexFindAll "https?://[^,]*" . -1 }}{{ $urls = append $urls . }}{{ end -}}

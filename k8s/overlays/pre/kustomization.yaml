@@ -2,7 +2,7 @@
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 resources: [../../base]
-components: [../../gateway, ../../front, ../../remote-cluster, ../../remote-stores, ../../monitoring/operator, ../../monitoring/operator-cluster, ../../monitoring/dashboards, ../../gke, ../../argocd/keep-data, ../../stop-old-services]
+components: [../../gateway, ../../front, ../../remote-cluster, ../../remote-stores, ../../monitoring/operator, ../../monitoring/operator-cluster, ../../monitoring/dashboards, ../../gke, ../../argocd/keep-data, ../../stop-old-services, ../../secrets-key]
 # Stored format of these images.
 labels: [{pairs: {marea.dev/format: "8"}, includeTemplates: true}]
 images:

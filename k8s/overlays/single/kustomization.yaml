@@ -60,7 +60,7 @@ configMapGenerator:
   - {name: versions, namespace: marea, literals: ["MAREA_ENVIRONMENT_NAMESPACES=dev=marea+demo"]}
   # Browsers reach the page without TLS.
   - {name: console, namespace: marea, behavior: merge, literals: [MAREA_SECURE_COOKIE=false]}
-# `marea-keys` is not here, because a public key would protect nothing. Create it as in docs/operation/backup.md.
+# `marea-keys` is not here, because a public key would protect nothing. Without it, Marea refuses the Secrets of tasks.
 secretGenerator:
   - name: marea-platform
     namespace: marea

@@ -85,7 +85,7 @@ spec:
             - --request
             - PUT
             - --json
-            - '{"pattern": "marea\\.", "apply-to": "queues", "priority": 10, "definition": {"delivery-limit": 1000, "overflow": "reject-publish"}}'
+            - '{"pattern": "marea\\.", "apply-to": "queues", "priority": 10, "definition": {"delivery-limit": 2147483647, "overflow": "reject-publish"}}'
             - http://rabbitmq:15672/api/policies/%2F/marea
           env:
             - name: USER

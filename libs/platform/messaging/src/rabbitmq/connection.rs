@@ -29,6 +29,8 @@ pub(super) const RECONNECT_BACKOFF: Backoff =
     Backoff::new(Duration::from_millis(200), Duration::from_secs(5)).with_full_jitter();
 /// Time limit for declaring some twenty quorum queues on a broker that has just started.
 pub(super) const DECLARE_TIMEOUT: Duration = Duration::from_secs(30);
+/// Pause before a probe without a result is repeated. Each attempt logs a warning.
+const PROBE_PAUSE: Duration = Duration::from_secs(15);
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(1);
 /// Seconds between heartbeats. A connection ends after two such intervals without data.
 const HEARTBEAT_SECONDS: u16 = 5;
@@ -72,11 +74,14 @@ impl SupervisedConnection {
         let stop = CancellationToken::new();
         let broker = broker.clone();
         let mut supervisor = Supervisor {
-            role,
-            broker,
+            dialer: Dialer {
+                role,
+                broker,
+                node: 0,
+            },
             state,
             reports,
-            node: 0,
+            safeguards: Safeguards::All,
             purpose: Purpose::Create,
             logged: LoggedOutage::None,
         };
@@ -154,11 +159,11 @@ enum LoggedOutage {
 }
 
 struct Supervisor {
-    role: &'static str,
-    broker: Arc<Broker>,
+    dialer: Dialer,
     state: watch::Sender<ConnectionState>,
     reports: mpsc::Receiver<BrokenConnection>,
-    node: usize,
+    /// Weakest safeguards of the queues, which the probe uses.
+    safeguards: Safeguards,
     /// Reason for declaring the topology on the next connection.
     purpose: Purpose,
     logged: LoggedOutage,
@@ -172,13 +177,21 @@ impl Supervisor {
                 Ok(connection) => {
                     backoff.reset();
                     self.purpose = Purpose::Restore;
-                    let why = self.offer(&connection).await;
-                    self.record_failure(ConnectionState::Down(why.into()));
+                    let (dialer, safeguards) = (self.dialer.clone(), self.safeguards);
+                    let failure = tokio::select! {
+                        why = self.offer(&connection) => ConnectionState::Down(why.into()),
+                        refused = Box::pin(dialer.repeat_probe(safeguards)) => {
+                            // The next connection is offered only after another probe.
+                            self.purpose = Purpose::Create;
+                            refused
+                        }
+                    };
+                    self.record_failure(failure);
                     close(&connection).await;
                 }
                 Err(state) => self.record_failure(state),
             }
-            self.node += 1;
+            self.dialer.node += 1;
             tokio::time::sleep(backoff.next_pause()).await;
         }
     }
@@ -192,10 +205,11 @@ impl Supervisor {
         }
     }
 
-    async fn connect(&self) -> Result<Arc<Connection>, ConnectionState> {
-        let connection = self.open_connection().await?;
+    async fn connect(&mut self) -> Result<Arc<Connection>, ConnectionState> {
+        let connection = self.dialer.open_connection().await?;
         let declaring = Box::pin(async {
-            let mut declarer = Declarer::open(&connection, &self.broker, self.purpose).await?;
+            let mut declarer =
+                Declarer::open(&connection, &self.dialer.broker, self.purpose).await?;
             declarer.declare_topology().await?;
             let weakest = declarer.weakest;
             declarer.close().await?;
@@ -209,15 +223,82 @@ impl Supervisor {
             })?
             .map_err(classify_error)?;
 
-        if self.purpose == Purpose::Create
-            && let Err(refused) = Box::pin(self.probe_broker(weakest)).await
-        {
-            close(&connection).await;
-            return Err(refused);
+        if self.purpose == Purpose::Create {
+            self.safeguards = weakest;
+            if let Err(refused) = Box::pin(self.dialer.probe_broker(weakest)).await {
+                close(&connection).await;
+                return Err(refused);
+            }
         }
         Ok(Arc::new(connection))
     }
 
+    /// Offers the connection to callers until it ends, and returns the reason for the end.
+    async fn offer(&mut self, connection: &Arc<Connection>) -> String {
+        let mut events = Box::pin(connection.events_listener());
+        if std::mem::replace(&mut self.logged, LoggedOutage::None) != LoggedOutage::None {
+            tracing::info!(
+                connection.role = self.dialer.role,
+                "connected to the broker again"
+            );
+        }
+        self.state
+            .send_replace(ConnectionState::Up(connection.clone()));
+        // Reveals errors that came before the listener.
+        let mut check = tokio::time::interval(Duration::from_secs(1));
+        loop {
+            tokio::select! {
+                Some(event) = events.next() => {
+                    if let Event::Error(error) = event && !connection.status().connected() {
+                        return error.to_string();
+                    }
+                }
+                Some(broken) = self.reports.recv() => if Arc::ptr_eq(&broken.connection, connection) {
+                    return broken.why;
+                },
+                _ = check.tick() => if !connection.status().connected() {
+                    return "the connection was lost".to_owned();
+                }
+            }
+        }
+    }
+
+    fn record_failure(&mut self, state: ConnectionState) {
+        let why = state.failure_reason();
+        let outage = if matches!(state, ConnectionState::Refused(_)) {
+            LoggedOutage::Refused
+        } else {
+            LoggedOutage::Down
+        };
+        match &state {
+            _ if outage <= self.logged => {}
+            ConnectionState::Refused(error) if matches!(**error, ConnectError::Access(_)) => {
+                tracing::error!(
+                    connection.role = self.dialer.role,
+                    why,
+                    "the broker refused the login; trying again"
+                );
+            }
+            _ => tracing::warn!(
+                connection.role = self.dialer.role,
+                why,
+                "no connection to the broker; trying again"
+            ),
+        }
+        self.logged = self.logged.max(outage);
+        self.state.send_replace(state);
+    }
+}
+
+/// Opens connections to one node.
+#[derive(Clone)]
+struct Dialer {
+    role: &'static str,
+    broker: Arc<Broker>,
+    node: usize,
+}
+
+impl Dialer {
     /// Fails if the broker drops messages. A probe without a result stops nothing, because a broker that blocks
     /// publishers recovers only when its queues are consumed.
     async fn probe_broker(&self, safeguards: Safeguards) -> Result<(), ConnectionState> {
@@ -263,57 +344,16 @@ impl Supervisor {
         format!("{} {}", self.broker.config.name, self.role).into()
     }
 
-    /// Offers the connection to callers until it ends, and returns the reason for the end.
-    async fn offer(&mut self, connection: &Arc<Connection>) -> String {
-        let mut events = Box::pin(connection.events_listener());
-        if std::mem::replace(&mut self.logged, LoggedOutage::None) != LoggedOutage::None {
-            tracing::info!(connection.role = self.role, "connected to the broker again");
-        }
-        self.state
-            .send_replace(ConnectionState::Up(connection.clone()));
-        // Reveals errors that came before the listener.
-        let mut check = tokio::time::interval(Duration::from_secs(1));
-        loop {
-            tokio::select! {
-                Some(event) = events.next() => {
-                    if let Event::Error(error) = event && !connection.status().connected() {
-                        return error.to_string();
-                    }
-                }
-                Some(broken) = self.reports.recv() => if Arc::ptr_eq(&broken.connection, connection) {
-                    return broken.why;
-                },
-                _ = check.tick() => if !connection.status().connected() {
-                    return "the connection was lost".to_owned();
-                }
+    /// Repeats a probe that has had no result. Returns only if the broker turns out to drop messages.
+    async fn repeat_probe(&self, safeguards: Safeguards) -> ConnectionState {
+        while !*self.broker.has_passed_probe.lock().await {
+            tokio::time::sleep(PROBE_PAUSE).await;
+            if let Err(refused @ ConnectionState::Refused(_)) = self.probe_broker(safeguards).await
+            {
+                return refused;
             }
         }
-    }
-
-    fn record_failure(&mut self, state: ConnectionState) {
-        let why = state.failure_reason();
-        let outage = if matches!(state, ConnectionState::Refused(_)) {
-            LoggedOutage::Refused
-        } else {
-            LoggedOutage::Down
-        };
-        match &state {
-            _ if outage <= self.logged => {}
-            ConnectionState::Refused(error) if matches!(**error, ConnectError::Access(_)) => {
-                tracing::error!(
-                    connection.role = self.role,
-                    why,
-                    "the broker refused the login; trying again"
-                );
-            }
-            _ => tracing::warn!(
-                connection.role = self.role,
-                why,
-                "no connection to the broker; trying again"
-            ),
-        }
-        self.logged = self.logged.max(outage);
-        self.state.send_replace(state);
+        std::future::pending().await
     }
 }
 

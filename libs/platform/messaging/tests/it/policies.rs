@@ -181,3 +181,29 @@ async fn a_consumer_starts_although_the_broker_blocks_the_probe() {
     .await;
     consumer.stop().await;
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "servers"]
+async fn a_probe_without_a_result_is_repeated_and_then_stops_the_publishing() {
+    let Some((url, operator)) = create_vhost("late-probe").await else {
+        return;
+    };
+    let _creator = connect_bus(Config::new(&url)).await;
+    let dropping = json!({"overflow": "drop-head", "max-length": 1_000});
+    operator.set_policy(".*", 1, dropping).await.unwrap();
+    operator.allow_new_queues(false).await.unwrap();
+
+    let bus = connect_bus(Config::new(&url)).await;
+    let publish = async || {
+        bus.publish(&Route::Queue(&YAML_MANAGER), message("task"))
+            .await
+    };
+    expect_confirms([publish().await]);
+
+    operator.allow_new_queues(true).await.unwrap();
+    wait_until("a refusal", async || {
+        let published = publish().await;
+        published.is_err_and(|error| error.to_string().contains("would drop"))
+    })
+    .await;
+}

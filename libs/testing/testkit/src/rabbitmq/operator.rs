@@ -126,6 +126,13 @@ impl BrokerOperator {
         self.send(Method::DELETE, POLICY, None).await.map(drop)
     }
 
+    /// Allows or forbids further queues.
+    pub async fn allow_new_queues(&self, is_allowed: bool) -> Result<(), String> {
+        let limit = json!({"value": if is_allowed { -1 } else { 1 }});
+        let path = "vhost-limits/{vhost}/max-queues";
+        self.send(Method::PUT, path, Some(limit)).await.map(drop)
+    }
+
     async fn send(&self, method: Method, path: &str, body: Option<Value>) -> Result<Value, String> {
         let request = http().request(
             method,

@@ -126,7 +126,7 @@ impl SecretCopies {
                 continue;
             };
             *value = match value.as_str() {
-                Some(hidden) if hidden.contains(REDACTED) => continue,
+                Some(text) if is_hidden(text, mark) => continue,
                 Some(text) => {
                     let shown: Vec<_> = split_text(text, mark).into_iter().step_by(2).collect();
                     shown.join(REDACTED).into()
@@ -135,6 +135,22 @@ impl SecretCopies {
             };
         }
     }
+}
+
+/// Returns true if a text is the result of [`SecretCopies::hide`]. A text may also contain the placeholder by itself.
+fn is_hidden(text: &str, (length, parts): &Mark) -> bool {
+    let mut shown = 0;
+    let mut last_end = 0;
+    for (start, end) in parts {
+        let open = start.saturating_sub(last_end);
+        let rest = text.get(open.saturating_add(shown)..).unwrap_or_default();
+        if !rest.starts_with(REDACTED) {
+            return false;
+        }
+        shown += open + REDACTED.len();
+        last_end = *end;
+    }
+    !parts.is_empty() && text.len() - shown == length.saturating_sub(last_end)
 }
 
 /// Returns the open and the secret parts of a text in turn. If the mark does not fit, because somebody has edited the

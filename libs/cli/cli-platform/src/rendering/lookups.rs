@@ -305,6 +305,12 @@ impl Lookups {
         own.map(|(request, _)| request.clone()).collect()
     }
 
+    pub(super) fn list_secrets(&self) -> Vec<LookupRequest> {
+        let requests = self.answers.iter().map(|(request, _)| request);
+        let secrets = requests.filter(|request| request.kind == "Secret");
+        secrets.cloned().collect()
+    }
+
     /// Returns true if two values differ only because a second has passed between the renderings.
     pub(super) fn differs_by_time(&self, one: Option<&Value>, other: Option<&Value>) -> bool {
         let [one, other] =

@@ -1,6 +1,6 @@
 //! Finds the places outside Secrets to which a chart copies their values. The server hides and encrypts them. Pure.
 
-use std::ops::Range;
+use std::{collections::HashSet, ops::Range};
 
 use bstr::ByteSlice as _;
 use cli_base::failure::Failure;
@@ -23,6 +23,9 @@ const IDENTITY: [&str; 4] = [
     "/metadata/namespace",
 ];
 
+/// Bytes that a text must share with a value to count as a part of it. Shorter pieces match too much by chance.
+const PIECE_LENGTH: usize = 6;
+
 /// Values that are secret in a rendering, and the evidence of where they go.
 pub(super) struct CopyFinder<'a> {
     pub lookups: &'a Lookups,
@@ -31,6 +34,16 @@ pub(super) struct CopyFinder<'a> {
     /// The objects of the first rendering, of the second, and of one with stand-ins for the values that `lookup` has
     /// read. The last are null if the chart refuses these.
     pub renderings: [&'a [Value]; 3],
+    /// The objects if `lookup` finds no Secret. `None` if the stand-ins show every place, or if the chart fails.
+    pub without_secrets: Option<&'a [Value]>,
+}
+
+/// Returns true if another rendering lacks a place outside the Secrets.
+pub(super) fn lacks_places(objects: &[Value], others: &[Value]) -> bool {
+    objects.iter().zip(others).any(|(object, other)| {
+        let mut places = list_places(object).into_iter();
+        !is_secret(object) && places.any(|place| other.pointer(&place.pointer).is_none())
+    })
 }
 
 impl CopyFinder<'_> {
@@ -43,6 +56,11 @@ impl CopyFinder<'_> {
         if self.values.is_empty() && read_values.is_empty() {
             return Ok(());
         }
+
+        let pieces: HashSet<_> = read_values
+            .iter()
+            .flat_map(|(_, value)| value.windows(PIECE_LENGTH))
+            .collect();
 
         for (index, object) in objects.iter_mut().enumerate() {
             self.refuse_names(index)?;
@@ -59,7 +77,11 @@ impl CopyFinder<'_> {
                     .pointer(&place.pointer)
                     .and_then(Value::as_str)
                     .unwrap_or_default();
-                if let Some(parts) = self.find_secret_parts(index, object, &place, &read_values) {
+                if self.may_have_piece(index, object, &place, &pieces) {
+                    copies.add(&place, text, vec![]);
+                } else if let Some(parts) =
+                    self.find_secret_parts(index, object, &place, &read_values)
+                {
                     copies.add(&place, text, parts);
                 }
             }
@@ -85,6 +107,31 @@ impl CopyFinder<'_> {
              Marea cannot hide it; set that name with --values",
             first["kind"].as_str().unwrap_or_default()
         )))
+    }
+
+    /// Returns true if a text may be cut out of a value, such as a password out of a JSON document. Stand-ins do not show
+    /// that if the chart fails with them, or leaves the place out. Then only a text that needs no Secret is open.
+    fn may_have_piece(
+        &self,
+        index: usize,
+        object: &Value,
+        place: &Place,
+        pieces: &HashSet<&[u8]>,
+    ) -> bool {
+        if self.renderings[2][index].pointer(&place.pointer).is_some() {
+            return false;
+        }
+        if let Some(others) = self.without_secrets {
+            let first = self.renderings[0][index].pointer(&place.pointer);
+            return others[index].pointer(&place.pointer) != first;
+        }
+
+        let text = read_text(object, &place.pointer).unwrap_or_default();
+        let has_piece = |text: &[u8]| text.windows(PIECE_LENGTH).any(|own| pieces.contains(own));
+        has_piece(&text)
+            || list_encoded_words(&text)
+                .into_iter()
+                .any(|(_, decoded)| has_piece(&decoded))
     }
 
     /// Returns `None` if nothing at this place is secret, and no parts if everything is.

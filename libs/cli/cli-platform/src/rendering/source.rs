@@ -18,7 +18,7 @@ use super::{
     lookups::Lookups,
     objects::{add_to_annotation, align_objects, is_secret, name_object, parse_files, write_files},
     overlay::{self, FileAccess},
-    secret_copies::CopyFinder,
+    secret_copies::{CopyFinder, lacks_places},
     usage::ChartUsage,
     values::ChartValues,
 };
@@ -65,6 +65,8 @@ struct Renderings {
     guessed: Vec<Value>,
     /// With stand-ins for the values that `lookup` has read. Null if the chart refuses these.
     disguised: Vec<Value>,
+    /// See [`CopyFinder::without_secrets`].
+    without_secrets: Option<Vec<Value>>,
 }
 
 impl Source<'_> {
@@ -108,6 +110,7 @@ impl Source<'_> {
             lookups: &lookups,
             values,
             renderings: [&renderings.first, &renderings.again, &renderings.disguised],
+            without_secrets: renderings.without_secrets.as_deref(),
         };
         finder.mark_copies(&mut objects)?;
 
@@ -252,7 +255,16 @@ impl Source<'_> {
             let output = self.try_rendering(Pass::Again, Disguise::StandIns).await?;
             disguised = align_objects(&first, &parse_files(&output.unwrap_or_default().files));
         }
+
+        let mut without_secrets = None;
+        if lacks_places(&first, &disguised) {
+            let disguise = Disguise::Without(lookups.list_secrets());
+            let output = self.try_rendering(Pass::Again, disguise).await?;
+            without_secrets =
+                output.map(|output| align_objects(&first, &parse_files(&output.files)));
+        }
         Ok(Renderings {
+            without_secrets,
             first,
             again,
             guessed,

@@ -113,6 +113,9 @@ fn a_marked_copy_is_hidden_and_all_of_its_text_after_an_edit() {
 
     object["spec"]["env"][1]["value"] = "admin:hunter@db".into();
     assert_eq!(redact(&object)["spec"]["env"][1]["value"], REDACTED);
+
+    object["spec"]["env"][1]["value"] = "shop:hunter@db [redacted]".into();
+    assert_eq!(redact(&object)["spec"]["env"][1]["value"], REDACTED);
 }
 
 #[test]

@@ -2,10 +2,9 @@
 
 use std::{collections::HashSet, pin::pin};
 
+use apply_engine::reduce_manifest;
 use blobs::Error;
 use futures::TryStreamExt as _;
-use manifests::annotations::{COMPUTATION, GENERATED, ON_DELETE, ROLLOUT, UPDATE};
-use serde_json::{Value, json};
 use task_history::History;
 use task_model::{Rendered, Revision, record::RenderedObject};
 
@@ -63,28 +62,4 @@ fn reduce_revision(revision: Rendered) -> Rendered {
         needs,
         ..Rendered::default()
     }
-}
-
-/// Keeps the fields that identify an object, the annotations that decide about its deletion and rollout, and its claim templates.
-fn reduce_manifest(manifest: &Value) -> Value {
-    let metadata = &manifest["metadata"];
-    let mut reduced = json!({
-        "apiVersion": manifest["apiVersion"],
-        "kind": manifest["kind"],
-        "metadata": {"namespace": metadata["namespace"], "name": metadata["name"]},
-    });
-
-    for key in [ON_DELETE, ROLLOUT, COMPUTATION, GENERATED, UPDATE] {
-        if let Some(value) = metadata["annotations"].get(key) {
-            reduced["metadata"]["annotations"][key] = value.clone();
-        }
-    }
-    if let Some(templates) = manifest["spec"]["volumeClaimTemplates"].as_array() {
-        let names = templates
-            .iter()
-            .map(|template| json!({"metadata": {"name": template["metadata"]["name"]}}));
-        reduced["spec"]["volumeClaimTemplates"] = names.collect();
-    }
-
-    reduced
 }

@@ -1,11 +1,11 @@
-//! Passes the options that last until the next files on to reverts, promotions and deletions: the lifetime, `no_prune`
-//! and `keep_objects`. A rejected revision passes nothing on.
+//! Passes options on to later revisions. The lifetime lasts until the next files. `no_prune` and `keep_objects` last
+//! until files of a follower, or files with `confirm_prune`. A rejected revision passes nothing on.
 
 use bootstrap::HttpError;
 use task_history::History;
 use task_model::{Action, Command, Options, Revision};
 
-/// Returns true for a command that sets the lasting options itself.
+/// Returns true for a command that sets the lifetime itself.
 fn has_new_files(action: &Action, options: &Options) -> bool {
     matches!(action, Action::Apply { .. }) && !options.has_earlier_files()
 }
@@ -20,7 +20,8 @@ pub async fn inherit_options(
     action: &Action,
     options: Options,
 ) -> Result<Options, HttpError> {
-    if has_new_files(action, &options) {
+    let has_files = has_new_files(action, &options);
+    if has_files && (options.confirm_prune || !options.provenance.followed_path.is_empty()) {
         return Ok(options);
     }
 
@@ -30,6 +31,14 @@ pub async fn inherit_options(
         .copied()
         .unwrap_or_default();
     let lasting = read_options(history, last, accepted).await?;
+    let options = Options {
+        no_prune: options.no_prune.or(lasting.no_prune),
+        keep_objects: options.keep_objects || lasting.keep_objects,
+        ..options
+    };
+    if has_files {
+        return Ok(options);
+    }
 
     // A deletion supersedes every revision that is not accepted yet.
     for (revision, existing) in history.existing_records_below(Revision::MAX) {
@@ -46,8 +55,6 @@ pub async fn inherit_options(
 
     Ok(Options {
         delete_at: lasting.delete_at,
-        no_prune: options.no_prune.or(lasting.no_prune),
-        keep_objects: options.keep_objects || lasting.keep_objects,
         ..options
     })
 }

@@ -419,8 +419,8 @@ async fn check_deletion(
     let is_repeated = last.action == Action::Delete;
     if options.prune_volumes && (options.keep_objects || (is_repeated && last.options.keep_objects))
     {
-        let detail = "the task keeps all its objects, because of `keep_objects`, so Marea deletes none of its volumes";
-        return Err(HttpError::conflict("objects-kept", detail));
+        let detail = "the task keeps all its objects, because of `keep_objects`, so Marea deletes none of its volumes; use kubectl";
+        return Err(HttpError::conflict("objects-not-kept", detail));
     }
 
     let refusal = match (is_repeated, options.keep_objects) {

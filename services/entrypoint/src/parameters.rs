@@ -61,10 +61,10 @@ pub struct SubmitQuery {
     /// Time after which the task is deleted, for example `48h`; at most `8784h`. Files without it end the lifetime.
     #[param(value_type = Option<String>, nullable = false, example = "48h")]
     pub delete_after: Option<String>,
-    /// Leave all objects in the cluster when the task is deleted. Lasts until the next files.
+    /// Leave all objects in the cluster when the task is deleted. Lasts until files with `confirm_prune`.
     #[param(value_type = Option<bool>, nullable = false)]
     pub keep_objects: bool,
-    /// Do not delete objects that have left the files. They stay the task's. Lasts until the next files.
+    /// Do not delete objects that have left the files. They stay the task's. Lasts until files with `confirm_prune`.
     #[param(value_type = Option<bool>, nullable = false)]
     pub no_prune: Option<bool>,
     /// Full id of the Git commit of the files.
@@ -136,10 +136,10 @@ pub struct ReplaceQuery {
     /// Time after which the task is deleted, for example `48h`; at most `8784h`. Files without it end the lifetime.
     #[param(value_type = Option<String>, nullable = false, example = "48h")]
     pub delete_after: Option<String>,
-    /// Leave all objects in the cluster when the task is deleted. Lasts until the next files.
+    /// Leave all objects in the cluster when the task is deleted. Lasts until files with `confirm_prune`.
     #[param(value_type = Option<bool>, nullable = false)]
     pub keep_objects: bool,
-    /// Do not delete objects that have left the files. They stay the task's. Lasts until the next files.
+    /// Do not delete objects that have left the files. They stay the task's. Lasts until files with `confirm_prune`.
     #[param(value_type = Option<bool>, nullable = false)]
     pub no_prune: Option<bool>,
     /// Full id of the Git commit of the files.

@@ -47,6 +47,7 @@ pub async fn run(client: &Client, options: &DeleteOptions, ui: &mut Ui) -> Comma
         let what = wait::Wait {
             objects,
             resumed,
+            can_prune_volumes: !options.purge && !options.keep_objects,
             ..wait::Wait::new(&accepted, options.waiting.timeout)
         };
         let mut failure = wait::run_until_interrupt(&client, &what, ui).await.err();

@@ -8,7 +8,12 @@ use cli_base::{
 use task_model::{Problem, TaskStatus, status::CLAIM_DELETED};
 
 /// Prints which volume claims were deleted with a task, and how to delete the others, if the output is for people.
-pub fn print_explanation(status: &TaskStatus, warnings: &[Problem], ui: &mut Ui) -> CommandResult {
+pub fn print_explanation(
+    status: &TaskStatus,
+    warnings: &[Problem],
+    can_prune: bool,
+    ui: &mut Ui,
+) -> CommandResult {
     if !matches!(ui.format, OutputFormat::Table | OutputFormat::Wide) {
         return Ok(());
     }
@@ -23,10 +28,11 @@ pub fn print_explanation(status: &TaskStatus, warnings: &[Problem], ui: &mut Ui)
         )))?;
     }
 
-    if status
-        .kept
-        .iter()
-        .any(|object| object.kind == "PersistentVolumeClaim")
+    if can_prune
+        && status
+            .kept
+            .iter()
+            .any(|object| object.kind == "PersistentVolumeClaim")
     {
         let text = format!(
             "the volume claims are kept with their data, for the next task named {}\n\

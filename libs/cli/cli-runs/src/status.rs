@@ -228,7 +228,7 @@ fn print_task(
     }
     match status.revisions.first() {
         Some(deletion) if status.state == State::RolledBack => {
-            kept_claims::print_explanation(status, &deletion.problems, ui)?
+            kept_claims::print_explanation(status, &deletion.problems, true, ui)?
         }
         Some(revision) => print_problems(revision, &status.name, wide, ui)?,
         None => {}

@@ -51,6 +51,8 @@ pub struct Wait<'a> {
     /// True if the line `DONE` also shows the command that undoes the revision. No effect on deletions, which never
     /// become DONE.
     pub can_undo: bool,
+    /// True if a deletion shows the command that deletes its kept volume claims.
+    pub can_prune_volumes: bool,
     /// Event that ends the waiting.
     pub goal: WaitGoal,
 }
@@ -65,6 +67,7 @@ impl<'a> Wait<'a> {
             timeout,
             expected_warning: "",
             can_undo: true,
+            can_prune_volumes: true,
             goal: WaitGoal::Done,
         }
     }
@@ -180,7 +183,7 @@ pub async fn run(client: &Client, what: &Wait<'_>, ui: &mut Ui) -> CommandResult
             return note_simulation(&client, &status, Ok(()), ui);
         }
         if let Some(end) = find_end(&status, accepted.revision).filter(|end| !is_outdated(end)) {
-            let ended = print_end(&status, end, what.expected_warning, ui);
+            let ended = print_end(&status, end, what, ui);
             return note_simulation(&client, &status, ended, ui);
         }
         let left = until.saturating_duration_since(Instant::now());
@@ -310,7 +313,7 @@ fn lacks_cause(revision: &RevisionStatus) -> bool {
 fn print_end(
     status: &TaskStatus,
     end: &RevisionStatus,
-    expected_warning: &str,
+    what: &Wait<'_>,
     ui: &mut Ui,
 ) -> CommandResult {
     if !ui.print_json_or_yaml(status)? && ui.format == OutputFormat::Name {
@@ -318,7 +321,7 @@ fn print_end(
     }
     let is_news = |problem: &&Problem| {
         problem.is_error()
-            || ![expected_warning, REVERTED, CLAIM_DELETED].contains(&problem.code.as_str())
+            || ![what.expected_warning, REVERTED, CLAIM_DELETED].contains(&problem.code.as_str())
     };
     let news: Vec<Problem> = end.problems.iter().filter(is_news).cloned().collect();
     let name = &status.name;
@@ -335,7 +338,9 @@ fn print_end(
     }
     match (end.state, end.superseded_by) {
         (State::Done, _) => Ok(()),
-        (State::RolledBack, _) => kept_claims::print_explanation(status, &end.problems, ui),
+        (State::RolledBack, _) => {
+            kept_claims::print_explanation(status, &end.problems, what.can_prune_volumes, ui)
+        }
         (_, Some(other)) => Err(Failure::failed(format!(
             "revision {other} replaced this one before it had ended"
         ))

@@ -30,11 +30,13 @@ use crate::{
     generated_values,
     job_ttl::{JobEndFinder, JobIntents, PendingJobs, record_unused_intents},
     jobs,
+    moved_passwords::find_moved_passwords,
     observation::{Observation, Pods, observe},
     outdated::mark_outdated,
     parent::Parents,
     pod_reader::PodReader,
     records::{AppliedVersion, ApplyRecords, TaskNamespace, job_record_key},
+    references::find_needed_keys,
     schedules::mark_failed_schedules,
     settings::{SettingNumbers, number_changes},
     step_error::object_error,
@@ -174,9 +176,11 @@ impl Applier {
             return Err(StepError::Failed(problems));
         }
         self.owners.check_owners(&mut pairs).await?;
-        let replaced = generated_values::find_replaced_values(&pairs);
-        if !replaced.is_empty() {
-            return Err(StepError::Failed(replaced));
+        let mut losses = generated_values::find_replaced_values(&pairs);
+        losses.extend(Box::pin(find_moved_passwords(&self.cluster, &pairs)).await?);
+        losses.extend(Box::pin(find_needed_keys(&self.cluster, &pairs)).await?);
+        if !losses.is_empty() {
+            return Err(StepError::Failed(losses));
         }
         let predecessors = jobs::Predecessors {
             cluster: &self.cluster,

@@ -7,7 +7,7 @@ use crate::{
     StepError,
     data_objects::has_claim_templates,
     desired::DesiredObject,
-    ownership::{Owner, find_owner},
+    ownership::{Owner, find_owner, is_kept_for},
     step_error::object_error,
     task_api::TaskApi,
     view,
@@ -49,14 +49,8 @@ pub(crate) async fn list_template_claims(
             continue;
         }
 
-        let kind = Kind::PersistentVolumeClaim.definition();
-        for claim in cluster
-            .list_selected(kind, &set.object.namespace, "")
-            .await?
-            .items
-        {
-            let is_others = matches!(find_owner(Some(&claim), &cluster.task), Owner::OtherTask(_));
-            if is_claim_of(view::text(&claim, "/metadata/name"), &set.manifest) && !is_others {
+        for claim in list_claims_of(cluster, set).await? {
+            if !matches!(find_owner(Some(&claim), &cluster.task), Owner::OtherTask(_)) {
                 found.push(TemplateClaim {
                     claim,
                     set: live.clone(),
@@ -65,6 +59,34 @@ pub(crate) async fn list_template_claims(
         }
     }
     Ok(found)
+}
+
+/// Lists the claims that a StatefulSet would use, whoever has created them.
+pub(crate) async fn list_claims_of(
+    cluster: &TaskApi,
+    set: &DesiredObject,
+) -> Result<Vec<Value>, StepError> {
+    let mut claims = list_all_claims(cluster, &set.object.namespace).await?;
+    claims.retain(|claim| is_claim_of(view::text(claim, "/metadata/name"), &set.manifest));
+    Ok(claims)
+}
+
+/// Returns true if a namespace has a claim that may be the task's, although none of its revisions in use shows that: one of
+/// a StatefulSet, or one that an earlier task of its name has kept.
+pub(crate) async fn has_unlisted_claims(
+    cluster: &TaskApi,
+    namespace: &str,
+) -> Result<bool, StepError> {
+    let claims = list_all_claims(cluster, namespace).await?;
+    Ok(claims.iter().any(|claim| {
+        find_owner(Some(claim), &cluster.task) == Owner::Foreign
+            || is_kept_for(claim, &cluster.task)
+    }))
+}
+
+async fn list_all_claims(cluster: &TaskApi, namespace: &str) -> Result<Vec<Value>, StepError> {
+    let kind = Kind::PersistentVolumeClaim.definition();
+    Ok(cluster.list_selected(kind, namespace, "").await?.items)
 }
 
 /// Returns true if a claim is named `<template>-<set>-<ordinal>`.

@@ -9,7 +9,7 @@ use schema::kinds::{AllowedKind, Kind};
 use serde_json::{Value, json};
 use task_model::{
     Health, ObjectRef, ObjectStatus, Options, Problem, Rendered,
-    annotations::KEPT_BY,
+    annotations::{KEPT_BY, TASK, TENANT},
     api::{Change, ChangeKind, DryRunResult},
     object::KEPT,
     trial::COPY_LABEL,
@@ -19,11 +19,12 @@ use self::selection::Selection;
 use crate::{
     StepError,
     api::{Accept, Call, Error, WriteMode},
+    claims::list_template_claims,
     data_objects::{has_volumes, is_claim, is_generated_secret},
     desired::{DesiredObject, KindsByNamespace, is_kept},
-    ownership::{Owner, find_owner},
     parent,
     step_error::object_error,
+    task::Task,
     task_api::TaskApi,
     view,
 };
@@ -171,22 +172,45 @@ async fn release_kept_objects(
 ) -> Result<(), StepError> {
     let mut releases = vec![];
     for object in &selection.kept {
-        if let Owner::ThisTask { .. } = find_owner(Some(object), &cluster.task)
+        if !view::is_terminating(object)
             && let Some(kind) = find_listed_kind(&selection.kinds, object)
         {
             let is_data = is_claim(object) || is_generated_secret(object) || !is_kept(object);
-            let heir = (is_data && !options.keep_objects).then(|| cluster.task.name.as_str());
+            let heir = (is_data && !options.keep_objects).then_some(&*cluster.task);
             releases.push(release_object(cluster, kind, object, heir));
         }
     }
     join_all(releases).await.into_iter().collect()
 }
 
+/// Marks the claims of a StatefulSet that is about to be pruned, so that no other task mounts them unasked. Returns a
+/// warning for each.
+pub(crate) async fn keep_template_claims(
+    cluster: &TaskApi,
+    set: &DesiredObject,
+) -> Result<Vec<Problem>, StepError> {
+    let kind = Kind::PersistentVolumeClaim.definition();
+    let mut warnings = vec![];
+    for found in list_template_claims(cluster, std::slice::from_ref(set)).await? {
+        if found.goes_with_set() || !view::label(&found.claim, TASK).is_empty() {
+            continue;
+        }
+
+        release_object(cluster, kind, &found.claim, Some(&cluster.task)).await?;
+        let text = format!(
+            "was kept with the data of {}; deleting the task with `--prune-volumes` deletes it",
+            set.object
+        );
+        warnings.push(Problem::warning("not_pruned", text).on(&view::object_ref(&found.claim)));
+    }
+    Ok(warnings)
+}
+
 async fn release_object(
     cluster: &TaskApi,
     kind: &'static AllowedKind,
     object: &Value,
-    heir: Option<&str>,
+    heir: Option<&Task>,
 ) -> Result<(), StepError> {
     let desired = DesiredObject::from_live(kind, object);
     let manager = cluster.task.manager();
@@ -290,22 +314,25 @@ fn find_listed_kind(kinds: &KindsByNamespace, object: &Value) -> Option<&'static
 
 /// Returns a patch that removes the owner references to the task's parent, and names the `heir`. `None` if the object
 /// needs neither.
-fn build_release_patch(object: &Value, manager: &str, heir: Option<&str>) -> Option<Value> {
+fn build_release_patch(object: &Value, manager: &str, heir: Option<&Task>) -> Option<Value> {
     let owners = view::list(object, "/metadata/ownerReferences");
     let is_parent =
         |owner: &Value| owner["kind"] == "ConfigMap" && view::text(owner, "/name") == manager;
     let others: Vec<_> = owners.iter().filter(|owner| !is_parent(owner)).collect();
-    let heir = heir.filter(|name| view::annotation(object, KEPT_BY) != *name);
-    if others.len() == owners.len() && heir.is_none() {
+    let name = heir.map(|task| task.name.as_str());
+    if others.len() == owners.len() && view::annotation(object, KEPT_BY) == name.unwrap_or_default()
+    {
         return None;
     }
 
     let metadata = &object["metadata"];
     let mut patch = json!({"metadata": {
         "uid": metadata["uid"], "resourceVersion": metadata["resourceVersion"], "ownerReferences": others,
+        "annotations": {KEPT_BY: name},
     }});
-    if let Some(name) = heir {
-        patch["metadata"]["annotations"][KEPT_BY] = name.into();
+    if let Some(task) = heir {
+        // The claims of a StatefulSet lack the label.
+        patch["metadata"]["labels"][TENANT] = task.key.tenant.as_str().into();
     }
     Some(patch)
 }

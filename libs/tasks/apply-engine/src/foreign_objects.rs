@@ -11,7 +11,9 @@ use task_model::{ObjectRef, Problem, TaskKey, annotations, trial::COPY_LABEL};
 use crate::{
     StepError,
     api::{Accept, object_path},
-    desired::{DesiredObject, ObjectPair},
+    claims::list_claims_of,
+    data_objects::has_claim_templates,
+    desired::{DesiredObject, ObjectPair, Rerun},
     ownership::{Owner, find_owner, is_kept_for},
     parent,
     problems::TAKE_OVER_OPTION,
@@ -23,6 +25,9 @@ use crate::{
 /// Annotation of a Namespace: the objects without Marea's labels that tasks may take, as `Kind/name` and separated by
 /// commas. An entry may end with `*`.
 const PERMISSION_ANNOTATION: &str = "marea.dev/take-over";
+
+const REPEATED_JOB: &str = "has been started by another tool, and would run again: leave it out of the files, or delete it \
+    first if it may run again";
 
 /// Returns whether another task still has an object. Only the records of tasks show that.
 pub type OwnerLookup =
@@ -58,7 +63,10 @@ impl OwnerCheck {
         let mut foreign = vec![];
         let mut terminating = vec![];
         for (desired, live) in pairs {
-            let Some(live) = live else { continue };
+            let Some(live) = live else {
+                foreign.extend(self.find_kept_claim(desired).await?);
+                continue;
+            };
             let is_copy = |object| !view::label(object, COPY_LABEL).is_empty();
             if is_copy(&desired.manifest) && !is_copy(live) {
                 let text =
@@ -85,7 +93,9 @@ impl OwnerCheck {
                     "owned_by_task"
                 };
                 let text = match obstacle {
-                    None if self.take_over || self.is_due(desired, live).await? => None,
+                    None if self.take_over || self.is_due(desired, live).await? => {
+                        would_repeat_job(desired, live).then(|| REPEATED_JOB.to_owned())
+                    }
                     obstacle => Some(obstacle.unwrap_or_else(unasked)),
                 };
                 foreign.extend(text.map(|text| desired.locate_problem(Problem::error(code, text))));
@@ -101,6 +111,39 @@ impl OwnerCheck {
             (true, false) => Err(StepError::Later(terminating)),
             (true, true) => Ok(()),
         }
+    }
+
+    /// Returns an error if a new StatefulSet would mount the data that another task has left. It finds claims by name.
+    async fn find_kept_claim(&self, set: &DesiredObject) -> Result<Option<Problem>, StepError> {
+        if !has_claim_templates(&set.manifest) {
+            return Ok(None);
+        }
+
+        let task = &self.cluster.task;
+        for claim in list_claims_of(&self.cluster, set).await? {
+            let heir = view::annotation(&claim, annotations::KEPT_BY);
+            if heir.is_empty() || is_kept_for(&claim, task) {
+                continue;
+            }
+
+            let name = view::object_ref(&claim);
+            let text = if view::label(&claim, annotations::TENANT) != task.key.tenant.as_str() {
+                format!(
+                    "would use {name}, which belongs to another tenant: give this object another name"
+                )
+            } else if self.take_over {
+                continue;
+            } else {
+                format!(
+                    "would use {name}, which the task `{heir}` has kept: give this object another name, or take \
+                     the data with {TAKE_OVER_OPTION}"
+                )
+            };
+            return Ok(Some(
+                set.locate_problem(Problem::error("owned_by_task", text)),
+            ));
+        }
+        Ok(None)
     }
 
     /// Returns true if an object that the task may take is meant for it, so that it need not ask.
@@ -235,6 +278,14 @@ fn is_leftover_hook(desired: &DesiredObject, live: &Value) -> bool {
         && is_hook(&desired.manifest)
         && is_hook(live)
         && view::job_result(live).is_some()
+}
+
+/// Returns true for another tool's Job that is to run only once. Marea cannot label its pods, so it would replace it.
+fn would_repeat_job(desired: &DesiredObject, live: &Value) -> bool {
+    desired.is_job()
+        && desired.rerun != Rerun::Always
+        && read_task_key(live).is_none()
+        && view::job_result(live) != Some(false)
 }
 
 /// The kinds with which operators set up a tenant need their full name, so that no wildcard gives them away.

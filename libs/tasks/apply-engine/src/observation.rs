@@ -178,10 +178,7 @@ pub(crate) fn assess_object(
         return success;
     }
     match (live, job) {
-        (Some(live), _) => {
-            let live = health::forget_earlier_deadline(live, jobs::find_command_time(desired));
-            health::assess(&live, pods)
-        }
+        (Some(live), _) => assess_live(desired, live, |live| health::assess(live, pods)),
         (None, Some(job)) => assess_deleted_job(job),
         (None, None) => Assessment::new(
             Phase::InProgress,
@@ -189,6 +186,27 @@ pub(crate) fn assess_object(
             format!("{} is not in the cluster", desired.object),
         ),
     }
+}
+
+/// Assesses a live object as its revision sees it. A pause counts as healthy only if the manifest asks for it, or if it
+/// holds nothing back.
+fn assess_live(
+    desired: &DesiredObject,
+    live: &Value,
+    assess: impl FnOnce(&Value) -> Assessment,
+) -> Assessment {
+    let live = health::forget_earlier_deadline(live, jobs::find_command_time(desired));
+    let assessment = assess(&live);
+
+    let is_paused_by_hand = desired.kind.id == Kind::Deployment
+        && assessment.reason == health::PAUSED
+        && desired.manifest["spec"]["paused"] != true;
+    if is_paused_by_hand && health::keeps_old_pods(&live) {
+        let message =
+            "somebody has paused it, so its old pods still run: use `kubectl rollout resume`";
+        return Assessment::new(Phase::InProgress, health::PAUSED, message);
+    }
+    assessment
 }
 
 /// Assesses an object with its pods, the reason why the cluster refused further pods, and its last known crash.
@@ -211,10 +229,8 @@ fn assess_with_pods(
     };
     let job = find_job_record(desired, task_namespaces);
     let assessment = match live {
-        Some(live) => jobs::assess_earlier_success(desired, Some(live), job).unwrap_or_else(|| {
-            let live = health::forget_earlier_deadline(live, jobs::find_command_time(desired));
-            health::assess_with(&live, &data)
-        }),
+        Some(live) => jobs::assess_earlier_success(desired, Some(live), job)
+            .unwrap_or_else(|| assess_live(desired, live, |live| health::assess_with(live, &data))),
         None => assess_object(desired, None, job, &[]),
     };
     let is_explained = assessment.phase == Phase::Current

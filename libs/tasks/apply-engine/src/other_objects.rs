@@ -9,7 +9,8 @@ use crate::{
     api::Accept,
     desired::{DesiredObject, desired_objects, desired_objects_and_checks, kinds_by_namespace},
     health,
-    prune::{dropped_objects, is_kept_earlier},
+    inventory::is_kept_earlier,
+    prune::dropped_objects,
     task_api::TaskApi,
     view,
 };

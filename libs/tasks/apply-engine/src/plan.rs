@@ -25,12 +25,13 @@ use crate::{
     foreign_objects::OwnerCheck,
     generated_values, jobs,
     manual_fields::{ManualFields, describe_additions},
+    moved_passwords::find_moved_passwords,
     ownership::{Owner, find_owner},
     parent::Parents,
     problems,
     prune::{KeepRules, PRUNE_HELD, dropped_objects, find_prune_problem},
     records::JobRecord,
-    references::{find_missing_references, find_needed_objects},
+    references::{find_missing_references, find_needed_keys, find_needed_objects},
     replicas, secrets, settings,
     step_error::object_error,
     succession::Succession,
@@ -167,6 +168,10 @@ impl Planner {
         plan.problems
             .extend(generated_values::find_replaced_values(&pairs));
         plan.problems
+            .extend(find_moved_passwords(&self.cluster, &pairs).await?);
+        plan.problems
+            .extend(find_needed_keys(&self.cluster, &pairs).await?);
+        plan.problems
             .extend(generated_values::describe_changes(&pairs));
         plan.problems.extend(
             self.extra_objects
@@ -207,7 +212,7 @@ impl Planner {
             .plan_prune(rendered, earlier, options, &mut plan)
             .await?;
         plan.problems
-            .extend(find_missing_references(&self.cluster, rendered, earlier, &deleted).await?);
+            .extend(find_missing_references(&self.cluster, rendered, &deleted).await?);
         Ok(plan)
     }
 
@@ -422,7 +427,7 @@ impl Planner {
                 Owner::ThisTask { .. }
             )
         });
-        let rules = KeepRules::new(rendered, earlier, options);
+        let rules = KeepRules::read(&self.cluster, rendered, earlier, options, &ours).await?;
         let is_kept = |(desired, live): &&ObjectPair| {
             !options.prunes()
                 || live

@@ -7,14 +7,17 @@ use std::collections::BTreeSet;
 use document::amounts::format_phrase;
 use futures::future::join_all;
 use schema::kinds::Kind;
-use serde_json::{Value, json};
-use task_model::{ObjectRef, Options, Problem, Rendered, annotations, record::RenderedObject};
+use serde_json::Value;
+use task_model::{ObjectRef, Options, Problem, Rendered, annotations};
 
 use crate::{
     StepError,
     api::Call,
-    data_objects::{find_keep_mark, has_claim_templates, has_volumes, is_generated_secret},
-    desired::{DesiredObject, desired_objects, desired_objects_and_checks},
+    claims::has_unlisted_claims,
+    data_objects::{find_keep_mark, has_volumes, is_generated_secret},
+    deletion::keep_template_claims,
+    desired::{DesiredObject, ObjectPair, desired_objects, desired_objects_and_checks},
+    inventory::{is_kept_earlier, list_unpruned, revision_of_kept_objects},
     observation::Observation,
     owned_pods::find_pods,
     ownership::{Owner, find_owner, is_taken},
@@ -26,9 +29,6 @@ use crate::{
 
 /// Warning code: objects were not pruned, because pods or other objects may need them. A later revision prunes them.
 pub const PRUNE_HELD: &str = "prune_held";
-
-/// Annotation of the manifests in [`revision_of_kept_objects`]. It never reaches a cluster.
-const KEPT_EARLIER: &str = "marea.dev/kept-earlier";
 
 /// Result of a prune.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -73,85 +73,6 @@ pub(crate) fn dropped_objects(current: &Rendered, earlier: &[Rendered]) -> Vec<D
     dropped
         .filter(|desired| !is_left_out(&desired.object))
         .collect()
-}
-
-/// Returns the objects that an earlier prune kept, in the form of a revision. The next prune keeps the objects again,
-/// except for data that may be deleted. Objects of extra kinds are kept, but no longer reported, because an
-/// `ObjectRef` lacks the plural of the kind, which requests need.
-pub fn revision_of_kept_objects(kept: &[ObjectRef]) -> Rendered {
-    let render = |object: &ObjectRef| {
-        let mut manifest = json!({
-            "apiVersion": object.api_version,
-            "kind": object.kind,
-            "metadata": {"name": object.name, "namespace": object.namespace, "annotations": {KEPT_EARLIER: "true"}},
-        });
-        if Kind::named(&object.kind) != Kind::PersistentVolumeClaim {
-            manifest["metadata"]["annotations"][annotations::ON_DELETE] = "keep".into();
-        }
-        to_rendered(manifest)
-    };
-    Rendered {
-        objects: kept.iter().map(render).collect(),
-        ..Rendered::default()
-    }
-}
-
-/// Returns true for an object of [`revision_of_kept_objects`].
-pub(crate) fn is_kept_earlier(desired: &DesiredObject) -> bool {
-    !view::annotation(&desired.manifest, KEPT_EARLIER).is_empty()
-}
-
-/// Returns objects of `earlier` revisions as one revision. It has no values, because outcomes are not encrypted.
-fn list_unpruned(objects: &[Deletable], earlier: &[Rendered]) -> Option<Rendered> {
-    if objects.is_empty() {
-        return None;
-    }
-
-    let mut unpruned = Rendered::default();
-    for (
-        DesiredObject {
-            object, manifest, ..
-        },
-        _,
-    ) in objects
-    {
-        let metadata = &manifest["metadata"];
-        let mut reduced = json!({
-            "apiVersion": object.api_version,
-            "kind": object.kind,
-            "metadata": {"name": object.name, "namespace": object.namespace, "labels": metadata["labels"]},
-        });
-        for key in [annotations::ON_DELETE, annotations::GENERATED] {
-            if let Some(value) = metadata["annotations"].get(key) {
-                reduced["metadata"]["annotations"][key] = value.clone();
-            }
-        }
-        if has_claim_templates(manifest) {
-            let templates = view::list(manifest, "/spec/volumeClaimTemplates").iter();
-            let names = templates
-                .map(|template| json!({"metadata": {"name": template["metadata"]["name"]}}));
-            reduced["spec"]["volumeClaimTemplates"] = names.collect();
-        }
-        unpruned.objects.push(to_rendered(reduced));
-    }
-    for revision in earlier {
-        unpruned.needs.extend(&revision.needs);
-        for kind in &revision.extra_kinds {
-            if !unpruned.extra_kinds.contains(kind) {
-                unpruned.extra_kinds.push(kind.clone());
-            }
-        }
-    }
-    Some(unpruned)
-}
-
-fn to_rendered(manifest: Value) -> RenderedObject {
-    RenderedObject {
-        manifest,
-        file: String::new(),
-        document: 0,
-        line: 0,
-    }
 }
 
 /// Returns the same as [`Session::find_prune_problem`](crate::Session::find_prune_problem), but assumes that every object exists. Pure.
@@ -310,11 +231,11 @@ pub(crate) async fn prune(
 ) -> Result<Pruned, StepError> {
     let mut pruned = Pruned::default();
     let mut deletable = vec![];
-    let rules = KeepRules::new(current, earlier, options);
-    for (desired, live) in cluster
+    let pairs = cluster
         .read_live_objects(dropped_objects(current, earlier))
-        .await?
-    {
+        .await?;
+    let rules = KeepRules::read(cluster, current, earlier, options, &pairs).await?;
+    for (desired, live) in pairs {
         let Owner::ThisTask { uid } = find_owner(live.as_ref(), &cluster.task) else {
             continue;
         };
@@ -338,7 +259,7 @@ pub(crate) async fn prune(
         unpruned.extend(find_left_out_hooks(cluster, current).await?);
     }
     if !options.prunes() {
-        pruned.unpruned = list_unpruned(&unpruned, earlier);
+        pruned.unpruned = list_unpruned(unpruned.iter().map(|(desired, _)| desired), earlier);
         return Ok(pruned);
     }
 
@@ -359,7 +280,12 @@ pub(crate) async fn prune(
         pruned.warnings.insert(0, warning);
     }
     unpruned.retain(|(_, uid)| deletable.iter().all(|(_, other)| other != uid));
-    pruned.unpruned = list_unpruned(&unpruned, earlier);
+    pruned.unpruned = list_unpruned(unpruned.iter().map(|(desired, _)| desired), earlier);
+
+    for (desired, _) in &deletable {
+        let kept = Box::pin(keep_template_claims(cluster, desired)).await?;
+        pruned.warnings.extend(kept);
+    }
 
     deletable.sort_by_key(|(desired, _)| std::cmp::Reverse(desired.kind.tier));
     for tier in deletable.chunk_by(|(a, _), (b, _)| a.kind.tier == b.kind.tier) {
@@ -492,11 +418,28 @@ pub(crate) struct KeepRules {
 }
 
 impl KeepRules {
-    pub(crate) fn new(current: &Rendered, earlier: &[Rendered], options: &Options) -> Self {
-        Self {
-            prune_volumes: options.prune_volumes,
-            has_volumes: has_volumes(current) || earlier.iter().any(has_volumes),
+    /// Sends a request only if a generated Secret is `dropped` from a task that seems to have no volumes.
+    pub(crate) async fn read(
+        cluster: &TaskApi,
+        current: &Rendered,
+        earlier: &[Rendered],
+        options: &Options,
+        dropped: &[ObjectPair],
+    ) -> Result<Self, StepError> {
+        let namespaces: BTreeSet<_> = dropped
+            .iter()
+            .filter(|(desired, _)| is_generated_secret(&desired.manifest))
+            .map(|(secret, _)| &secret.object.namespace)
+            .collect();
+
+        let mut has_volumes = has_volumes(current) || earlier.iter().any(has_volumes);
+        for namespace in namespaces {
+            has_volumes = has_volumes || has_unlisted_claims(cluster, namespace).await?;
         }
+        Ok(Self {
+            prune_volumes: options.prune_volumes,
+            has_volumes,
+        })
     }
 
     /// Returns the reason why an object stays; `None` if it is deleted.

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use futures::future::try_join_all;
 use manifests::is_never_updated;
 use schema::kinds::Kind;
-use serde_json::Value;
+use serde_json::{Map, Value};
 use task_model::{
     ObjectRef, Problem, Rendered, annotations, credentials_secret_name, trial::COPY_LABEL,
 };
@@ -13,7 +13,7 @@ use task_model::{
 use crate::{
     StepError,
     api::{Accept, object_path},
-    desired::{DesiredObject, VALUE_MAPS, desired_objects, desired_objects_and_checks},
+    desired::{ObjectPair, VALUE_MAPS, desired_objects_and_checks},
     fields::is_foreign_key,
     setting_references::{find_pod_spec, list_references, refer_to_neighbour},
     task_api::TaskApi,
@@ -22,7 +22,7 @@ use crate::{
 
 /// Code of the warning about an object that names something which does not exist.
 const MISSING_REFERENCE: &str = "missing_reference";
-/// Code of the warning that a deletion keeps an object for another one.
+/// Code of the warning that a deletion keeps an object for another one, and of the error that a key cannot go.
 const STILL_NEEDED: &str = "still_needed";
 /// Kinds that need the objects they refer to for as long as they exist.
 const USER_KINDS: [Kind; 4] = [
@@ -51,6 +51,8 @@ fn list_needs(object: &Value) -> Vec<Need> {
             may_be_missing: false,
         })
         .collect();
+    needs.extend(list_mounted_keys(object));
+
     let mut add = |kind, name: &Value| {
         let Some(name) = name.as_str().filter(|name| !name.is_empty()) else {
             return;
@@ -84,6 +86,44 @@ fn list_needs(object: &Value) -> Vec<Need> {
                 .for_each(|tls| add(Kind::Secret, &tls["secretName"]));
         }
         _ => {}
+    }
+    needs
+}
+
+/// Returns the keys that containers mount as single files. Instead of a missing one, they get an empty folder.
+fn list_mounted_keys(object: &Value) -> Vec<Need> {
+    let pod = find_pod_spec(object);
+    let mounts: Vec<_> = ["/initContainers", "/containers"]
+        .into_iter()
+        .flat_map(|containers| view::list(pod, containers))
+        .flat_map(|container| view::list(container, "/volumeMounts"))
+        .collect();
+
+    let mut needs = vec![];
+    for volume in view::list(pod, "/volumes") {
+        for (kind, source, name) in [
+            (Kind::ConfigMap, &volume["configMap"], "name"),
+            (Kind::Secret, &volume["secret"], "secretName"),
+        ] {
+            let Some(name) = source[name].as_str() else {
+                continue;
+            };
+            let keys: Vec<_> = mounts
+                .iter()
+                .filter(|mount| mount["name"] == volume["name"])
+                .map(|mount| view::text(mount, "/subPath").to_owned())
+                .filter(|key| !key.is_empty())
+                .collect();
+
+            // With `items`, the files have other names than the keys.
+            if !keys.is_empty() && source["optional"] != true && source["items"].is_null() {
+                needs.push(Need {
+                    target: refer_to_neighbour(object, kind, name),
+                    keys,
+                    may_be_missing: false,
+                });
+            }
+        }
     }
     needs
 }
@@ -183,7 +223,6 @@ pub(crate) async fn find_needed_objects(
 pub(crate) async fn find_missing_references(
     cluster: &TaskApi,
     current: &Rendered,
-    earlier: &[Rendered],
     pruned: &[ObjectRef],
 ) -> Result<Vec<Problem>, StepError> {
     let all = desired_objects_and_checks(current);
@@ -234,7 +273,6 @@ pub(crate) async fn find_missing_references(
             text.map(|text| user.locate_problem(Problem::warning(MISSING_REFERENCE, text)));
         warnings.extend(warning.filter(|warning| !warnings.contains(warning)));
     }
-    warnings.extend(find_dropped_keys(cluster, &all, earlier).await?);
     Ok(warnings)
 }
 
@@ -291,61 +329,49 @@ fn describe_gap(
     ))
 }
 
-/// Warns about keys that the revision takes out of its settings, and that objects outside it read.
-async fn find_dropped_keys(
+/// Returns an error for each key that the revision would take out of a setting, and that an object outside the task reads.
+pub(crate) async fn find_needed_keys(
     cluster: &TaskApi,
-    all: &[DesiredObject],
-    earlier: &[Rendered],
+    pairs: &[ObjectPair],
 ) -> Result<Vec<Problem>, StepError> {
-    let settings: BTreeMap<_, _> = all
-        .iter()
-        .filter(|new| new.is_setting())
-        .map(|new| (&new.object, new))
-        .collect();
-    let mut dropped = BTreeSet::new();
-    for old in earlier
-        .iter()
-        .filter(|_| !settings.is_empty())
-        .flat_map(desired_objects)
-    {
-        let Some(new) = settings
-            .get(&old.object)
-            .filter(|new| !is_never_updated(&new.manifest))
-        else {
-            continue;
-        };
-        let keys = VALUE_MAPS
-            .iter()
-            .filter_map(|map| old.manifest[map].as_object())
-            .flat_map(|values| values.keys());
-        dropped.extend(
-            keys.filter(|key| !has_key(&new.manifest, key))
-                .map(|key| (old.object.clone(), key.clone())),
-        );
-    }
-    let targets: Vec<_> = dropped.iter().map(|(setting, _)| setting.clone()).collect();
-    let mut warnings = vec![];
-    for user in list_users(cluster, &targets)
-        .await?
-        .iter()
-        .filter(|user| view::label(user, annotations::TASK) != cluster.task.key.id.to_string())
-    {
-        for Need { target, keys, .. } in list_needs(user) {
-            let Some(key) = keys
-                .into_iter()
-                .find(|key| dropped.contains(&(target.clone(), key.clone())))
-            else {
-                continue;
-            };
-            let text = format!(
-                "loses the key `{key}`, without which {} cannot start a pod",
-                describe_user(cluster, user)
-            );
-            warnings
-                .push(settings[&target].locate_problem(Problem::warning(MISSING_REFERENCE, text)));
+    let manager = cluster.task.manager();
+    let mut dropped = BTreeMap::new();
+    for (setting, live) in pairs.iter().filter(|(desired, _)| desired.is_setting()) {
+        let Some(live) = live else { continue };
+        for map in VALUE_MAPS {
+            let keys = live[map].as_object().into_iter().flat_map(Map::keys);
+            for key in keys {
+                if !has_key(&setting.manifest, key) && !is_foreign_key(live, map, key, &manager) {
+                    dropped.insert((setting.object.clone(), key.clone()), setting);
+                }
+            }
         }
     }
-    Ok(warnings)
+
+    let targets: Vec<_> = dropped.keys().map(|(setting, _)| setting.clone()).collect();
+    let mut users = list_users(cluster, &targets).await?;
+    users.retain(|user| {
+        let object = view::object_ref(user);
+        view::label(user, annotations::TASK) != cluster.task.key.id.to_string()
+            && pairs.iter().all(|(own, _)| own.object != object)
+    });
+
+    let mut problems = vec![];
+    for user in &users {
+        for Need { target, keys, .. } in list_needs(user) {
+            for key in keys {
+                let Some(setting) = dropped.get(&(target.clone(), key.clone())) else {
+                    continue;
+                };
+                let text = format!(
+                    "would lose the key `{key}`, which {} needs: change that workload first",
+                    describe_user(cluster, user)
+                );
+                problems.push(setting.locate_problem(Problem::error(STILL_NEEDED, text)));
+            }
+        }
+    }
+    Ok(problems)
 }
 
 /// Returns those `objects` of a task that are needed by a live object outside them, each with a warning that names it.

@@ -258,14 +258,13 @@ impl Session {
         Ok(needed.into_values().collect())
     }
 
-    /// Returns warnings about missing Services, settings and keys that the revision names, and about keys of `earlier`
-    /// revisions that it drops although others read them. Sends no request if the revision has all that it names.
+    /// Returns warnings about missing Services, settings and keys that the revision names. Sends no request if the
+    /// revision has all that it names.
     pub async fn find_missing_references(
         &self,
         current: &Rendered,
-        earlier: &[Rendered],
     ) -> Result<Vec<Problem>, StepError> {
-        references::find_missing_references(&self.cluster, current, earlier, &[]).await
+        references::find_missing_references(&self.cluster, current, &[]).await
     }
 
     /// Returns the task's objects that are not `shown` yet, of the `current` and `earlier` revisions. Sends no request if

@@ -286,13 +286,9 @@ impl RunningStep<'_> {
             .prune_to(self.rendered, &earlier, &self.command.options, observation)
             .await?;
         if let Event::Pruned(_, observation) = &mut event {
-            observation.warnings.extend(
-                Box::pin(
-                    self.session
-                        .find_missing_references(self.rendered, &earlier),
-                )
-                .await?,
-            );
+            observation
+                .warnings
+                .extend(Box::pin(self.session.find_missing_references(self.rendered)).await?);
             observation
                 .warnings
                 .extend(self.trial.iter().flat_map(Trial::list_warnings));

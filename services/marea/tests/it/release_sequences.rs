@@ -224,9 +224,14 @@ fn a_setting_that_another_task_needs_is_neither_pruned_nor_deleted() {
     let user = "Deployment/web of another task";
     expect(
         &server.apply("base", &[build_secret("KYE", "1"), other.clone()]),
-        0,
-        &["Secret/login: loses the key `KEY`", user],
+        1,
+        &["Secret/login: would lose the key `KEY`", user],
     );
+    ok(server.send(
+        "diff --exit-code",
+        "base",
+        &[build_secret("KEY", "1"), other.clone()],
+    ));
     expect(
         &server.apply("base", &[other]),
         0,
@@ -297,4 +302,43 @@ fn a_pipeline_waits_for_a_canary_and_learns_that_it_had_no_traffic() {
     expect(&server.run("wait shop --timeout 1s"), 3, &["marea approve"]);
     ok(server.run("approve shop"));
     expect(&server.run("wait shop"), 0, &["canary_without_traffic"]);
+}
+
+#[test]
+fn a_canary_is_refused_if_the_service_of_its_pods_is_in_another_task() {
+    let server = Server::start();
+    let spec = json!({"selector": {"app": "web"}, "ports": [{"port": 80}]});
+    ok(server.apply(
+        "edge",
+        &[build_object("v1", "Service", "web", "spec", spec)],
+    ));
+    let describe = |image| {
+        [annotate(
+            build_web(image),
+            json!({"marea.dev/rollout": "canary"}),
+        )]
+    };
+    ok(server.apply("shop", &describe("web:1")));
+
+    expect(
+        &server.apply("shop", &describe("web:2")),
+        1,
+        &["Service/web is not in this revision"],
+    );
+    ok(server.send("diff --exit-code", "shop", &describe("web:1")));
+}
+
+#[test]
+fn a_key_stays_while_another_task_mounts_it_as_a_file() {
+    let server = Server::start();
+    ok(server.apply("base", &[build_secret("KEY", "1")]));
+    let mut web = build_web("web:1");
+    let pod = &mut web["spec"]["template"]["spec"];
+    pod["volumes"] = json!([{"name": "login", "secret": {"secretName": "login"}}]);
+    pod["containers"][0]["volumeMounts"] =
+        json!([{"name": "login", "mountPath": "/key", "subPath": "KEY"}]);
+    ok(server.apply("shop", &[web]));
+
+    let renamed = server.apply("base", &[build_secret("KYE", "1")]);
+    expect(&renamed, 1, &["would lose the key `KEY`"]);
 }

@@ -13,7 +13,8 @@ pub(super) const OWNED_BY_TASK: &str = "owned_by_task";
 /// Errors that pass by themselves.
 const BRIEF_CAUSES: [&str; 3] = ["terminating", "cluster_unavailable", "not_applied"];
 /// Errors that somebody can remove without a commit.
-const OUTSIDE_CAUSES: [&str; 9] = [
+const OUTSIDE_CAUSES: [&str; 10] = [
+    "still_needed",
     "job_running",
     "already_exists",
     "conflict",

@@ -5,7 +5,10 @@ use std::{collections::BTreeSet, sync::Arc, time::Duration};
 use cli_base::failure::{Exit, Failure};
 use client::{Accepted, Client, Upload};
 use task_model::{Provenance, Revision, State, TaskId, TaskName, TaskStatus};
-use tokio::{sync::Semaphore, time::Instant};
+use tokio::{
+    sync::{Semaphore, SemaphorePermit},
+    time::Instant,
+};
 
 use super::{
     check::{HeadCheck, HeadState},
@@ -150,10 +153,7 @@ impl HeadFollower {
             return Ok(check);
         }
 
-        let _turn = RENDERINGS
-            .acquire()
-            .await
-            .expect("the semaphore is never closed");
+        let _turn = wait_for_turn().await;
         let files = match Box::pin(self.prepare_files(task, commit, fingerprint)).await {
             Ok(files) => files,
             Err(failure) => {
@@ -410,10 +410,7 @@ impl HeadFollower {
             return Ok(is_same);
         }
 
-        let _turn = RENDERINGS
-            .acquire()
-            .await
-            .expect("the semaphore is never closed");
+        let _turn = wait_for_turn().await;
         let PreparedFiles { checkout, inputs } =
             Box::pin(self.prepare_files(Some(task), commit, fingerprint)).await?;
         let inputs = inputs?;
@@ -457,10 +454,7 @@ impl HeadFollower {
             return Ok(check.clone());
         }
 
-        let _turn = RENDERINGS
-            .acquire()
-            .await
-            .expect("the semaphore is never closed");
+        let _turn = wait_for_turn().await;
         let PreparedFiles { checkout, inputs } =
             Box::pin(self.prepare_files(Some(task), commit, fingerprint)).await?;
         let (mut upload, _) = Box::pin(render_upload(
@@ -590,6 +584,11 @@ impl Refusal {
             retry_at: Instant::now() + pause,
         }
     }
+}
+
+async fn wait_for_turn() -> SemaphorePermit<'static> {
+    let turn = RENDERINGS.acquire().await;
+    turn.expect("the semaphore is never closed")
 }
 
 async fn send_upload(

@@ -7,6 +7,7 @@ use task_model::annotations::{KEPT_BY, TAKEN_FROM};
 use crate::{
     api::{Call, Error, WriteMode},
     desired::DesiredObject,
+    ownership::is_kept_for,
     task::read_task_key,
     task_api::TaskApi,
     view,
@@ -33,10 +34,12 @@ pub(super) async fn inherit_fields(
         entry["manager"] = manager.as_str().into();
     }
 
+    // The apply may fail. The next one then still needs the mark.
+    let heir = is_kept_for(&live, &cluster.task).then_some(cluster.task.name.as_str());
     let patch = json!({"metadata": {
         "resourceVersion": live["metadata"]["resourceVersion"],
         "managedFields": entries,
-        "annotations": {TAKEN_FROM: other.id, KEPT_BY: null},
+        "annotations": {TAKEN_FROM: other.id, KEPT_BY: heir},
     }});
     let call = Call::merge_patch(&desired.path(), &manager, WriteMode::Persist, &patch);
     Ok(cluster.api.send(&call).await?.body)

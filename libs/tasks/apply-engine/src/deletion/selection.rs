@@ -89,9 +89,7 @@ impl Selection {
             kinds.insert(Kind::PersistentVolumeClaim.definition());
         }
 
-        if selection.kept.iter().any(is_claim) {
-            selection.keep_generated_secrets(inventory);
-        }
+        selection.keep_generated_secrets(inventory, options);
         selection.keep_needed_objects(cluster).await?;
         Ok(selection)
     }
@@ -132,8 +130,10 @@ impl Selection {
         list.push(found.claim);
     }
 
-    /// The data in a kept claim may be locked with a generated password. Stored revisions may have the only mark.
-    fn keep_generated_secrets(&mut self, inventory: &[Rendered]) {
+    /// The data in a kept claim may be locked with a generated password. So may that of an earlier task, from which this
+    /// one has only taken the Secret. Stored revisions may have the only mark.
+    fn keep_generated_secrets(&mut self, inventory: &[Rendered], options: &Options) {
+        let keeps_claim = self.kept.iter().any(is_claim);
         let manifests = inventory
             .iter()
             .flat_map(|revision| &revision.objects)
@@ -145,6 +145,7 @@ impl Selection {
 
         let generated = self.remaining.extract_if(.., |object| {
             !view::is_terminating(object)
+                && (keeps_claim || (is_taken(object) && !options.prune_volumes))
                 && (is_generated_secret(object) || marked.contains(&view::object_ref(object)))
         });
         self.kept.extend(generated);

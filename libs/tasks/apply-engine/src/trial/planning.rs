@@ -186,6 +186,20 @@ async fn plan_copy(
             },
         );
     }
+    if is_canary
+        && services.is_empty()
+        && let Some(other) = live_services
+            .items
+            .iter()
+            .find(|service| selects_workload(service, &live))
+    {
+        let obstacle = format!(
+            "its {} is not in this revision, so a canary would get no requests",
+            view::object_ref(other)
+        );
+        return Err(refuse_trial(desired, &obstacle));
+    }
+
     let replicas = match strategy {
         RolloutStrategy::Canary { replicas, .. } => replicas,
         RolloutStrategy::BlueGreen => running.max(view::int(manifest, "/spec/replicas")),

@@ -175,8 +175,7 @@ impl Trial {
     pub fn list_warnings(&self) -> impl Iterator<Item = Problem> {
         self.copies.iter().filter_map(|copy| {
             let warning = if copy.is_canary && copy.services.is_empty() {
-                let text = "its canary got no requests, because no Service of this task selected the pods before; move \
-                            the Service into this task";
+                let text = "its canary got no requests, because no Service selected its pods before";
                 Problem::warning("canary_without_traffic", text)
             } else if copy.floor > 0 && self.scale_ups >= MAX_SCALE_UPS {
                 let text = "the traffic may have returned to too few pods, because an autoscaler kept removing them while \

@@ -93,6 +93,7 @@ suite! {
         a_dropped_setting_replaces_its_optional_readers_and_stays_for_the_others
         a_pod_is_planned_together_with_its_new_account
         an_edit_is_named_shown_in_the_plan_and_taken_back
+        a_take_over_does_not_run_the_job_of_another_tool_again
         only_permitted_objects_of_other_tools_are_shown_and_taken;
     ownership:
         a_foreign_object_is_refused_before_anything_is_written
@@ -111,6 +112,7 @@ suite! {
         the_manifest_overrides_replicas_that_a_person_set
         a_workload_with_a_scaling_rule_keeps_its_replicas
         no_pods_are_removed_while_an_autoscaler_is_active
+        a_pause_by_hand_keeps_a_revision_waiting_until_it_ends
         a_paused_deployment_is_healthy_with_a_warning_and_delays_prune
         a_missed_deadline_of_an_earlier_rollout_does_not_count;
     unions:

@@ -5,7 +5,7 @@ use http::Method;
 use serde_json::{Value, json};
 use task_model::{Health, Options, annotations, api::ChangeKind};
 
-use crate::harness::{Harness, config_map, deployment, secret, service};
+use crate::harness::{Harness, config_map, deployment, job, secret, service};
 
 fn take_over() -> WriteRules {
     WriteRules {
@@ -293,4 +293,22 @@ pub async fn only_permitted_objects_of_other_tools_are_shown_and_taken(harness: 
         1,
         "{after}"
     );
+}
+
+pub async fn a_take_over_does_not_run_the_job_of_another_tool_again(harness: Harness) {
+    let permission = json!({"metadata": {"annotations": {"marea.dev/take-over": "*"}}});
+    let namespace = format!("/api/v1/namespaces/{}", harness.namespace);
+    harness.send(Method::PATCH, &namespace, &permission).await;
+    let seed = job("seed", "example/a:1");
+    let before = harness.create("/apis/batch/v1", "jobs", seed.clone()).await;
+
+    let session = harness.session().with_rules(take_over());
+    let refused = session.apply(&harness.rendered([seed])).await;
+
+    assert!(
+        matches!(&refused, Err(StepError::Failed(problems)) if problems[0].message.contains("would run again")),
+        "{refused:?}"
+    );
+    let after = harness.get("/apis/batch/v1", "jobs/seed").await.unwrap();
+    assert_eq!(after["metadata"]["uid"], before["metadata"]["uid"]);
 }

@@ -547,3 +547,32 @@ pub async fn a_missed_deadline_of_an_earlier_rollout_does_not_count(harness: Har
         .await;
     assert_eq!(seen.verdict, Verdict::Healthy, "{seen:?}");
 }
+
+pub async fn a_pause_by_hand_keeps_a_revision_waiting_until_it_ends(harness: Harness) {
+    let before = harness.rendered([deployment("web", Some(1))]);
+    harness.session().apply(&before).await.unwrap();
+    harness.await_healthy(&before).await;
+    let path = harness.path(
+        "/apis/apps/v1",
+        "deployments/web?fieldManager=kubectl-rollout",
+    );
+    let pause = json!({"spec": {"paused": true}});
+    harness.send(Method::PATCH, &path, &pause).await;
+    harness.await_healthy(&before).await;
+
+    let mut changed = deployment("web", Some(1));
+    changed["spec"]["template"]["spec"]["containers"][0]["image"] = json!("example/main:2");
+    let after = harness.rendered([changed]);
+    harness.session().apply(&after).await.unwrap();
+    let seen = harness
+        .await_verdict(&after, |seen| seen.objects[0].reason == "Paused")
+        .await;
+    assert!(
+        matches!(&seen.verdict, Verdict::Pending(problems) if problems[0].message.contains("rollout resume")),
+        "{seen:?}"
+    );
+
+    let resume = json!({"spec": {"paused": null}});
+    harness.send(Method::PATCH, &path, &resume).await;
+    harness.await_healthy(&after).await;
+}

@@ -9,7 +9,7 @@ use super::{
     },
     keep::{ARGO_OPTIONS, FLUX_APPLY, HELM_POLICY, KEEP_ANNOTATIONS},
 };
-use crate::{field::Field, object::Object, report::Report};
+use crate::{field::Field, object::Object, policy::annotations::refuse_never_mark, report::Report};
 
 const HELM_DELETE_POLICY: &str = "helm.sh/hook-delete-policy";
 const ARGO_DELETE_POLICY: &str = "argocd.argoproj.io/hook-delete-policy";
@@ -44,6 +44,9 @@ pub fn warn_unused_annotations(object: &Object, report: &mut Report) {
                 if let Some(message) = describe_unused(object, hook.as_ref(), key, &field, report) {
                     report.warn(&field, UNUSED, message);
                 }
+                if key == FLUX_APPLY && would_be_updated(object, &field) {
+                    refuse_never_mark(key, &field, report);
+                }
             }
         } else {
             misplaced.extend(annotations);
@@ -62,6 +65,13 @@ pub fn warn_unused_annotations(object: &Object, report: &mut Report) {
     if let Some(hook) = hook {
         warn_unused_events(&hook, report);
     }
+}
+
+/// Returns true if Flux would create an object only once, whereas Marea would update it.
+fn would_be_updated(object: &Object, policy: &Field<'_>) -> bool {
+    let text = policy.text().unwrap_or_default();
+    text.eq_ignore_ascii_case("IfNotPresent")
+        && !matches!(object.kind.id, Kind::ConfigMap | Kind::Secret)
 }
 
 /// Warns about those events of a hook at which nothing happens.
@@ -111,12 +121,6 @@ fn describe_unused(
             let deletes_at_end = split_list(text).any(|policy| !BEFORE_CREATION.contains(&policy));
             (deletes_at_end && !object.kind.id.can_complete())
                 .then(|| format!("{key} has no effect: a hook stays like any other object"))
-        }
-        FLUX_APPLY if text.eq_ignore_ascii_case("IfNotPresent") => {
-            let is_setting = matches!(object.kind.id, Kind::ConfigMap | Kind::Secret);
-            (!is_setting).then(|| {
-                format!("{key} has an effect only on a ConfigMap or Secret; this object is updated")
-            })
         }
         HELM_POLICY | ARGO_OPTIONS => describe_unused_option(object, key, text, report),
         _ if PREFIXES.iter().any(|prefix| key.starts_with(prefix))

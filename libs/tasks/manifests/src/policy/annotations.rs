@@ -200,13 +200,23 @@ fn check_annotation(kind: &AllowedKind, key: &str, field: &Field<'_>, report: &m
         RESTART => !kind.id.has_rollouts() && !matches!(kind.id, Kind::ConfigMap | Kind::Secret),
         _ => SCALING_KEYS.contains(&key) && !kind.id.is_scalable(),
     };
-    if is_unused {
+    if is_unused && key == UPDATE {
+        refuse_never_mark(key, field, report);
+    } else if is_unused {
         report.warn(
             field,
             "annotation_unused",
             format!("{key} has no effect on a {}; remove it", kind.kind),
         );
     }
+}
+
+/// Refuses a mark against updates on an object that would be updated nevertheless.
+pub(crate) fn refuse_never_mark(key: &str, field: &Field<'_>, report: &mut Report) {
+    let message = format!(
+        "{key} protects only a ConfigMap or Secret; remove it, or name the fields to keep in marea.dev/ignore-changes"
+    );
+    report.error(field, "annotation_value", message);
 }
 
 fn refuse_key(key: &str, what: &str, field: &Field<'_>, report: &mut Report) {

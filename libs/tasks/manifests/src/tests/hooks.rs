@@ -443,3 +443,15 @@ fn hook_jobs_with_generated_names_get_fixed_ones() {
     );
     assert!(errors(&generate(""))[0].ends_with("metadata.generateName refused_field"));
 }
+
+#[test]
+fn a_mark_against_updates_is_refused_where_it_would_not_protect() {
+    for mark in [
+        "marea.dev/update: never",
+        "kustomize.toolkit.fluxcd.io/ssa: IfNotPresent",
+    ] {
+        let rendering = render_on(Occasion::Install, &[config("a", mark), job("b", mark)]);
+        assert_eq!(list_codes(&rendering), ["Job/b annotation_value"], "{mark}");
+        assert!(rendering.problems[0].is_error());
+    }
+}

@@ -303,7 +303,7 @@ impl Model {
 
     fn check_removal(&mut self, name: &str) {
         // Without a volume, a generated value protects no data.
-        let has_volume = of_kind(&self.objects, "PersistentVolumeClaim").any(is_own);
+        let has_volume = of_kind(&self.objects, "PersistentVolumeClaim").count() > 0;
         let is_data =
             name.starts_with("PersistentVolumeClaim/") || (name == GENERATED_SECRET && has_volume);
         if is_data && !self.expected.may_delete_data {

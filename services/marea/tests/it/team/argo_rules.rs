@@ -65,6 +65,8 @@ fn objects_that_leave_the_files_stay_until_the_application_allows_pruning() {
         ["default", "never never-old", "confirm"]
     );
 
+    // Files that are sent by hand, for example to regenerate a value, do not end the protection.
+    ok(team.run("apply -f never --namespace staging --wait"));
     ok(team.run("delete never --wait"));
     assert_eq!(
         list_names(&team.read_json("status never")["kept"]),

@@ -90,6 +90,87 @@ fn a_deleted_task_keeps_its_data_for_the_next_task_of_its_name_only() {
 }
 
 #[test]
+fn the_stateful_set_of_another_task_gets_kept_claims_only_on_request() {
+    let team = start_shop();
+    ok(team.run("apply -f shop --wait"));
+    ok(team.run("delete shop --wait"));
+
+    let apply = "apply -f shop/db.yaml --name other --wait";
+    let refused = team.run(apply);
+    assert_eq!(refused.code, 1);
+    assert_says(
+        &refused.err,
+        &["PersistentVolumeClaim/data-db-0", "`shop`", "--take-over"],
+    );
+
+    ok(team.run(&format!("{apply} --take-over")));
+    ok(team.run("delete other --wait"));
+    assert_says(&team.run("apply -f shop --wait").err, &["`other`"]);
+}
+
+#[test]
+fn a_successor_that_has_only_taken_the_password_keeps_it_for_the_old_data() {
+    let team = start_shop();
+    team.write("rest.yaml", &write_settings("rest", "1"));
+    ok(team.run("apply -f shop --wait"));
+    ok(team.run("delete shop --wait"));
+
+    for command in [
+        "delete shop",
+        "apply -f rest.yaml --name shop --confirm-prune",
+    ] {
+        ok(team.run("apply -f shop/login.yaml --name shop --wait"));
+        let status = team.read_json(&format!("{command} --wait"));
+        assert_eq!(list_names(&status["kept"]), ["Secret/login"], "{command}");
+    }
+}
+
+#[test]
+fn a_refused_write_does_not_cost_the_successor_its_data() {
+    let team = start_shop();
+    team.write("shop/login.yaml", &format!("{PASSWORD}type: example/one\n"));
+    ok(team.run("apply -f shop --wait"));
+    ok(team.run("delete shop --wait"));
+
+    team.write("shop/login.yaml", &format!("{PASSWORD}type: example/two\n"));
+    assert_says(&team.run("apply -f shop --wait").err, &["immutable"]);
+
+    team.write("shop/login.yaml", &format!("{PASSWORD}type: example/one\n"));
+    ok(team.run("apply -f shop --wait"));
+}
+
+#[test]
+fn a_password_stays_although_its_stateful_set_has_left_long_before() {
+    let team = start_shop();
+    team.write("rest.yaml", &write_settings("rest", "1"));
+
+    for files in [
+        "-f shop/db.yaml -f shop/login.yaml",
+        "-f shop/login.yaml",
+        "",
+    ] {
+        let command = format!("apply --name shop --wait --confirm-prune -f rest.yaml {files}");
+        ok(team.run(command.trim()));
+    }
+
+    let kept = team.read_json("status shop")["kept"].take();
+    assert_eq!(list_names(&kept), ["Secret/login"]);
+    let refused = team.run("apply -f shop/db.yaml --name other --wait");
+    assert_says(&refused.err, &["PersistentVolumeClaim/data-db-0", "`shop`"]);
+}
+
+#[test]
+fn the_volumes_of_a_task_that_has_kept_all_objects_are_not_deleted() {
+    let team = start_shop();
+    ok(team.run("apply -f shop --wait"));
+    let deleted = ok(team.run("delete shop --wait --keep-objects"));
+    assert!(!deleted.contains("--prune-volumes"), "{deleted}");
+
+    let refused = team.run("delete shop --wait --prune-volumes");
+    assert_says(&refused.err, &["keep_objects", "use kubectl"]);
+}
+
+#[test]
 fn prune_volumes_deletes_the_data_also_afterwards_but_not_what_is_marked() {
     let team = start_shop();
     ok(team.run("apply -f shop --wait"));

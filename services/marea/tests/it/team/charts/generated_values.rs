@@ -477,3 +477,71 @@ async fn a_generated_key_that_the_chart_drops_stays_until_it_is_given_up() {
     let data = shop.read_live("Secret", "db").await["data"].take();
     assert!(data["one"].is_null() && data["two"].is_string(), "{data}");
 }
+
+#[tokio::test]
+#[ignore = "servers"]
+async fn a_database_gets_no_new_password_because_its_secret_is_renamed() {
+    let template = "{apiVersion: v1, kind: Secret, metadata: {name: {{ .Values.host }} }, stringData: {password: {{ randAlpha 20 }} }}
+---
+apiVersion: apps/v1
+kind: StatefulSet
+metadata: {name: db}
+spec:
+  selector: {matchLabels: {app: db}}
+  template:
+    metadata: {labels: {app: db}}
+    spec: {containers: [{name: db, image: 'db:1', envFrom: [secretRef: {name: {{ .Values.host }} }]}]}
+  volumeClaimTemplates:
+  - {metadata: {name: data}, spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 1Gi}}}}";
+    let Some(shop) = Shop::start(template) else {
+        return;
+    };
+    shop.apply("");
+
+    let renamed = shop.team.run("apply -f app --wait --set host=two");
+    assert_eq!(renamed.code, 1);
+    assert_says(
+        &(renamed.out + &renamed.err),
+        &["StatefulSet/db", "Secret/one", "--regenerate Secret/two"],
+    );
+
+    ok(shop.team.run("delete app --wait"));
+    let installed = shop.team.run("apply -f app --wait --set host=two");
+    assert_says(&installed.err, &["--regenerate Secret/two"]);
+
+    shop.apply("--set host=two --regenerate Secret/two");
+}
+
+#[tokio::test]
+#[ignore = "servers"]
+async fn a_password_that_a_chart_cuts_out_of_a_secret_is_hidden() {
+    let secret = r#"{apiVersion: v1, kind: Secret, metadata: {name: db}, stringData: {file: '{"db": {"password": "PASSWORD"}}'}}"#;
+    let copy = r#"{{ $password := "" }}
+{{ with lookup "v1" "Secret" .Release.Namespace "db" }}
+{{ $password = (.data.file | b64dec | fromJson).db.password | required "password" | CONVERT }}
+{{ else }}MISSING{{ end }}
+---
+{apiVersion: v1, kind: ConfigMap, metadata: {name: client}, data: {host: open-text, login: "shop:{{ $password }}"}}"#;
+
+    for (stored, convert, missing) in [
+        ("bWFkZS11cC12YWx1ZQ==", "b64dec", ""),
+        ("made-up-value", "trim", r#"{{ fail "no Secret" }}"#),
+    ] {
+        let secret = secret.replace("PASSWORD", stored);
+        let Some(shop) = Shop::start(&secret) else {
+            return;
+        };
+        shop.apply("");
+        let copy = copy.replace("CONVERT", convert).replace("MISSING", missing);
+        shop.write_template(&format!("{secret}\n{copy}"));
+        shop.apply("");
+
+        let live = shop.read_live("ConfigMap", "client").await;
+        assert_eq!(live["data"]["login"], "shop:made-up-value");
+        let shown = ok(shop.team.run("get app"));
+        assert!(
+            shown.contains("open-text") && !shown.contains("made-up-value"),
+            "{shown}"
+        );
+    }
+}

@@ -125,12 +125,16 @@ impl SupervisedConnection {
     /// Returns the error of the first attempt, if trying again would not help.
     pub(crate) async fn first_failure(&self) -> Option<ConnectError> {
         let mut state = self.state.clone();
-        let first = state
+        state
             .wait_for(|s| !matches!(s, ConnectionState::Starting))
             .await
-            .ok()?
-            .clone();
-        match first {
+            .ok()?;
+        self.find_refusal()
+    }
+
+    /// Returns the error of the last attempt, if trying again would not help.
+    pub(crate) fn find_refusal(&self) -> Option<ConnectError> {
+        match &*self.state.borrow() {
             ConnectionState::Refused(error) => Some(error.as_ref().clone()),
             _ => None,
         }

@@ -62,6 +62,7 @@ struct PublishRequest {
 pub(crate) struct Publisher {
     requests: mpsc::Sender<PublishRequest>,
     state: watch::Receiver<PublisherState>,
+    supervised: Arc<SupervisedConnection>,
     /// One permit per message without a confirm.
     unconfirmed_limit: Arc<Semaphore>,
     names: BrokerNames,
@@ -88,12 +89,8 @@ impl Publisher {
         let (sender, state) = watch::channel(PublisherState::Down("not connected yet".to_owned()));
         let stop = CancellationToken::new();
         let refused_at = Arc::<Mutex<_>>::default();
-        let supervising = supervise(
-            SupervisedConnection::start(role, broker),
-            queue,
-            sender,
-            refused_at.clone(),
-        );
+        let supervised = Arc::new(SupervisedConnection::start(role, broker));
+        let supervising = supervise(supervised.clone(), queue, sender, refused_at.clone());
         // Stopped by `_stop` when the publisher is dropped.
         tokio::spawn(stop.clone().run_until_cancelled_owned(supervising));
         let unconfirmed_limit = Arc::new(Semaphore::new(MAX_UNCONFIRMED_MESSAGES));
@@ -101,6 +98,7 @@ impl Publisher {
         Self {
             requests,
             state,
+            supervised,
             unconfirmed_limit,
             names,
             confirm_timeout,
@@ -206,7 +204,11 @@ impl Publisher {
                 Err(BLOCKED_REASON.to_owned())
             }
             PublisherState::Up(_) => Ok(()),
-            PublisherState::Down(why) => Err(why.clone()),
+            PublisherState::Down(why) => {
+                // A refusal names its remedy, unlike the end of a channel.
+                let refusal = self.supervised.find_refusal();
+                Err(refusal.map_or_else(|| why.clone(), |error| error.to_string()))
+            }
         }
     }
 
@@ -228,7 +230,7 @@ fn unsent_error(why: &str) -> PublishError {
 
 /// Keeps a channel open. Messages that still wait when a channel is lost fail as unsent.
 async fn supervise(
-    supervised: SupervisedConnection,
+    supervised: Arc<SupervisedConnection>,
     mut requests: mpsc::Receiver<PublishRequest>,
     state: watch::Sender<PublisherState>,
     refused_at: Arc<Mutex<Option<Instant>>>,

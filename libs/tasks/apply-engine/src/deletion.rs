@@ -201,7 +201,7 @@ pub(crate) async fn keep_template_claims(
             "was kept with the data of {}; deleting the task with `--prune-volumes` deletes it",
             set.object
         );
-        warnings.push(Problem::warning("not_pruned", text).on(&view::object_ref(&found.claim)));
+        warnings.push(Problem::warning("not_pruned", text).on(view::object_ref(&found.claim)));
     }
     Ok(warnings)
 }

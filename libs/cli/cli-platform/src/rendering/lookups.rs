@@ -306,7 +306,7 @@ impl Lookups {
     }
 
     pub(super) fn list_secrets(&self) -> Vec<LookupRequest> {
-        let requests = self.answers.iter().map(|(request, _)| request);
+        let requests = self.answers.keys();
         let secrets = requests.filter(|request| request.kind == "Secret");
         secrets.cloned().collect()
     }

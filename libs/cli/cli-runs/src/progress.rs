@@ -9,6 +9,7 @@ use cli_base::ui::{Tone, Ui, escape_controls, format_count, pad_text};
 use jiff::Timestamp;
 use task_model::{
     Health, LogExcerpt, ObjectRef, ObjectStatus, Revision, State, TaskStatus,
+    object::{STARTING, WAITING},
     status::{RevisionStatus, format_elapsed},
 };
 use unicode_width::UnicodeWidthStr as _;
@@ -129,9 +130,10 @@ impl Progress {
             return vec![];
         }
         // While the revision is pending, and at the first report about it, the objects may still be those of the
-        // earlier one. They are then remembered, but not reported.
+        // earlier one. They are then remembered, but not reported. A wait is, because no other report may follow it.
+        let is_waiting = status.objects.iter().any(|object| object.reason == WAITING);
         let earlier = revision.state == State::Pending
-            || (self.reported_transitions == 0 && self.revision > 1 && !ended);
+            || (self.reported_transitions == 0 && self.revision > 1 && !ended && !is_waiting);
         let mut lines = self.report_states(status, revision, start, ended);
         // During a deletion, the number in the status falls.
         let object_count = status
@@ -269,7 +271,7 @@ impl Progress {
         start: Timestamp,
     ) -> Option<ProgressLine> {
         // A start has several steps, each with its own message.
-        let detail = if object.reason == task_model::object::STARTING {
+        let detail = if object.reason == STARTING {
             &object.message
         } else {
             &object.reason

@@ -15,8 +15,8 @@ mod status;
 mod tests;
 mod workload;
 
+pub use assessment::MISSING;
 pub(crate) use assessment::{Assessment, Phase};
-pub use assessment::{MISSING, WAITING};
 use jiff::Timestamp;
 pub(crate) use pod_data::PodData;
 pub use pod_data::StableTime;
@@ -30,7 +30,7 @@ pub(crate) use rules::{
 use serde_json::Value;
 use status::last_change;
 pub(crate) use status::last_spec_change;
-pub use task_model::object::STARTING;
+pub use task_model::object::{STARTING, WAITING};
 
 /// Time after its last change in which a pod counts as new. It covers the usual stable times.
 const NEW_POD_TIME: jiff::SignedDuration = jiff::SignedDuration::from_mins(2);

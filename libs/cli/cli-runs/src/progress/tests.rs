@@ -281,6 +281,33 @@ fn descriptions_are_aligned_after_chinese_names() {
 }
 
 #[test]
+fn a_wait_is_reported_even_if_the_first_status_already_has_it() {
+    let mut waiting = object("Job", Health::Progressing, "waits for Job/schema");
+    waiting.reason = WAITING.into();
+    let report = FactBody::Progress {
+        observed_version: 0,
+        health: Health::Progressing,
+        objects: vec![waiting],
+        trial_step: None,
+        after_failure: false,
+    };
+    let mut facts = [
+        submit(CommandKind::Apply, 1, None),
+        fact(20, FactBody::ApplyStarted { objects: 1 }),
+        fact(500, report),
+    ];
+    for fact in &mut facts {
+        fact.revision = 2;
+    }
+
+    let lines = said(&mut Progress::new(2, None), &facts);
+    assert_eq!(
+        lines.last().map(String::as_str),
+        Some("0.5 s Job/worker: Waiting: waits for Job/schema")
+    );
+}
+
+#[test]
 fn a_reason_is_reported_before_the_failure() {
     let mut progress = Progress::new(1, None);
     let mut bad = object("Pod", Health::Degraded, "");

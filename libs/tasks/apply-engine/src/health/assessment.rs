@@ -11,8 +11,6 @@ use super::{
 
 /// Reason shown for an object that is not in the cluster.
 pub const MISSING: &str = "Missing";
-/// Reason shown for an object that waits for others.
-pub const WAITING: &str = "Waiting";
 
 /// Health of an object, with a reason.
 #[derive(Debug, Clone, PartialEq, Eq)]

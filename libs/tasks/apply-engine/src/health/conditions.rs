@@ -5,7 +5,10 @@ use jiff::{SignedDuration, Timestamp};
 use serde_json::Value;
 use task_model::annotations;
 
-use super::assessment::{Assessment, MISSING, Phase, WAITING};
+use super::{
+    WAITING,
+    assessment::{Assessment, MISSING, Phase},
+};
 use crate::view::{annotation, condition, int, is_true, text};
 
 #[cfg(test)]
